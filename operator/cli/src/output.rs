@@ -56,6 +56,12 @@ pub fn progress(text: impl Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
+/// Writes a part of a line to standard error.
+pub fn progress_part(text: impl Display) {
+    let mut out = std::io::stderr();
+    let _ = write!(out, "{text}").and_then(|()| out.flush());
+}
+
 /// Prints a table, or a JSON array with an object per row whose keys are the headers in lower case.
 pub fn rows(format: Format, headers: &[&str], rows: &[Vec<Value>]) -> anyhow::Result<()> {
     match format {

@@ -202,6 +202,10 @@ impl Run {
             return Ok(Run { folder, sources, bootstrap, target, broker: None, summary });
         }
         let kind = if kafka { Kind::Kafka(installed.jars()) } else { Kind::Klamm(build_klamm()?) };
+        if !kafka {
+            shell::build(&["--bin", "klamm"])?;
+            up::install(&folder.join("bin"), &[program("debug", "klamm"), program("debug", "klamm-broker")])?;
+        }
         let target = kind.name();
         let broker = Broker::start(kind, &folder.join("broker"), "")?;
         Ok(Run { folder, sources, bootstrap: broker.bootstrap(), target, broker: Some(broker), summary })
@@ -247,7 +251,7 @@ impl Run {
             println!("-- {name}");
             match suite {
                 Suite::Program => self.program(name)?,
-                Suite::Up => self.up()?,
+                Suite::Up => up::run(self),
                 Suite::Beside => beside::run(self, &program("debug", "klamm-broker"), &installed.jars())?,
                 Suite::Mirror => mirror::run(self, &program("debug", "klamm-broker"), installed)?,
                 Suite::Librdkafka => self.librdkafka(&installed.librdkafka()?)?,
@@ -258,14 +262,6 @@ impl Run {
                 }
             }
         }
-        Ok(())
-    }
-
-    fn up(&mut self) -> Result<()> {
-        shell::build(&["--bin", "klamm"])?;
-        let programs = [program("debug", "klamm"), program("debug", "klamm-broker")];
-        up::install(&self.folder.join("bin"), &programs)?;
-        up::run(self);
         Ok(())
     }
 

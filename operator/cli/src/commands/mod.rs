@@ -1,5 +1,6 @@
 //! One module per command, each with its `Arguments` and `run`.
 
+pub mod connect;
 pub mod consume;
 pub mod down;
 pub mod groups;

@@ -6,8 +6,14 @@ mod processes;
 pub use folder::Folder;
 pub use processes::running_brokers;
 
+use anyhow::Context;
 use clap::Args;
-use std::path::{Path, PathBuf};
+use std::{
+    fs::OpenOptions,
+    io::Write,
+    os::unix::fs::OpenOptionsExt,
+    path::{Path, PathBuf},
+};
 
 const DEFAULT: &str = ".klamm";
 
@@ -24,4 +30,10 @@ pub fn down_command(data: &Path) -> String {
         true => "klamm down".to_owned(),
         false => format!("klamm down --data {}", data.display()),
     }
+}
+
+/// Writes a file that only its owner can read.
+pub fn write_secret(file: &Path, text: &str) -> anyhow::Result<()> {
+    let opened = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(file);
+    opened.and_then(|mut file| file.write_all(text.as_bytes())).with_context(|| file.display().to_string())
 }

@@ -1,10 +1,10 @@
 //! A broker as a process of this machine.
 
-use super::{
-    security::write_secret,
-    settings::{Access, broker_settings},
+use super::settings::{Access, broker_settings};
+use crate::{
+    local::{Folder, write_secret},
+    output,
 };
-use crate::{local::Folder, output};
 use anyhow::{Context, anyhow, bail};
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;

@@ -1,13 +1,9 @@
 //! `klamm up --secure`: clients authenticate over TLS, and need permissions.
 
-use crate::commands::users::random_password;
-use anyhow::Context;
+use crate::{commands::users::random_password, local::write_secret};
 use rcgen::{CertificateParams, KeyPair};
 use std::{
     collections::BTreeMap,
-    fs::OpenOptions,
-    io::Write,
-    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
 };
 
@@ -110,10 +106,4 @@ fn password(file: &Path) -> anyhow::Result<String> {
     let password = random_password();
     write_secret(file, &password)?;
     Ok(password)
-}
-
-/// Writes a file that only its owner can read.
-pub fn write_secret(file: &Path, text: &str) -> anyhow::Result<()> {
-    let opened = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(file);
-    opened.and_then(|mut file| file.write_all(text.as_bytes())).with_context(|| file.display().to_string())
 }

@@ -1,0 +1,182 @@
+//! The jars of Apache Kafka's Connect: those of an installed Kafka, or else those in `jars.txt`, which are downloaded once.
+
+use super::{VERSION, http::Http};
+use crate::output;
+use anyhow::{Context, bail};
+use futures::{StreamExt, TryStreamExt, stream};
+use sha2::{Digest, Sha256};
+use std::{
+    io::IsTerminal,
+    path::{Path, PathBuf},
+};
+
+/// Path in the repository, SHA-256 and size of each jar.
+const LIST: &str = include_str!("jars.txt");
+/// Jar of `LIST` that serves the metrics of a worker over HTTP. Kafka does not contain it.
+const AGENT: &str = "jmx_prometheus_javaagent";
+const CENTRAL: &str = "https://maven.example/maven2";
+const PARALLEL_DOWNLOADS: usize = 6;
+
+/// The files that Java needs for a worker.
+pub struct Jars {
+    pub class_path: String,
+    /// `None` if it could not be downloaded.
+    pub agent: Option<PathBuf>,
+}
+
+struct Jar {
+    path: &'static str,
+    sha256: &'static str,
+    size: u64,
+}
+
+impl Jar {
+    fn all() -> Vec<Jar> {
+        let jar = |line: &'static str| {
+            let mut fields = line.split(' ');
+            Some(Jar { path: fields.next()?, sha256: fields.next()?, size: fields.next()?.parse().ok()? })
+        };
+        LIST.lines().filter_map(jar).collect()
+    }
+
+    fn name(&self) -> &'static str {
+        self.path.rsplit('/').next().unwrap_or(self.path)
+    }
+}
+
+/// Finds the jars, and downloads missing ones into `cache`.
+pub async fn find(cache: &Path) -> anyhow::Result<Jars> {
+    let folder = cache.join(format!("connect-{VERSION}"));
+    let (agent, own): (Vec<Jar>, Vec<Jar>) =
+        Jar::all().into_iter().partition(|jar| jar.name().starts_with(AGENT));
+    let agent_file = agent.first().map(|jar| folder.join(jar.name()));
+    let class_path = match installed() {
+        Some(libraries) => libraries.join("*"),
+        None => {
+            let all = own.into_iter().chain(agent).collect();
+            download(all, &folder).await.context(
+                "cannot download Kafka's jars; KAFKA_HOME can name the folder of an installed Kafka, and KLAMM_MAVEN the \
+                 address of another repository",
+            )?;
+            return Ok(Jars { class_path: folder.join("*").display().to_string(), agent: agent_file });
+        }
+    };
+    let downloaded = download(agent, &folder).await;
+    if let Err(error) = &downloaded {
+        output::progress(format_args!("klamm connect status will not show speed, lag and errors: {error:#}"));
+    }
+    Ok(Jars {
+        class_path: class_path.display().to_string(),
+        agent: agent_file.filter(|_| downloaded.is_ok()),
+    })
+}
+
+/// Returns the jars of the Kafka in `KAFKA_HOME`, or of the one whose scripts are in the `PATH`.
+fn installed() -> Option<PathBuf> {
+    let home = std::env::var_os("KAFKA_HOME").map(PathBuf::from);
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let scripts = std::env::split_paths(&path)
+        .flat_map(|folder| ["connect-standalone.sh", "connect-standalone"].map(|name| folder.join(name)))
+        .filter_map(|script| Some(script.canonicalize().ok()?.parent()?.parent()?.to_owned()));
+    home.into_iter().chain(scripts).map(|home| home.join("libs")).find(|libraries| has_connect(libraries))
+}
+
+fn has_connect(libraries: &Path) -> bool {
+    let files = std::fs::read_dir(libraries).into_iter().flatten().flatten();
+    files.into_iter().any(|file| file.file_name().to_string_lossy().starts_with("connect-runtime-"))
+}
+
+async fn download(jars: Vec<Jar>, folder: &Path) -> anyhow::Result<()> {
+    let missing: Vec<Jar> = jars.into_iter().filter(|jar| !folder.join(jar.name()).exists()).collect();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    std::fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
+    let repository = std::env::var("KLAMM_MAVEN").unwrap_or_else(|_| CENTRAL.to_owned());
+    let (http, mut progress) = (Http::new()?, Progress::new(missing.iter().map(|jar| jar.size).sum()));
+    let fetch = |jar: Jar| {
+        let (http, url) = (&http, format!("{}/{}", repository.trim_end_matches('/'), jar.path));
+        async move {
+            let content = http.get(&url).await?;
+            let hash: String = Sha256::digest(&content).iter().map(|byte| format!("{byte:02x}")).collect();
+            if hash != jar.sha256 {
+                bail!("{url} has other content than expected");
+            }
+            // Another worker may download the same jar.
+            let partial = folder.join(format!("{}.{}", jar.name(), std::process::id()));
+            std::fs::write(&partial, content)?;
+            std::fs::rename(&partial, folder.join(jar.name()))?;
+            Ok(jar.size)
+        }
+    };
+    let mut fetched = stream::iter(missing).map(fetch).buffer_unordered(PARALLEL_DOWNLOADS);
+    while let Some(size) = fetched.try_next().await? {
+        progress.add(size);
+    }
+    Ok(())
+}
+
+/// Progress of the download: a bar on a terminal, else one line.
+struct Progress {
+    done: u64,
+    total: u64,
+    is_terminal: bool,
+}
+
+impl Progress {
+    fn new(total: u64) -> Self {
+        let this = Self { done: 0, total, is_terminal: std::io::stderr().is_terminal() };
+        if !this.is_terminal {
+            output::progress(format_args!(
+                "downloading Apache Kafka's Connect {VERSION}, {} MB",
+                total / 1_000_000
+            ));
+        }
+        this
+    }
+
+    fn add(&mut self, size: u64) {
+        self.done += size;
+        if self.is_terminal {
+            let end = if self.done >= self.total { "\n" } else { "" };
+            output::progress_part(format_args!("\r{}{end}", self.bar()));
+        }
+    }
+
+    fn bar(&self) -> String {
+        const WIDTH: u64 = 30;
+        let full = self.done * WIDTH / self.total.max(1);
+        let bar = "#".repeat(usize::try_from(full).unwrap_or_default());
+        let (done, total) = (self.done / 1_000_000, self.total / 1_000_000);
+        format!("downloading Apache Kafka's Connect {VERSION} [{bar:<30}] {done} of {total} MB")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn list_of_jars_is_complete() {
+        let jars = Jar::all();
+        assert_eq!(jars.len(), LIST.lines().count());
+        assert!(jars.iter().all(|jar| jar.sha256.len() == 64 && jar.name().ends_with(".jar")));
+        let has = |name: String| jars.iter().any(|jar| jar.name().starts_with(&name));
+        assert!(
+            has(format!("connect-runtime-{VERSION}"))
+                && has(format!("connect-file-{VERSION}"))
+                && has(AGENT.to_owned())
+        );
+    }
+
+    #[test]
+    fn bar_shows_the_share() {
+        let check = |done: u64, expected: usize| {
+            let bar = Progress { done, total: 40_000_000, is_terminal: true }.bar();
+            assert_eq!(bar.matches('#').count(), expected, "{bar}");
+        };
+        check(0, 0);
+        check(20_000_000, 15);
+        check(40_000_000, 30);
+    }
+}

@@ -1,0 +1,50 @@
+//! `klamm connect`: runs a standalone worker of Apache Kafka's Connect, and shows what the tasks of a worker do.
+
+mod http;
+mod jars;
+mod java;
+mod settings;
+mod status;
+mod tasks;
+mod worker;
+
+use crate::output::Format;
+use clap::{Args, Subcommand};
+use std::path::PathBuf;
+
+/// Version of Apache Kafka whose worker is started.
+const VERSION: &str = "4.3.1";
+
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    action: Option<Action>,
+    /// Settings of the worker, as for connect-standalone.sh
+    #[arg(required = true, value_name = "WORKER.properties")]
+    worker: Option<PathBuf>,
+    /// Settings of a connector, as .properties or JSON
+    #[arg(value_name = "CONNECTOR.properties")]
+    connectors: Vec<PathBuf>,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Show the state, speed, lag and errors of all tasks of a worker
+    Status {
+        /// REST address of the worker
+        #[arg(long, env = "KLAMM_CONNECT", default_value = "http://localhost:8083", value_name = "URL")]
+        url: String,
+        /// Output format
+        #[arg(long, short = 'o', value_enum, default_value_t = Format::Table)]
+        output: Format,
+    },
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    match (arguments.action, arguments.worker) {
+        (Some(Action::Status { url, output }), _) => status::run(&url, output).await,
+        (None, Some(worker)) => worker::run(&worker, &arguments.connectors).await,
+        (None, None) => Ok(()), // clap requires the file of the worker
+    }
+}
