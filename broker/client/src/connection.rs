@@ -1,11 +1,12 @@
 //! A connection to one broker. API versions are negotiated once. Requests are sent one at a time.
 
+use crate::Login;
 use klamm_net::{Budget, FrameError, FrameReader, send_all, tls::TlsConnector};
 use klamm_protocol::{
     ApiKey, ApiVersionsRequest, ApiVersionsResponse, DecodeError, EncodeError, ErrorCode, Request,
     decode_response, encode_request,
 };
-use klamm_types::{Bytes, Str};
+use klamm_types::{Bytes, Mono, Str};
 use klamm_world::{ByteSink, World};
 use std::{collections::BTreeMap, io, ops::RangeInclusive, time::Duration};
 
@@ -60,7 +61,7 @@ pub enum ClientError {
         /// Message in the response.
         message: Option<String>,
     },
-    /// The broker has not proved that it knows the user.
+    /// The client has no credentials, or the broker has not proved its identity.
     #[error("authentication: {0}")]
     Login(String),
     /// No broker could be reached.
@@ -111,7 +112,9 @@ pub(crate) fn check_error_code(
 }
 
 pub struct Connection {
-    world: World,
+    pub(crate) world: World,
+    /// The time of the next login, and its credentials.
+    pub(crate) renewal: Option<(Mono, Login)>,
     broker: String,
     client_id: Str,
     frames: FrameReader,
@@ -149,6 +152,7 @@ impl Connection {
             .map_err(io)?;
         let mut this = Self {
             world: world.clone(),
+            renewal: None,
             broker,
             client_id,
             frames: FrameReader::new(connection.stream, RESPONSE_BYTES_MAX),
@@ -191,6 +195,9 @@ impl Connection {
         wait: Duration,
     ) -> Result<R::Response, ClientError> {
         let version = self.version::<R>(version_max)?;
+        if let Some((_, login)) = self.renewal.take_if(|(at, _)| *at <= self.world.clock.now().mono) {
+            self.log_in(&login).await?;
+        }
         let frame = self.exchange(request, version, wait).await?;
         let malformed =
             |error| ClientError::Malformed { broker: self.broker.clone(), api: R::KEY.name(), error };
@@ -211,10 +218,6 @@ impl Connection {
             (theirs.contains(&newest) && ours.contains(&newest)).then_some(newest)
         });
         newest.ok_or_else(|| ClientError::NotServed { broker: self.broker.clone(), api: R::KEY.name() })
-    }
-
-    pub(crate) fn random_id(&self) -> klamm_types::Uuid {
-        self.world.uuid()
     }
 
     /// Address of the broker.

@@ -22,7 +22,7 @@ pub use groups::{GroupInfo, Lag};
 pub use klamm_net::tls::TlsConnector;
 pub use klamm_protocol::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 pub use klamm_security::Mechanism;
-pub use login::Login;
+pub use login::{Login, SaslChannel, SaslClient};
 pub use produce::Record;
 pub use quorum::{QuorumInfo, QuorumMember};
 pub use reassign::{Placement, Replicas};

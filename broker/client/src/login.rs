@@ -1,4 +1,4 @@
-//! Authentication of a client with SASL.
+//! Authentication of a client with SASL, and its repetition before the session ends (KIP-368).
 
 use crate::{ClientError, Connection, connection::check_error_code};
 use klamm_protocol::{SaslAuthenticateRequest, SaslHandshakeRequest};
@@ -6,54 +6,132 @@ use klamm_security::{
     AuthenticationError, Mechanism, Secret, plain,
     scram::{self, nonce},
 };
-use klamm_types::{Bytes, Str};
+use klamm_types::{Bytes, Mono, Str};
+use klamm_world::{BoxFuture, World};
+use std::{fmt::Debug, sync::Arc, time::Duration};
 
-/// Mechanism, name and password of a user.
+/// The part of a session's lifetime after which the client authenticates again.
+const RENEWAL_SHARE: f64 = 0.85;
+
+/// The credentials of a client. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Login {
-    pub mechanism: Mechanism,
-    pub user: String,
-    pub password: Secret<String>,
+pub struct Login(Arc<dyn SaslClient>);
+
+/// The client's side of a mechanism.
+pub trait SaslClient: Debug + Send + Sync {
+    fn mechanism(&self) -> Mechanism;
+
+    /// Exchanges all messages of one login.
+    fn exchange<'a>(&'a self, channel: &'a mut SaslChannel<'_>) -> BoxFuture<'a, Result<(), ClientError>>;
+}
+
+/// A connection during a login.
+pub struct SaslChannel<'a> {
+    connection: &'a mut Connection,
+    /// `None` if the session does not end.
+    renew_at: Option<Mono>,
+}
+
+#[derive(Debug)]
+struct Password {
+    mechanism: Mechanism,
+    user: String,
+    password: Secret<String>,
+    is_token: bool,
+}
+
+impl Login {
+    #[must_use]
+    pub fn new(client: impl SaslClient + 'static) -> Self {
+        Self(Arc::new(client))
+    }
+
+    /// A login with PLAIN or SCRAM.
+    #[must_use]
+    pub fn password(mechanism: Mechanism, user: &str, password: &str) -> Self {
+        let (user, password) = (user.to_owned(), Secret::new(password.to_owned()));
+        Self::new(Password { mechanism, user, password, is_token: false })
+    }
+
+    /// A login with a delegation token. `hmac` is in Base64.
+    #[must_use]
+    pub fn delegation_token(mechanism: scram::Mechanism, id: &str, hmac: &str) -> Self {
+        let (user, password) = (id.to_owned(), Secret::new(hmac.to_owned()));
+        Self::new(Password { mechanism: Mechanism::Scram(mechanism), user, password, is_token: true })
+    }
+}
+
+impl SaslClient for Password {
+    fn mechanism(&self) -> Mechanism {
+        self.mechanism
+    }
+
+    fn exchange<'a>(&'a self, channel: &'a mut SaslChannel<'_>) -> BoxFuture<'a, Result<(), ClientError>> {
+        let (user, password) = (self.user.clone(), self.password.clone());
+        Box::pin(async move {
+            let Mechanism::Scram(mechanism) = self.mechanism else {
+                let message = plain::Message { authorization_id: String::new(), user, password };
+                return channel.send(message.write().into()).await.map(drop);
+            };
+            let refused = |error: AuthenticationError| ClientError::Login(error.to_string());
+            let nonce = nonce(channel.world().uuid().0);
+            let client = scram::Client::new(mechanism, &user, password, self.is_token, nonce);
+            let first = channel.send(client.first_message().into()).await?;
+            let (check, answer) = client.answer(&first).map_err(refused)?;
+            check.verify(&channel.send(answer.into()).await?).map_err(refused)
+        })
+    }
+}
+
+impl SaslChannel<'_> {
+    #[must_use]
+    pub fn world(&self) -> World {
+        self.connection.world.clone()
+    }
+
+    /// The broker's host, as the client has named it.
+    #[must_use]
+    pub fn host(&self) -> &str {
+        let broker = self.connection.broker();
+        broker.rsplit_once(':').map_or(broker, |(host, _)| host)
+    }
+
+    /// Sends a message of the mechanism, and returns that of the broker.
+    pub async fn send(&mut self, message: Bytes) -> Result<Bytes, ClientError> {
+        let sent = self.connection.world.clock.now().mono;
+        let response = self.connection.call(&SaslAuthenticateRequest { auth_bytes: message }).await?;
+        let what = || format!("{}: authentication", self.connection.broker());
+        check_error_code(response.error_code, response.error_message.as_ref(), what)?;
+        // the upper limit keeps the sum within the range of the clock
+        let millis = response.session_lifetime_ms.clamp(0, u32::MAX.into()).unsigned_abs();
+        self.renew_at = (millis > 0).then(|| sent.plus(Duration::from_millis(millis).mul_f64(RENEWAL_SHARE)));
+        Ok(response.auth_bytes)
+    }
 }
 
 impl Connection {
-    /// Authenticates the client. Other requests must follow.
+    /// Authenticates the client. Later requests repeat the login when the session is about to end.
     ///
     /// # Errors
-    /// `SASL_AUTHENTICATION_FAILED`, `UNSUPPORTED_SASL_MECHANISM` or `ILLEGAL_SASL_STATE` of the broker; `Login` if the broker does not know
-    /// the user's password either.
-    pub async fn log_in(&mut self, login: &Login) -> Result<(), ClientError> {
-        let mechanism = Str::from_static(login.mechanism.name());
-        let handshake = self.call(&SaslHandshakeRequest { mechanism }).await?;
-        let what = || format!("{}: authentication with {}", self.broker(), login.mechanism.name());
-        let offered: Vec<&str> = handshake.mechanisms.iter().map(Str::as_str).collect();
-        let offered = Str::from(format!("the broker offers {}", offered.join(", ")));
-        check_error_code(
-            handshake.error_code,
-            Some(&offered).filter(|_| !handshake.mechanisms.is_empty()),
-            what,
-        )?;
-        let Mechanism::Scram(mechanism) = login.mechanism else {
-            let message = plain::Message {
-                authorization_id: String::new(),
-                user: login.user.clone(),
-                password: login.password.clone(),
-            };
-            return self.authenticate(message.write()).await.map(drop);
-        };
-        let refused = |error: AuthenticationError| ClientError::Login(error.to_string());
-        let nonce = nonce(self.random_id().0);
-        let client = scram::Client::new(mechanism, &login.user, login.password.clone(), false, nonce);
-        let first = self.authenticate(client.first_message()).await?;
-        let (check, answer) = client.answer(&first).map_err(refused)?;
-        let last = self.authenticate(answer).await?;
-        check.verify(&last).map_err(refused)
+    /// `SASL_AUTHENTICATION_FAILED`, `UNSUPPORTED_SASL_MECHANISM` or `ILLEGAL_SASL_STATE` of the broker; `Login` if the client has no
+    /// credentials or does not accept the broker's proof.
+    pub fn log_in<'a>(&'a mut self, login: &'a Login) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            self.renewal = None;
+            self.choose_mechanism(login.0.mechanism().name()).await?;
+            let mut channel = SaslChannel { connection: self, renew_at: None };
+            login.0.exchange(&mut channel).await?;
+            self.renewal = channel.renew_at.map(|at| (at, login.clone()));
+            Ok(())
+        })
     }
 
-    async fn authenticate(&mut self, message: String) -> Result<Bytes, ClientError> {
-        let response = self.call(&SaslAuthenticateRequest { auth_bytes: Bytes::from(message) }).await?;
-        let what = || format!("{}: authentication", self.broker());
-        check_error_code(response.error_code, response.error_message.as_ref(), what)?;
-        Ok(response.auth_bytes)
+    async fn choose_mechanism(&mut self, name: &'static str) -> Result<(), ClientError> {
+        let handshake = self.call(&SaslHandshakeRequest { mechanism: Str::from_static(name) }).await?;
+        let offered: Vec<&str> = handshake.mechanisms.iter().map(Str::as_str).collect();
+        let message =
+            (!offered.is_empty()).then(|| Str::from(format!("the broker offers {}", offered.join(", "))));
+        let what = || format!("{}: authentication with {name}", self.broker());
+        check_error_code(handshake.error_code, message.as_ref(), what)
     }
 }

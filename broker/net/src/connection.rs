@@ -5,16 +5,22 @@
 //! the socket: at most `unanswered_max` requests are in progress. Records in responses come from files and use no memory.
 
 use crate::{
-    Budget, Counters, FrameError, FrameReader, Limits, Reservation,
+    Budget, Counters, FrameError, FrameReader, Reservation,
     limits::count,
     listener::ListenerContext,
     pipeline::Pipeline,
     send::{close_sink, send_all},
 };
 use futures::future::{Either, select};
-use klamm_types::{Bytes, Chunk, Mono, SecurityProtocol, Str, chunks_len};
+use klamm_types::{Bytes, Chunk, SecurityProtocol, Str, chunks_len};
 use klamm_world::{BoxFuture, ByteSink, Connection, World};
-use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
+use std::{
+    future::ready,
+    net::SocketAddr,
+    pin::pin,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 use tokio::sync::OwnedSemaphorePermit;
 use tracing::{debug, warn};
 
@@ -59,73 +65,55 @@ pub trait Service: Send {
     /// awaited. `reservation` is the memory of the frame, and must be dropped together with its bytes.
     fn start(&mut self, frame: Bytes, reservation: Reservation) -> PendingAnswer;
 
-    /// Returns false until the client has logged in. Until then the limits of [`LoginLimits`] apply.
+    /// Handles a frame of a login, in place of [`Service::start`]. Returns `None` for other frames. The next frame is read only after the
+    /// answer is complete, and never after an answer that closes the connection. So a connection can try one wrong password only.
+    fn log_in(&mut self, _frame: &Bytes) -> Option<BoxFuture<'_, Answer>> {
+        None
+    }
+
+    /// Returns false until the client has logged in. Until then the limits of [`crate::LoginLimits`] apply.
     fn is_authenticated(&self) -> bool {
         true
     }
 }
 
-/// A client that has not logged in yet.
-struct Login {
-    /// The time by which it must have logged in.
-    end: Mono,
-    _place: OwnedSemaphorePermit,
-}
-
-/// The limits for the next frame of a connection.
-struct Phase<'a> {
-    frame_bytes_max: usize,
-    budget: &'a Budget,
-    login_end: Option<Mono>,
-}
-
-impl<'a> Phase<'a> {
-    fn of(limits: &'a Limits, login: Option<&Login>) -> Self {
-        match login {
-            None => Self { frame_bytes_max: limits.frame_bytes_max, budget: &limits.budget, login_end: None },
-            Some(login) => Self {
-                frame_bytes_max: limits.login.frame_bytes_max,
-                budget: &limits.login.budget,
-                login_end: Some(login.end),
-            },
-        }
-    }
-
-    /// The time by which data must arrive.
-    fn deadline(&self, now: Mono, wait: Duration) -> Mono {
-        let deadline = now.plus(wait);
-        self.login_end.map_or(deadline, |end| end.min(deadline))
-    }
-}
-
+/// Serves a connection. `login_place` is released when the client is authenticated.
 pub(crate) async fn run(
     world: World,
     connection: Connection,
     mut service: Box<dyn Service>,
     context: &ListenerContext,
+    mut login_place: Option<OwnedSemaphorePermit>,
 ) {
     let ListenerContext { limits, counters, .. } = context;
     let peer = connection.peer;
     let pipeline = Pipeline::new(limits.unanswered_max);
-    let mut login = None;
-    if !service.is_authenticated() {
-        let Ok(place) = Arc::clone(&limits.login.places).try_acquire_owned() else {
-            count(&counters.refused, 1);
-            return warn!(%peer, "a connection is refused: too many others have not authenticated yet");
-        };
-        login = Some(Login { end: world.clock.now().mono.plus(limits.login.time_max), _place: place });
-    }
+    let is_authenticated = AtomicBool::new(service.is_authenticated());
     let reading = async {
         let mut frames = FrameReader::new(connection.stream, limits.frame_bytes_max);
         loop {
+            let (frame_bytes_max, budget) = if service.is_authenticated() {
+                is_authenticated.store(true, Ordering::Relaxed);
+                drop(login_place.take());
+                (limits.frame_bytes_max, &limits.budget)
+            } else {
+                (limits.login.frame_bytes_max, &limits.login.budget)
+            };
+            frames.set_limit(frame_bytes_max);
             pipeline.wait_for_room().await;
-            login = login.take().filter(|_| !service.is_authenticated());
-            let phase = Phase::of(limits, login.as_ref());
-            frames.set_limit(phase.frame_bytes_max);
-            match next_frame(&world, &mut frames, context, &pipeline, &phase).await {
+            match next_frame(&world, &mut frames, context, &pipeline, budget).await {
                 Ok(Some((frame, reservation))) => {
                     count(&counters.received_bytes, frame.len() as u64);
-                    pipeline.push(service.start(frame, reservation));
+                    let Some(login) = service.log_in(&frame) else {
+                        pipeline.push(service.start(frame, reservation));
+                        continue;
+                    };
+                    let answer = login.await;
+                    let is_last = matches!(answer, Answer::Close(_) | Answer::SendAndClose(..));
+                    pipeline.push(Box::pin(ready(answer)));
+                    if is_last {
+                        return;
+                    }
                 }
                 Ok(None) | Err(FrameError::Closed) => return,
                 Err(FrameError::Broken(error)) => return debug!(%peer, %error, "the connection has failed"),
@@ -137,7 +125,18 @@ pub(crate) async fn run(
             }
         }
     };
-    pipeline.run(reading, write(&world, connection.sink, &pipeline, counters, peer)).await;
+    let mut running = pin!(pipeline.run(reading, write(&world, connection.sink, &pipeline, counters, peer)));
+    if !is_authenticated.load(Ordering::Relaxed) {
+        // the limit covers every wait, also that for a client that does not read its responses
+        let login_end = world.clock.now().mono.plus(limits.login.time_max);
+        if world.deadline(login_end, running.as_mut()).await.is_ok() {
+            return;
+        }
+        if !is_authenticated.load(Ordering::Relaxed) {
+            return debug!(%peer, "a client has not authenticated in time");
+        }
+    }
+    running.await;
 }
 
 /// Returns the next frame, or `None` if the connection was idle for too long or the listener shuts down. Waits while the client must pause.
@@ -146,15 +145,10 @@ async fn next_frame(
     frames: &mut FrameReader,
     ListenerContext { limits, shutdown, .. }: &ListenerContext,
     pipeline: &Pipeline,
-    phase: &Phase<'_>,
+    budget: &Budget,
 ) -> Result<Option<(Bytes, Reservation)>, FrameError> {
     loop {
-        let now = world.clock.now().mono;
-        let deadline = phase.deadline(now, limits.idle_max);
-        if phase.login_end.is_some_and(|end| end <= now) {
-            debug!("a client has not authenticated in time");
-            return Ok(None);
-        }
+        let deadline = world.clock.now().mono.plus(limits.idle_max);
         match select(pin!(world.deadline(deadline, frames.read_length())), pin!(shutdown.wait())).await {
             Either::Left((Ok(Ok(_)), _)) => break,
             Either::Left((Ok(Err(error)), _)) => return Err(error),
@@ -167,18 +161,18 @@ async fn next_frame(
             return Ok(None);
         }
     }
-    body(world, frames, phase).await.map(Some)
+    body(world, frames, budget).await.map(Some)
 }
 
 /// Reserves memory for the body of the next frame and reads it. A client that stalls fails, because other clients wait for the memory.
 async fn body(
     world: &World,
     frames: &mut FrameReader,
-    phase: &Phase<'_>,
+    budget: &Budget,
 ) -> Result<(Bytes, Reservation), FrameError> {
-    let reservation = frames.reserve(phase.budget).await?;
+    let reservation = frames.reserve(budget).await?;
     loop {
-        let deadline = phase.deadline(world.clock.now().mono, STALL_MAX);
+        let deadline = world.clock.now().mono.plus(STALL_MAX);
         match world.deadline(deadline, frames.advance()).await {
             Ok(Ok(Some(frame))) => return Ok((frame, reservation)),
             Ok(Ok(None)) => {}
@@ -228,16 +222,15 @@ async fn write(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ConnectionQuota, LoginLimits, ShutdownSignal};
-    use klamm_types::{FileSlice, Now, Wall};
+    use crate::{ConnectionQuota, Limits, LoginLimits, ShutdownSignal};
+    use klamm_types::{FileSlice, Mono, Now, Wall};
     use std::{
-        future::{pending, ready},
+        future::pending,
         io,
         pin::Pin,
-        sync::atomic::Ordering,
+        sync::Arc,
         task::{Context, Poll},
     };
-    use tokio::sync::Semaphore;
 
     /// Returns its pieces in turn, then waits forever, like a client whose host has failed.
     struct StallingStream(Vec<&'static [u8]>);
@@ -296,12 +289,17 @@ mod tests {
         }
     }
 
-    /// A client that never logs in.
+    /// A client that never logs in. Its logins fail, and its other requests are never answered.
     struct LoginService;
 
     impl Service for LoginService {
-        fn start(&mut self, frame: Bytes, _: Reservation) -> PendingAnswer {
-            panic!("no frame is whole: {frame:?}")
+        fn start(&mut self, _: Bytes, _: Reservation) -> PendingAnswer {
+            Box::pin(pending())
+        }
+
+        fn log_in(&mut self, frame: &Bytes) -> Option<BoxFuture<'_, Answer>> {
+            let refusal = Answer::SendAndClose(Vec::new(), "the password is wrong".to_owned());
+            if frame == "login" { Some(Box::pin(ready(refusal))) } else { None }
         }
 
         fn is_authenticated(&self) -> bool {
@@ -355,18 +353,18 @@ mod tests {
 
     #[tokio::test]
     async fn a_client_must_log_in_in_time_and_with_small_requests() {
-        let check = async |pieces: Vec<&'static [u8]>, places: usize, refused: u64, bad_frames: u64| {
-            let places = Arc::new(Semaphore::new(places));
-            let login = LoginLimits { frame_bytes_max: 9, time_max: STALL_MAX, places, ..Default::default() };
-            let context = context(limits(login));
-            run(world(), connection(pieces), Box::new(LoginService), &context).await;
-            let counted = [&context.counters.refused, &context.counters.bad_frames];
-            assert_eq!(counted.map(|one| one.load(Ordering::Relaxed)), [refused, bad_frames]);
+        let check = async |pieces: Vec<&'static [u8]>, received_bytes: u64, bad_frames: u64| {
+            let login = LoginLimits { frame_bytes_max: 9, time_max: STALL_MAX, ..Default::default() };
+            let context = context(Limits { unanswered_max: 2, ..limits(login) });
+            run(world(), connection(pieces), Box::new(LoginService), &context, None).await;
+            let counted = [&context.counters.received_bytes, &context.counters.bad_frames];
+            assert_eq!(counted.map(|one| one.load(Ordering::Relaxed)), [received_bytes, bad_frames]);
             assert_eq!(context.limits.budget.free_bytes(), 4096, "it uses no memory of others");
         };
-        check(vec![], 1, 0, 0).await;
-        check(vec![b"\0\0\0\x0a"], 1, 0, 1).await;
-        check(vec![], 0, 1, 0).await;
+        check(vec![], 0, 0).await;
+        check(vec![b"\0\0\0\x0a"], 0, 1).await;
+        check(vec![b"\0\0\0\x01a"; 3], 2, 0).await; // the time also ends while responses wait
+        check(vec![b"\0\0\0\x05login"; 2], 5, 0).await; // nothing is read after a failed login
     }
 
     #[tokio::test]
@@ -374,11 +372,10 @@ mod tests {
         let (world, limits) = (world(), limits(LoginLimits::default()));
         let pieces: Vec<&'static [u8]> = vec![b"\0\0\0\x04", b"ab", b"cd", b"\0\0\x08\0", b"ef"];
         let mut frames = FrameReader::new(Box::new(StallingStream(pieces)), limits.frame_bytes_max);
-        let phase = Phase::of(&limits, None);
-        let (whole, reservation) = body(&world, &mut frames, &phase).await.expect("it is all there");
+        let (whole, reservation) = body(&world, &mut frames, &limits.budget).await.expect("it is all there");
         assert_eq!(whole, b"abcd"[..]);
         drop(reservation);
-        let stalled = body(&world, &mut frames, &phase).await.expect_err("it does not come");
+        let stalled = body(&world, &mut frames, &limits.budget).await.expect_err("it does not come");
         assert!(matches!(stalled, FrameError::Stalled(STALL_MAX)), "{stalled}");
         assert_eq!(limits.budget.free_bytes(), 4096, "the memory is released");
 
@@ -386,7 +383,7 @@ mod tests {
         for (pieces, bad_frames, stalled) in
             [(vec![&b"\0\0\x08\0"[..], b"ef"], 0, 1), (vec![b"\0\0\x10\x01"], 1, 1)]
         {
-            run(world.clone(), connection(pieces), Box::new(UnusedService), &context).await;
+            run(world.clone(), connection(pieces), Box::new(UnusedService), &context, None).await;
             let counted = [&context.counters.bad_frames, &context.counters.stalled];
             assert_eq!(counted.map(|one| one.load(Ordering::Relaxed)), [bad_frames, stalled]);
         }

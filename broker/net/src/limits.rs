@@ -26,27 +26,35 @@ pub struct Limits {
     pub login: LoginLimits,
 }
 
-/// The limits of clients that have not logged in yet. They share no memory with the others.
+/// The limits of clients that have not logged in yet. Each listener has its own, so that a flood stays on its listener.
 #[derive(Clone, Debug)]
 pub struct LoginLimits {
     /// The largest frame (`sasl.server.max.receive.size`).
     pub frame_bytes_max: usize,
-    /// The longest time from the start of the connection.
+    /// The longest time after the TLS handshake.
     pub time_max: Duration,
-    /// One permit for each connection.
+    /// One permit for each connection in its TLS handshake or its login.
     pub places: Arc<Semaphore>,
     /// The memory for request bodies.
     pub budget: Budget,
 }
 
-impl Default for LoginLimits {
-    fn default() -> Self {
+impl LoginLimits {
+    /// Creates the limits of a listener that shares `connections_max` with others. Logins get at most half of these connections.
+    #[must_use]
+    pub fn new(frame_bytes_max: usize, connections_max: u64) -> Self {
         Self {
-            frame_bytes_max: 512 << 10,
+            frame_bytes_max,
             time_max: Duration::from_secs(30),
-            places: Arc::new(Semaphore::new(1000)),
+            places: Arc::new(Semaphore::new((connections_max / 2).clamp(1, 1000) as usize)),
             budget: Budget::new(8 << 20),
         }
+    }
+}
+
+impl Default for LoginLimits {
+    fn default() -> Self {
+        Self::new(512 << 10, u64::MAX)
     }
 }
 

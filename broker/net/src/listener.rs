@@ -5,10 +5,12 @@ use crate::{
     limits::count,
     tls::{ClientNames, TlsAcceptor},
 };
+use futures::future::{Either, select};
 use klamm_types::{SecurityProtocol, Str};
 use klamm_world::{Connection, Listener, World};
 use std::{
     io,
+    pin::pin,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -89,6 +91,13 @@ pub async fn serve<F>(
             world.spawn.spawn("throttled connection", Box::pin(close));
             continue;
         }
+        let mut login_place = None;
+        if context.protocol != SecurityProtocol::Plaintext {
+            // further connections wait in the socket's queue, where they need no file descriptor
+            let place = pin!(Arc::clone(&context.limits.login.places).acquire_owned());
+            let Either::Left((place, _)) = select(place, pin!(context.shutdown.wait())).await else { return };
+            login_place = place.ok();
+        }
         let permit = match context.limits.connections.acquire(peer.ip()) {
             Ok(permit) => permit,
             Err(error) => {
@@ -104,7 +113,7 @@ pub async fn serve<F>(
                 Ok((connection, ClientNames { identity, subject })) => {
                     let (listener, protocol) = (context.name.clone(), context.protocol);
                     let peer = Peer { address: peer, listener, protocol, identity, subject };
-                    connection::run(world_, connection, service(peer), &context).await;
+                    connection::run(world_, connection, service(peer), &context, login_place).await;
                 }
                 Err(error) => {
                     count(&context.counters.failed_handshakes, 1);

@@ -2,7 +2,7 @@
 
 use crate::{
     config::parse_properties,
-    session::{parse_login, parse_mechanism},
+    session::{Options, parse_login, parse_mechanism},
     tls::{SslSettings, Stores, TlsError, ssl_client_config},
 };
 use klamm_client::{Login, TlsConnector};
@@ -42,8 +42,7 @@ impl ClientSettings {
 fn login(pairs: &BTreeMap<String, String>) -> Result<Login, String> {
     let name = pairs.get("sasl.mechanism").map_or("GSSAPI", String::as_str).trim();
     let mechanism = parse_mechanism("sasl.mechanism", name)?;
-    let line = pairs.get("sasl.jaas.config").ok_or("sasl.jaas.config is missing")?;
-    parse_login(mechanism, "sasl.jaas.config", line)
+    parse_login(mechanism, Options::Client(pairs))
 }
 
 fn connector(pairs: &BTreeMap<String, String>, disk: &dyn Disk) -> Result<TlsConnector, String> {
@@ -72,14 +71,15 @@ fn connector(pairs: &BTreeMap<String, String>, disk: &dyn Disk) -> Result<TlsCon
 #[cfg(test)]
 mod tests {
     use super::*;
+    use klamm_security::{Mechanism, scram};
     use klamm_world::real;
 
     fn check(text: &str, expected: Result<(bool, Option<&str>), &str>) {
         let parsed = ClientSettings::parse(text.as_bytes(), real::world().disk.as_ref());
-        let parsed = parsed
-            .as_ref()
-            .map(|one| (one.tls.is_some(), one.login.as_ref().map(|login| login.user.as_str())));
-        assert_eq!(parsed, expected.map_err(ToOwned::to_owned).as_ref().map(|one| *one), "{text}");
+        let parsed = parsed.map(|one| (one.tls.is_some(), format!("{:?}", one.login)));
+        let scram = |user| Login::password(Mechanism::Scram(scram::Mechanism::Sha256), user, "a b");
+        let expected = expected.map(|(has_tls, user)| (has_tls, format!("{:?}", user.map(scram))));
+        assert_eq!(parsed, expected.map_err(ToOwned::to_owned), "{text}");
     }
 
     #[tokio::test]

@@ -93,7 +93,7 @@ pub async fn bind(
         if for_members && node_tls.is_none() {
             node_tls = Some(tls::acceptor(world.disk.as_ref(), settings)?);
         }
-        let authentication = ListenerAuthentication::of(settings.layers(), listener.name, protocol)?;
+        let authentication = ListenerAuthentication::of(world, settings.layers(), listener.name, protocol)?;
         let host = if listener.host.is_empty() { "0.0.0.0" } else { listener.host };
         let address = world.network.resolve(host, listener.port).await.map_err(|error| {
             ListenError::Host { name: listener.name.to_owned(), host: host.to_owned(), error }
@@ -112,7 +112,10 @@ pub async fn bind(
                 name: Str::from(listener.name),
                 protocol,
                 tls: own_tls.or_else(|| node_tls.clone().filter(|_| for_members)),
-                limits: if internal { for_nodes.clone() } else { for_clients.clone() },
+                limits: Limits {
+                    login: login_limits(settings, host_info),
+                    ..if internal { for_nodes.clone() } else { for_clients.clone() }
+                },
                 counters: Arc::new(Counters::default()),
                 shutdown: shutdown.clone(),
             }),
@@ -181,11 +184,13 @@ fn limits(settings: &Settings, budget: &Budget, host_info: &HostInfo) -> Limits 
         unanswered_max: UNANSWERED_MAX,
         idle_max: Duration::from_millis(idle),
         budget: budget.clone(),
-        login: LoginLimits {
-            frame_bytes_max: settings.number("sasl.server.max.receive.size").unwrap_or(512 << 10),
-            ..LoginLimits::default()
-        },
+        login: login_limits(settings, host_info),
     }
+}
+
+fn login_limits(settings: &Settings, host_info: &HostInfo) -> LoginLimits {
+    let connections = settings.number("max.connections").unwrap_or(u64::MAX).min(host_info.files_max / 2);
+    LoginLimits::new(settings.number("sasl.server.max.receive.size").unwrap_or(512 << 10), connections)
 }
 
 /// The security protocol of a listener, by `listener.security.protocol.map`.

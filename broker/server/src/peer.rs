@@ -2,11 +2,11 @@
 
 use crate::{
     listeners,
-    session::own_login,
+    session::NodeLogin,
     tls::{self, Stores, TlsError},
 };
 use klamm_client::{ClientError, Connection, TlsConnector};
-use klamm_metadata::config::{Settings, elements, parse_listeners};
+use klamm_metadata::config::{Layers, Settings, elements, parse_listeners};
 use klamm_types::Str;
 use klamm_world::World;
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
@@ -24,6 +24,7 @@ pub struct Peers {
     client_id: Str,
     /// By the name of the listener.
     tls: BTreeMap<Str, TlsConnector>,
+    logins: Arc<BTreeMap<Str, NodeLogin>>,
     request_max: Duration,
 }
 
@@ -35,10 +36,13 @@ impl Peers {
     pub fn new(world: &World, settings: &Settings) -> Result<Self, TlsError> {
         let controllers = settings.get("controller.listener.names").unwrap_or_default();
         let brokers = inter_broker_listener(settings);
-        let mut tls = BTreeMap::new();
+        let (mut tls, mut logins) = (BTreeMap::new(), BTreeMap::new());
         for name in elements(&controllers).chain([brokers.as_str()]) {
             if listeners::protocol(settings, name).has_tls() {
                 tls.insert(Str::from(name), connector(world, settings, name)?);
+            }
+            if listeners::protocol(settings, name).has_sasl() {
+                logins.insert(Str::from(name), NodeLogin::new(settings, name));
             }
         }
         Ok(Self {
@@ -47,6 +51,7 @@ impl Peers {
             inter_broker_listener: brokers,
             client_id: Str::from(format!("broker-{}", settings.node_id()).as_str()),
             tls,
+            logins: Arc::new(logins),
             request_max: Duration::from_millis(settings.number("request.timeout.ms").unwrap_or(30_000)),
         })
     }
@@ -54,6 +59,11 @@ impl Peers {
     /// The TLS configuration for a listener of other nodes.
     pub(crate) fn tls(&self, listener: &str) -> Option<&TlsConnector> {
         self.tls.get(listener)
+    }
+
+    /// Applies changed dynamic settings to the logins of new connections.
+    pub(crate) fn update_logins(&self, layers: Layers<'_>) {
+        self.logins.values().for_each(|login| login.update(&self.settings, layers));
     }
 
     /// The listener for requests between brokers.
@@ -76,10 +86,21 @@ impl Peers {
         if tls.is_none() && listeners::protocol(&self.settings, listener).has_tls() {
             return Err(invalid(format!("{listener} speaks SSL and is no listener between nodes")));
         }
-        let mut connection =
-            Connection::open(&self.world, (host, port), tls, self.client_id.clone(), CONNECT_MAX).await?;
-        if listeners::protocol(&self.settings, listener).has_sasl() {
-            connection.log_in(&own_login(&self.settings, listener).map_err(invalid)?).await?;
+        let open = || Connection::open(&self.world, (host, port), tls, self.client_id.clone(), CONNECT_MAX);
+        let mut connection = open().await?;
+        if let Some(login) = self.logins.get(listener) {
+            let of_file = login.of_file().map_err(|reason| invalid(reason.clone()));
+            match login.dynamic() {
+                None => connection.log_in(of_file?).await?,
+                Some(dynamic) => match (connection.log_in(&dynamic).await, of_file) {
+                    // a node with old metadata needs a connection to learn the present dynamic settings
+                    (Err(error), Ok(of_file)) if !error.is_retriable() => {
+                        connection = open().await?;
+                        connection.log_in(of_file).await?;
+                    }
+                    (result, _) => result?,
+                },
+            }
         }
         let release = self.settings.release;
         Ok(connection.within(|key, served| release.limit(key, served)).with_timeout(self.request_max))

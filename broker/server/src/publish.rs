@@ -74,6 +74,7 @@ impl Publisher {
         let is_broker_changed = delta.configs.iter().any(|resource| resource.kind == ResourceKind::Broker);
         if is_broker_changed {
             let layers = image.layers(broker.node.id, broker.node.settings.values());
+            broker.node.peers.update_logins(layers);
             broker.throttles.set_rates(broker.node.now(), layers);
             limit_connections(&broker.node.world, &broker.node.settings, layers, &broker.listeners).await;
         }

@@ -3,15 +3,20 @@
 //! On a listener without SASL the client is authenticated from the start, by its certificate or as `User:ANONYMOUS`.
 
 mod exchange;
+mod logins;
+mod options;
+mod plain;
 mod settings;
+mod workers;
 
-pub use exchange::SaslListener;
-pub use settings::{
-    AuthenticationSettingsError, ListenerAuthentication, own_login, parse_login, parse_mechanism,
-};
+pub(crate) use logins::NodeLogin;
+pub use logins::parse_login;
+pub use options::{Options, parse_mechanism};
+pub use settings::{AuthenticationSettingsError, ListenerAuthentication, SaslListener};
 
 use crate::broker::Broker;
 use exchange::{Exchange, Step};
+use klamm_metadata::decide::Refused;
 use klamm_protocol::ErrorCode;
 use klamm_security::{AuthenticationError, Mechanism, Principal, acl::host_of};
 use klamm_types::{Mono, Str};
@@ -39,6 +44,7 @@ enum State {
     Unauthenticated,
     /// The client sends the messages of a mechanism. Clients that sent version 0 of SaslHandshake send them without a request around them.
     Exchanging {
+        mechanism: Mechanism,
         exchange: Exchange,
         is_raw: bool,
         previous: Option<Login>,
@@ -116,41 +122,50 @@ impl Session {
             State::Authenticated(login) if self.expires.is_some() => login.clone(),
             State::Exchanging { .. } | State::Authenticated(_) => return Err(illegal),
         };
-        let names: Vec<Str> = sasl.mechanisms().map(|one| Str::from_static(one.name())).collect();
-        let chosen = sasl.mechanisms().find(|one| one.name() == mechanism);
-        let chosen = chosen.filter(|one| previous.as_ref().is_none_or(|login| login.mechanism == *one));
-        let Some(chosen) = chosen else { return Err((ErrorCode::UnsupportedSaslMechanism, names)) };
-        self.state = State::Exchanging { exchange: Exchange::new(chosen), is_raw: version == 0, previous };
+        let names: Vec<Str> = sasl.offers.keys().map(|one| Str::from_static(one.name())).collect();
+        let chosen = sasl.offers.iter().find(|(one, _)| one.name() == mechanism);
+        let chosen = chosen.filter(|(one, _)| previous.as_ref().is_none_or(|login| login.mechanism == **one));
+        let Some((&mechanism, offer)) = chosen else {
+            return Err((ErrorCode::UnsupportedSaslMechanism, names));
+        };
+        self.state =
+            State::Exchanging { mechanism, exchange: offer.server.start(), is_raw: version == 0, previous };
         Ok(names)
     }
 
     /// Handles a message of the client's mechanism.
     ///
     /// # Errors
-    /// The client is not authenticated, and the connection must be closed. The text is for the client.
-    pub fn authenticate(&mut self, broker: &Broker, message: &[u8]) -> Result<Progress, String> {
-        let (State::Exchanging { exchange, is_raw, previous }, Some(sasl)) =
+    /// The client is not authenticated, and the connection must be closed.
+    pub async fn authenticate(&mut self, broker: &Broker, message: &[u8]) -> Result<Progress, Refused> {
+        let (State::Exchanging { mechanism, exchange, is_raw, previous }, Some(sasl)) =
             (std::mem::replace(&mut self.state, State::Unauthenticated), &self.sasl)
         else {
-            return Err("SaslAuthenticate needs a SaslHandshake before it".to_owned());
+            return Err(Refused::new(
+                ErrorCode::IllegalSaslState,
+                "SaslAuthenticate needs a SaslHandshake before it",
+            ));
         };
-        let mechanism = exchange.mechanism();
+        let step = exchange.handle(broker, &sasl.workers, message).await;
         let failed = |error: AuthenticationError| {
             broker.node.metrics.count_failed_login();
             tracing::info!(client = %self.client.host, mechanism = mechanism.name(), %error, "a client failed to authenticate");
-            error.for_client(mechanism.name())
+            Refused::new(ErrorCode::SaslAuthenticationFailed, error.for_client(mechanism.name()))
         };
-        match exchange.handle(sasl, broker, message).map_err(failed)? {
-            Step::Continue { exchange, message } => {
-                self.state = State::Exchanging { exchange, is_raw, previous };
+        match step.map_err(failed)? {
+            Step::Continue(exchange, message) => {
+                self.state = State::Exchanging { mechanism, exchange, is_raw, previous };
                 Ok(Progress { message, lifetime: Duration::ZERO })
             }
-            Step::Done { principal, message, lifetime } => {
-                let login = Login { mechanism, principal };
+            Step::Done(identity, message) => {
+                let login = Login { mechanism, principal: identity.principal };
                 if previous.is_some_and(|previous| previous != login) {
-                    return Err("the user cannot change during re-authentication".to_owned());
+                    return Err(failed(AuthenticationError::public(
+                        "the user cannot change during re-authentication",
+                    )));
                 }
-                let lifetime = [sasl.reauthentication_after(mechanism), lifetime].into_iter().flatten().min();
+                let lifetime =
+                    [sasl.offers[&mechanism].session_max, identity.lifetime].into_iter().flatten().min();
                 self.expires = lifetime.map(|lifetime| broker.node.now().plus(lifetime));
                 self.client.principal = login.principal.clone();
                 self.state = State::Authenticated(Some(login));

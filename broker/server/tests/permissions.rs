@@ -22,10 +22,7 @@ use klamm_protocol::{
     delete_acls_request::DeleteAclsFilter,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
-use klamm_security::{
-    Secret,
-    acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType},
-};
+use klamm_security::acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 use klamm_server::{Running, api::Scope};
 use klamm_types::{Str, Uuid};
 use klamm_world::{World, real};
@@ -248,8 +245,7 @@ async fn log_in(world: &World, running: &Running) -> Connection {
     let (host, port) = (address.ip().to_string(), address.port());
     let opened = Connection::open(world, (&host, port), None, Str::from("ann"), SOON).await;
     let mut connection = opened.expect("the broker listens");
-    let password = Secret::new("secret".to_owned());
-    let login = Login { mechanism: Mechanism::Plain, user: "ann".to_owned(), password };
+    let login = Login::password(Mechanism::Plain, "ann", "secret");
     connection.log_in(&login).await.expect("the password is right");
     connection
 }

@@ -2,14 +2,16 @@
 
 #[expect(dead_code, reason = "this test has its own client")]
 mod alone;
+#[path = "security/passwords.rs"]
+mod passwords;
 
 use alone::{Home, SOON};
-use klamm_client::{Client, Login, Mechanism, NewTopic};
+use klamm_client::{Client, ClientError, Connection, Login, Mechanism, NewTopic};
 use klamm_protocol::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, ErrorCode,
     alter_user_scram_credentials_request::ScramCredentialUpsertion, create_acls_request::AclCreation,
 };
-use klamm_security::{Secret, scram};
+use klamm_security::scram;
 use klamm_server::Running;
 use klamm_types::{Bytes, Str};
 use klamm_world::{World, real};
@@ -37,9 +39,35 @@ struct Broker {
 
 impl Broker {
     async fn start(name: &str) -> Self {
-        let (world, home) = (real::world(), Home::new(name, SETTINGS));
+        Self::start_with(name, &[]).await
+    }
+
+    async fn start_with(name: &str, more: &[(&str, &str)]) -> Self {
+        let (world, home) = (real::world(), Home::new(name, &[SETTINGS, more].concat()));
         let running = home.start(world.clone()).await;
         Self { world, running, _home: home }
+    }
+
+    /// A super user on the listener without SASL.
+    fn admin(&self) -> Client {
+        alone::client(&self.world, self.running.addresses["PLAINTEXT"])
+    }
+
+    async fn connect(&self, listener: &str) -> Connection {
+        let address = ("127.0.0.1", self.running.addresses[listener].port());
+        Connection::open(&self.world, address, None, "test".into(), SOON).await.expect("the broker listens")
+    }
+
+    async fn log_in(&self, login: &Login) -> Result<Connection, ClientError> {
+        let mut connection = self.connect("CLIENTS").await;
+        connection.log_in(login).await.map(|()| connection)
+    }
+
+    /// Returns false if the broker refuses the credentials.
+    async fn accepts(&self, login: &Login) -> bool {
+        let Err(error) = self.log_in(login).await else { return true };
+        assert_eq!(error.code(), Some(ErrorCode::SaslAuthenticationFailed), "{error}");
+        false
     }
 
     fn client(&self, user: &str, password: &str, mechanism: Mechanism) -> Client {
@@ -47,11 +75,7 @@ impl Broker {
         let settings = klamm_client::Settings {
             bootstrap: vec![(address.ip().to_string(), address.port())],
             tls: None,
-            login: Some(Login {
-                mechanism,
-                user: user.to_owned(),
-                password: Secret::new(password.to_owned()),
-            }),
+            login: Some(Login::password(mechanism, user, password)),
             client_id: Str::from("test"),
             timeout: SOON,
         };
@@ -59,12 +83,15 @@ impl Broker {
     }
 }
 
+fn plain(user: &str, password: &str) -> Login {
+    Login::password(Mechanism::Plain, user, password)
+}
+
 fn topic(name: &str) -> NewTopic {
     NewTopic { name: Str::from(name), partitions: 1, replicas: 1, config: BTreeMap::new() }
 }
 
-async fn set_password(admin: &mut Client, user: &str, password: &str) {
-    let mechanism = scram::Mechanism::Sha256;
+async fn set_password(admin: &mut Client, mechanism: scram::Mechanism, user: &str, password: &str) {
     let salt = b"some salt";
     let request = AlterUserScramCredentialsRequest {
         upsertions: vec![ScramCredentialUpsertion {
@@ -86,7 +113,7 @@ async fn clients_authenticate_with_plain_and_scram() {
     let scram = Mechanism::Scram(scram::Mechanism::Sha256);
     let mut admin = broker.client("admin", "a\"dmin", Mechanism::Plain);
     admin.metadata(None).await.expect("the password is right");
-    set_password(&mut admin, "bob", "tea").await;
+    set_password(&mut admin, scram::Mechanism::Sha256, "bob", "tea").await;
     for (user, password, mechanism, is_accepted) in [
         ("ann", "secret", Mechanism::Plain, true),
         ("ann", "Secret", Mechanism::Plain, false),

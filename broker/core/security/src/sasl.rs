@@ -12,12 +12,12 @@ pub struct AuthenticationError {
 
 impl AuthenticationError {
     /// An error whose text the client receives.
-    pub(crate) fn public(text: impl Into<Cow<'static, str>>) -> Self {
+    pub fn public(text: impl Into<Cow<'static, str>>) -> Self {
         Self { text: text.into(), is_public: true }
     }
 
     /// An error whose text stays in the broker.
-    pub(crate) fn private(text: impl Into<Cow<'static, str>>) -> Self {
+    pub fn private(text: impl Into<Cow<'static, str>>) -> Self {
         Self { text: text.into(), is_public: false }
     }
 

@@ -24,10 +24,11 @@ use crate::{broker::Broker, controller::HeartbeatConnection, session::Session};
 use call::{Call, close, serve, serve_on_cluster};
 use controller::envelope;
 use klamm_metadata::Release;
-use klamm_net::{Peer, PendingAnswer, Reservation, Service};
+use klamm_net::{Answer, Peer, PendingAnswer, Reservation, Service};
 use klamm_protocol::{ApiKey, EnvelopeRequest, EnvelopeResponse, ErrorCode, RequestFrame};
 use klamm_security::acl::Operation;
 use klamm_types::{Bytes, Str};
+use klamm_world::BoxFuture;
 use std::{ops::RangeInclusive, sync::Arc};
 use throttling::Throttling;
 
@@ -291,14 +292,35 @@ impl ClientService {
         Self { broker, peer: Arc::new(peer), session, scope, heartbeats: Arc::default() }
     }
 
-    /// Serves the requests that a client may send before it is authenticated. Returns the call if it is another request.
-    fn start_unauthenticated(&mut self, call: Call, frame: &RequestFrame) -> Result<Call, PendingAnswer> {
-        match call.key {
-            ApiKey::SaslHandshake => Err(sasl::handshake(&mut self.session, call, frame)),
-            ApiKey::SaslAuthenticate => Err(sasl::authenticate(&mut self.session, call, frame)),
-            ApiKey::ApiVersions => Ok(call),
-            _ if self.session.permits_requests(call.arrived) => Ok(call),
-            key => Err(close(format!("{} needs an authenticated client", key.name()))),
+    /// Decodes the header of a request. The error is the answer to a request that this listener does not serve.
+    fn decode(&self, frame: Bytes) -> Result<(Call, RequestFrame), PendingAnswer> {
+        let frame =
+            RequestFrame::decode(frame).map_err(|error| close(format!("malformed request: {error}")))?;
+        let key = frame.key;
+        let call = Call {
+            broker: Arc::clone(&self.broker),
+            peer: Arc::clone(&self.peer),
+            client: self.session.client().clone(),
+            scope: self.scope,
+            version: frame.version,
+            arrived: self.broker.node.now(),
+            key,
+            client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
+            heartbeats: Arc::clone(&self.heartbeats),
+            correlation_id: frame.correlation_id,
+            throttling: None,
+        };
+        match self.scope.versions(self.broker.node.settings.release, key) {
+            Some(versions) if versions.contains(&call.version) => Ok((call, frame)),
+            Some(_) if key == ApiKey::ApiVersions => Err(cluster::api_versions::unsupported(call)),
+            Some(versions) => Err(close(format!(
+                "{} version {} is not served, only {} to {}",
+                key.name(),
+                call.version,
+                versions.start(),
+                versions.end()
+            ))),
+            None => Err(close(format!("the API {} is not served", key.name()))),
         }
     }
 }
@@ -321,48 +343,35 @@ impl Service for ClientService {
         self.session.is_authenticated()
     }
 
-    fn start(&mut self, frame: Bytes, reservation: Reservation) -> PendingAnswer {
+    fn log_in(&mut self, frame: &Bytes) -> Option<BoxFuture<'_, Answer>> {
         if self.session.expects_raw_message() {
-            return sasl::raw_message(&mut self.session, &self.broker, &frame);
+            return Some(Box::pin(sasl::raw_message(&mut self.session, &self.broker, frame.clone())));
         }
-        let frame_bytes = frame.len();
-        let frame = match RequestFrame::decode(frame) {
-            Ok(frame) => frame,
-            Err(error) => return close(format!("malformed request: {error}")),
-        };
-        let key = frame.key;
-        let call = Call {
-            broker: Arc::clone(&self.broker),
-            peer: Arc::clone(&self.peer),
-            client: self.session.client().clone(),
-            scope: self.scope,
-            version: frame.version,
-            arrived: self.broker.node.now(),
-            key,
-            client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
-            heartbeats: Arc::clone(&self.heartbeats),
-            correlation_id: frame.correlation_id,
-            throttling: None,
-        };
-        match self.scope.versions(self.broker.node.settings.release, key) {
-            Some(versions) if versions.contains(&call.version) => {
-                match (self.start_unauthenticated(call, &frame), self.scope) {
-                    (Err(answer), _) => answer,
-                    (Ok(call), Scope::Controller) if serves_quorum(key) => {
-                        dispatch_quorum(call, &frame, reservation)
-                    }
-                    (Ok(call), _) => start_throttled(call, &frame, frame_bytes, reservation),
-                }
+        let key = ApiKey::from_code(i16::from_be_bytes(*frame.first_chunk()?))?;
+        if !matches!(key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) {
+            return None;
+        }
+        Some(match self.decode(frame.clone()) {
+            Ok((call, frame)) if key == ApiKey::SaslHandshake => {
+                Box::pin(sasl::handshake(&mut self.session, call, frame))
             }
-            Some(_) if key == ApiKey::ApiVersions => cluster::api_versions::unsupported(call),
-            Some(versions) => close(format!(
-                "{} version {} is not served, only {} to {}",
-                key.name(),
-                call.version,
-                versions.start(),
-                versions.end()
-            )),
-            None => close(format!("the API {} is not served", key.name())),
+            Ok((call, frame)) => Box::pin(sasl::authenticate(&mut self.session, call, frame)),
+            Err(answer) => answer,
+        })
+    }
+
+    fn start(&mut self, frame: Bytes, reservation: Reservation) -> PendingAnswer {
+        let frame_bytes = frame.len();
+        let (call, frame) = match self.decode(frame) {
+            Ok(decoded) => decoded,
+            Err(answer) => return answer,
+        };
+        if call.key != ApiKey::ApiVersions && !self.session.permits_requests(call.arrived) {
+            return close(format!("{} needs an authenticated client", call.key.name()));
+        }
+        match self.scope {
+            Scope::Controller if serves_quorum(call.key) => dispatch_quorum(call, &frame, reservation),
+            _ => start_throttled(call, &frame, frame_bytes, reservation),
         }
     }
 }

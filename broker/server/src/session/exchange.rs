@@ -1,100 +1,89 @@
 //! The mechanisms of a listener, and the messages that a client exchanges with the broker.
 
+use super::{options::Options, plain::PlainServer, workers::Workers};
 use crate::broker::Broker;
 use klamm_security::{
-    AuthenticationError, Mechanism, Principal, plain,
+    AuthenticationError, Mechanism, Principal,
     scram::{self, ClientFirst, nonce},
 };
 use klamm_types::Str;
-use std::{collections::BTreeMap, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-/// The SASL settings of a listener.
-#[derive(Clone, Debug, Default)]
-pub struct SaslListener {
-    /// The mechanisms, each with the time after which a client must authenticate again.
-    pub enabled: BTreeMap<Mechanism, Option<Duration>>,
-    pub plain_users: plain::Users,
-    pub failure_delay: Duration,
-}
-
-impl SaslListener {
-    pub(super) fn mechanisms(&self) -> impl Iterator<Item = Mechanism> {
-        self.enabled.keys().copied()
-    }
-
-    pub(super) fn reauthentication_after(&self, mechanism: Mechanism) -> Option<Duration> {
-        self.enabled.get(&mechanism).copied().flatten()
-    }
+/// A mechanism with the state that the connections of a listener share.
+pub(super) enum Server {
+    Plain(Arc<PlainServer>),
+    Scram(scram::Mechanism),
 }
 
 /// An exchange that waits for the next message of the client.
 pub(super) enum Exchange {
-    Plain,
+    Plain(Arc<PlainServer>),
     ScramFirst(scram::Mechanism),
-    ScramFinal { mechanism: scram::Mechanism, exchange: scram::Exchange, user: String },
+    ScramFinal(Box<scram::Exchange>, Identity),
 }
 
+/// The result of a login.
+pub(super) struct Identity {
+    pub principal: Principal,
+    /// The rest of the credential's life, if it ends.
+    pub lifetime: Option<Duration>,
+}
+
+/// The state after a message of the client, with the message of the broker.
 pub(super) enum Step {
-    Continue {
-        exchange: Exchange,
-        message: Vec<u8>,
-    },
-    Done {
-        principal: Principal,
-        message: Vec<u8>,
-        /// The rest of the credential's life, if it ends.
-        lifetime: Option<Duration>,
-    },
+    Continue(Exchange, Vec<u8>),
+    Done(Identity, Vec<u8>),
+}
+
+impl Identity {
+    pub fn user(name: &str) -> Self {
+        Self { principal: Principal::user(name), lifetime: None }
+    }
+}
+
+impl Server {
+    pub fn new(listener: &str, mechanism: Mechanism, options: Options<'_>) -> Result<Self, String> {
+        Ok(match mechanism {
+            Mechanism::Plain => Server::Plain(Arc::new(PlainServer::new(listener, options)?)),
+            Mechanism::Scram(mechanism) => Server::Scram(mechanism),
+        })
+    }
+
+    pub fn start(&self) -> Exchange {
+        match self {
+            Server::Plain(server) => Exchange::Plain(Arc::clone(server)),
+            Server::Scram(mechanism) => Exchange::ScramFirst(*mechanism),
+        }
+    }
 }
 
 impl Exchange {
-    pub fn new(mechanism: Mechanism) -> Self {
-        match mechanism {
-            Mechanism::Plain => Exchange::Plain,
-            Mechanism::Scram(mechanism) => Exchange::ScramFirst(mechanism),
-        }
-    }
-
-    pub fn mechanism(&self) -> Mechanism {
-        match self {
-            Exchange::Plain => Mechanism::Plain,
-            Exchange::ScramFirst(mechanism) | Exchange::ScramFinal { mechanism, .. } => {
-                Mechanism::Scram(*mechanism)
-            }
-        }
-    }
-
-    pub fn handle(
+    pub async fn handle(
         self,
-        sasl: &SaslListener,
         broker: &Broker,
+        workers: &Workers,
         message: &[u8],
     ) -> Result<Step, AuthenticationError> {
         match self {
-            Exchange::Plain => {
-                let message = plain::Message::parse(message)?;
-                sasl.plain_users.authenticate(&message)?;
-                Ok(done(&message.user, Vec::new()))
+            Exchange::Plain(server) => {
+                let user = server.authenticate(broker, workers, message).await?;
+                Ok(Step::Done(Identity::user(&user), Vec::new()))
             }
             Exchange::ScramFirst(mechanism) => {
                 let client = ClientFirst::parse(message)?;
                 let image = broker.metadata.image();
-                let user = Str::from(client.user.as_str());
-                let credential = image.security().scram_credential(&user, mechanism);
-                let credential = credential.filter(|_| !client.is_token).map(AsRef::as_ref);
+                let credential =
+                    image.security().scram_credential(&Str::from(client.user.as_str()), mechanism);
+                let credential = credential.filter(|_| !client.is_token).cloned();
+                let identity = Identity::user(&client.user);
                 let nonce = nonce(broker.node.world.uuid().0);
-                let (exchange, message) = scram::Exchange::start(mechanism, &client, credential, &nonce)?;
-                let exchange = Exchange::ScramFinal { mechanism, exchange, user: client.user };
-                Ok(Step::Continue { exchange, message: message.into_bytes() })
+                let (exchange, message) =
+                    scram::Exchange::start(mechanism, &client, credential.as_deref(), &nonce)?;
+                Ok(Step::Continue(Exchange::ScramFinal(Box::new(exchange), identity), message.into_bytes()))
             }
-            Exchange::ScramFinal { exchange, user, .. } => {
-                let message = exchange.finish(message)?;
-                Ok(done(&user, message.into_bytes()))
+            Exchange::ScramFinal(exchange, identity) => {
+                Ok(Step::Done(identity, exchange.finish(message)?.into_bytes()))
             }
         }
     }
-}
-
-fn done(user: &str, message: Vec<u8>) -> Step {
-    Step::Done { principal: Principal::user(user), message, lifetime: None }
 }

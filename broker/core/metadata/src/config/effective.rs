@@ -120,11 +120,20 @@ impl Layers<'_> {
     /// Effective value of a broker setting for one listener: its own value, or that of all listeners.
     #[must_use]
     pub fn listener_value(&self, listener: &str, name: &str) -> Option<Str> {
-        // as in Kafka, the name of the listener is in lower case
-        let own = format!("listener.name.{}.{name}", listener.to_lowercase());
-        let definition = super::broker_def(&own).ok()?;
-        let set = self.in_order().into_iter().find_map(|(_, values)| values.get(own.as_str()));
-        set.map(|value| definition.normal(value)).or_else(|| self.broker_value(definition))
+        let own = listener_name(listener, name);
+        self.set_value(&own).or_else(|| self.broker_value(super::broker_def(&own).ok()?))
+    }
+
+    /// Effective value of a broker setting for one SASL mechanism of a listener: its own value, or that of the listener.
+    #[must_use]
+    pub fn mechanism_value(&self, listener: &str, mechanism: &str, name: &str) -> Option<Str> {
+        let own = listener_name(listener, &format!("{}.{name}", mechanism.to_lowercase()));
+        self.set_value(&own).or_else(|| self.listener_value(listener, name))
+    }
+
+    fn set_value(&self, name: &str) -> Option<Str> {
+        let value = self.in_order().into_iter().find_map(|(_, values)| values.get(name))?;
+        Some(super::broker_def(name).ok()?.normal(value))
     }
 
     /// Effective value of a boolean broker setting.
@@ -211,6 +220,11 @@ impl Layers<'_> {
             synonyms.extend(set);
         }
     }
+}
+
+/// The name of a listener's own setting. As in Kafka, the listener is in lower case.
+fn listener_name(listener: &str, name: &str) -> String {
+    format!("listener.name.{}.{name}", listener.to_lowercase())
 }
 
 fn shown(definition: &ConfigDef, name: &'static str, value: &Str, source: Source) -> SynonymValue {

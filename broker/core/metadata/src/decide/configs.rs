@@ -13,6 +13,7 @@ use crate::{
     },
 };
 use klamm_protocol::{ConfigRecord, ErrorCode};
+use klamm_security::{jaas::LoginModule, plain};
 use klamm_types::{BrokerId, Str};
 
 /// Change of a setting (KIP-339). The values are Kafka's.
@@ -197,6 +198,11 @@ fn current_value(image: &Image, resource: &Resource, definition: &'static Config
     .unwrap_or_default()
 }
 
+fn check_login_module(line: &str) -> Result<(), String> {
+    let module = LoginModule::parse(line).map_err(|error| error.to_string())?;
+    plain::Users::from_login_module(&module).map(drop).map_err(|error| error.to_string())
+}
+
 /// Validates the `touched` settings and their combination. Returns the records from the present settings to `values`.
 fn changed_to(
     image: &Image,
@@ -208,6 +214,10 @@ fn changed_to(
         let Some(value) = values.get(*name) else { continue };
         if let Some(definition) = dynamic_definition(resource, name)? {
             definition.check(value).map_err(|error| invalid(resource, error))?;
+            if definition.name == "sasl.jaas.config" {
+                let named = |error| ConfigError::Together(format!("{name}: {error}"));
+                check_login_module(value).map_err(|error| invalid(resource, named(error)))?;
+            }
         }
     }
     if resource.kind == ResourceKind::Topic {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use tokens::{Token, Tokens};
 
 /// A login module with its options.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LoginModule {
     /// Java class of the module.
     pub class: String,
@@ -46,6 +46,18 @@ impl LoginModule {
         let first = tokens.next().ok_or(InvalidJaas::NoModule)?;
         let module = parse_module(first, &mut tokens)?;
         if tokens.next().is_some() { Err(InvalidJaas::SeveralModules) } else { Ok(module) }
+    }
+
+    /// The value of an option. It may be a password.
+    #[must_use]
+    pub fn option(&self, name: &str) -> Option<&str> {
+        self.options.get(name).map(|value| value.expose().as_str())
+    }
+
+    /// Returns true if the option is `true`, in any case of letters.
+    #[must_use]
+    pub fn flag(&self, name: &str) -> bool {
+        self.option(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 }
 

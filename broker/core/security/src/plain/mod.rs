@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::{AuthenticationError, Secret, jaas::LoginModule};
+use crate::{AuthenticationError, Secret, jaas::LoginModule, scram};
 use std::collections::BTreeMap;
 
 pub const MECHANISM: &str = "PLAIN";
@@ -19,7 +19,18 @@ pub struct Message {
 
 /// Names and passwords of the users that may authenticate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Users(BTreeMap<String, Secret<String>>);
+pub struct Users {
+    passwords: BTreeMap<String, Secret<String>>,
+    /// Users without a password here may use that of their SCRAM credential.
+    accepts_scram_users: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the option klamm.credentials takes only \"scram\"")]
+pub struct InvalidCredentialsOption;
+
+/// The mechanism whose credentials `klamm.credentials="scram"` uses.
+pub const SCRAM: scram::Mechanism = scram::Mechanism::Sha512;
 
 const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const USER_PREFIX: &str = "user_";
@@ -52,31 +63,58 @@ impl Message {
     pub fn write(&self) -> String {
         format!("{}\0{}\0{}", self.authorization_id, self.user, self.password.expose())
     }
-}
 
-impl Users {
-    /// Reads the options `user_NAME="password"`. As in Kafka, other login modules define no users.
-    #[must_use]
-    pub fn from_login_module(module: &LoginModule) -> Self {
-        let options = module.options.iter().filter(|_| module.class == MODULE);
-        let users = options.filter_map(|(name, password)| {
-            Some((name.strip_prefix(USER_PREFIX)?.to_owned(), password.clone()))
-        });
-        Self(users.collect())
+    /// Checks the password with the user's credential for [`SCRAM`]. This takes milliseconds, also for a user without a credential.
+    pub fn authenticate_with(
+        &self,
+        credential: Option<&scram::Credential>,
+    ) -> Result<(), AuthenticationError> {
+        let absent = (self.user.as_bytes(), *scram::Mechanism::ITERATIONS.start());
+        let (salt, iterations) = credential.map_or(absent, |one| (one.salt.expose(), one.iterations));
+        let salted = std::hint::black_box(SCRAM.salted_password(self.password.expose(), salt, iterations));
+        self.conclude(credential.is_some_and(|credential| credential.matches(SCRAM, &salted)))
     }
 
-    /// Checks name and password. The time does not depend on whether the user exists.
-    pub fn authenticate(&self, message: &Message) -> Result<(), AuthenticationError> {
-        let known = self.0.get(&message.user);
-        let password = known.unwrap_or(&message.password);
-        if !password.matches(message.password.expose().as_bytes()) || known.is_none() {
+    fn conclude(&self, is_password_right: bool) -> Result<(), AuthenticationError> {
+        if !is_password_right {
             return Err(AuthenticationError::public("Authentication failed: wrong user name or password"));
         }
-        if !message.authorization_id.is_empty() && message.authorization_id != message.user {
+        if !self.authorization_id.is_empty() && self.authorization_id != self.user {
             return Err(AuthenticationError::public(
                 "Authentication failed: the authorization id differs from the name of the user",
             ));
         }
         Ok(())
+    }
+}
+
+impl Users {
+    /// Reads the options `user_NAME="password"` and `klamm.credentials`. As in Kafka, other login modules define no users.
+    pub fn from_login_module(module: &LoginModule) -> Result<Self, InvalidCredentialsOption> {
+        if module.class != MODULE {
+            return Ok(Self::default());
+        }
+        let accepts_scram_users = match module.option("klamm.credentials") {
+            None => false,
+            Some("scram") => true,
+            Some(_) => return Err(InvalidCredentialsOption),
+        };
+        let passwords = module.options.iter().filter_map(|(name, password)| {
+            Some((name.strip_prefix(USER_PREFIX)?.to_owned(), password.clone()))
+        });
+        Ok(Self { passwords: passwords.collect(), accepts_scram_users })
+    }
+
+    /// Returns true if the user's password must be checked with [`Message::authenticate_with`].
+    #[must_use]
+    pub fn needs_credential(&self, user: &str) -> bool {
+        self.accepts_scram_users && !self.passwords.contains_key(user)
+    }
+
+    /// Checks name and password. The time does not depend on whether the user exists.
+    pub fn authenticate(&self, message: &Message) -> Result<(), AuthenticationError> {
+        let known = self.passwords.get(&message.user);
+        let password = known.unwrap_or(&message.password);
+        message.conclude(password.matches(message.password.expose().as_bytes()) && known.is_some())
     }
 }

@@ -3,7 +3,7 @@ use super::*;
 fn check(message: &str, expected: Result<&str, &str>) {
     let line =
         format!("{MODULE} required username=\"admin\" password=\"x\" user_alice=\"a b\" user_grün=\"ß\";");
-    let users = Users::from_login_module(&LoginModule::parse(&line).unwrap());
+    let users = Users::from_login_module(&LoginModule::parse(&line).unwrap()).unwrap();
     let result = Message::parse(message.as_bytes()).and_then(|message| {
         users.authenticate(&message)?;
         Ok(message.user)
@@ -46,7 +46,7 @@ fn incomplete_messages_are_refused() {
 #[test]
 fn other_login_modules_define_no_users() {
     let module = LoginModule::parse("a.OtherLoginModule required user_alice=\"a\";").unwrap();
-    assert_eq!(Users::from_login_module(&module), Users::default());
+    assert_eq!(Users::from_login_module(&module), Ok(Users::default()));
 }
 
 #[test]

@@ -51,6 +51,11 @@ impl Credential {
             iterations,
         })
     }
+
+    /// Returns true if the keys were computed from this salted password.
+    pub(crate) fn matches(&self, mechanism: Mechanism, salted_password: &[u8]) -> bool {
+        self.stored_key.matches(&mechanism.stored_key(&mechanism.client_key(salted_password)))
+    }
 }
 
 fn check(iterations: i32) -> Result<(), UnacceptableCredential> {

@@ -65,7 +65,7 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         Any,
         "Login module with the users of PLAIN, and with the user name of this broker for connections to other brokers. Set it for a mechanism of a listener: listener.name.NAME.plain.sasl.jaas.config.",
     )
-    .per_listener(),
+    .listener_wide(),
     text(
         "sasl.mechanism.controller.protocol",
         "GSSAPI",
