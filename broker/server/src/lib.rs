@@ -50,6 +50,7 @@ mod unreachable_leaders;
 
 #[cfg(feature = "program")]
 pub use client_settings::ClientSettings;
+#[cfg(feature = "program")]
 pub use config::parse_properties;
 pub use host_info::HostInfo;
 pub use running::Running;
