@@ -1,18 +1,14 @@
 //! The settings of a client in Kafka's form (`client.properties`): how it connects and authenticates.
 
 use crate::{
+    client_tls::connector,
     config::parse_properties,
     session::{Options, parse_login, parse_mechanism},
-    tls::{SslSettings, Stores, TlsError, ssl_client_config},
 };
 use klamm_client::{Login, TlsConnector};
-use klamm_metadata::config::{Layers, Values, broker_def};
-use klamm_types::{SecurityProtocol, Str};
+use klamm_types::SecurityProtocol;
 use klamm_world::Disk;
-use std::{collections::BTreeMap, sync::Arc};
-
-/// The authorities that Debian and most other distributions trust, in place of Java's own.
-const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
+use std::collections::BTreeMap;
 
 /// The connection that a client needs.
 #[derive(Clone, Default)]
@@ -43,29 +39,6 @@ fn login(pairs: &BTreeMap<String, String>) -> Result<Login, String> {
     let name = pairs.get("sasl.mechanism").map_or("GSSAPI", String::as_str).trim();
     let mechanism = parse_mechanism("sasl.mechanism", name)?;
     parse_login(mechanism, Options::Client(pairs))
-}
-
-fn connector(pairs: &BTreeMap<String, String>, disk: &dyn Disk) -> Result<TlsConnector, String> {
-    let mut file = Values::new();
-    for (name, value) in pairs.iter().filter(|(name, _)| name.starts_with("ssl.")) {
-        if let Ok(definition) = broker_def(name) {
-            definition.check(value).map_err(|error| error.to_string())?;
-            file.insert(Str::from(name.as_str()), Str::from(value.as_str()));
-        }
-    }
-    if !["ssl.truststore.location", "ssl.truststore.certificates"].iter().any(|name| file.contains_key(*name))
-    {
-        file.insert(Str::from_static("ssl.truststore.type"), Str::from_static("PEM"));
-        file.insert(Str::from_static("ssl.truststore.location"), Str::from_static(SYSTEM_AUTHORITIES));
-    }
-    let none = Values::new();
-    let ssl = SslSettings::of(Layers { broker: &none, all_brokers: &none, file: &file }, "CLIENT");
-    let made = Stores::read(disk, &ssl).and_then(|stores| ssl_client_config(&ssl, &stores));
-    let config = made.map_err(|error| match error {
-        TlsError::Listener { reason, .. } => reason,
-        other => other.to_string(),
-    })?;
-    Ok(TlsConnector::new(Arc::new(config)))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ mod certificates;
 mod client_quotas;
 #[cfg(feature = "program")]
 mod client_settings;
+mod client_tls;
 mod compaction;
 #[cfg(feature = "program")]
 mod config;

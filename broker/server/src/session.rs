@@ -4,6 +4,7 @@
 
 mod exchange;
 mod logins;
+mod oauth;
 mod options;
 mod plain;
 mod settings;

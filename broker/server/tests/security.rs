@@ -2,20 +2,32 @@
 
 #[expect(dead_code, reason = "this test has its own client")]
 mod alone;
+#[path = "security/clock.rs"]
+mod clock;
+#[path = "security/issuer.rs"]
+mod issuer;
+#[path = "security/oauth.rs"]
+mod oauth;
 #[path = "security/passwords.rs"]
 mod passwords;
 
 use alone::{Home, SOON};
+use clock::AdjustableClock;
 use klamm_client::{Client, ClientError, Connection, Login, Mechanism, NewTopic};
+use klamm_metadata::config::Settings;
 use klamm_protocol::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, ErrorCode,
     alter_user_scram_credentials_request::ScramCredentialUpsertion, create_acls_request::AclCreation,
 };
 use klamm_security::scram;
-use klamm_server::Running;
-use klamm_types::{Bytes, Str};
+use klamm_server::{ClientSettings, Running, session::ListenerAuthentication};
+use klamm_types::{Bytes, SecurityProtocol, Str};
 use klamm_world::{World, real};
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 const SETTINGS: &[(&str, &str)] = &[
     ("listeners", "PLAINTEXT://127.0.0.1:0,CLIENTS://127.0.0.1:0"),
@@ -29,12 +41,16 @@ const SETTINGS: &[(&str, &str)] = &[
     ("super.users", "User:admin;User:ANONYMOUS"),
     ("connection.failed.authentication.delay.ms", "1"),
     ("sasl.server.max.receive.size", "1000"),
+    // tests move the clock forward
+    ("broker.session.timeout.ms", "2000000000"),
+    ("connections.max.idle.ms", "2000000000"),
 ];
 
 struct Broker {
     world: World,
     running: Running,
-    _home: Home,
+    clock: Arc<AdjustableClock>,
+    home: Home,
 }
 
 impl Broker {
@@ -44,8 +60,10 @@ impl Broker {
 
     async fn start_with(name: &str, more: &[(&str, &str)]) -> Self {
         let (world, home) = (real::world(), Home::new(name, &[SETTINGS, more].concat()));
+        let clock = AdjustableClock::new(world.clock);
+        let world = World { clock: clock.clone(), ..world };
         let running = home.start(world.clone()).await;
-        Self { world, running, _home: home }
+        Self { world, running, clock, home }
     }
 
     /// A super user on the listener without SASL.
@@ -85,6 +103,30 @@ impl Broker {
 
 fn plain(user: &str, password: &str) -> Login {
     Login::password(Mechanism::Plain, user, password)
+}
+
+/// Reads the login of a `client.properties` with these lines.
+fn login_of(lines: &str) -> Login {
+    let file = format!("security.protocol=SASL_PLAINTEXT\n{lines}");
+    let settings = ClientSettings::parse(file.as_bytes(), real::world().disk.as_ref());
+    settings.expect("the file is valid").login.expect("the protocol has SASL")
+}
+
+/// Waits until a condition holds.
+async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let deadline = Instant::now() + SOON;
+    while !condition().await {
+        assert!(Instant::now() < deadline, "{what}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// Returns the reason why a listener with SASL cannot have these settings.
+fn settings_error(settings: &[(&str, &str)]) -> String {
+    let settings = Settings::new([settings, &[("node.id", "1")]].concat()).expect("each setting is valid");
+    let made =
+        ListenerAuthentication::of(&real::world(), settings.layers(), "A", SecurityProtocol::SaslPlaintext);
+    made.err().map(|error| error.to_string()).unwrap_or_default()
 }
 
 fn topic(name: &str) -> NewTopic {

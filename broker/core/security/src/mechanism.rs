@@ -1,21 +1,23 @@
-//! The SASL mechanisms for names and passwords.
+//! The SASL mechanisms.
 
-use crate::{plain, scram};
+use crate::{oauth, plain, scram};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mechanism {
     Plain,
     Scram(scram::Mechanism),
+    OAuthBearer,
 }
 
 impl Mechanism {
     /// The mechanism with this name in Kafka's `sasl.mechanism`.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        if name == plain::MECHANISM {
-            return Some(Mechanism::Plain);
+        match name {
+            plain::MECHANISM => Some(Mechanism::Plain),
+            oauth::MECHANISM => Some(Mechanism::OAuthBearer),
+            _ => scram::Mechanism::from_name(name).map(Mechanism::Scram),
         }
-        scram::Mechanism::from_name(name).map(Mechanism::Scram)
     }
 
     #[must_use]
@@ -23,6 +25,7 @@ impl Mechanism {
         match self {
             Mechanism::Plain => plain::MECHANISM,
             Mechanism::Scram(mechanism) => mechanism.name(),
+            Mechanism::OAuthBearer => oauth::MECHANISM,
         }
     }
 }

@@ -1,18 +1,20 @@
 //! The mechanisms of a listener, and the messages that a client exchanges with the broker.
 
-use super::{options::Options, plain::PlainServer, workers::Workers};
+use super::{oauth::OAuthServer, options::Options, plain::PlainServer, workers::Workers};
 use crate::broker::Broker;
 use klamm_security::{
-    AuthenticationError, Mechanism, Principal,
+    AuthenticationError, Mechanism, Principal, oauth,
     scram::{self, ClientFirst, nonce},
 };
 use klamm_types::Str;
+use klamm_world::World;
 use std::{sync::Arc, time::Duration};
 
 /// A mechanism with the state that the connections of a listener share.
 pub(super) enum Server {
     Plain(Arc<PlainServer>),
     Scram(scram::Mechanism),
+    OAuth(Arc<OAuthServer>),
 }
 
 /// An exchange that waits for the next message of the client.
@@ -20,6 +22,7 @@ pub(super) enum Exchange {
     Plain(Arc<PlainServer>),
     ScramFirst(scram::Mechanism),
     ScramFinal(Box<scram::Exchange>, Identity),
+    OAuth(Arc<OAuthServer>, oauth::Exchange),
 }
 
 /// The result of a login.
@@ -42,10 +45,16 @@ impl Identity {
 }
 
 impl Server {
-    pub fn new(listener: &str, mechanism: Mechanism, options: Options<'_>) -> Result<Self, String> {
+    pub fn new(
+        world: &World,
+        listener: &str,
+        mechanism: Mechanism,
+        options: Options<'_>,
+    ) -> Result<Self, String> {
         Ok(match mechanism {
             Mechanism::Plain => Server::Plain(Arc::new(PlainServer::new(listener, options)?)),
             Mechanism::Scram(mechanism) => Server::Scram(mechanism),
+            Mechanism::OAuthBearer => Server::OAuth(Arc::new(OAuthServer::new(world, options)?)),
         })
     }
 
@@ -53,6 +62,7 @@ impl Server {
         match self {
             Server::Plain(server) => Exchange::Plain(Arc::clone(server)),
             Server::Scram(mechanism) => Exchange::ScramFirst(*mechanism),
+            Server::OAuth(server) => Exchange::OAuth(Arc::clone(server), oauth::Exchange::default()),
         }
     }
 }
@@ -69,6 +79,7 @@ impl Exchange {
                 let user = server.authenticate(broker, workers, message).await?;
                 Ok(Step::Done(Identity::user(&user), Vec::new()))
             }
+            Exchange::OAuth(server, exchange) => server.handle(exchange, workers, message).await,
             Exchange::ScramFirst(mechanism) => {
                 let client = ClientFirst::parse(message)?;
                 let image = broker.metadata.image();

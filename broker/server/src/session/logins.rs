@@ -1,6 +1,9 @@
 //! The credentials with which this process authenticates: as a node at other nodes, or as a client.
 
-use super::options::{JAAS, Options, parse_mechanism};
+use super::{
+    oauth::OAuthClient,
+    options::{JAAS, Options, parse_mechanism},
+};
 use klamm_client::Login;
 use klamm_metadata::config::{Layers, Settings, elements};
 use klamm_security::Mechanism;
@@ -12,16 +15,20 @@ use std::sync::{Mutex, PoisonError};
 /// # Errors
 /// The reason, without the password.
 pub fn parse_login(mechanism: Mechanism, options: Options<'_>) -> Result<Login, String> {
+    match mechanism {
+        Mechanism::Plain | Mechanism::Scram(_) => password_login(mechanism, options),
+        Mechanism::OAuthBearer => OAuthClient::new(options).map(Login::new),
+    }
+}
+
+fn password_login(mechanism: Mechanism, options: Options<'_>) -> Result<Login, String> {
     let module = options.login_module()?;
     let option =
         |name: &str| module.option(name).ok_or_else(|| options.error(JAAS, format!("{name} is missing")));
+    let (user, password) = (option("username")?, option("password")?);
     Ok(match mechanism {
-        Mechanism::Scram(scram) if module.flag("tokenauth") => {
-            Login::delegation_token(scram, option("username")?, option("password")?)
-        }
-        Mechanism::Plain | Mechanism::Scram(_) => {
-            Login::password(mechanism, option("username")?, option("password")?)
-        }
+        Mechanism::Scram(scram) if module.flag("tokenauth") => Login::delegation_token(scram, user, password),
+        _ => Login::password(mechanism, user, password),
     })
 }
 

@@ -44,6 +44,11 @@ impl Options<'_> {
         LoginModule::parse(&line).map_err(|error| self.error(JAAS, error))
     }
 
+    /// The login module, or one without options if none is set.
+    pub(super) fn optional_login_module(self) -> Result<LoginModule, String> {
+        self.get(JAAS).map_or_else(|| Ok(LoginModule::default()), |_| self.login_module())
+    }
+
     pub(super) fn error(self, name: &str, reason: impl Display) -> String {
         format!("{}: {reason}", self.full_name(name))
     }
@@ -64,6 +69,6 @@ impl Options<'_> {
 /// The reason.
 pub fn parse_mechanism(setting: &str, name: &str) -> Result<Mechanism, String> {
     Mechanism::from_name(name).ok_or_else(|| {
-        format!("{setting}: {name} is not supported; use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+        format!("{setting}: {name} is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
     })
 }

@@ -84,7 +84,7 @@ impl SaslListener {
         for name in elements(&layers.listener_value(listener, setting).unwrap_or_default()) {
             let mechanism = parse_mechanism(setting, name)?;
             let options = Options::Listener { layers, listener, mechanism };
-            let server = Server::new(listener, mechanism, options)?;
+            let server = Server::new(world, listener, mechanism, options)?;
             offers.insert(
                 mechanism,
                 Offer { server, session_max: options.duration("connections.max.reauth.ms") },

@@ -20,7 +20,7 @@ pub enum Answer {
 }
 
 /// The message that confirms an error.
-const CONFIRMATION: &[u8] = b"\x01";
+pub const CONFIRMATION: &[u8] = b"\x01";
 
 impl Exchange {
     /// Answers a message. `validate` receives the token.
@@ -29,7 +29,8 @@ impl Exchange {
         message: &[u8],
         validate: impl FnOnce(&str) -> Result<Token, InvalidToken>,
     ) -> Result<Answer, AuthenticationError> {
-        if let Some(error) = self.error.take().filter(|_| message == CONFIRMATION) {
+        // any message ends the exchange, so that a connection can try one token only
+        if let Some(error) = self.error.take() {
             return Err(AuthenticationError::public(error));
         }
         let message = Message::parse(message)?;

@@ -1,5 +1,6 @@
 //! OAUTHBEARER (RFC 7628): the client sends a JSON Web Token.
 
+mod client;
 mod exchange;
 mod keys;
 mod message;
@@ -9,7 +10,8 @@ mod token;
 mod unsecured;
 mod validator;
 
-pub use exchange::{Answer, Exchange};
+pub use client::{Grant, TokenRequest, UnsecuredClaims, refusal_code};
+pub use exchange::{Answer, CONFIRMATION, Exchange};
 pub use keys::{InvalidKeySet, KeySet};
 pub use message::Message;
 pub use token::{InvalidToken, Token};

@@ -2,6 +2,7 @@
 
 mod coordination;
 mod network;
+mod oauth;
 mod security;
 mod storage;
 mod tls;
@@ -18,6 +19,7 @@ pub fn definitions() -> impl Iterator<Item = &'static ConfigDef> + Clone {
         network::NETWORK,
         tls::TLS,
         security::SECURITY,
+        oauth::OAUTH,
         coordination::GROUPS,
         coordination::QUORUM,
     ];

@@ -42,7 +42,7 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         "sasl.enabled.mechanisms",
         "GSSAPI",
         OneOf(MECHANISMS),
-        "SASL mechanisms of the listener. Klamm has PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512.",
+        "SASL mechanisms of the listener.",
     )
     .per_listener(),
     int("controller.quota.window.num", "11", From(1), "Number of samples for controller_mutation_rate."),

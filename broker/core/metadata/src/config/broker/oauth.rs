@@ -1,0 +1,48 @@
+//! Settings of the SASL mechanism OAUTHBEARER.
+
+use super::{
+    super::{
+        ConfigDef, Kind,
+        ValidValues::Any,
+        definition::{double, int, list, long, text, unset, unused},
+    },
+    NO_CLASSES,
+};
+
+const ON_DEMAND: &str = "Klamm requests a token when a login needs one";
+
+const LOGIN_HANDLERS: &[&str] = &[
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
+    "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+];
+
+const SERVER_HANDLERS: &[&str] = &[
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+    "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+];
+
+pub(super) const OAUTH: &[ConfigDef] = &[
+unset("sasl.login.callback.handler.class", Kind::Class, Any, "Kafka needs it for sasl.oauthbearer.token.endpoint.url.").only(LOGIN_HANDLERS, NO_CLASSES).per_listener(),
+unset("sasl.server.callback.handler.class", Kind::Class, Any, "Requires signed tokens, and therefore sasl.oauthbearer.jwks.endpoint.url.").only(SERVER_HANDLERS, NO_CLASSES).per_listener(),
+unset("sasl.login.connect.timeout.ms", Kind::Int, Any, "Longest wait for a connection to the issuer of OAuth tokens. Without a value it is 10 s.").per_listener(),
+unset("sasl.login.read.timeout.ms", Kind::Int, Any, "Longest wait for a response of the issuer of OAuth tokens. Without a value it is 10 s.").per_listener(),
+double("sasl.login.refresh.window.factor", "0.8", Any, "Part of the lifetime of this broker's OAuth token after which it requests a new one.").per_listener(),
+unset("sasl.oauthbearer.client.credentials.client.id", Kind::String, Any, "Client id of this broker at the token endpoint, in place of the option clientId of the login module.").per_listener(),
+unset("sasl.oauthbearer.client.credentials.client.secret", Kind::Password, Any, "Secret of this broker at the token endpoint, in place of the option clientSecret of the login module.").per_listener(),
+int("sasl.oauthbearer.clock.skew.seconds", "30", Any, "Accepted difference between the issuer's clock and that of the broker.").per_listener(),
+list("sasl.oauthbearer.expected.audience", "", Any, "A token must have one of these audiences. Without any, tokens with an audience are refused.").per_listener(),
+unset("sasl.oauthbearer.expected.issuer", Kind::String, Any, "A token must have this issuer.").per_listener(),
+long("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", Any, "Interval between two requests for the issuer's keys. A token with an unknown key causes a request at once.").per_listener(),
+long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "10000", Any, "Longest pause after a failed request for the issuer's keys.").per_listener(),
+long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "100", Any, "First pause after a failed request for the issuer's keys. It doubles after each failure.").per_listener(),
+unset("sasl.oauthbearer.jwks.endpoint.url", Kind::String, Any, "The https:, http: or file: URL of the keys that sign tokens (JSON Web Key Set).").per_listener(),
+unset("sasl.oauthbearer.scope", Kind::String, Any, "Scope that this broker requests for its own token.").per_listener(),
+text("sasl.oauthbearer.scope.claim.name", "scope", Any, "Claim with the scopes of a token.").per_listener(),
+text("sasl.oauthbearer.sub.claim.name", "sub", Any, "Claim with the name of the user.").per_listener(),
+unset("sasl.oauthbearer.token.endpoint.url", Kind::String, Any, "The https: or http: URL at which this broker gets its token for other nodes, or the file: URL of a token.").per_listener(),
+unused("sasl.login.refresh.buffer.seconds", Kind::Short, Some("300"), Any, ON_DEMAND).per_listener(),
+unused("sasl.login.refresh.min.period.seconds", Kind::Short, Some("60"), Any, ON_DEMAND).per_listener(),
+unused("sasl.login.refresh.window.jitter", Kind::Double, Some("0.05"), Any, ON_DEMAND).per_listener(),
+unused("sasl.login.retry.backoff.max.ms", Kind::Long, Some("10000"), Any, ON_DEMAND).per_listener(),
+unused("sasl.login.retry.backoff.ms", Kind::Long, Some("100"), Any, ON_DEMAND).per_listener(),
+];

@@ -1,0 +1,106 @@
+//! The issuer's public keys. A task reads them again periodically, and when a token names an unknown key.
+
+use super::endpoint::{Endpoint, read_text};
+use crate::session::Options;
+use klamm_security::oauth::KeySet;
+use klamm_world::World;
+use std::{sync::Arc, time::Duration};
+use tokio::sync::{Notify, watch};
+
+/// The shortest time between two successful requests. Without it, clients with unknown keys could flood the issuer.
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// The longest time between two reads of a file.
+const FILE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The longest wait of a login for new keys.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+pub struct IssuerKeys {
+    keys: watch::Receiver<Arc<KeySet>>,
+    wanted: Arc<Notify>,
+}
+
+struct Refresher {
+    world: World,
+    endpoint: Endpoint,
+    keys: watch::Sender<Arc<KeySet>>,
+    wanted: Arc<Notify>,
+    interval: Duration,
+    backoff: Duration,
+    backoff_max: Duration,
+}
+
+impl IssuerKeys {
+    /// Starts the task, which ends with this value. A file must be valid now. A server may be away, since other clients need the broker.
+    pub fn start(world: &World, endpoint: Endpoint, options: Options<'_>) -> Result<Self, String> {
+        let duration = |name| options.duration(name).unwrap_or(INTERVAL_MIN);
+        let (mut first, mut interval) =
+            (Arc::default(), duration("sasl.oauthbearer.jwks.endpoint.refresh.ms"));
+        if let Some(path) = endpoint.file() {
+            first = parse(
+                &endpoint,
+                &read_text(world.disk.as_ref(), path).map_err(|error| endpoint.error(error))?,
+            )?;
+            interval = interval.min(FILE_INTERVAL);
+        }
+        let ((sender, keys), wanted) = (watch::channel(first), Arc::new(Notify::new()));
+        let refresher = Refresher {
+            world: world.clone(),
+            endpoint,
+            keys: sender,
+            wanted: Arc::clone(&wanted),
+            interval,
+            backoff: duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
+            backoff_max: duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+        };
+        let task = async move {
+            tokio::select! {
+                biased;
+                () = refresher.keys.closed() => {}
+                () = refresher.run() => {}
+            }
+        };
+        world.spawn.spawn("issuer keys", Box::pin(task));
+        Ok(Self { keys, wanted })
+    }
+
+    pub fn present(&self) -> Arc<KeySet> {
+        Arc::clone(&self.keys.borrow())
+    }
+
+    /// Requests the keys again, and waits for the end of the next attempt.
+    pub async fn refresh(&self, world: &World) {
+        let mut keys = self.keys.clone();
+        keys.mark_unchanged();
+        self.wanted.notify_one();
+        let _ = world.deadline(world.clock.now().mono.plus(WAIT_MAX), keys.changed()).await;
+    }
+}
+
+impl Refresher {
+    async fn run(&self) {
+        let (world, mut backoff) = (&self.world, self.backoff);
+        loop {
+            match self.endpoint.fetch(world, None).await.and_then(|text| parse(&self.endpoint, &text)) {
+                Ok(keys) => {
+                    self.keys.send_replace(keys);
+                    backoff = self.backoff;
+                    let next = world.clock.now().mono.plus(self.interval);
+                    world.sleep(INTERVAL_MIN.min(self.interval)).await;
+                    let _ = world.deadline(next, self.wanted.notified()).await;
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "the issuer's keys cannot be read; the present ones stay in use");
+                    self.keys.send_modify(|_| {}); // ends the wait of logins
+                    world.sleep(backoff).await;
+                    backoff = backoff.saturating_mul(2).min(self.backoff_max);
+                }
+            }
+        }
+    }
+}
+
+fn parse(endpoint: &Endpoint, text: &str) -> Result<Arc<KeySet>, String> {
+    KeySet::parse(text).map(Arc::new).map_err(|error| endpoint.error(error))
+}
