@@ -3,8 +3,13 @@
 
 use crate::{
     broker::Broker,
+    controller::Decision,
     directory_reports,
     shard::{Checkpoints, Shard},
+};
+use klamm_metadata::{
+    Image,
+    decide::{TokenRules, remove_expired_tokens},
 };
 use klamm_net::ShutdownSignal;
 use klamm_storage::{Checkpoint, Device, FlushDepth, FlushWork, StorageError, flush_round, pick_for_round};
@@ -55,6 +60,22 @@ pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
         every(broker, shutdown, "directories", DIRECTORY_CHECK, directory_reports::report_changed);
     }
     every(broker, shutdown, "log starts", log_starts, |broker| checkpoint(broker, Checkpoint::LogStarts));
+    if TokenRules::of(&broker.node.settings).is_ok() {
+        let interval = millis("delegation.token.expiry.check.interval.ms", 3_600_000);
+        every(broker, shutdown, "delegation tokens", interval, expire_tokens);
+    }
+}
+
+/// Removes expired delegation tokens if this node is the active controller.
+async fn expire_tokens(broker: Arc<Broker>) {
+    let now = broker.node.world.clock.now().wall;
+    let remove = move |image: &Image| {
+        let records = remove_expired_tokens(image, now);
+        Decision { answer: records.len(), records }
+    };
+    while let Ok(count @ 1..) = broker.controller.decide(remove).await {
+        tracing::info!(count, "expired delegation tokens are removed");
+    }
 }
 
 fn every<W, F>(

@@ -7,6 +7,7 @@ mod logins;
 mod oauth;
 mod options;
 mod plain;
+mod scram;
 mod settings;
 mod workers;
 
@@ -24,11 +25,13 @@ use klamm_types::{Mono, Str};
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 /// A client, as the authorizer sees it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Client {
     pub principal: Principal,
     /// The address as ACLs have it.
     pub host: Str,
+    /// The client has logged in with a delegation token.
+    pub has_token: bool,
 }
 
 pub struct Session {
@@ -70,7 +73,7 @@ pub struct Progress {
 impl Client {
     #[must_use]
     pub fn new(principal: Principal, address: IpAddr) -> Self {
-        Self { principal, host: Str::from(host_of(address)) }
+        Self { principal, host: Str::from(host_of(address)), has_token: false }
     }
 
     /// Returns true for this broker itself and for members of the cluster. They need no ACLs.
@@ -165,10 +168,12 @@ impl Session {
                         "the user cannot change during re-authentication",
                     )));
                 }
-                let lifetime =
-                    [sasl.offers[&mechanism].session_max, identity.lifetime].into_iter().flatten().min();
-                self.expires = lifetime.map(|lifetime| broker.node.now().plus(lifetime));
+                let now = broker.node.now();
+                let session_end = sasl.offers[&mechanism].session_max.map(|max| now.plus(max));
+                self.expires = [session_end, identity.expires].into_iter().flatten().min();
+                let lifetime = self.expires.map(|expires| expires.since(now).max(Duration::from_millis(1)));
                 self.client.principal = login.principal.clone();
+                self.client.has_token = identity.has_token;
                 self.state = State::Authenticated(Some(login));
                 Ok(Progress { message, lifetime: lifetime.unwrap_or_default() })
             }

@@ -11,6 +11,8 @@ mod cluster;
 mod groups;
 #[path = "permissions/records.rs"]
 mod records;
+#[path = "permissions/tokens.rs"]
+mod tokens;
 #[path = "permissions/topics.rs"]
 mod topics;
 
@@ -41,10 +43,11 @@ const SETTINGS: &[(&str, &str)] = &[
     ("listener.name.clients.sasl.enabled.mechanisms", "PLAIN"),
     (
         "listener.name.clients.plain.sasl.jaas.config",
-        "org.apache.kafka.common.security.plain.PlainLoginModule required user_ann=\"secret\";",
+        "org.apache.kafka.common.security.plain.PlainLoginModule required user_ann=secret user_bob=secret;",
     ),
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("super.users", "User:ANONYMOUS"),
+    ("delegation.token.secret.key", "key"),
 ];
 
 /// The APIs that authenticate a client. `security.rs` tests them.
@@ -98,7 +101,7 @@ impl Rows {
         let (world, home) = (real::world(), Home::new("permissions", SETTINGS));
         let running = home.start(world.clone()).await;
         let admin = alone::client(&world, running.addresses["PLAINTEXT"]);
-        let ann = log_in(&world, &running).await;
+        let ann = log_in(&world, &running, "ann").await;
         Self { running, admin, ann, checked: BTreeSet::new(), failures: Vec::new(), _home: home }
     }
 
@@ -240,20 +243,27 @@ impl Rows {
     }
 }
 
-async fn log_in(world: &World, running: &Running) -> Connection {
+async fn log_in(world: &World, running: &Running, user: &str) -> Connection {
     let address = running.addresses["CLIENTS"];
     let (host, port) = (address.ip().to_string(), address.port());
-    let opened = Connection::open(world, (&host, port), None, Str::from("ann"), SOON).await;
+    let opened = Connection::open(world, (&host, port), None, Str::from(user), SOON).await;
     let mut connection = opened.expect("the broker listens");
-    let login = Login::password(Mechanism::Plain, "ann", "secret");
+    let login = Login::password(Mechanism::Plain, user, "secret");
     connection.log_in(&login).await.expect("the password is right");
     connection
 }
 
 /// All permissions except the given ones.
 fn all_but(denied: &[Need]) -> Vec<(Need, Permission)> {
-    use ResourceType::{Cluster, Group, Topic, TransactionalId};
-    let everything = [(Cluster, CLUSTER_NAME), (Group, "*"), (Topic, "*"), (TransactionalId, "*")];
+    use ResourceType::{Cluster, DelegationToken, Group, Topic, TransactionalId, User};
+    let everything = [
+        (Cluster, CLUSTER_NAME),
+        (Group, "*"),
+        (Topic, "*"),
+        (TransactionalId, "*"),
+        (DelegationToken, "*"),
+        (User, "*"),
+    ];
     let allowed = everything.map(|(kind, name)| (Need(Operation::All, kind, name), Permission::Allow));
     allowed.into_iter().chain(denied.iter().map(|need| (*need, Permission::Deny))).collect()
 }
@@ -263,6 +273,7 @@ fn error_of(kind: ResourceType) -> ErrorCode {
         ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
         ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
         ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+        ResourceType::User => ErrorCode::DelegationTokenAuthorizationFailed,
         _ => ErrorCode::ClusterAuthorizationFailed,
     }
 }
@@ -292,6 +303,7 @@ async fn each_api_needs_the_permissions_of_kafka() {
     topics::check(&mut rows).await;
     records::check(&mut rows).await;
     groups::check(&mut rows).await;
+    tokens::check(&mut rows).await;
     cluster::check(&mut rows).await;
     assert!(rows.failures.is_empty(), "{}", rows.failures.join("\n"));
     let served: BTreeSet<ApiKey> = Scope::Broker.served().map(|(key, _)| *key).collect();

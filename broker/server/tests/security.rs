@@ -10,6 +10,8 @@ mod issuer;
 mod oauth;
 #[path = "security/passwords.rs"]
 mod passwords;
+#[path = "security/tokens.rs"]
+mod tokens;
 
 use alone::{Home, SOON};
 use clock::AdjustableClock;

@@ -27,7 +27,7 @@ final class AdminChecks {
         on.check("admin describes log directories", this::logDirs);
         on.check("admin describes the metadata quorum", this::quorum);
         on.check("admin describes feature levels", this::features);
-        on.check("admin is told what the broker does not serve", this::notServed);
+        on.check("an anonymous admin gets no delegation tokens", this::anonymousTokens);
         on.check("a recreated topic has a new id and no records", this::recreated);
         on.check("300 partitions are created and listed", this::hundreds);
     }
@@ -219,9 +219,8 @@ final class AdminChecks {
         Checks.expect(features.supportedFeatures().containsKey("metadata.version"), "and supported");
     }
 
-    private void notServed() throws Exception {
-        Class<? extends Exception> expected = on.kafka ? UnsupportedByAuthenticationException.class : UnsupportedVersionException.class;
-        Checks.fails(expected, () -> on.admin().describeDelegationToken().delegationTokens().get());
+    private void anonymousTokens() throws Exception {
+        Checks.fails(UnsupportedByAuthenticationException.class, () -> on.admin().describeDelegationToken().delegationTokens().get());
     }
 
     private void recreated() throws Exception {

@@ -5,6 +5,7 @@
 //! errors.
 
 pub mod acl;
+pub mod delegation;
 pub mod jaas;
 mod mechanism;
 pub mod oauth;

@@ -175,7 +175,7 @@ async fn send_envelope<R: Request>(
         tracing::error!(api = R::KEY.name(), %error, "a request cannot be forwarded");
         Refused::new(ErrorCode::UnknownServerError, format!("{} cannot be forwarded: {error}", R::KEY.name()))
     };
-    let principal = principal(&call.client.principal).map_err(|e| fault(&e))?;
+    let principal = principal(&call.client).map_err(|e| fault(&e))?;
     let decided = call.broker.channel.ask_over(seen, deadline, async |connection| {
         let version = connection.version::<R>(call.version).map_err(AttemptError::from)?;
         let client_id = Some(call.client_id.clone());

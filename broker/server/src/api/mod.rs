@@ -57,7 +57,7 @@ macro_rules! served {
     (
         local { $($local:ident $local_versions:expr, $local_permission:tt => $handler:path;)* }
         forwarded { $($forwarded:ident $forwarded_versions:expr, $forwarded_permission:tt => $folder:ident::$file:ident;)* }
-        configs { $($configs:ident $configs_versions:expr => $configs_folder:ident::$configs_file:ident;)* }
+        checked_and_forwarded { $($checked:ident $checked_versions:expr, resources => $checked_folder:ident::$checked_file:ident;)* }
         quorum { $($quorum:ident $quorum_versions:expr => $quorum_handler:path;)* }
     ) => {
         /// The APIs with their versions. [`Scope::served`] selects those of a listener.
@@ -67,11 +67,11 @@ macro_rules! served {
             (ApiKey::SaslAuthenticate, 0..=2),
             $((ApiKey::$local, $local_versions),)*
             $((ApiKey::$forwarded, $forwarded_versions),)*
-            $((ApiKey::$configs, $configs_versions),)*
+            $((ApiKey::$checked, $checked_versions),)*
         ];
 
         /// The requests that the active controller decides. Other brokers forward them.
-        const FORWARDED: &[ApiKey] = &[$(ApiKey::$forwarded,)* $(ApiKey::$configs),*];
+        const FORWARDED: &[ApiKey] = &[$(ApiKey::$forwarded,)* $(ApiKey::$checked),*];
 
         /// The requests between the replicas of the metadata log. Only controller listeners serve them, to clients with the permission
         /// `ClusterAction`.
@@ -92,12 +92,12 @@ macro_rules! served {
                 $(ApiKey::$forwarded => {
                     forward::serve(call, frame, reservation, $folder::$file::decide, $folder::$file::error_response)
                 })*
-                // a broker refuses changes of another broker's settings before it forwards the others
-                $(ApiKey::$configs if call.scope == Scope::Broker => {
-                    serve(call, frame, reservation, $configs_folder::$configs_file::handle)
+                // a broker checks these requests before it forwards them
+                $(ApiKey::$checked if call.scope == Scope::Broker => {
+                    serve(call, frame, reservation, $checked_folder::$checked_file::handle)
                 })*
-                $(ApiKey::$configs => {
-                    use $configs_folder::$configs_file::{decide, error_response};
+                $(ApiKey::$checked => {
+                    use $checked_folder::$checked_file::{decide, error_response};
                     forward::serve(call, frame, reservation, decide, error_response)
                 })*
                 key => close(format!("the API {} is not served", key.name())),
@@ -122,8 +122,8 @@ macro_rules! served {
                     Err(ErrorCode::UnsupportedVersion)
                 }
                 $(ApiKey::$forwarded => envelope::decide(call, frame, $folder::$file::decide, $folder::$file::error_response).await,)*
-                $(ApiKey::$configs => {
-                    use $configs_folder::$configs_file::{decide, error_response};
+                $(ApiKey::$checked => {
+                    use $checked_folder::$checked_file::{decide, error_response};
                     envelope::decide(call, frame, decide, error_response).await
                 })*
                 _ => Err(ErrorCode::InvalidRequest),
@@ -164,6 +164,7 @@ served! {
         DescribeAcls 1..=3, (cluster Describe) => security::describe_acls::handle;
         DescribeClientQuotas 0..=1, (cluster DescribeConfigs) => security::describe_client_quotas::handle;
         DescribeUserScramCredentials 0..=0, (cluster Describe) => security::describe_user_scram_credentials::handle;
+        DescribeDelegationToken 1..=3, resources => security::describe_delegation_token::handle;
         AlterPartition 2..=3, (cluster ClusterAction) => controller::controller_requests::alter_partition;
         AllocateProducerIds 0..=0, (cluster ClusterAction) => controller::controller_requests::allocate_producer_ids;
         AssignReplicasToDirs 0..=0, (cluster ClusterAction) => controller::controller_requests::assign_replicas_to_dirs;
@@ -189,9 +190,12 @@ served! {
         AddRaftVoter 0..=1, (cluster Alter) => controller::add_raft_voter;
         RemoveRaftVoter 0..=0, (cluster Alter) => controller::remove_raft_voter;
     }
-    configs {
-        AlterConfigs 0..=2 => cluster::alter_configs;
-        IncrementalAlterConfigs 0..=1 => cluster::incremental_alter_configs;
+    checked_and_forwarded {
+        AlterConfigs 0..=2, resources => cluster::alter_configs;
+        IncrementalAlterConfigs 0..=1, resources => cluster::incremental_alter_configs;
+        CreateDelegationToken 1..=3, resources => security::create_delegation_token;
+        RenewDelegationToken 1..=2, resources => security::renew_delegation_token;
+        ExpireDelegationToken 1..=2, resources => security::expire_delegation_token;
     }
     quorum {
         Fetch 4..=18 => controller::raft::fetch;

@@ -2,13 +2,10 @@
 
 use super::{oauth::OAuthServer, options::Options, plain::PlainServer, workers::Workers};
 use crate::broker::Broker;
-use klamm_security::{
-    AuthenticationError, Mechanism, Principal, oauth,
-    scram::{self, ClientFirst, nonce},
-};
-use klamm_types::Str;
+use klamm_security::{AuthenticationError, Mechanism, Principal, oauth, scram};
+use klamm_types::Mono;
 use klamm_world::World;
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 /// A mechanism with the state that the connections of a listener share.
 pub(super) enum Server {
@@ -28,8 +25,10 @@ pub(super) enum Exchange {
 /// The result of a login.
 pub(super) struct Identity {
     pub principal: Principal,
-    /// The rest of the credential's life, if it ends.
-    pub lifetime: Option<Duration>,
+    /// The end of the credential.
+    pub expires: Option<Mono>,
+    /// The credential is a delegation token.
+    pub has_token: bool,
 }
 
 /// The state after a message of the client, with the message of the broker.
@@ -40,7 +39,7 @@ pub(super) enum Step {
 
 impl Identity {
     pub fn user(name: &str) -> Self {
-        Self { principal: Principal::user(name), lifetime: None }
+        Self { principal: Principal::user(name), expires: None, has_token: false }
     }
 }
 
@@ -80,18 +79,7 @@ impl Exchange {
                 Ok(Step::Done(Identity::user(&user), Vec::new()))
             }
             Exchange::OAuth(server, exchange) => server.handle(exchange, workers, message).await,
-            Exchange::ScramFirst(mechanism) => {
-                let client = ClientFirst::parse(message)?;
-                let image = broker.metadata.image();
-                let credential =
-                    image.security().scram_credential(&Str::from(client.user.as_str()), mechanism);
-                let credential = credential.filter(|_| !client.is_token).cloned();
-                let identity = Identity::user(&client.user);
-                let nonce = nonce(broker.node.world.uuid().0);
-                let (exchange, message) =
-                    scram::Exchange::start(mechanism, &client, credential.as_deref(), &nonce)?;
-                Ok(Step::Continue(Exchange::ScramFinal(Box::new(exchange), identity), message.into_bytes()))
-            }
+            Exchange::ScramFirst(mechanism) => super::scram::start(broker, workers, mechanism, message).await,
             Exchange::ScramFinal(exchange, identity) => {
                 Ok(Step::Done(identity, exchange.finish(message)?.into_bytes()))
             }

@@ -264,9 +264,9 @@ mod tests {
         );
         check(broker_def("num.io.threads"), "16", "");
         check(
-            broker_def("delegation.token.secret.key"),
+            broker_def("sasl.oauthbearer.assertion.private.key.passphrase"),
             "…",
-            "delegation.token.secret.key=[hidden] is not supported: Klamm has no delegation tokens yet; remove it",
+            "sasl.oauthbearer.assertion.private.key.passphrase=[hidden] is not supported: Klamm requests tokens with a client secret, or reads them from a file; remove it",
         );
         let selector = broker_def("replica.selector.class");
         check(selector.clone(), "org.apache.kafka.common.replica.RackAwareReplicaSelector", "");

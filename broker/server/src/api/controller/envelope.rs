@@ -40,17 +40,18 @@ pub fn open(call: &Call, request: EnvelopeRequest) -> Result<(Arc<Call>, Request
         tracing::warn!(peer = %call.peer.address, "the client address in an envelope is malformed: it must have 4 or 16 bytes");
         return Err(ErrorCode::InvalidRequest);
     };
-    let Some(principal) = request.request_principal.map_or(Some(Principal::anonymous()), parse_principal)
+    let anonymous = || Some(Client::new(Principal::anonymous(), address));
+    let Some(client) = request.request_principal.map_or_else(anonymous, |one| parse_client(one, address))
     else {
         return Err(ErrorCode::PrincipalDeserializationFailure);
     };
-    let has_quotas = call.broker.quotas.is_active() && !principal.is_member();
+    let has_quotas = call.broker.quotas.is_active() && !client.is_member();
     let address = SocketAddr::new(address, 0);
     let peer = Peer { address, identity: None, subject: None, ..Peer::clone(&call.peer) };
     let inner = Arc::new(Call {
         broker: Arc::clone(&call.broker),
         peer: Arc::new(peer),
-        client: Client::new(principal, address.ip()),
+        client,
         scope: Scope::Controller,
         version: frame.version,
         arrived: call.arrived,
@@ -99,21 +100,22 @@ pub fn unframed(frame: &[Chunk]) -> Bytes {
 }
 
 /// Encodes a client's principal as Kafka's default principal builder does: the version, then the principal.
-pub fn principal(principal: &Principal) -> Result<Bytes, klamm_protocol::EncodeError> {
+pub fn principal(client: &Client) -> Result<Bytes, klamm_protocol::EncodeError> {
     let principal = DefaultPrincipalData {
-        r#type: Str::from(principal.type_name()),
-        name: Str::from(principal.name()),
-        token_authenticated: false,
+        r#type: Str::from(client.principal.type_name()),
+        name: Str::from(client.principal.name()),
+        token_authenticated: client.has_token,
     };
     let mut bytes = PRINCIPAL_VERSION.to_be_bytes().to_vec();
     bytes.extend_from_slice(&principal.to_bytes(PRINCIPAL_VERSION)?);
     Ok(Bytes::from(bytes))
 }
 
-fn parse_principal(principal: Bytes) -> Option<Principal> {
+fn parse_client(principal: Bytes, address: IpAddr) -> Option<Client> {
     let version = i16::from_be_bytes(*principal.first_chunk()?);
     let principal = DefaultPrincipalData::from_bytes(principal.slice(size_of::<i16>()..), version).ok()?;
-    format!("{}:{}", principal.r#type, principal.name).parse().ok()
+    let client = Client::new(format!("{}:{}", principal.r#type, principal.name).parse().ok()?, address);
+    Some(Client { has_token: principal.token_authenticated, ..client })
 }
 
 pub fn octets(address: IpAddr) -> Bytes {
@@ -134,15 +136,16 @@ mod tests {
 
     #[test]
     fn principals_and_addresses_survive_encoding() {
-        for name in ["ANONYMOUS", "CN=ann,OU=a:b"] {
+        for (name, has_token) in [("ANONYMOUS", false), ("CN=ann,OU=a:b", true)] {
             for host in ["192.0.2.7", "2001:db8::7"] {
                 let host: IpAddr = host.parse().expect("the address is valid");
-                let client = Principal::user(name);
+                let client = Client { has_token, ..Client::new(Principal::user(name), host) };
                 let encoded = principal(&client).expect("the principal can be encoded");
-                assert_eq!(parse_principal(encoded), Some(client));
+                assert_eq!(parse_client(encoded, host), Some(client));
                 assert_eq!(address(&octets(host)), Some(host));
             }
         }
+        let parse_principal = |bytes| parse_client(bytes, IpAddr::from([192, 0, 2, 7]));
         assert_eq!(parse_principal(Bytes::from_static(b"\0\x09ab")), None, "an unknown version");
         assert_eq!(parse_principal(Bytes::from_static(b"\0")), None);
         assert_eq!(address(b"12345"), None);

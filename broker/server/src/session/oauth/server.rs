@@ -58,7 +58,10 @@ impl OAuthServer {
         }
         Ok(match received {
             (Answer::Accepted { token, .. }, _) => Step::Done(
-                Identity { lifetime: Some(self.lifetime(&token)), ..Identity::user(&token.user) },
+                Identity {
+                    expires: Some(self.world.clock.now().mono.plus(self.lifetime(&token))),
+                    ..Identity::user(&token.user)
+                },
                 Vec::new(),
             ),
             (Answer::Refused { error, reason }, exchange) => {
@@ -76,7 +79,7 @@ impl OAuthServer {
         }
     }
 
-    /// The rest of a token's life. A token that is valid only because of the clock skew gets a second, since zero means no limit.
+    /// The rest of a token's life. A token that is valid only because of the clock skew gets a second.
     fn lifetime(&self, token: &Token) -> Duration {
         let millis = token.expires_at.0.saturating_sub(self.world.clock.now().wall.0);
         Duration::from_millis(millis.max(1000).unsigned_abs())

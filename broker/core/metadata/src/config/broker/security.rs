@@ -38,6 +38,10 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         "Time after which a client must authenticate again on its connection. With 0 it never must. A mechanism can have its own value: listener.name.NAME.scram-sha-256.connections.max.reauth.ms.",
     )
     .per_listener(),
+    long("delegation.token.expiry.check.interval.ms", "3600000", From(1), "Interval between two removals of expired delegation tokens."),
+    long("delegation.token.expiry.time.ms", "86400000", From(1), "Time after which a delegation token must be renewed."),
+    long("delegation.token.max.lifetime.ms", "604800000", From(1), "Time after which a delegation token cannot be renewed any more."),
+    unset("delegation.token.secret.key", Kind::Password, Any, "Enables delegation tokens. All nodes need the same key."),
     list(
         "sasl.enabled.mechanisms",
         "GSSAPI",

@@ -10,7 +10,6 @@ use super::{
     METRICS, NO_AUTHORIZATION, NO_CLASSES,
 };
 
-const NO_TOKENS: &str = "Klamm has no delegation tokens yet";
 const NO_KERBEROS: &str = "Klamm has no Kerberos";
 const NO_ASSERTIONS: &str = "Klamm requests tokens with a client secret, or reads them from a file";
 
@@ -19,10 +18,6 @@ pub(super) const SECURITY: &[ConfigDef] = &[
     refused("client.quota.callback.class", Class, None, Any, NO_CLASSES),
     refused("config.providers", List, Some(""), Any, NO_CLASSES).cluster_wide(),
     refused("create.topic.policy.class.name", Class, None, Any, NO_CLASSES),
-    unused("delegation.token.expiry.check.interval.ms", Long, Some("3600000"), From(1), NO_TOKENS),
-    unused("delegation.token.expiry.time.ms", Long, Some("86400000"), From(1), NO_TOKENS),
-    unused("delegation.token.max.lifetime.ms", Long, Some("604800000"), From(1), NO_TOKENS),
-    refused("delegation.token.secret.key", Password, None, Any, NO_TOKENS),
     unused("kafka.metrics.polling.interval.secs", Int, Some("10"), From(1), METRICS),
     unused("kafka.metrics.reporters", List, Some(""), Any, METRICS),
     unused("metrics.num.samples", Int, Some("2"), From(1), METRICS),

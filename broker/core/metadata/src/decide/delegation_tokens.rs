@@ -1,0 +1,173 @@
+//! Creation, renewal and expiry of delegation tokens (KIP-48, KIP-373). Their responses have error codes without messages.
+
+use crate::{Image, Record, config::Settings};
+use klamm_protocol::{DelegationTokenRecord, ErrorCode, RemoveDelegationTokenRecord};
+use klamm_security::{Principal, delegation::TokenKey};
+use klamm_types::{Str, Wall};
+use std::time::Duration;
+
+/// The maximum number of tokens that one decision removes, so that its records fit into a batch.
+const REMOVALS_MAX: usize = 1000;
+
+/// The settings `delegation.token.*`.
+#[derive(Clone, Debug)]
+pub struct TokenRules {
+    pub key: TokenKey,
+    period_ms: i64,
+    lifetime_ms: i64,
+}
+
+/// A requested token.
+#[derive(Clone, Debug)]
+pub struct NewToken {
+    pub id: Str,
+    pub owner: Principal,
+    pub requester: Principal,
+    pub renewers: Vec<Principal>,
+    /// A value below 1 selects the maximum.
+    pub lifetime_ms: i64,
+}
+
+/// A requested end of a token, in milliseconds from now.
+#[derive(Clone, Copy, Debug)]
+pub enum TokenChange {
+    /// A value below 1 selects the maximum.
+    Renew(i64),
+    /// A negative value removes the token.
+    Expire(i64),
+}
+
+impl TokenRules {
+    /// Fails if delegation tokens are not enabled.
+    pub fn of(settings: &Settings) -> Result<Self, ErrorCode> {
+        let secret =
+            settings.get("delegation.token.secret.key").ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
+        Ok(Self {
+            key: TokenKey::new(&secret),
+            period_ms: settings.number("delegation.token.expiry.time.ms").unwrap_or_default(),
+            lifetime_ms: settings.number("delegation.token.max.lifetime.ms").unwrap_or_default(),
+        })
+    }
+
+    #[must_use]
+    pub fn create(&self, new: &NewToken, now: Wall) -> DelegationTokenRecord {
+        let max_timestamp = now.0.saturating_add(limit(new.lifetime_ms, self.lifetime_ms));
+        let text = |principal: &Principal| Str::from(principal.as_str());
+        DelegationTokenRecord {
+            owner: text(&new.owner),
+            requester: text(&new.requester),
+            renewers: new.renewers.iter().map(text).collect(),
+            issue_timestamp: now.0,
+            max_timestamp,
+            expiration_timestamp: now.0.saturating_add(self.period_ms).min(max_timestamp),
+            token_id: new.id.clone(),
+        }
+    }
+
+    /// Finds a token by its secret. This takes a microsecond for each token of the cluster.
+    pub fn find(&self, image: &Image, hmac: &[u8]) -> Result<Str, ErrorCode> {
+        let found = image.security().tokens().find(|token| self.key.hmac(&token.token_id).matches(hmac));
+        found.map(|token| token.token_id.clone()).ok_or(ErrorCode::DelegationTokenNotFound)
+    }
+
+    /// Changes the end of a token for its owner or a renewer. Returns the record and the new end.
+    pub fn change(
+        &self,
+        image: &Image,
+        id: &str,
+        client: &Principal,
+        change: TokenChange,
+        now: Wall,
+    ) -> Result<(Record, Wall), ErrorCode> {
+        let token = image.security().token(id).ok_or(ErrorCode::DelegationTokenNotFound)?;
+        let is_allowed =
+            token.renewers.iter().chain([&token.owner]).any(|one| one.as_str() == client.as_str());
+        let has_expired = token_lifetime(token, now).is_none();
+        // the order of the errors is Kafka's
+        let millis = match change {
+            TokenChange::Renew(_) if has_expired => return Err(ErrorCode::DelegationTokenExpired),
+            _ if !is_allowed => return Err(ErrorCode::DelegationTokenOwnerMismatch),
+            TokenChange::Expire(..0) => return Ok((removal(token), now)),
+            _ if has_expired => return Err(ErrorCode::DelegationTokenExpired),
+            TokenChange::Expire(millis) => millis,
+            TokenChange::Renew(millis) => limit(millis, self.period_ms),
+        };
+        let end = now.0.saturating_add(millis).min(token.max_timestamp);
+        let record =
+            DelegationTokenRecord { expiration_timestamp: end, ..DelegationTokenRecord::clone(token) };
+        Ok((record.into(), Wall(end)))
+    }
+}
+
+/// The rest of a token's life. `None` if it has expired.
+#[must_use]
+pub fn token_lifetime(token: &DelegationTokenRecord, now: Wall) -> Option<Duration> {
+    let millis = token.expiration_timestamp.min(token.max_timestamp).saturating_sub(now.0);
+    (millis > 0).then(|| Duration::from_millis(millis.unsigned_abs()))
+}
+
+/// Records that remove expired tokens. More may remain, unless the result is empty.
+#[must_use]
+pub fn remove_expired_tokens(image: &Image, now: Wall) -> Vec<Record> {
+    let expired = image.security().tokens().filter(|token| token_lifetime(token, now).is_none());
+    expired.take(REMOVALS_MAX).map(|token| removal(token)).collect()
+}
+
+fn removal(token: &DelegationTokenRecord) -> Record {
+    RemoveDelegationTokenRecord { token_id: token.token_id.clone() }.into()
+}
+
+fn limit(requested: i64, max: i64) -> i64 {
+    if requested > 0 { requested.min(max) } else { max }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        TokenChange::{Expire, Renew},
+        *,
+    };
+    use crate::decide::apply;
+
+    /// The token "id" of ann ends at 1100. Bob may renew it until 1150.
+    fn sample() -> (TokenRules, Image) {
+        let rules = TokenRules { key: TokenKey::new("key"), period_ms: 100, lifetime_ms: 150 };
+        let [owner, requester, renewer] = ["ann", "admin", "bob"].map(Principal::user);
+        let new =
+            NewToken { id: "id".into(), owner, requester, renewers: vec![renewer], lifetime_ms: i64::MAX };
+        let mut image = Image::default();
+        apply(&mut image, &[rules.create(&new, Wall(1000)).into()]).unwrap();
+        (rules, image)
+    }
+
+    #[test]
+    fn owners_and_renewers_change_the_end() {
+        let check = |user, change, now, expected: Result<Option<i64>, ErrorCode>| {
+            let (rules, mut image) = sample();
+            let end =
+                rules.change(&image, "id", &Principal::user(user), change, Wall(now)).map(|(record, _)| {
+                    apply(&mut image, &[record]).unwrap();
+                    image.security().token("id").map(|token| token.expiration_timestamp)
+                });
+            assert_eq!(end, expected, "{user} {change:?} {now}");
+        };
+        check("ann", Renew(-1), 1010, Ok(Some(1110)));
+        check("bob", Renew(5), 1010, Ok(Some(1015)));
+        check("bob", Renew(i64::MAX), 1090, Ok(Some(1150)));
+        check("ann", Expire(i64::MAX), 1010, Ok(Some(1150)));
+        check("ann", Expire(-1), 2000, Ok(None));
+        check("ann", Expire(5), 1101, Err(ErrorCode::DelegationTokenExpired));
+        check("ann", Renew(5), 1101, Err(ErrorCode::DelegationTokenExpired));
+        check("admin", Renew(5), 1010, Err(ErrorCode::DelegationTokenOwnerMismatch));
+        check("eve", Expire(-1), 1010, Err(ErrorCode::DelegationTokenOwnerMismatch));
+    }
+
+    #[test]
+    fn tokens_are_in_snapshots_until_they_expire() {
+        let (_, image) = sample();
+        let mut loaded = Image::default();
+        apply(&mut loaded, &image.to_records()).unwrap();
+        assert_eq!(loaded.security(), image.security());
+        assert_eq!([1099, 1101].map(|now| remove_expired_tokens(&loaded, Wall(now)).len()), [0, 1]);
+    }
+}
