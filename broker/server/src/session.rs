@@ -3,6 +3,8 @@
 //! On a listener without SASL the client is authenticated from the start, by its certificate or as `User:ANONYMOUS`.
 
 mod exchange;
+#[cfg(feature = "gssapi")]
+mod gssapi;
 mod logins;
 mod oauth;
 mod options;

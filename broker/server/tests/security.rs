@@ -220,3 +220,12 @@ async fn users_need_permissions() {
     assert_eq!(refused.results[0].error_code, ErrorCode::ClusterAuthorizationFailed.code());
     broker.running.stop().await;
 }
+
+#[cfg(not(feature = "gssapi"))]
+#[tokio::test]
+async fn kerberos_names_its_feature() {
+    let client = ClientSettings::parse(b"security.protocol=SASL_PLAINTEXT", real::world().disk.as_ref());
+    for error in [settings_error(&[]), client.err().unwrap_or_default()] {
+        assert!(error.contains("needs a build with the feature gssapi"), "{error}");
+    }
+}

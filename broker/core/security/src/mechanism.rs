@@ -2,11 +2,14 @@
 
 use crate::{oauth, plain, scram};
 
+const GSSAPI: &str = "GSSAPI";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mechanism {
     Plain,
     Scram(scram::Mechanism),
     OAuthBearer,
+    Gssapi,
 }
 
 impl Mechanism {
@@ -16,6 +19,7 @@ impl Mechanism {
         match name {
             plain::MECHANISM => Some(Mechanism::Plain),
             oauth::MECHANISM => Some(Mechanism::OAuthBearer),
+            GSSAPI => Some(Mechanism::Gssapi),
             _ => scram::Mechanism::from_name(name).map(Mechanism::Scram),
         }
     }
@@ -26,6 +30,7 @@ impl Mechanism {
             Mechanism::Plain => plain::MECHANISM,
             Mechanism::Scram(mechanism) => mechanism.name(),
             Mechanism::OAuthBearer => oauth::MECHANISM,
+            Mechanism::Gssapi => GSSAPI,
         }
     }
 }

@@ -1,5 +1,7 @@
 //! The mechanisms of a listener, and the messages that a client exchanges with the broker.
 
+#[cfg(feature = "gssapi")]
+use super::gssapi::{KerberosExchange, KerberosServer};
 use super::{oauth::OAuthServer, options::Options, plain::PlainServer, workers::Workers};
 use crate::broker::Broker;
 use klamm_security::{AuthenticationError, Mechanism, Principal, oauth, scram};
@@ -12,6 +14,8 @@ pub(super) enum Server {
     Plain(Arc<PlainServer>),
     Scram(scram::Mechanism),
     OAuth(Arc<OAuthServer>),
+    #[cfg(feature = "gssapi")]
+    Kerberos(Arc<KerberosServer>),
 }
 
 /// An exchange that waits for the next message of the client.
@@ -20,6 +24,8 @@ pub(super) enum Exchange {
     ScramFirst(scram::Mechanism),
     ScramFinal(Box<scram::Exchange>, Identity),
     OAuth(Arc<OAuthServer>, oauth::Exchange),
+    #[cfg(feature = "gssapi")]
+    Kerberos(KerberosExchange),
 }
 
 /// The result of a login.
@@ -53,6 +59,10 @@ impl Server {
         Ok(match mechanism {
             Mechanism::Plain => Server::Plain(Arc::new(PlainServer::new(listener, options)?)),
             Mechanism::Scram(mechanism) => Server::Scram(mechanism),
+            #[cfg(feature = "gssapi")]
+            Mechanism::Gssapi => Server::Kerberos(Arc::new(KerberosServer::new(options)?)),
+            #[cfg(not(feature = "gssapi"))]
+            Mechanism::Gssapi => return Err(super::options::NO_GSSAPI.to_owned()),
             Mechanism::OAuthBearer => Server::OAuth(Arc::new(OAuthServer::new(world, options)?)),
         })
     }
@@ -61,6 +71,8 @@ impl Server {
         match self {
             Server::Plain(server) => Exchange::Plain(Arc::clone(server)),
             Server::Scram(mechanism) => Exchange::ScramFirst(*mechanism),
+            #[cfg(feature = "gssapi")]
+            Server::Kerberos(server) => Exchange::Kerberos(server.start()),
             Server::OAuth(server) => Exchange::OAuth(Arc::clone(server), oauth::Exchange::default()),
         }
     }
@@ -77,6 +89,14 @@ impl Exchange {
             Exchange::Plain(server) => {
                 let user = server.authenticate(broker, workers, message).await?;
                 Ok(Step::Done(Identity::user(&user), Vec::new()))
+            }
+            #[cfg(feature = "gssapi")]
+            Exchange::Kerberos(exchange) => {
+                let message = message.to_vec();
+                workers
+                    .run(move || exchange.handle(&message))
+                    .await
+                    .map_err(|error| AuthenticationError::private(error.0))
             }
             Exchange::OAuth(server, exchange) => server.handle(exchange, workers, message).await,
             Exchange::ScramFirst(mechanism) => super::scram::start(broker, workers, mechanism, message).await,

@@ -17,6 +17,10 @@ use std::sync::{Mutex, PoisonError};
 pub fn parse_login(mechanism: Mechanism, options: Options<'_>) -> Result<Login, String> {
     match mechanism {
         Mechanism::Plain | Mechanism::Scram(_) => password_login(mechanism, options),
+        #[cfg(feature = "gssapi")]
+        Mechanism::Gssapi => super::gssapi::KerberosClient::new(options).map(Login::new),
+        #[cfg(not(feature = "gssapi"))]
+        Mechanism::Gssapi => Err(super::options::NO_GSSAPI.to_owned()),
         Mechanism::OAuthBearer => OAuthClient::new(options).map(Login::new),
     }
 }

@@ -63,12 +63,21 @@ impl Options<'_> {
     }
 }
 
+#[cfg(not(feature = "gssapi"))]
+pub(super) const NO_GSSAPI: &str = "GSSAPI (Kerberos), the default mechanism, needs a build with the feature gssapi, such as the image klamm-broker-gssapi; \
+    this build has PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER";
+
 /// Parses the value of a setting that names a mechanism.
 ///
 /// # Errors
 /// The reason.
 pub fn parse_mechanism(setting: &str, name: &str) -> Result<Mechanism, String> {
-    Mechanism::from_name(name).ok_or_else(|| {
-        format!("{setting}: {name} is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
-    })
+    match Mechanism::from_name(name) {
+        #[cfg(not(feature = "gssapi"))]
+        Some(Mechanism::Gssapi) => Err(format!("{setting}: {NO_GSSAPI}")),
+        Some(mechanism) => Ok(mechanism),
+        None => Err(format!(
+            "{setting}: {name} is not PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
+        )),
+    }
 }

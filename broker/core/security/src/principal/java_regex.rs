@@ -44,6 +44,15 @@ impl JavaRegex {
         result
     }
 
+    pub fn replace_first(&self, text: &str, replacement: &[Piece]) -> String {
+        let expanded = |groups: &Captures| {
+            let mut result = String::new();
+            expand(&mut result, groups, replacement);
+            result
+        };
+        self.part.replace(text, expanded).into_owned()
+    }
+
     /// Parses a replacement: `$1` and `${name}` are groups, and a backslash makes the next character plain text. A group that the
     /// pattern does not have is plain text too, if it has any group.
     pub fn replacement(&self, text: &str) -> Result<Vec<Piece>, &'static str> {

@@ -30,7 +30,7 @@ enum Rule {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Case {
+pub(super) enum Case {
     Unchanged,
     Lower,
     Upper,
@@ -79,11 +79,7 @@ fn parse_rule(text: &str) -> Result<(Option<Rule>, &str), String> {
     };
     let (pattern, rest) = split_at_slash(rest).ok_or(EXPECTED)?;
     let (replacement, rest) = split_at_slash(rest).ok_or(EXPECTED)?;
-    let (case, rest) = match rest.chars().next() {
-        Some('L') => (Case::Lower, &rest[1..]),
-        Some('U') => (Case::Upper, &rest[1..]),
-        _ => (Case::Unchanged, rest),
-    };
+    let (case, rest) = Case::parse(rest);
     let pattern = JavaRegex::new(pattern).map_err(|error| error.to_string())?;
     let replacement = pattern.replacement(replacement)?;
     Ok((Some(Rule::Replace { pattern, replacement, case }), rest))
@@ -108,10 +104,25 @@ impl Rule {
         let name = pattern
             .matches(distinguished_name)
             .then(|| pattern.replace_all(distinguished_name, replacement))?;
-        Some(match case {
+        Some(case.apply(name))
+    }
+}
+
+impl Case {
+    /// Reads an optional `L` or `U`, and returns the text behind it.
+    pub fn parse(text: &str) -> (Self, &str) {
+        match text.chars().next() {
+            Some('L') => (Case::Lower, &text[1..]),
+            Some('U') => (Case::Upper, &text[1..]),
+            _ => (Case::Unchanged, text),
+        }
+    }
+
+    pub fn apply(self, name: String) -> String {
+        match self {
             Case::Unchanged => name,
             Case::Lower => name.to_lowercase(),
             Case::Upper => name.to_uppercase(),
-        })
+        }
     }
 }

@@ -1,7 +1,8 @@
-//! Principals, and their names for clients with a TLS certificate.
+//! Principals, and their names for clients with a TLS certificate or a Kerberos ticket.
 
 mod certificate;
 mod java_regex;
+mod kerberos;
 mod mapping;
 #[cfg(test)]
 mod tests;
@@ -10,6 +11,7 @@ use klamm_types::Str;
 use std::{fmt, str::FromStr};
 
 pub use certificate::{InvalidCertificate, subject_of};
+pub use kerberos::KerberosRules;
 pub use mapping::{InvalidRule, MappingRules, NoMatchingRule};
 
 /// Identity of a client, for example `User:alice`.

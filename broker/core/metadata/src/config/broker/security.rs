@@ -46,7 +46,7 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         "sasl.enabled.mechanisms",
         "GSSAPI",
         OneOf(MECHANISMS),
-        "SASL mechanisms of the listener.",
+        "SASL mechanisms of the listener. GSSAPI needs a build with the feature gssapi.",
     )
     .per_listener(),
     int("controller.quota.window.num", "11", From(1), "Number of samples for controller_mutation_rate."),
@@ -70,6 +70,8 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         "Login module with the users of PLAIN, and with the user name of this broker for connections to other brokers. Set it for a mechanism of a listener: listener.name.NAME.plain.sasl.jaas.config.",
     )
     .listener_wide(),
+    list("sasl.kerberos.principal.to.local.rules", "DEFAULT", Any, "Rules that turn a Kerberos principal into the name of a user. DEFAULT takes the first component of principals of the default realm.").per_listener(),
+    unset("sasl.kerberos.service.name", Kind::String, Any, "First component of the Kerberos principals of the other nodes, such as kafka.").per_listener(),
     text(
         "sasl.mechanism.controller.protocol",
         "GSSAPI",

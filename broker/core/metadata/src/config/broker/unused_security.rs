@@ -10,7 +10,7 @@ use super::{
     METRICS, NO_AUTHORIZATION, NO_CLASSES,
 };
 
-const NO_KERBEROS: &str = "Klamm has no Kerberos";
+const TICKETS: &str = "the Kerberos library gets tickets from the keytab when a login needs them";
 const NO_ASSERTIONS: &str = "Klamm requests tokens with a client secret, or reads them from a file";
 
 pub(super) const SECURITY: &[ConfigDef] = &[
@@ -31,12 +31,10 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         NO_AUTHORIZATION,
     ),
     refused("sasl.client.callback.handler.class", Class, None, Any, NO_CLASSES),
-    refused("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Any, NO_KERBEROS),
-    refused("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Any, NO_KERBEROS),
-    refused("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), Any, NO_KERBEROS),
-    refused("sasl.kerberos.service.name", String, None, Any, NO_KERBEROS),
-    refused("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Any, NO_KERBEROS),
-    refused("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Any, NO_KERBEROS),
+    unused("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Any, TICKETS).per_listener(),
+    unused("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Any, TICKETS).per_listener(),
+    unused("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Any, TICKETS).per_listener(),
+    unused("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Any, TICKETS).per_listener(),
     refused("sasl.login.class", Class, None, Any, NO_CLASSES),
     refused(
         "sasl.oauthbearer.assertion.algorithm",
