@@ -1,15 +1,20 @@
 //! Clients that authenticate with SASL, and the permissions of their users.
 
-#[expect(dead_code, reason = "this test has its own client")]
 mod alone;
 #[path = "security/clock.rs"]
 mod clock;
+#[path = "security/fuzz.rs"]
+mod fuzz;
 #[path = "security/issuer.rs"]
 mod issuer;
+#[path = "security/mutator.rs"]
+mod mutator;
 #[path = "security/oauth.rs"]
 mod oauth;
 #[path = "security/passwords.rs"]
 mod passwords;
+#[path = "security/sessions.rs"]
+mod sessions;
 #[path = "security/tokens.rs"]
 mod tokens;
 
@@ -18,12 +23,14 @@ use clock::AdjustableClock;
 use klamm_client::{Client, ClientError, Connection, Login, Mechanism, NewTopic};
 use klamm_metadata::config::Settings;
 use klamm_protocol::{
-    AlterUserScramCredentialsRequest, CreateAclsRequest, ErrorCode,
+    AlterUserScramCredentialsRequest, CreateAclsRequest, ErrorCode, Request, SaslAuthenticateRequest,
+    SaslAuthenticateResponse, SaslHandshakeRequest,
     alter_user_scram_credentials_request::ScramCredentialUpsertion, create_acls_request::AclCreation,
+    encode_request,
 };
 use klamm_security::scram;
 use klamm_server::{ClientSettings, Running, session::ListenerAuthentication};
-use klamm_types::{Bytes, SecurityProtocol, Str};
+use klamm_types::{Bytes, Chunk, SecurityProtocol, Str};
 use klamm_world::{World, real};
 use std::{
     collections::BTreeMap,
@@ -129,6 +136,37 @@ fn settings_error(settings: &[(&str, &str)]) -> String {
     let made =
         ListenerAuthentication::of(&real::world(), settings.layers(), "A", SecurityProtocol::SaslPlaintext);
     made.err().map(|error| error.to_string()).unwrap_or_default()
+}
+
+/// Encodes a request, with its length.
+fn frame<R: Request>(version: i16, request: &R) -> Vec<u8> {
+    let chunks =
+        encode_request(1, Some("test".into()), version, request).expect("the version has the fields");
+    chunks
+        .into_iter()
+        .filter_map(|chunk| if let Chunk::Bytes(bytes) = chunk { Some(bytes) } else { None })
+        .flatten()
+        .collect()
+}
+
+/// Logs in with the messages of the test. The connection does not repeat this login.
+async fn send_login(
+    connection: &mut Connection,
+    mechanism: &str,
+    message: &[u8],
+) -> SaslAuthenticateResponse {
+    let handshake = connection.call(&SaslHandshakeRequest { mechanism: mechanism.into() }).await;
+    match handshake.expect("the broker responds").error_code {
+        0 => send_message(connection, message).await,
+        error_code => SaslAuthenticateResponse { error_code, ..Default::default() },
+    }
+}
+
+async fn send_message(connection: &mut Connection, message: &[u8]) -> SaslAuthenticateResponse {
+    connection
+        .call(&SaslAuthenticateRequest { auth_bytes: Bytes::copy_from_slice(message) })
+        .await
+        .expect("the broker responds")
 }
 
 fn topic(name: &str) -> NewTopic {
