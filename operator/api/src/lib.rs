@@ -9,21 +9,25 @@
 mod cluster;
 mod config;
 mod listener;
+mod permissions;
 mod pool;
 mod resources;
 mod status;
 mod template;
 mod topic;
+mod user;
 
 pub use cluster::*;
 pub use config::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 pub use listener::*;
+pub use permissions::*;
 pub use pool::*;
 pub use resources::*;
 pub use status::*;
 pub use template::*;
 pub use topic::*;
+pub use user::*;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray,
