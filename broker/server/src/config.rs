@@ -1,6 +1,7 @@
 //! The broker's configuration file with flat Kafka keys, in `.properties` or YAML form. All returned settings are valid.
 
 mod properties;
+mod providers;
 
 use klamm_metadata::config::{ConfigErrors, Settings};
 use klamm_types::decode_text_or_latin1;
@@ -27,6 +28,7 @@ pub fn parse(file: &str, content: &[u8], overrides: &[(String, String)]) -> Resu
     let pairs = if file.ends_with(".properties") { properties::parse(&text) } else { yaml(&text) };
     let mut pairs = pairs.map_err(form)?;
     pairs.extend(overrides.iter().cloned());
+    providers::resolve(&mut pairs).map_err(form)?;
     Settings::new(pairs).map_err(|errors| BadConfig::Settings { file: file.to_owned(), errors })
 }
 

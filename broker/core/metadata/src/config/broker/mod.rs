@@ -32,7 +32,10 @@ pub(super) const NOT_SERVED: &[(&str, &str)] = &[
     ("listener.name.", "all listeners share the same value"),
     ("rsm.config.", NOT_TIERED),
     ("rlmm.config.", NOT_TIERED),
-    ("config.providers.", NO_CLASSES),
+    (
+        "config.providers.",
+        "a provider needs its name in config.providers of the configuration file, and takes no parameters",
+    ),
     ("kafka.metrics.", METRICS),
     ("metrics.", METRICS),
     ("zookeeper.", "Klamm keeps the metadata in a KRaft quorum"),

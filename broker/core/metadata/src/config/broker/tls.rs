@@ -14,6 +14,13 @@ const JAVA_ONLY: &str = "it selects a part of Java, and Klamm uses rustls";
 const STORE_TYPES: &[&str] = &["JKS", "PKCS12", "PEM"];
 
 pub(super) const TLS: &[ConfigDef] = &[
+    list(
+        "config.providers",
+        "",
+        Any,
+        "Names of providers for values such as ${env:PASSWORD} in the configuration file. config.providers.NAME.class selects Kafka's EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider.",
+    )
+    .cluster_wide(),
     text(
         "security.inter.broker.protocol",
         "PLAINTEXT",

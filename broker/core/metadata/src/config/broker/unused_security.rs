@@ -16,7 +16,6 @@ const NO_ASSERTIONS: &str = "Klamm requests tokens with a client secret, or read
 pub(super) const SECURITY: &[ConfigDef] = &[
     refused("alter.config.policy.class.name", Class, None, Any, NO_CLASSES),
     refused("client.quota.callback.class", Class, None, Any, NO_CLASSES),
-    refused("config.providers", List, Some(""), Any, NO_CLASSES).cluster_wide(),
     refused("create.topic.policy.class.name", Class, None, Any, NO_CLASSES),
     unused("kafka.metrics.polling.interval.secs", Int, Some("10"), From(1), METRICS),
     unused("kafka.metrics.reporters", List, Some(""), Any, METRICS),
