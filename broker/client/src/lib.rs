@@ -3,6 +3,7 @@
 //! A [`Connection`] is one socket, on which requests are sent one at a time. A [`Client`] finds brokers and leaders.
 //! There are no background tasks, and leaders are looked up for each request instead of being cached.
 
+mod acls;
 mod admin;
 mod client;
 mod connection;
@@ -11,6 +12,7 @@ mod groups;
 mod login;
 mod produce;
 mod quorum;
+mod quotas;
 mod reassign;
 mod users;
 

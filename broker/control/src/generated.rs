@@ -29,6 +29,13 @@ pub struct Identity {
     /// Set while the broker serves clients. Brokers before this field leave it empty.
     #[prost(message, repeated, tag = "9")]
     pub log_directories: ::prost::alloc::vec::Vec<LogDirectory>,
+    /// Certificates in DER form that new connections use: the broker's own and the trusted ones. Brokers that read
+    /// certificates only at their start leave it empty.
+    #[prost(bytes = "vec", repeated, tag = "10")]
+    pub certificates: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// The setting advertised.listeners with which the broker has started.
+    #[prost(string, tag = "11")]
+    pub advertised_listeners: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Recovery {

@@ -1,16 +1,48 @@
-//! Certificates of listeners that change while the broker runs.
+//! Certificates that change while the broker runs.
 
-use crate::broker::Broker;
-use klamm_metadata::{config::Layers, decide::Refused};
+use crate::{broker::Broker, process_status::ProcessStatus};
+use klamm_metadata::{
+    config::{Layers, Settings},
+    decide::Refused,
+};
 use klamm_net::ShutdownSignal;
 use klamm_protocol::ErrorCode;
 use klamm_types::Str;
+use klamm_world::World;
 use std::{sync::Arc, time::Duration};
 
 /// The interval between two looks at the files. Kubernetes replaces the files of a mounted Secret without a signal.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Reads changed certificates until the shutdown. Dynamic settings are in force when this returns.
+/// Reloads the node's certificate until the shutdown. The task starts with the process, because a broker may need a new certificate to
+/// reach the quorum.
+pub fn start_for_node(
+    world: &World,
+    settings: &Settings,
+    status: &Arc<ProcessStatus>,
+    shutdown: &ShutdownSignal,
+) {
+    if settings.get("klamm.tls.certificate.file").is_none() {
+        return;
+    }
+    let spawn = Arc::clone(&world.spawn);
+    let (world, settings, status, shutdown) =
+        (world.clone(), settings.clone(), Arc::clone(status), shutdown.clone());
+    let watching = async move {
+        loop {
+            tokio::select! {
+                biased;
+                () = shutdown.wait() => return,
+                () = world.sleep(LOOK_INTERVAL) => {}
+            }
+            let (disk, settings, status) = (Arc::clone(&world.disk), settings.clone(), Arc::clone(&status));
+            world.blocking(move || status.node_certificate.update(disk.as_ref(), &settings)).await;
+        }
+    };
+    spawn.spawn("node certificate", Box::pin(watching));
+}
+
+/// Reloads the listeners' certificates until the shutdown. Dynamic settings are in force when this returns.
 pub async fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     if broker.certificates.is_empty() {
         return;

@@ -65,7 +65,11 @@ impl ControlService {
         };
         let recovery = self.status.recovery().filter(|_| state == State::Formatted);
         let serving = self.status.broker().filter(|_| state == State::Serving);
+        let mut certificates = self.status.node_certificate.in_use();
+        certificates.extend(serving.into_iter().flat_map(|broker| broker.certificates.in_use()));
         Ok(Identity {
+            certificates,
+            advertised_listeners: self.settings.get("advertised.listeners").unwrap_or_default().to_string(),
             node_id: self.status.id.0,
             state: state.into(),
             cluster_id: meta.as_ref().map(|meta| meta.cluster_id.clone()).unwrap_or_default(),

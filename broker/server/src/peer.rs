@@ -66,6 +66,11 @@ impl Peers {
         self.logins.values().for_each(|login| login.update(&self.settings, layers));
     }
 
+    pub(crate) fn connectors_with_node_certificate(&self) -> impl Iterator<Item = TlsConnector> {
+        let of_node = self.tls.iter().filter(|(name, _)| listeners::own_ssl(&self.settings, name).is_none());
+        of_node.map(|(_, connector)| connector.clone())
+    }
+
     /// The listener for requests between brokers.
     #[must_use]
     pub fn inter_broker_listener(&self) -> Str {

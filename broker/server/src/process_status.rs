@@ -3,6 +3,7 @@
 use crate::{
     broker::Broker,
     shard::{LogDirs, OpenProgress},
+    tls::NodeCertificate,
 };
 use klamm_types::BrokerId;
 use std::sync::{
@@ -40,6 +41,7 @@ impl Stage {
 pub struct ProcessStatus {
     /// The broker's id.
     pub id: BrokerId,
+    pub node_certificate: NodeCertificate,
     stage: AtomicU8,
     logs: OnceLock<Arc<LogDirs>>,
     broker: OnceLock<Arc<Broker>>,
@@ -50,7 +52,7 @@ impl ProcessStatus {
     #[must_use]
     pub fn new(id: BrokerId) -> Arc<Self> {
         let (stage, logs, broker) = (AtomicU8::new(Stage::Starting as u8), OnceLock::new(), OnceLock::new());
-        Arc::new(Self { id, stage, logs, broker })
+        Arc::new(Self { id, node_certificate: NodeCertificate::default(), stage, logs, broker })
     }
 
     /// The current stage.

@@ -53,6 +53,7 @@ pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Re
         world.spawn.spawn("http", Box::pin(serving));
     }
     let members = Members::of_certificate(world.disk.as_ref(), &settings)?;
+    certificates::start_for_node(&world, &settings, &status, &admin_shutdown);
     wait_for_format(&world, &settings, &status, members.clone(), &admin_shutdown).await?;
     let budget = Budget::new(budget_bytes(&settings, host_info));
     let bound = listeners::bind(&world, &settings, &budget, host_info, &shutdown).await?;
@@ -61,6 +62,9 @@ pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Re
     let metadata = controller::metadata_directory(&settings);
     let metadata_dir = dirs.iter().find(|dir| dir.device().path() == metadata).expect("directories() has it");
     let peers = Peers::new(&world, &settings)?;
+    let for_members = bound.iter().filter(|one| one.for_members).filter_map(|one| one.context.tls.clone());
+    status.node_certificate.register(for_members, peers.connectors_with_node_certificate());
+    status.node_certificate.update(world.disk.as_ref(), &settings);
     let (controller, driver) =
         Controller::open(world.clone(), metadata_dir, &settings, peers.clone(), quorum_endpoints(&bound))
             .await?;
@@ -164,6 +168,7 @@ async fn wait_for_format(
         return Err(StartError::NoIdentity);
     }
     let acceptor = tls::acceptor(world.disk.as_ref(), settings)?;
+    status.node_certificate.register([acceptor.clone()], []);
     let formatted = Arc::new(Notify::new());
     let service =
         ControlService::new(world.clone(), settings.clone(), Arc::clone(status), Arc::clone(&formatted));

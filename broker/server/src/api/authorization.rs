@@ -34,6 +34,12 @@ impl Call {
         authorizer.authorize_by_resource_type(image.security().acls(), self.acl_client(), operation, kind)
     }
 
+    /// Returns false if the broker has no authorizer. The operator manages ACLs anyway, so that they exist before the first broker enforces
+    /// them.
+    pub fn can_manage_acls(&self) -> bool {
+        self.broker.authorizer.is_some() || self.client.is_member()
+    }
+
     /// Returns `None` if the client may do everything.
     fn authorizer(&self) -> Option<&Authorizer> {
         self.broker.authorizer.as_ref().filter(|_| !self.client.is_member())

@@ -24,6 +24,10 @@ use std::sync::Arc;
 /// # Errors
 /// See [`TlsError`].
 pub fn connector(disk: &dyn Disk, settings: &Settings) -> Result<TlsConnector, TlsError> {
+    client_config(disk, settings).map(|config| TlsConnector::new(Arc::new(config)))
+}
+
+pub(super) fn client_config(disk: &dyn Disk, settings: &Settings) -> Result<ClientConfig, TlsError> {
     let unusable = |error: &dyn std::fmt::Display| TlsError::Unusable(error.to_string());
     let chain = certificates(disk, settings, "klamm.tls.certificate.file")?;
     let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, "klamm.tls.key.file")?)
@@ -32,12 +36,11 @@ pub fn connector(disk: &dyn Disk, settings: &Settings) -> Result<TlsConnector, T
     let provider = Arc::new(ring::default_provider());
     let names = Members::of_certificate(disk, settings)?.map_or(NameCheck::Host, NameCheck::Member);
     let verifier = ServerVerifier { names, roots, trusted: Vec::new(), provider: Arc::clone(&provider) };
-    let config = ClientConfig::builder_with_provider(provider)
+    ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|e| unusable(&e))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_client_auth_cert(chain, key)
-        .map_err(|e| unusable(&e))?;
-    Ok(TlsConnector::new(Arc::new(config)))
+        .map_err(|e| unusable(&e))
 }

@@ -4,6 +4,7 @@ mod client_verifier;
 mod connector;
 #[cfg(test)]
 mod handshakes;
+mod node_certificate;
 pub mod reload;
 mod server_verifier;
 mod ssl_config;
@@ -11,6 +12,7 @@ mod ssl_settings;
 mod stores;
 
 pub use connector::connector;
+pub use node_certificate::NodeCertificate;
 pub use ssl_config::{client_config as ssl_client_config, server_config as ssl_server_config};
 pub use ssl_settings::SslSettings;
 pub use stores::Stores;

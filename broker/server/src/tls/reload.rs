@@ -31,6 +31,7 @@ struct Present {
     seen: Option<(SslSettings, u64)>,
     /// The names in the certificate in use.
     names: Option<CertificateNames>,
+    in_use: Vec<Vec<u8>>,
 }
 
 impl Listener {
@@ -52,6 +53,14 @@ impl ListenerCertificates {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.listeners.is_empty()
+    }
+
+    /// Returns the certificate chains and the trusted certificates of all listeners, in DER form.
+    #[must_use]
+    pub fn in_use(&self) -> Vec<Vec<u8>> {
+        let of_listener =
+            |one: &Listener| one.present.lock().unwrap_or_else(PoisonError::into_inner).in_use.clone();
+        self.listeners.iter().flat_map(of_listener).collect()
     }
 
     /// Waits for [`ListenerCertificates::notify`].
@@ -76,8 +85,10 @@ impl ListenerCertificates {
             let is_first = present.seen.is_none();
             present.seen = seen;
             match load(disk, listener, &settings, present.names.as_ref()) {
-                Ok(names) => {
-                    present.names = names;
+                Ok(stores) => {
+                    present.names = stores.names();
+                    let chain = stores.key.iter().flat_map(|key| &key.chain);
+                    present.in_use = chain.chain(&stores.trusted).cloned().collect();
                     if !is_first {
                         tracing::info!(listener = %listener.name, "new connections use the new certificate");
                     }
@@ -100,19 +111,19 @@ impl ListenerCertificates {
     }
 }
 
-/// Reads the stores and uses them. Returns the names in the certificate.
+/// Reads the stores and uses them.
 fn load(
     disk: &dyn Disk,
     listener: &Listener,
     settings: &SslSettings,
     present: Option<&CertificateNames>,
-) -> Result<Option<CertificateNames>, TlsError> {
+) -> Result<Stores, TlsError> {
     let (stores, server) = read(disk, settings, present)?;
     if let Some(connector) = &listener.connector {
         connector.set_config(Arc::new(ssl_client_config(settings, &stores)?));
     }
     listener.acceptor.set_config(Arc::new(server));
-    Ok(stores.names())
+    Ok(stores)
 }
 
 /// Reads the stores, and checks that they can replace the present ones.

@@ -17,7 +17,7 @@ pub async fn decide(
     call: Arc<Call>,
     request: CreateAclsRequest,
 ) -> Result<CreateAclsResponse, NotController> {
-    if call.broker.authorizer.is_none() {
+    if !call.can_manage_acls() {
         return Ok(error_response(&request, &no_authorizer()));
     }
     let acls: Vec<Result<Acl, Refused>> = request.creations.iter().map(parse).collect();

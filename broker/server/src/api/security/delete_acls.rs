@@ -19,7 +19,7 @@ pub async fn decide(
     call: Arc<Call>,
     request: DeleteAclsRequest,
 ) -> Result<DeleteAclsResponse, NotController> {
-    if call.broker.authorizer.is_none() {
+    if !call.can_manage_acls() {
         return Ok(error_response(&request, &no_authorizer()));
     }
     let filters: Vec<Result<AclFilter, Refused>> = request.filters.iter().map(parse).collect();

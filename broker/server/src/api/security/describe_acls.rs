@@ -17,7 +17,7 @@ pub async fn handle(call: Arc<Call>, request: DescribeAclsRequest) -> DescribeAc
         error_message: Some(Str::from(error.message)),
         ..Default::default()
     };
-    if call.broker.authorizer.is_none() {
+    if !call.can_manage_acls() {
         return refused(no_authorizer());
     }
     let (kinds, patterns) = (request.resource_type_filter, request.pattern_type_filter);
