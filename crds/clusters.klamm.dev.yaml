@@ -50,17 +50,16 @@ spec:
             description: Desired state of the Cluster. All fields are optional.
             properties:
               authorization:
-                description: "Access control. Not supported yet: every client may do everything."
+                description: Access control. Without it, every client may do everything.
                 nullable: true
                 properties:
                   enabled:
-                    description: "Enables access control. Default: false. `true` is not supported yet."
+                    description: "Allows clients only the operations that ACLs allow. Default: false."
                     nullable: true
                     type: boolean
                   superUsers:
-                    description: Principals with all permissions. Not supported yet.
+                    description: Principals with all permissions, for example `User:admin`.
                     items:
-                      description: Not supported yet.
                       maxLength: 512
                       type: string
                     maxItems: 64
@@ -100,16 +99,18 @@ spec:
                   description: A port on each broker for Kafka clients.
                   properties:
                     advertised:
-                      description: "Address that brokers advertise to clients. Default: the broker's Service. Not supported yet."
+                      description: "Address that brokers advertise to clients. Default: that of the broker's Service, node or load balancer."
                       nullable: true
                       properties:
                         host:
-                          description: Host name or IP address. Not supported yet.
+                          description: >-
+                            Host name or IP address. `{id}`, `{pod}` and `{node}` stand for the id, the pod
+                            and the node of each broker.
                           maxLength: 253
                           nullable: true
                           type: string
                         port:
-                          description: Port number. Not supported yet.
+                          description: Port number.
                           format: int32
                           maximum: 65535.0
                           minimum: 1.0
@@ -117,11 +118,11 @@ spec:
                           type: integer
                       type: object
                     authentication:
-                      description: Authentication of clients. Not supported yet.
+                      description: "Authentication of clients. Default: none."
                       nullable: true
                       properties:
                         type:
-                          description: "Authentication mechanism. Default: none. Not supported yet."
+                          description: "Authentication mechanism. Default: none."
                           enum:
                           - none
                           - scram-sha-512
@@ -145,28 +146,41 @@ spec:
                       maximum: 65535.0
                       minimum: 9000.0
                       type: integer
+                    service:
+                      description: Options for the Services of a listener of the type nodeport or loadbalancer.
+                      nullable: true
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            type: string
+                          description: Annotations of the Services, for example to request a private load balancer.
+                          nullable: true
+                          type: object
+                      type: object
                     tls:
-                      description: Encryption. Not supported yet.
+                      description: "Encryption. Default: none."
                       nullable: true
                       properties:
                         certificateRef:
-                          description: "Secret of type kubernetes.io/tls with the certificate. Default: a certificate that the Cluster's own CA signs. Not supported yet."
+                          description: "Secret of type kubernetes.io/tls with the certificate. Default: a certificate that the Cluster's own CA signs."
                           nullable: true
                           properties:
                             name:
-                              description: Name of the Secret. Not supported yet.
+                              description: Name of the Secret.
                               maxLength: 253
                               type: string
                           required:
                           - name
                           type: object
                         enabled:
-                          description: "Enables TLS. Default: false. Not supported yet."
+                          description: "Enables TLS. Default: true with `certificateRef`, otherwise false."
                           nullable: true
                           type: boolean
                       type: object
                     type:
-                      description: "Kind of access to a listener. Only internal, the default, is supported: clients connect from inside the Kubernetes cluster."
+                      description: >-
+                        Kind of access to a listener. The default, internal, is for clients inside the
+                        Kubernetes cluster. The type sni is refused.
                       enum:
                       - internal
                       - nodeport
@@ -671,8 +685,13 @@ spec:
                       items:
                         description: A host and a port.
                         properties:
+                          broker:
+                            description: Broker id. Only set if the address is not that of the broker's internal Service.
+                            format: int32
+                            nullable: true
+                            type: integer
                           host:
-                            description: Host name.
+                            description: Host name or IP address.
                             type: string
                           port:
                             description: Port number.
@@ -685,8 +704,22 @@ spec:
                       maxItems: 1000
                       nullable: true
                       type: array
+                    authentication:
+                      description: An authentication mechanism.
+                      enum:
+                      - none
+                      - scram-sha-512
+                      - scram-sha-256
+                      - plain
+                      - mtls
+                      - oauth
+                      - gssapi
+                      nullable: true
+                      type: string
                     bootstrapServers:
-                      description: Value for the client setting bootstrap.servers.
+                      description: >-
+                        Value for the client setting bootstrap.servers. It is empty until an external
+                        listener has an address.
                       type: string
                     certificates:
                       description: >-
@@ -700,6 +733,10 @@ spec:
                     name:
                       description: Name of the listener.
                       type: string
+                    tls:
+                      description: True if the listener has TLS.
+                      nullable: true
+                      type: boolean
                     type:
                       description: Kind of access to the listener.
                       enum:

@@ -55,17 +55,16 @@ spec:
             description: Desired state of the Cluster. All fields are optional.
             properties:
               authorization:
-                description: "Access control. Not supported yet: every client may do everything."
+                description: Access control. Without it, every client may do everything.
                 nullable: true
                 properties:
                   enabled:
-                    description: "Enables access control. Default: false. `true` is not supported yet."
+                    description: "Allows clients only the operations that ACLs allow. Default: false."
                     nullable: true
                     type: boolean
                   superUsers:
-                    description: Principals with all permissions. Not supported yet.
+                    description: Principals with all permissions, for example `User:admin`.
                     items:
-                      description: Not supported yet.
                       maxLength: 512
                       type: string
                     maxItems: 64
@@ -105,16 +104,18 @@ spec:
                   description: A port on each broker for Kafka clients.
                   properties:
                     advertised:
-                      description: "Address that brokers advertise to clients. Default: the broker's Service. Not supported yet."
+                      description: "Address that brokers advertise to clients. Default: that of the broker's Service, node or load balancer."
                       nullable: true
                       properties:
                         host:
-                          description: Host name or IP address. Not supported yet.
+                          description: >-
+                            Host name or IP address. `{id}`, `{pod}` and `{node}` stand for the id, the pod
+                            and the node of each broker.
                           maxLength: 253
                           nullable: true
                           type: string
                         port:
-                          description: Port number. Not supported yet.
+                          description: Port number.
                           format: int32
                           maximum: 65535.0
                           minimum: 1.0
@@ -122,11 +123,11 @@ spec:
                           type: integer
                       type: object
                     authentication:
-                      description: Authentication of clients. Not supported yet.
+                      description: "Authentication of clients. Default: none."
                       nullable: true
                       properties:
                         type:
-                          description: "Authentication mechanism. Default: none. Not supported yet."
+                          description: "Authentication mechanism. Default: none."
                           enum:
                           - none
                           - scram-sha-512
@@ -150,28 +151,41 @@ spec:
                       maximum: 65535.0
                       minimum: 9000.0
                       type: integer
+                    service:
+                      description: Options for the Services of a listener of the type nodeport or loadbalancer.
+                      nullable: true
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            type: string
+                          description: Annotations of the Services, for example to request a private load balancer.
+                          nullable: true
+                          type: object
+                      type: object
                     tls:
-                      description: Encryption. Not supported yet.
+                      description: "Encryption. Default: none."
                       nullable: true
                       properties:
                         certificateRef:
-                          description: "Secret of type kubernetes.io/tls with the certificate. Default: a certificate that the Cluster's own CA signs. Not supported yet."
+                          description: "Secret of type kubernetes.io/tls with the certificate. Default: a certificate that the Cluster's own CA signs."
                           nullable: true
                           properties:
                             name:
-                              description: Name of the Secret. Not supported yet.
+                              description: Name of the Secret.
                               maxLength: 253
                               type: string
                           required:
                           - name
                           type: object
                         enabled:
-                          description: "Enables TLS. Default: false. Not supported yet."
+                          description: "Enables TLS. Default: true with `certificateRef`, otherwise false."
                           nullable: true
                           type: boolean
                       type: object
                     type:
-                      description: "Kind of access to a listener. Only internal, the default, is supported: clients connect from inside the Kubernetes cluster."
+                      description: >-
+                        Kind of access to a listener. The default, internal, is for clients inside the
+                        Kubernetes cluster. The type sni is refused.
                       enum:
                       - internal
                       - nodeport
@@ -676,8 +690,13 @@ spec:
                       items:
                         description: A host and a port.
                         properties:
+                          broker:
+                            description: Broker id. Only set if the address is not that of the broker's internal Service.
+                            format: int32
+                            nullable: true
+                            type: integer
                           host:
-                            description: Host name.
+                            description: Host name or IP address.
                             type: string
                           port:
                             description: Port number.
@@ -690,8 +709,22 @@ spec:
                       maxItems: 1000
                       nullable: true
                       type: array
+                    authentication:
+                      description: An authentication mechanism.
+                      enum:
+                      - none
+                      - scram-sha-512
+                      - scram-sha-256
+                      - plain
+                      - mtls
+                      - oauth
+                      - gssapi
+                      nullable: true
+                      type: string
                     bootstrapServers:
-                      description: Value for the client setting bootstrap.servers.
+                      description: >-
+                        Value for the client setting bootstrap.servers. It is empty until an external
+                        listener has an address.
                       type: string
                     certificates:
                       description: >-
@@ -705,6 +738,10 @@ spec:
                     name:
                       description: Name of the listener.
                       type: string
+                    tls:
+                      description: True if the listener has TLS.
+                      nullable: true
+                      type: boolean
                     type:
                       description: Kind of access to the listener.
                       enum:
@@ -1008,6 +1045,350 @@ spec:
         required:
         - spec
         title: Topic
+        type: object
+    selectableFields:
+    - jsonPath: .spec.clusterRef.name
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Generated from operator/api by `cargo xtask gen crds`.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: users.klamm.dev
+spec:
+  group: klamm.dev
+  names:
+    categories:
+    - klamm
+    kind: User
+    plural: users
+    shortNames:
+    - kus
+    singular: user
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: Cluster
+      type: string
+    - jsonPath: .status.binding.name
+      name: Secret
+      type: string
+    - description: True if clients can use the Secret
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          A Kafka user of a Cluster. The Secret of the same name has the settings for its
+          clients.
+        properties:
+          spec:
+            description: Desired state of the user.
+            properties:
+              access:
+                description: Permissions of producers and consumers, as a short form of `acls`.
+                items:
+                  description: Permissions of a producer or a consumer. A name that ends with `*` is a prefix.
+                  properties:
+                    consume:
+                      description: Topic from which the user may consume. A trailing `*` makes it a prefix.
+                      maxLength: 250
+                      minLength: 1
+                      nullable: true
+                      pattern: ^[a-zA-Z0-9._-]*[*]?$
+                      type: string
+                    group:
+                      description: Consumer group that the consumer may use. A trailing `*` makes it a prefix.
+                      maxLength: 512
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    produce:
+                      description: Topic to which the user may produce. A trailing `*` makes it a prefix.
+                      maxLength: 250
+                      minLength: 1
+                      nullable: true
+                      pattern: ^[a-zA-Z0-9._-]*[*]?$
+                      type: string
+                    transactionalId:
+                      description: Transactional id that the producer may use. A trailing `*` makes it a prefix.
+                      maxLength: 512
+                      minLength: 1
+                      nullable: true
+                      type: string
+                  type: object
+                  x-kubernetes-validations:
+                  - message: an entry needs produce or consume
+                    rule: has(self.produce) || has(self.consume)
+                maxItems: 1000
+                nullable: true
+                type: array
+              acls:
+                description: >-
+                  Kafka's ACLs. The operator removes all other ACLs of the user, except those for
+                  `access`.
+                items:
+                  description: Allows or denies operations on resources.
+                  properties:
+                    effect:
+                      description: "Effect of an ACL. Deny has precedence. Default: Allow."
+                      enum:
+                      - Allow
+                      - Deny
+                      nullable: true
+                      type: string
+                    host:
+                      description: "IP address of the client. Default: `*`, all addresses."
+                      maxLength: 64
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    name:
+                      description: Name of the resource, or `*` for all. The resource cluster needs no name.
+                      maxLength: 512
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    operations:
+                      description: Kafka's operations.
+                      items:
+                        description: An operation of Kafka.
+                        enum:
+                        - All
+                        - Read
+                        - Write
+                        - Create
+                        - Delete
+                        - Alter
+                        - Describe
+                        - ClusterAction
+                        - DescribeConfigs
+                        - AlterConfigs
+                        - IdempotentWrite
+                        - CreateTokens
+                        - DescribeTokens
+                        type: string
+                      maxItems: 16
+                      minItems: 1
+                      type: array
+                    pattern:
+                      description: "Meaning of the name in an ACL. Default: literal."
+                      enum:
+                      - literal
+                      - prefix
+                      nullable: true
+                      type: string
+                    resource:
+                      description: Type of the resources.
+                      enum:
+                      - topic
+                      - group
+                      - cluster
+                      - transactionalId
+                      - user
+                      - delegationToken
+                      type: string
+                  required:
+                  - operations
+                  - resource
+                  type: object
+                  x-kubernetes-validations:
+                  - message: name is required; * stands for all resources
+                    rule: has(self.name) || self.resource == 'cluster'
+                maxItems: 1000
+                nullable: true
+                type: array
+              authentication:
+                description: "Credentials of the user. Default: scram-sha-512 with a generated password."
+                nullable: true
+                properties:
+                  passwordSecretRef:
+                    description: "Source of the password. Default: a generated password."
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key of the password. A line break at the end of the value is ignored.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the Secret. It must differ from the name of the User.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                  type:
+                    description: Kind of the credentials.
+                    enum:
+                    - scram-sha-512
+                    - scram-sha-256
+                    - plain
+                    - mtls
+                    - none
+                    type: string
+                required:
+                - type
+                type: object
+              clusterRef:
+                description: Cluster of the user. It cannot be changed.
+                properties:
+                  name:
+                    description: Name of the Cluster.
+                    maxLength: 30
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: "clusterRef never changes: create another User for another Cluster"
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
+              listener:
+                description: |-
+                  Name of the listener whose address the Secret has. Default: the first listener with the user's type of authentication. Internal
+                  listeners come before external ones.
+                maxLength: 11
+                nullable: true
+                type: string
+              quotas:
+                description: Limits of the user on each broker.
+                nullable: true
+                properties:
+                  consumerByteRate:
+                    description: Fetched bytes per second.
+                    format: int64
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  controllerMutationRate:
+                    description: Created or deleted partitions per second.
+                    format: double
+                    minimum: 0.001
+                    nullable: true
+                    type: number
+                  producerByteRate:
+                    description: Produced bytes per second.
+                    format: int64
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  requestPercentage:
+                    description: Time for the user's requests, in percent of one thread.
+                    format: double
+                    minimum: 0.001
+                    nullable: true
+                    type: number
+                type: object
+              username:
+                description: "Name of the user in Kafka, without the prefix `User:`. It cannot be changed. Default: the name of the User object."
+                maxLength: 253
+                minLength: 1
+                nullable: true
+                type: string
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: "username never changes: another name is another user"
+              reason: FieldValueForbidden
+              rule: >-
+                has(self.username) == has(oldSelf.username) && (!has(self.username) ||
+                self.username == oldSelf.username)
+          status:
+            description: Observed state of the user.
+            nullable: true
+            properties:
+              binding:
+                description: Secret with the settings for clients, as servicebinding.io defines it.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    type: string
+                required:
+                - name
+                type: object
+              conditions:
+                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: "`metadata.generation` of the spec that this status describes."
+                format: int64
+                nullable: true
+                type: integer
+              username:
+                description: Name of the user in Kafka.
+                nullable: true
+                type: string
+            type: object
+        required:
+        - spec
+        title: User
         type: object
     selectableFields:
     - jsonPath: .spec.clusterRef.name

@@ -13,12 +13,20 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Clients of one Cluster. kcat reads with `-E`, so that it reconnects after a refused connection instead of ending.
 pub struct Clients {
     bootstrap: String,
+    /// Further arguments of kcat.
+    settings: Vec<String>,
 }
 
 impl Clients {
     /// Creates clients with this bootstrap address.
     pub fn new(bootstrap: String) -> Clients {
-        Clients { bootstrap }
+        Clients { bootstrap, settings: vec![] }
+    }
+
+    /// Adds a setting of librdkafka.
+    pub fn with(mut self, name: &str, value: &str) -> Clients {
+        self.settings.extend(["-X".to_owned(), format!("{name}={value}")]);
+        self
     }
 
     /// Waits until a client can connect. kube-proxy routes to a ready pod with a delay, and DNS returns the old address of a recreated Service
@@ -98,7 +106,7 @@ impl Clients {
 
     /// Returns a kcat command that the caller starts and ends.
     pub(crate) fn kcat_command(&self, arguments: &[&str]) -> std::process::Command {
-        let mut kcat = inside::command("kcat").into_std();
+        let mut kcat = self.kcat(&[]).into_std();
         kcat.args(["-b", &self.bootstrap]).args(arguments);
         kcat
     }
@@ -118,7 +126,7 @@ impl Clients {
 
     fn kcat(&self, arguments: &[&str]) -> tokio::process::Command {
         let mut kcat = inside::command("kcat");
-        kcat.args(arguments);
+        kcat.args(&self.settings).args(arguments);
         kcat
     }
 

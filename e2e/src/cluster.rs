@@ -1,11 +1,12 @@
 //! The `Cluster` resource of a test.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use k8s_openapi::api::core::v1::Pod;
-use kube::Api;
-use kube::api::DynamicObject;
+use kube::api::{DynamicObject, ListParams};
+use kube::{Api, ResourceExt};
 
 use crate::clients::Clients;
 use crate::space::{Space, is_true};
@@ -134,4 +135,10 @@ pub fn restarts(pod: &Pod) -> i32 {
 pub fn pod_ready(pod: &Pod) -> bool {
     let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref());
     conditions.into_iter().flatten().any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}
+
+/// Returns name and uid of all broker pods.
+pub async fn pods(space: &Space) -> Result<BTreeMap<String, String>> {
+    let all = space.api::<Pod>().list(&ListParams::default().labels("klamm.dev/cluster=orders")).await?;
+    Ok(all.into_iter().map(|pod| (pod.name_any(), pod.uid().unwrap_or_default())).collect())
 }

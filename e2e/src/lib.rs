@@ -18,6 +18,7 @@ pub mod processes;
 mod report;
 pub mod scenario;
 pub mod space;
+pub mod user;
 
 pub use clients::Clients;
 pub use cluster::Cluster;

@@ -70,6 +70,13 @@ impl Space {
         apply(&self.client, &self.name, yaml).await
     }
 
+    /// Runs kubectl in the namespace and returns its output. Blanks separate the arguments.
+    pub async fn kubectl(&self, arguments: &str, input: &str) -> Result<String> {
+        let mut kubectl = tokio::process::Command::new("kubectl");
+        kubectl.args(["-n", &self.name]).args(arguments.split(' ')).kill_on_drop(true);
+        crate::inside::output_with_input(&mut kubectl, input).await
+    }
+
     /// Waits until `condition` holds for an object; it gets `None` if the object does not exist. On a timeout, the error has the last status
     /// of the object.
     pub async fn wait<K>(

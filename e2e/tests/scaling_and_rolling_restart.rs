@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
+use klamm_e2e::cluster::pods;
 use klamm_e2e::load::{EVENTS, Load};
 use klamm_e2e::{Cluster, Space, cluster, operator, scenario};
 use kube::ResourceExt;
-use kube::api::ListParams;
 
 /// Limit for each change. Brokers restart one after the other, each within seconds.
 const WITHIN: Duration = Duration::from_secs(120);
@@ -53,12 +53,6 @@ fn scaling_and_rolling_restart_under_load() -> Result<()> {
         );
         Ok(())
     })
-}
-
-/// Returns name and uid of all broker pods.
-async fn pods(space: &Space) -> Result<BTreeMap<String, String>> {
-    let all = space.api::<Pod>().list(&ListParams::default().labels("klamm.dev/cluster=orders")).await?;
-    Ok(all.into_iter().map(|pod| (pod.name_any(), pod.uid().unwrap_or_default())).collect())
 }
 
 /// Waits until each of these pods has been replaced by a new one that is ready.

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use klamm_e2e::clients::records;
-use klamm_e2e::{Cluster, Space, cluster, inside, operator, scenario};
+use klamm_e2e::{Cluster, cluster, operator, scenario};
 
 #[test]
 fn stock_clients() -> Result<()> {
@@ -32,17 +32,11 @@ fn stock_clients() -> Result<()> {
         ensure!(described.contains("by-java"), "{described}");
 
         // `klamm` in the broker's image
-        exec(space, &["klamm", "produce", "by-klamm"], &records(0..100).join("\n")).await?;
+        let exec = format!("exec -i {} --", Cluster::POD);
+        space.kubectl(&format!("{exec} klamm produce by-klamm"), &records(0..100).join("\n")).await?;
         ensure!(clients.consume("by-klamm").await? == records(0..100));
-        let consumed = exec(space, &["klamm", "consume", "by-klamm", "-f", "-n", "100"], "").await?;
+        let consumed = space.kubectl(&format!("{exec} klamm consume by-klamm -f -n 100"), "").await?;
         ensure!(consumed.lines().eq(records(0..100)), "{consumed}");
         Ok(())
     })
-}
-
-/// Runs a program in the broker's container without a shell, because the image has none.
-async fn exec(space: &Space, program: &[&str], input: &str) -> Result<String> {
-    let mut kubectl = tokio::process::Command::new("kubectl"); // it only needs the API server
-    kubectl.args(["exec", "-i", "-n", space.name(), Cluster::POD, "--"]).args(program).kill_on_drop(true);
-    inside::output_with_input(&mut kubectl, input).await
 }

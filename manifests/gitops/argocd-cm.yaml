@@ -22,3 +22,4 @@ data:
     end
     return {status = ready.status == "True" and "Healthy" or "Degraded", message = ready.message}
   resource.customizations.health.klamm.dev_Topic: *health
+  resource.customizations.health.klamm.dev_User: *health

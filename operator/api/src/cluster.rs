@@ -85,7 +85,7 @@ pub struct ClusterSpec {
     #[x_kube(validation = Rule::new("self.all(a, self.exists_one(b, b.port == a.port))")
         .message("two listeners cannot have one port: choose another port for one of them"))]
     pub listeners: Option<Vec<Listener>>,
-    /// Access control. Not supported yet: every client may do everything.
+    /// Access control. Without it, every client may do everything.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authorization: Option<Authorization>,
     /// Broker settings, by their Kafka names. Defaults are Kafka's, with these exceptions: auto.create.topics.enable is false; brokers
@@ -107,10 +107,10 @@ pub struct ClusterSpec {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Authorization {
-    /// Enables access control. Default: false. `true` is not supported yet.
+    /// Allows clients only the operations that ACLs allow. Default: false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
-    /// Principals with all permissions. Not supported yet.
+    /// Principals with all permissions, for example `User:admin`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), inner(length(max = 512)))]
     #[x_kube(merge_strategy = ListMerge::Set)]

@@ -39,13 +39,13 @@ pub const GROUP: &str = "klamm.dev";
 
 /// Annotations that users set on Klamm's resources.
 pub mod annotation {
-    /// The value `"true"` stops the operator from changing anything for this Cluster or Topic.
+    /// The value `"true"` stops the operator from changing anything for this object.
     pub const PAUSE: &str = "klamm.dev/pause";
     /// A new value restarts all brokers of the Cluster, one at a time. On a broker's pod, it restarts that broker.
     pub const RESTART: &str = "klamm.dev/restart";
     /// Id of a Cluster whose data may be discarded after a lost quorum. Not supported yet.
     pub const ACCEPT_DATA_LOSS: &str = "klamm.dev/accept-data-loss";
-    /// A new value renews the certificates of the Cluster. Not supported yet.
+    /// A new value replaces the certificate authorities of the Cluster and all certificates that they have signed.
     pub const RENEW_CERTIFICATES: &str = "klamm.dev/renew-certificates";
 
     /// Returns true if the annotation [`PAUSE`] is `"true"`.
@@ -58,7 +58,7 @@ pub mod annotation {
 /// Returns the CustomResourceDefinitions of all kinds.
 #[must_use]
 pub fn definitions() -> Vec<CustomResourceDefinition> {
-    let mut definitions = vec![Cluster::crd(), Topic::crd()];
+    let mut definitions = vec![Cluster::crd(), Topic::crd(), User::crd()];
     let versions = definitions.iter_mut().flat_map(|definition| &mut definition.spec.versions);
     for schema in versions.filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut()) {
         describe_unsupported(schema, false);

@@ -3,6 +3,7 @@
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A port on each broker for Kafka clients.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -21,18 +22,30 @@ pub struct Listener {
     /// Kind of access to the listener. Default: internal.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub kind: Option<ListenerType>,
-    /// Encryption. Not supported yet.
+    /// Encryption. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<ListenerTls>,
-    /// Authentication of clients. Not supported yet.
+    /// Authentication of clients. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authentication: Option<Authentication>,
-    /// Address that brokers advertise to clients. Default: the broker's Service. Not supported yet.
+    /// Address that brokers advertise to clients. Default: that of the broker's Service, node or load balancer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub advertised: Option<AdvertisedAddress>,
+    /// Options for the Services of a listener of the type nodeport or loadbalancer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<ListenerService>,
 }
 
-/// Kind of access to a listener. Only internal, the default, is supported: clients connect from inside the Kubernetes cluster.
+/// Options for the Services of an external listener.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ListenerService {
+    /// Annotations of the Services, for example to request a private load balancer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub annotations: Option<BTreeMap<String, String>>,
+}
+
+/// Kind of access to a listener. The default, internal, is for clients inside the Kubernetes cluster. The type sni is refused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ListenerType {
@@ -51,7 +64,7 @@ pub enum ListenerType {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListenerTls {
-    /// Enables TLS. Default: false.
+    /// Enables TLS. Default: true with `certificateRef`, otherwise false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
     /// Secret of type kubernetes.io/tls with the certificate. Default: a certificate that the Cluster's own CA signs.
@@ -101,7 +114,7 @@ pub enum AuthenticationType {
 /// Address that brokers advertise to clients. The placeholders `{id}`, `{pod}` and `{node}` are replaced for each broker.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct AdvertisedAddress {
-    /// Host name or IP address.
+    /// Host name or IP address. `{id}`, `{pod}` and `{node}` stand for the id, the pod and the node of each broker.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub host: Option<String>,

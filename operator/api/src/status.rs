@@ -1,6 +1,6 @@
 //! The status of a Cluster.
 
-use crate::{Condition, ListenerType};
+use crate::{AuthenticationType, Condition, ListenerType};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -64,7 +64,13 @@ pub struct ListenerStatus {
     /// Kind of access to the listener.
     #[serde(rename = "type")]
     pub kind: ListenerType,
-    /// Value for the client setting bootstrap.servers.
+    /// True if the listener has TLS.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls: Option<bool>,
+    /// Authentication of the clients, if the listener has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authentication: Option<AuthenticationType>,
+    /// Value for the client setting bootstrap.servers. It is empty until an external listener has an address.
     pub bootstrap_servers: String,
     /// Advertised address of each broker.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -79,7 +85,10 @@ pub struct ListenerStatus {
 /// A host and a port.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct Address {
-    /// Host name.
+    /// Broker id. Only set if the address is not that of the broker's internal Service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub broker: Option<i32>,
+    /// Host name or IP address.
     pub host: String,
     /// Port number.
     pub port: i32,

@@ -35,7 +35,7 @@ pub(crate) struct Admin {
 
 /// Addresses and certificates of a Cluster.
 pub(crate) struct ConnectionSettings {
-    /// Certificate of the authority that signs the brokers' certificates.
+    /// Certificates of the authorities that sign the brokers' certificates.
     pub(crate) ca: String,
     /// The operator's certificate for this Cluster.
     pub(crate) operator: Pair,
@@ -87,9 +87,9 @@ fn directory_id(text: &str) -> Result<DirectoryId, Error> {
 fn tls(access: &ConnectionSettings) -> Result<ClientConfig, Error> {
     let unreadable = |what: &str| Error::Unreadable(format!("{what} is not PEM"));
     let mut roots = RootCertStore::empty();
-    let ca =
-        CertificateDer::from_pem_slice(access.ca.as_bytes()).map_err(|_| unreadable("the cluster's CA"))?;
-    roots.add(ca).map_err(|_| unreadable("the cluster's CA"))?;
+    for ca in CertificateDer::pem_slice_iter(access.ca.as_bytes()) {
+        ca.ok().and_then(|ca| roots.add(ca).ok()).ok_or_else(|| unreadable("the cluster's CA"))?;
+    }
     let mine = "the operator's certificate";
     let chain = vec![
         CertificateDer::from_pem_slice(access.operator.certificate.as_bytes())
@@ -101,6 +101,10 @@ fn tls(access: &ConnectionSettings) -> Result<ClientConfig, Error> {
 }
 
 impl Admin {
+    pub(crate) async fn client(&self) -> tokio::sync::MutexGuard<'_, Client> {
+        self.client.lock().await
+    }
+
     /// Returns the members of the metadata quorum.
     pub(crate) async fn quorum(&self) -> Result<ObservedQuorum, Error> {
         let info = self.client.lock().await.quorum().await?;

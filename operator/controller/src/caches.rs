@@ -2,8 +2,8 @@
 
 use crate::cache::Cache;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
-use klamm_operator_api::{Cluster, Topic};
-use klamm_plan::{Kind, cluster::Names};
+use klamm_operator_api::{Cluster, Topic, User};
+use klamm_plan::Kind;
 use kube::{
     ResourceExt,
     api::{ApiResource, DynamicObject},
@@ -17,6 +17,7 @@ use std::{
 pub(crate) struct Caches {
     pub(crate) clusters: Cache<Cluster>,
     pub(crate) topics: Cache<Topic>,
+    pub(crate) users: Cache<User>,
     pub(crate) pods: Cache<Pod>,
     pub(crate) claims: Cache<PersistentVolumeClaim>,
     /// Only the metadata of Secrets is watched, so that the operator does not receive the keys of others.
@@ -42,6 +43,7 @@ impl Default for Caches {
         Self {
             clusters: Cache::new((), false),
             topics: Cache::new((), false),
+            users: Cache::new((), true),
             pods: Cache::new((), false),
             claims: Cache::new((), false),
             secrets: Cache::new((), false),
@@ -70,6 +72,7 @@ impl Caches {
     pub(crate) async fn loaded(&self) {
         self.clusters.loaded().await;
         self.topics.loaded().await;
+        self.users.loaded().await;
         self.pods.loaded().await;
         self.claims.loaded().await;
         self.secrets.loaded().await;
@@ -100,13 +103,11 @@ impl Caches {
         self.secrets.add(PartialObjectMeta { metadata, ..PartialObjectMeta::default() });
     }
 
-    /// Removes the keys of a deleted Cluster from memory.
-    pub(crate) fn forget_secrets(&self, names: &Names) {
-        let is_of_other = |secret: &Secret| {
-            secret.namespace().as_ref() != Some(&names.namespace)
-                || secret.labels().get("klamm.dev/cluster") != Some(&names.cluster)
-        };
-        self.contents().retain(|_, secret| is_of_other(secret));
+    /// Removes the content of a changed or deleted Secret from memory.
+    pub(crate) fn forget_outdated_secret(&self, namespace: &str, name: &str) {
+        if self.secret(namespace, name).is_none() {
+            self.contents().remove(&(namespace.to_owned(), name.to_owned()));
+        }
     }
 
     fn contents(&self) -> MutexGuard<'_, HashMap<(String, String), Arc<Secret>>> {

@@ -88,7 +88,6 @@ impl Context {
     /// Forgets a deleted Cluster.
     pub(crate) async fn forget(&self, names: &Names) {
         self.admins.forget(names).await;
-        self.caches.forget_secrets(names);
         self.applied().forget(names);
         lock(&self.tenures).remove(&(names.namespace.clone(), names.cluster.clone()));
     }

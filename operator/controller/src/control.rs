@@ -97,6 +97,8 @@ fn seen(identity: &Identity) -> ObservedBroker {
         quorum_leader: leader.map(BrokerId),
         offline_partitions: partitions.offline,
         under_replicated_partitions: partitions.under_replicated,
+        certificates: identity.certificates.iter().map(klamm_plan::hash).collect(),
+        advertised_listeners: Some(identity.advertised_listeners.clone()).filter(|text| !text.is_empty()),
         disks: identity.log_directories.iter().map(disk).collect(),
     }
 }

@@ -22,6 +22,7 @@ mod reconcile;
 mod run;
 mod topic_owners;
 mod uninstall;
+mod users;
 mod watch;
 
 pub use options::{Command, Options};

@@ -13,6 +13,8 @@ pub(crate) const FORMATION: &str = "klamm-operator/formation";
 pub(crate) const OWNER: &str = "klamm-operator/owner";
 /// Field manager of the owners of Kafka topics, and of the finalizers of Topics.
 pub(crate) const TOPIC: &str = "klamm-operator/topic";
+/// Field manager of the Secrets of Users, and of the owners of Kafka users.
+pub(crate) const USER: &str = "klamm-operator/user";
 pub(crate) const LEASE: &str = "klamm-operator/lease";
 
 /// Parameters for creating and replacing objects.

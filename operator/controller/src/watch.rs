@@ -5,21 +5,24 @@ use crate::{
     caches::{APPLIED, Caches, api_resource},
     context::Context,
     error::Error,
-    reconcile,
+    observe, reconcile,
     topic_owners::{self, Orphan},
+    users,
 };
 use futures::{
     FutureExt, Stream, StreamExt,
     channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded},
-    future::{BoxFuture, join_all, join3},
+    future::{BoxFuture, join_all, join4},
 };
-use klamm_operator_api::{Cluster, Topic};
-use klamm_plan::cluster::Names;
+use k8s_openapi::api::core::v1::Secret;
+use klamm_operator_api::{Cluster, Topic, User};
+use klamm_plan::cluster::{Names, names};
 use kube::{
     Api, Resource, ResourceExt,
     api::DynamicObject,
+    core::PartialObjectMeta,
     runtime::{
-        applier,
+        WatchStreamExt, applier,
         controller::{self, Action},
         reflector::ObjectRef,
         watcher,
@@ -40,19 +43,23 @@ struct Queues {
     clusters: UnboundedSender<ObjectRef<Cluster>>,
     topics: UnboundedSender<ObjectRef<Topic>>,
     orphans: UnboundedSender<Orphan>,
+    /// Clusters whose Users have to be reconciled.
+    users: UnboundedSender<Names>,
 }
 
 /// Reconciles the Clusters and Topics of a namespace, or of all namespaces (`*`), until the shutdown.
 pub(crate) async fn namespace(context: Arc<Context>, name: &str, stopping: watch::Receiver<bool>) {
     let ((clusters, changed_clusters), (topics, changed_topics)) = (unbounded(), unbounded());
     let (orphans, new_orphans) = unbounded();
-    let watches = join_all(watches(&context, name, &Queues { clusters, topics, orphans }));
+    let (users, changed_users) = unbounded();
+    let watches = join_all(watches(&context, name, &Queues { clusters, topics, orphans, users }));
     let controllers = async {
         context.caches.loaded().await;
-        join3(
+        join4(
             reconcile_clusters(Arc::clone(&context), changed_clusters, stopping.clone()),
             reconcile_topics(Arc::clone(&context), changed_topics, stopping.clone()),
-            topic_owners::delete_orphans(&context, new_orphans, stopping),
+            topic_owners::delete_orphans(&context, new_orphans, stopping.clone()),
+            users::run(&context, changed_users, stopping),
         )
         .await;
     };
@@ -73,7 +80,12 @@ fn watches<'a>(context: &'a Context, namespace: &'a str, queues: &Queues) -> Vec
         follow(&caches.topics, watcher(api(context, namespace), all()), topic_changed(caches, queues)),
         follow(&caches.pods, watcher(api(context, namespace), labelled()), part_changed(queues)),
         follow(&caches.claims, watcher(api(context, namespace), labelled()), part_changed(queues)),
-        follow(&caches.secrets, watcher(api(context, namespace), ours()), part_changed(queues)),
+        follow(
+            &caches.secrets,
+            watcher(api(context, namespace), all()).modify(trim_secret),
+            secret_changed(caches, queues),
+        ),
+        follow(&caches.users, watcher(api(context, namespace), all()), user_changed(queues)),
     ];
     for kind in APPLIED {
         let Some(cache) = caches.objects(kind) else { continue };
@@ -99,11 +111,12 @@ where
     cache.follow(events, changed).boxed()
 }
 
-/// Topics wait for their Cluster to become ready, so changes of its status trigger them too.
+/// Topics and Users wait for their Cluster to become ready, so changes of its status trigger them too.
 fn cluster_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(&Cluster) + use<'a> {
-    let Queues { clusters, topics, .. } = queues.clone();
+    let Queues { clusters, topics, users, .. } = queues.clone();
     move |cluster| {
         let _ = clusters.unbounded_send(ObjectRef::from_obj(cluster)); // fails only during the shutdown
+        let _ = users.unbounded_send(names(cluster));
         let (namespace, name) = (cluster.namespace(), cluster.name_any());
         let is_mine = |topic: &Topic| topic.namespace() == namespace && topic.spec.cluster_ref.name == name;
         for topic in caches.topics.store().state_filter(is_mine) {
@@ -120,6 +133,43 @@ fn topic_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(&Topic) + u
         if cached.is_none_or(|cached| cached.uid() != topic.uid()) {
             let _ = orphans.unbounded_send(Orphan::of_deleted(topic, caches));
         }
+    }
+}
+
+fn user_changed(queues: &Queues) -> impl Fn(&User) + use<> {
+    let users = queues.users.clone();
+    move |user| drop(users.unbounded_send(users::cluster_of(user)))
+}
+
+/// Removes the metadata that the operator does not read. An annotation of `kubectl apply` contains the values of the Secret.
+fn trim_secret(secret: &mut PartialObjectMeta<Secret>) {
+    secret.metadata.managed_fields = None;
+    secret.annotations_mut().retain(|name, _| name.starts_with("klamm.dev/"));
+}
+
+/// A Secret concerns the Clusters and Users that own it or refer to it.
+fn secret_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(&PartialObjectMeta<Secret>) + use<'a> {
+    let (Queues { clusters, users, .. }, user_changed) = (queues.clone(), user_changed(queues));
+    move |secret| {
+        let (namespace, name) = (&secret.metadata.namespace, secret.name_any());
+        caches.forget_outdated_secret(namespace.as_deref().unwrap_or_default(), &name);
+        let owns = |cluster: &Cluster| {
+            secret.labels().get(CLUSTER_LABEL) == cluster.metadata.name.as_ref()
+                || secret
+                    .owner_references()
+                    .iter()
+                    .any(|owner| Some(&owner.uid) == cluster.metadata.uid.as_ref())
+        };
+        let is_concerned = |one: &Cluster| {
+            one.metadata.namespace == *namespace && (owns(one) || observe::refers_to_secret(one, &name))
+        };
+        for cluster in caches.clusters.store().state_filter(is_concerned) {
+            let _ = clusters.unbounded_send(ObjectRef::from_obj(&*cluster));
+            let _ = users.unbounded_send(names(&cluster));
+        }
+        let is_concerned =
+            |user: &User| user.metadata.namespace == *namespace && users::uses_secret(user, &name);
+        caches.users.store().state_filter(is_concerned).iter().for_each(|user| user_changed(user));
     }
 }
 

@@ -10,6 +10,7 @@ const RESERVED: &[&str] = &[
     "advertised.listeners",
     "broker.id",
     "broker.rack",
+    "config.providers",
     "controller.listener.names",
     "controller.quorum.bootstrap.servers",
     "controller.quorum.voters",
@@ -26,6 +27,19 @@ const RESERVED: &[&str] = &[
     "metadata.log.dir",
     "node.id",
     "process.roles",
+    "security.inter.broker.protocol",
+];
+
+/// Settings that would replace the operator's certificates, also after the prefix of a listener.
+const STORES: &[&str] = &[
+    "ssl.key.password",
+    "ssl.keystore.certificate.chain",
+    "ssl.keystore.key",
+    "ssl.keystore.location",
+    "ssl.keystore.password",
+    "ssl.truststore.certificates",
+    "ssl.truststore.location",
+    "ssl.truststore.password",
 ];
 
 /// Returns the broker settings of `config` as text. Refuses settings that the operator sets itself.
@@ -34,6 +48,9 @@ pub(crate) fn broker_settings(
     config: Option<&Config>,
 ) -> Result<BTreeMap<String, String>, Refusal> {
     let settings = to_text(field, config)?;
+    if let Some(key) = settings.keys().find(|key| STORES.iter().any(|store| key.ends_with(store))) {
+        return Err(invalid(format!("{field}: the operator sets {key}; use spec.listeners[].tls instead")));
+    }
     match settings.keys().find(|key| RESERVED.contains(&key.as_str())) {
         Some(key) => Err(invalid(format!("{field}: the operator sets {key}; remove it from the spec"))),
         None => Ok(settings),

@@ -13,6 +13,7 @@ mod refusal;
 mod resource;
 pub mod resources;
 pub mod topic;
+pub mod user;
 
 pub(crate) use conditions::{ConditionState, Conditions};
 pub use edits::{fingerprint, take_back};

@@ -3,7 +3,7 @@
 /// Defines the enum, its text and the list of all its variants from one list of names.
 macro_rules! reasons {
     ($($reason:ident),* $(,)?) => {
-        /// Reason of a condition of a Cluster or Topic. `docs/operate.md` explains each of them. Users and their alerts rely on the
+        /// Reason of a condition of a custom resource. `docs/operate.md` explains each of them. Users and their alerts rely on the
         /// names: never change one.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Reason {
@@ -25,6 +25,7 @@ macro_rules! reasons {
 }
 
 reasons! {
+    AddressPending,
     AllReplicas,
     AuthorityLost,
     BrokerFailed,
@@ -39,7 +40,9 @@ reasons! {
     FoundExisting,
     FullyReplicated,
     ImmutableField,
+    InvalidCertificate,
     InvalidConfig,
+    InvalidPassword,
     InvalidSpec,
     InvalidTemplate,
     MadeHere,
@@ -47,6 +50,7 @@ reasons! {
     NameConflict,
     NewerOperator,
     NodePerBroker,
+    NoListener,
     NoQuorumLeader,
     NotEnoughBrokers,
     NotSupportedYet,
@@ -68,6 +72,7 @@ reasons! {
     Starting,
     TwoOperators,
     UnderReplicated,
+    UpdatingListeners,
     VolumeClaimDeleted,
     WasReady,
 }

@@ -60,6 +60,6 @@ impl Resource {
 
 /// Returns the first 16 hexadecimal digits of the SHA-256: enough to distinguish the versions of one object.
 #[must_use]
-pub fn hash(text: &str) -> String {
-    Sha256::digest(text.as_bytes()).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+pub fn hash(content: &(impl AsRef<[u8]> + ?Sized)) -> String {
+    Sha256::digest(content).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }

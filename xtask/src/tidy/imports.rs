@@ -35,7 +35,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     // The operator never imports storage, net or server.
     ("klamm-operator-api", &[]),
     // The plan checks a Cluster's settings with the brokers' own definitions.
-    ("klamm-plan", &["klamm-operator-api", "klamm-types", "klamm-metadata"]),
+    ("klamm-plan", &["klamm-operator-api", "klamm-types", "klamm-metadata", "klamm-security"]),
     ("klamm-controller", OPERATOR),
     ("klamm", CLI),
     // The end-to-end tests know the wire and the resources.

@@ -1,28 +1,27 @@
 //! Carries out the steps of a Cluster's plan.
 
-use super::object;
+use super::{
+    certificates::{self, CertificateWriter},
+    object,
+};
 use crate::{
-    certificates,
     context::Context,
     control,
-    error::{During, Error, is_absent, is_conflict},
-    managers::{self, CERTIFICATES, FORMATION},
-    observe::{self, AuthorityState, ClusterView, broker_address},
+    error::{During, Error, is_absent},
+    managers::{self, FORMATION},
+    observe::{self, ClusterView, broker_address},
 };
 use k8s_openapi::{
-    ByteString, NamespaceResourceScope,
+    NamespaceResourceScope,
     api::{
         apps::v1::StatefulSet,
-        core::v1::{ObjectReference, PersistentVolumeClaim, Pod, Secret},
+        core::v1::{ObjectReference, PersistentVolumeClaim, Pod, Service},
     },
 };
 use klamm_plan::{
-    HASH_ANNOTATION, Kind,
-    cluster::{
-        Authority, CLUSTER_ID_ANNOTATION, CertificateRequest, Names, QuorumRecord, Step, ValidatedCluster,
-        requests_hash,
-    },
-    resources::{owner, quorum_record},
+    Kind,
+    cluster::{CLUSTER_ID_ANNOTATION, Names, QuorumRecord, Step, ValidatedCluster},
+    resources::quorum_record,
 };
 use klamm_types::BrokerId;
 use kube::{
@@ -32,7 +31,7 @@ use kube::{
 };
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use std::{collections::BTreeMap, fmt::Debug, time::Duration};
+use std::{fmt::Debug, time::Duration};
 use tokio::time::timeout;
 use tracing::info;
 
@@ -48,8 +47,10 @@ pub(super) async fn carry_out(
     let cluster = &valid.names.cluster;
     match step {
         Step::Adopt { kind, name, uid } => object::adopt(context, valid, *kind, name, uid).await?,
-        Step::CreateAuthority(authority) => create_authority(context, valid, *authority).await?,
-        Step::IssueCertificates(requests) => issue_certificates(context, valid, requests).await?,
+        Step::Certificate(step) => CertificateWriter { context, view, valid }.carry_out(step).await?,
+        Step::DeleteService { name, uid } => {
+            delete::<Service>(context, valid, name, uid, None, DeleteParams::default()).await?;
+        }
         Step::RecordQuorum(record) => record_quorum(context, valid, record).await?,
         Step::Format { broker, cluster_id, is_voter } => {
             format(view, valid, *broker, cluster_id, *is_voter).await?;
@@ -98,8 +99,8 @@ pub(super) async fn carry_out(
 fn describe(step: &Step) -> String {
     match step {
         Step::Adopt { kind, name, .. } => format!("adopted {kind:?} {name}"),
-        Step::CreateAuthority(authority) => format!("created the certificate authority {authority:?}"),
-        Step::IssueCertificates(requests) => format!("issued {} certificates", requests.len()),
+        Step::Certificate(step) => certificates::describe(step),
+        Step::DeleteService { name, .. } => format!("deleted Service {name}"),
         Step::RecordQuorum(record) => format!("created the quorum record of cluster {}", record.cluster_id),
         Step::Format { broker, cluster_id, .. } => {
             format!("formatted the volume of broker {broker} with cluster id {cluster_id}")
@@ -115,94 +116,6 @@ fn describe(step: &Step) -> String {
         }
         Step::DeleteClaim { name, .. } => format!("deleted volume claim {name}, which had no volume"),
     }
-}
-
-/// Creates the key, then the certificate. If the operator stops in between, the next one creates the certificate from the existing key. An
-/// existing certificate never gets another key.
-async fn create_authority(
-    context: &Context,
-    valid: &ValidatedCluster,
-    authority: Authority,
-) -> Result<(), Error> {
-    let names = &valid.names;
-    let private = authority.private(names);
-    let key = match observe::authority(context, names, &valid.uid, authority).await? {
-        AuthorityState::Complete(_) => return Ok(()),
-        AuthorityState::KeyLost => {
-            let message = format!("Secret {private} does not contain the key of the existing certificate");
-            return Err(Error::Unreadable(message));
-        }
-        AuthorityState::Missing { key: Some(key) } => key,
-        AuthorityState::Missing { key: None } => {
-            let key = certificates::authority_key()?;
-            create_secret(context, valid, &private, &[("ca.key", key.clone())], None).await?;
-            key
-        }
-    };
-    let certificate = certificates::authority_certificate(&private, &key)?;
-    let hash = Some(klamm_plan::hash(&certificate)); // the hash allows replacing a Secret without content
-    create_secret(context, valid, &authority.public(names), &[("ca.crt", certificate)], hash).await
-}
-
-async fn issue_certificates(
-    context: &Context,
-    valid: &ValidatedCluster,
-    requests: &[CertificateRequest],
-) -> Result<(), Error> {
-    // The authority may be newer than the observed state.
-    let authorities = crate::observe::authorities(context, &valid.names, &valid.uid).await?;
-    let missing = || Error::Unreadable("the cluster's certificate authority does not exist yet".to_owned());
-    let authority = authorities.cluster.ok_or_else(missing)?;
-    let mut files = vec![];
-    for request in requests {
-        let pair = certificates::broker(&authority, request)?;
-        files.push((format!("{}.crt", request.file), pair.certificate));
-        files.push((format!("{}.key", request.file), pair.key));
-    }
-    let files: Vec<_> = files.iter().map(|(name, text)| (name.as_str(), text.clone())).collect();
-    create_secret(context, valid, &valid.names.broker_certificates(), &files, Some(requests_hash(requests)))
-        .await
-}
-
-/// Creates a Secret. If it exists and `hash` is set, replaces its content. The hash records the requests for which the content was created.
-async fn create_secret(
-    context: &Context,
-    valid: &ValidatedCluster,
-    name: &str,
-    files: &[(&str, String)],
-    hash: Option<String>,
-) -> Result<(), Error> {
-    let secrets: Api<Secret> = Api::namespaced(context.client.clone(), &valid.names.namespace);
-    let data: BTreeMap<_, _> = files
-        .iter()
-        .map(|(file, text)| ((*file).to_owned(), ByteString(text.clone().into_bytes())))
-        .collect();
-    let mut annotations = serde_json::Map::new();
-    annotations.extend(hash.clone().map(|hash| (HASH_ANNOTATION.to_owned(), json!(hash))));
-    let secret = json!({
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "metadata": {
-            "name": name,
-            "namespace": valid.names.namespace,
-            "labels": valid.names.labels(),
-            "annotations": annotations,
-            "ownerReferences": [owner(valid)],
-        },
-        "type": "Opaque",
-        "data": data,
-    });
-    let unreadable = |error: serde_json::Error| Error::Unreadable(format!("Secret {name}: {error}"));
-    let secret: Secret = serde_json::from_value(secret).map_err(unreadable)?;
-    match secrets.create(&managers::posts(CERTIFICATES), &secret).await {
-        Err(error) if is_conflict(&error) && hash.is_some() => {
-            let patch = Patch::Merge(&secret);
-            let result = secrets.patch(name, &managers::patches(CERTIFICATES), &patch).await;
-            context.caches.add_secret(result.during(|| format!("write Secret {name}"))?);
-        }
-        created => context.caches.add_secret(created.during(|| format!("create Secret {name}"))?),
-    }
-    Ok(())
 }
 
 /// Creates the quorum record, which serves as a lock. If another operator has created it, this one reads it in the next reconciliation.
@@ -232,7 +145,7 @@ async fn format(
     let address = broker_address(valid, broker, ip).ok_or_else(gone)?;
     let (pool, _) = valid.brokers().find(|(_, id)| *id == broker).ok_or_else(gone)?;
     let operator = view.authorities.operator(&valid.names)?;
-    let ca = view.authorities.cluster.as_ref().map(|pair| pair.certificate.clone()).unwrap_or_default();
+    let ca = view.authorities.trusted()?;
     control::format(&address, &ca, &operator, cluster_id, &valid.names, &pool.name, is_voter).await
 }
 

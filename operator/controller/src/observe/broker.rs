@@ -12,13 +12,13 @@ pub(super) async fn identify(
     ip: &str,
     authorities: &Authorities,
 ) -> Option<(BrokerId, Result<ObservedBroker, String>)> {
-    let pair = authorities.cluster.as_ref()?;
+    let trusted = authorities.trusted().ok()?;
     let operator = match authorities.operator(&valid.names) {
         Ok(operator) => operator,
         Err(error) => return Some((id, Err(error.to_string()))),
     };
     let address = address(valid, id, ip)?;
-    let answer = control::identify(&address, &pair.certificate, &operator).await;
+    let answer = control::identify(&address, &trusted, &operator).await;
     Some((id, answer.map_err(|error| error.to_string())))
 }
 

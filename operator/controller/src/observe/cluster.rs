@@ -1,8 +1,8 @@
 //! Reads the state of a Cluster.
 
 use super::{
-    Authorities, bootstrap, broker, claims, kept_volumes, objects, pods, quorum, secrets, stateful_sets,
-    warnings,
+    Authorities, bootstrap, broker, certificates, claims, external_services, kept_volumes, objects, pods,
+    quorum, stateful_sets, warnings,
 };
 use crate::{context::Context, error::Error};
 use futures::future::join_all;
@@ -43,7 +43,7 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
     let valid = effective_spec(cluster, accepted.as_ref(), &context.defaults);
     let quorum = objects::find(context, &names, Kind::ConfigMap, &names.quorum()).await?;
     let is_ours = |map: &&DynamicObject| ownership(&map.metadata, &names, &uid) != Ownership::Foreign;
-    let authorities = secrets::authorities(context, &names, &uid).await?;
+    let authorities = Authorities::read(context, &names, &uid).await?;
     let mut observed = Observed {
         defaults: context.defaults.clone(),
         now: Time(Timestamp::now()),
@@ -55,9 +55,8 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         other_operator: context.tenure(&names, |tenure| tenure.other(context.now()).map(ToOwned::to_owned)),
         failed: None,
         quorum: quorum.as_deref().filter(is_ours).map(quorum_record).transpose()?,
-        authorities: authorities.usable_authorities(),
-        keyless: authorities.keyless.clone(),
-        certificates: None,
+        certificates: Default::default(),
+        external_services: BTreeMap::new(),
         stateful_sets: BTreeMap::new(),
         quorum_members: None,
         partitions: None,
@@ -72,7 +71,8 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
     };
     let mut addresses = BTreeMap::new();
     if let Some(valid) = &valid {
-        observed.certificates = secrets::broker_certificates(context, valid, &authorities).await?;
+        observed.certificates = certificates::read(context, valid, &authorities).await?;
+        observed.external_services = external_services::of(context, valid);
         observed.objects = objects::all(context, valid, observed.pod_monitors, quorum.as_deref()).await?;
         observed.stateful_sets = stateful_sets::observed(context, valid, &observed.objects).await?;
         observed.claims = claims::of(context, valid).await?;

@@ -2,18 +2,20 @@
 
 mod bootstrap;
 mod broker;
+mod certificates;
 mod claims;
 mod cluster;
+mod external_services;
 mod kept_volumes;
 mod objects;
 mod pods;
 mod quorum;
-mod secrets;
+pub(crate) mod secrets;
 mod stateful_sets;
 mod topic;
 mod warnings;
 
 pub(crate) use broker::address as broker_address;
+pub(crate) use certificates::{Authorities, AuthoritySecrets, parse_referenced, refers_to_secret};
 pub(crate) use cluster::{ClusterView, cluster, is_in_charge, recorded_operator};
-pub(crate) use secrets::{Authorities, AuthorityState, authorities, authority};
 pub(crate) use topic::{TopicView, admin, availability, cluster_of_topics, is_deleted, is_ending, topic};

@@ -7,7 +7,7 @@ use k8s_openapi::{
 };
 use klamm_operator_api::annotation;
 use klamm_plan::{
-    cluster::{ObservedPod, ValidatedCluster},
+    cluster::{CERTIFICATES_ANNOTATION, ObservedPod, ValidatedCluster},
     resources::{CONFIG_ANNOTATION, TEMPLATE_ANNOTATION},
 };
 use klamm_types::BrokerId;
@@ -54,6 +54,8 @@ fn view(pod: &Pod, rack_key: &str) -> PodView {
         trouble: broker.and_then(stopped).or_else(|| unschedulable(&status)),
         unready_since: unready_since(pod, &status),
         node: spec.and_then(|spec| spec.node_name.clone()),
+        node_ip: status.host_ip.clone(),
+        certificates_hash: annotation_of(CERTIFICATES_ANNOTATION),
         spread: is_spread(spec),
         crashed: broker.is_some_and(|container| exit_message(container).is_some()),
     };

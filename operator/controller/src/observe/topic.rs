@@ -1,6 +1,6 @@
 //! Reads the state of a Topic.
 
-use super::{cluster::names_of, secrets};
+use super::{Authorities, cluster::names_of};
 use crate::{
     broker_admin::{Admin, ConnectionSettings, Racks},
     context::Context,
@@ -139,8 +139,8 @@ pub(crate) async fn admin(context: &Context, names: &Names) -> Result<Admin, Err
     let absent = || Error::Unreadable(format!("Cluster {} does not exist", names.cluster));
     let cluster = context.caches.clusters.get(&names.namespace, &names.cluster).ok_or_else(absent)?;
     let uid = cluster.uid().unwrap_or_default();
-    let authorities = secrets::authorities(context, names, &uid).await?;
-    let ca = authorities.cluster.as_ref().map(|pair| pair.certificate.clone()).unwrap_or_default();
+    let authorities = Authorities::read(context, names, &uid).await?;
+    let ca = authorities.trusted()?;
     if let Some(admin) = context.admins.existing_client(names, &ca).await {
         return Ok(admin);
     }

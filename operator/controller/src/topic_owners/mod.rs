@@ -73,7 +73,7 @@ pub(crate) async fn write(
         if owner.is_none() {
             return Ok(());
         }
-        match maps.create(&managers::posts(managers::TOPIC), &empty_map(cluster, &names)).await {
+        match maps.create(&managers::posts(managers::TOPIC), &empty_map(cluster, &name)).await {
             Err(error) if !is_conflict(&error) => {
                 return Err(error).during(|| format!("create ConfigMap {name}"));
             }
@@ -85,10 +85,10 @@ pub(crate) async fn write(
     Ok(())
 }
 
-fn empty_map(cluster: &Cluster, names: &Names) -> DynamicObject {
-    let mut map = DynamicObject::new(&map_name(cluster, names), &api_resource(Kind::ConfigMap));
+pub(crate) fn empty_map(cluster: &Cluster, name: &str) -> DynamicObject {
+    let mut map = DynamicObject::new(name, &api_resource(Kind::ConfigMap));
     map.metadata.owner_references = cluster.controller_owner_ref(&()).map(|owner| vec![owner]);
-    map.metadata.labels = Some(labels(names));
+    map.metadata.labels = Some(labels(&names(cluster)));
     map
 }
 

@@ -1,6 +1,6 @@
 //! The configuration of the brokers.
 
-use super::{Names, ValidatedListener, names::port};
+use super::{Names, ValidatedListener, names::port, security_config::protocol};
 use klamm_types::BrokerId;
 use std::collections::BTreeMap;
 
@@ -23,7 +23,9 @@ pub(crate) fn settings(
     controllers: &[String],
 ) -> BTreeMap<String, String> {
     let host = names.host(&names.broker(pool, id));
-    let all = listeners.iter().map(|listener| (listener.name.to_uppercase(), listener.port, "PLAINTEXT"));
+    let all = listeners
+        .iter()
+        .map(|one| (one.name.to_uppercase(), one.port, protocol(one.tls, one.authentication)));
     let own = [("BROKERS".to_owned(), port::BROKERS, "SSL")];
     let advertised: Vec<_> = all.chain(own).collect();
     let bound = [advertised.clone(), vec![("CONTROLLER".to_owned(), port::CONTROLLER, "SSL")]].concat();

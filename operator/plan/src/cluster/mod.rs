@@ -1,6 +1,7 @@
 //! The plan of a Cluster: validates the spec, builds the Kubernetes objects, forms the metadata quorum, restarts brokers and writes the
 //! status.
 
+mod addresses;
 mod broker_config;
 mod certificates;
 mod conflict;
@@ -11,10 +12,12 @@ mod names;
 mod nodes;
 mod observed;
 mod operators;
+mod phase;
 mod problem;
 mod removal;
 mod rollout;
 mod safe;
+pub(crate) mod security_config;
 mod status;
 mod validated;
 mod version;
@@ -22,7 +25,7 @@ mod volumes;
 mod voters;
 
 pub use broker_config::{CONFIG_FOLDER, DATA_FOLDER, yaml};
-pub use certificates::{CertificateRequest, certificate_requests, requests_hash};
+pub use certificates::*;
 pub use conflict::{Ownership, is_labelled, ownership};
 pub use names::*;
 pub use observed::*;
@@ -33,6 +36,7 @@ pub use status::{failed_status, is_bootstrap_awaited, last_failure};
 pub use validated::*;
 pub use voters::choose_voters;
 
+pub(crate) use addresses::{BrokerAddresses, NODE_IP, NODE_NAME};
 pub(crate) use broker_config::BOOTSTRAP_SERVERS;
 pub(crate) use validated::merge;
 use validated::{Served, pools_or_default, same_size, serve, unsupported_annotations};
@@ -41,6 +45,7 @@ use crate::{Kind, Refusal, Resource, resources};
 use formation::Formation;
 use klamm_operator_api::{Cluster, ClusterStatus, annotation};
 use klamm_types::BrokerId;
+use phase::Phase;
 use rollout::Rollout;
 use status::Spec;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,10 +75,11 @@ pub enum Step {
         /// Precondition: another object of the same name is not adopted.
         uid: String,
     },
-    /// Creates a certificate authority: first the Secret with the key, then the Secret with the certificate.
-    CreateAuthority(Authority),
-    /// Issues the brokers' certificates and stores them in a Secret.
-    IssueCertificates(Vec<CertificateRequest>),
+    Certificate(CertificateStep),
+    DeleteService {
+        name: String,
+        uid: String,
+    },
     /// Creates the quorum record. It fails if the record exists, so only one quorum can be formed.
     RecordQuorum(QuorumRecord),
     /// Formats the empty volume of a broker.
@@ -120,7 +126,10 @@ pub enum Step {
         impact: Option<String>,
     },
     /// Deletes a StatefulSet and keeps its pods, so that the operator can create it with other volume claims.
-    DeleteStatefulSet { name: String, uid: String },
+    DeleteStatefulSet {
+        name: String,
+        uid: String,
+    },
     /// Deletes a volume claim for which no volume exists.
     DeleteClaim {
         name: String,
@@ -204,6 +213,8 @@ struct Progress {
     formation_waits_for: Option<String>,
     /// The event for which the change of the voters waits.
     voters_wait_for: Option<String>,
+    /// The address or certificate that the listeners wait for.
+    listeners_wait_for: Option<String>,
     rollout: Option<klamm_operator_api::RolloutStatus>,
     /// True if the quorum is formed and all volumes are formatted.
     formed: bool,
@@ -228,7 +239,17 @@ fn plan_spec(mut valid: ValidatedCluster, observed: &Observed, mut refusals: Vec
     }
     let replaced: BTreeMap<String, Vec<Step>> = volumes::replacements(valid, observed);
     let mut steps = conflict::adoptions(valid, observed);
-    steps.extend(certificates::steps(valid, observed));
+    let addresses = addresses::phase(valid, observed, rollout.is_some());
+    let certificates = certificates::phase(valid, observed, rollout.is_some());
+    // A broker that starts before its address is known needs another restart.
+    let are_addresses_known = addresses.waiting_on.is_none();
+    let restart = restart.filter(|_| are_addresses_known);
+    let mut progress = Progress::default();
+    for phase in [addresses, certificates] {
+        steps.extend(phase.steps);
+        refusals.extend(phase.refusals);
+        progress.listeners_wait_for = progress.listeners_wait_for.or(phase.waiting_on);
+    }
     let desired = resources::all(valid, observed, &replacing).into_iter();
     let changed = desired
         .filter(|resource| !conflict::is_foreign(observed, resource.kind, &resource.name))
@@ -237,11 +258,10 @@ fn plan_spec(mut valid: ValidatedCluster, observed: &Observed, mut refusals: Vec
     let (mut dry_run, mut apply): (Vec<_>, Vec<_>) =
         changed.partition(|resource| resource.kind == Kind::StatefulSet);
     // A pod that starts before its certificates exist waits longer than their creation takes.
-    if steps.is_empty() {
+    if steps.is_empty() && are_addresses_known {
         apply.extend(dry_run.iter().cloned());
     }
     dry_run.retain(|resource| is_new(resource, observed)); // Kubernetes has accepted the others before
-    let mut progress = Progress::default();
     let is_conflicting = conflict.is_some();
     refusals.extend(conflict.into_iter().chain(observed.failed.clone()));
     refusals.extend(removal::refusal(valid, observed));

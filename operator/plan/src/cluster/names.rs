@@ -19,8 +19,23 @@ pub mod port {
 /// Annotation of volume claims: the cluster id with which the volume is formatted.
 pub const CLUSTER_ID_ANNOTATION: &str = "klamm.dev/cluster-id";
 
+/// Label of the Services of an external listener, with the listener's name.
+pub const LISTENER_LABEL: &str = "klamm.dev/listener";
+
+/// Name of a listener's key and certificate chain in the Secret [`Names::broker_certificates`].
+#[must_use]
+pub fn listener_certificate_file(listener: &str) -> String {
+    format!("listener-{listener}.pem")
+}
+
+/// The inverse of [`listener_certificate_file`].
+#[must_use]
+pub fn listener_of_file(file: &str) -> Option<&str> {
+    file.strip_prefix("listener-")?.strip_suffix(".pem")
+}
+
 /// The names of one Cluster's objects.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Names {
     pub namespace: String,
     pub cluster: String,
@@ -56,6 +71,13 @@ impl Names {
         format!("{}-bootstrap", self.cluster)
     }
 
+    /// Name of an external listener's Service for one broker, or of its bootstrap Service.
+    #[must_use]
+    pub fn external_service(&self, listener: &str, broker: Option<BrokerId>) -> String {
+        let id = broker.map(|id| format!("-{id}")).unwrap_or_default();
+        format!("{}-{listener}{id}", self.cluster)
+    }
+
     /// Name of the ConfigMap with the brokers' configuration.
     #[must_use]
     pub fn config(&self) -> String {
@@ -73,6 +95,12 @@ impl Names {
     #[must_use]
     pub fn topic_owners(&self, uid: &str) -> String {
         format!("{}-topics-{}", self.cluster, uid.split('-').next().unwrap_or_default())
+    }
+
+    /// Name of the ConfigMap with the owners of Kafka users.
+    #[must_use]
+    pub fn user_owners(&self, uid: &str) -> String {
+        format!("{}-users-{}", self.cluster, uid.split('-').next().unwrap_or_default())
     }
 
     /// Name of the Secret with the brokers' certificates.

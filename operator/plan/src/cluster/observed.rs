@@ -1,6 +1,6 @@
 //! Input of the plan of a Cluster.
 
-use super::{Accepted, Authority, Defaults};
+use super::{Accepted, Defaults, ObservedCertificates};
 use crate::{Kind, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::Cluster;
@@ -31,12 +31,9 @@ pub struct Observed {
     pub failed: Option<Refusal>,
     /// The record of the quorum's formation. `None` if no quorum was formed.
     pub quorum: Option<QuorumRecord>,
-    /// Certificate authorities with a certificate and its key.
-    pub authorities: BTreeSet<Authority>,
-    /// Certificate authorities whose key is missing or does not match the certificate.
-    pub keyless: BTreeSet<Authority>,
-    /// Hash of the requests for which the brokers' certificates were issued.
-    pub certificates: Option<String>,
+    pub certificates: ObservedCertificates,
+    /// Services of present and former external listeners, by name.
+    pub external_services: BTreeMap<String, ObservedService>,
     /// StatefulSets by name.
     pub stateful_sets: BTreeMap<String, ObservedStatefulSet>,
     /// Voters and observers, as the quorum leader reports them. Only read for Clusters with several brokers.
@@ -77,6 +74,16 @@ pub struct ObservedObject {
     pub edited: bool,
     /// Uid of an object that this Cluster adopts, because it lacks the owner reference or the labels.
     pub orphan: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ObservedService {
+    pub uid: String,
+    pub created: Time,
+    pub terminating: bool,
+    pub node_port: Option<i32>,
+    /// Host name or IP address of the load balancer.
+    pub ingress: Option<String>,
 }
 
 /// Record of the quorum's formation. It is written once and never changed.
@@ -170,6 +177,9 @@ pub struct ObservedPod {
     pub unready_since: Option<Time>,
     /// Name of the node. `None` if the pod is not scheduled.
     pub node: Option<String>,
+    pub node_ip: Option<String>,
+    /// Value of [`super::CERTIFICATES_ANNOTATION`].
+    pub certificates_hash: String,
     /// See [`ObservedStatefulSet::spread`].
     pub spread: bool,
     /// True if the broker's process has ended with an error.
@@ -211,6 +221,10 @@ pub struct ObservedBroker {
     pub under_replicated_partitions: u64,
     /// Disks of the log directories. Empty if the broker does not report them.
     pub disks: Vec<ObservedDisk>,
+    /// Fingerprints of the certificates that the broker presents and trusts. Empty if the broker cannot reload certificates.
+    pub certificates: BTreeSet<String>,
+    /// The setting with which the broker has started. `None` if the broker does not report it.
+    pub advertised_listeners: Option<String>,
 }
 
 /// The disk of a log directory.

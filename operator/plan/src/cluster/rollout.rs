@@ -5,7 +5,8 @@
 //! StatefulSet is `OnDelete`. The next broker is computed from the observed state each time.
 
 use super::{
-    Observed, ObservedPod, ObservedStatefulSet, Step, ValidatedCluster, ValidatedPool, impact, removal, safe,
+    BrokerAddresses, Observed, ObservedPod, ObservedStatefulSet, Step, ValidatedCluster, ValidatedPool,
+    impact, removal, safe,
     status::was_ready,
     voters::{self, VoterChange},
 };
@@ -32,6 +33,8 @@ struct OutdatedPod<'a> {
     broker: BrokerId,
     pod: &'a ObservedPod,
     reason: String,
+    /// True if the broker needs a restart even with the current revision of the StatefulSet.
+    is_restart_enough: bool,
 }
 
 /// Returns true if the plan depends on the partitions: pods are replaced, or brokers may be removed.
@@ -96,8 +99,14 @@ fn outdated_pods<'a>(cluster: &'a ValidatedCluster, observed: &'a Observed) -> V
         .filter_map(|(pool, broker)| {
             let set = observed.stateful_sets.get(&cluster.names.stateful_set(&pool.name))?;
             let pod = observed.pods.get(&broker)?;
-            let reason = reason(cluster, pool, set, pod)?;
-            Some(OutdatedPod { pool, set, broker, pod, reason })
+            let (reason, is_restart_enough) = match reason(cluster, pool, set, pod) {
+                Some(reason) => (reason, is_restart_requested(set, pod)),
+                None if BrokerAddresses::new(cluster, observed, pool, broker).are_outdated() => {
+                    ("its address changed".to_owned(), true)
+                }
+                None => return None,
+            };
+            Some(OutdatedPod { pool, set, broker, pod, reason, is_restart_enough })
         })
         .collect();
     let leader = observed.quorum_leader();
@@ -208,8 +217,7 @@ fn status(
 
 /// Returns the deletion of the pod. It waits until the StatefulSet controller knows the new template, because it creates the next pod.
 fn delete_pod(cluster: &ValidatedCluster, next: &OutdatedPod<'_>, impact: Option<String>) -> Option<Step> {
-    let will_differ =
-        next.pod.revision != next.set.update_revision || is_restart_requested(next.set, next.pod);
+    let will_differ = next.pod.revision != next.set.update_revision || next.is_restart_enough;
     let is_known = next.set.replacing && next.set.settled && will_differ;
     (is_known && !next.pod.terminating).then(|| Step::DeletePod {
         broker: next.broker,

@@ -1,15 +1,14 @@
 //! The status of a Cluster.
 
 use super::{
-    Observed, Progress, ValidatedCluster, disks, nodes,
+    Observed, Progress, ValidatedCluster, addresses, certificates, disks, nodes,
     problem::{Problem, answers, no_quorum_leader, of_pods, offline_partitions, problem, unready_pod},
     version::Version,
 };
 use crate::{ConditionState, Conditions, Reason, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::{
-    Address, BrokerStatus, Cluster, ClusterStatus, ClusterSummary, ControllerRole, ListenerStatus,
-    ListenerType,
+    AuthenticationType, BrokerStatus, Cluster, ClusterStatus, ClusterSummary, ControllerRole, ListenerStatus,
 };
 use klamm_types::BrokerId;
 
@@ -60,7 +59,7 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         conditions: Some(conditions),
         cluster_id: observed.quorum.as_ref().map(|quorum| quorum.cluster_id.clone()).or(previous.cluster_id),
         version: oldest_version(observed).or_else(|| previous.version.clone()),
-        listeners: valid.map(listeners).or_else(|| previous.listeners.clone()),
+        listeners: valid.map(|valid| listeners(valid, observed)).or_else(|| previous.listeners.clone()),
         summary: Some(summary(brokers.as_deref(), refusal, progress)),
         brokers,
         rollout: progress.rollout.clone(),
@@ -124,6 +123,7 @@ pub fn last_failure(cluster: &Cluster) -> Option<Refusal> {
 /// Returns true if no change is in progress and all brokers are ready.
 pub(super) fn is_settled(valid: &ValidatedCluster, observed: &Observed, progress: &Progress) -> bool {
     progress.formed
+        && progress.listeners_wait_for.is_none()
         && progress.rollout.is_none()
         && problem(valid, observed).or(unready_pod(valid, observed)).is_none()
 }
@@ -144,6 +144,9 @@ fn ready(valid: &ValidatedCluster, observed: &Observed, progress: &Progress) -> 
     let yes = ConditionState::yes(Reason::Ready, message);
     if was_ready(observed) {
         return outage(valid, observed).map_or(yes, |(reason, message)| ConditionState::no(reason, message));
+    }
+    if let Some(event) = &progress.listeners_wait_for {
+        return ConditionState::no(Reason::UpdatingListeners, format!("Waiting for {event}"));
     }
     if let Some((reason, message)) = problem(valid, observed) {
         let message = match &progress.formation_waits_for {
@@ -191,6 +194,12 @@ fn outage(valid: &ValidatedCluster, observed: &Observed) -> Option<Problem> {
 
 fn reconciling(valid: Option<&ValidatedCluster>, observed: &Observed, progress: &Progress) -> ConditionState {
     let pods = valid.and_then(|valid| of_pods(valid, observed));
+    if let Some(event) = &progress.listeners_wait_for {
+        return ConditionState::yes(
+            Reason::UpdatingListeners,
+            with_pods(format!("Waiting for {event}"), pods),
+        );
+    }
     if let Some(rollout) = &progress.rollout {
         let is_paused = valid.is_some_and(|valid| valid.rollout_paused);
         let reason = if is_paused { Reason::RolloutPaused } else { Reason::RollingOut };
@@ -271,22 +280,15 @@ fn oldest_version(observed: &Observed) -> Option<String> {
     all.min_by_key(|version| Version::parse(version)).cloned()
 }
 
-fn listeners(valid: &ValidatedCluster) -> Vec<ListenerStatus> {
-    let names = &valid.names;
+fn listeners(valid: &ValidatedCluster, observed: &Observed) -> Vec<ListenerStatus> {
     let listener = |listener: &super::ValidatedListener| ListenerStatus {
         name: listener.name.clone(),
-        kind: ListenerType::Internal,
-        bootstrap_servers: format!("{}:{}", names.host(&names.bootstrap()), listener.port),
-        addresses: Some(
-            valid
-                .brokers()
-                .map(|(pool, id)| Address {
-                    host: names.host(&names.broker(&pool.name, id)),
-                    port: listener.port,
-                })
-                .collect(),
-        ),
-        certificates: None,
+        kind: listener.kind,
+        tls: listener.tls.then_some(true),
+        authentication: Some(listener.authentication).filter(|kind| *kind != AuthenticationType::None),
+        bootstrap_servers: addresses::bootstrap_servers(valid, observed, listener),
+        addresses: Some(addresses::of_brokers(valid, observed, listener)),
+        certificates: certificates::trusted_by_clients(observed, listener),
     };
     valid.listeners.iter().map(listener).collect()
 }

@@ -1,6 +1,6 @@
 //! A valid spec of a Cluster, with defaults. All later code works with these types only.
 
-use super::{Names, broker_config, version::Version};
+use super::{Names, broker_config, security_config, version::Version};
 use crate::{Reason, Refusal, kafka_settings};
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use klamm_operator_api::{Cluster, ClusterSpec, OnDelete, Pool, Storage, annotation};
@@ -10,12 +10,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 mod changes;
 mod limits;
+mod listeners;
 mod resources;
 mod served;
 mod size;
 mod template;
 
 pub(super) use limits::{pools_or_default, unsupported_annotations};
+pub use listeners::ValidatedListener;
 pub(super) use served::{Served, serve};
 pub(super) use size::same_size;
 pub(crate) use template::merge;
@@ -71,7 +73,7 @@ pub struct ValidatedPool {
     pub resources: ResourceRequirements,
     /// Part of a pod template that is merged into the pods.
     pub template: serde_json::Value,
-    /// Settings of each broker.
+    /// Settings of each broker. All listeners advertise internal addresses here, because external ones are not part of the spec.
     pub settings: BTreeMap<BrokerId, BTreeMap<String, String>>,
 }
 
@@ -82,13 +84,6 @@ pub struct ValidatedStorage {
     /// StorageClass. `None` is the default class of the Kubernetes cluster.
     pub class: Option<String>,
     pub on_delete: OnDelete,
-}
-
-/// A listener for clients inside the Kubernetes cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ValidatedListener {
-    pub name: String,
-    pub port: i32,
 }
 
 /// The operator's values for fields that a spec leaves out, and its limits.
@@ -120,8 +115,8 @@ impl ValidatedCluster {
         limits::check_spec(spec)?;
         let previous_version = accepted.map(|accepted| accepted.version.clone());
         let version = version(spec, accepted, defaults)?;
-        let listeners = limits::listeners(spec)?;
         let pools = limits::pools(spec, defaults.brokers_max)?;
+        let listeners = listeners::check(spec, &pools)?;
         if let Some(accepted) = accepted {
             limits::check_changes(&pools, &limits::pools(&accepted.spec, defaults.brokers_max)?)?;
         }
@@ -204,6 +199,7 @@ fn validated_pool(
     let field = format!("spec.pools[{}]", pool.name);
     let mut config = kafka_settings::broker_settings("spec.config", spec.config.as_ref())?;
     config.extend(kafka_settings::broker_settings(&format!("{field}.config"), pool.config.as_ref())?);
+    security_config::add(&mut config, listeners, spec.authorization.as_ref())?;
     let brokers: Vec<BrokerId> = limits::ids(pool).collect();
     let mut settings = BTreeMap::new();
     for id in &brokers {

@@ -8,17 +8,26 @@ use crate::{
 };
 use klamm_types::BrokerId;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 pub(super) fn build(cluster: &ValidatedCluster, pool: &ValidatedPool, id: BrokerId) -> Resource {
     let name = cluster.names.broker(&pool.name, id);
-    let mut selector = cluster.names.selector();
-    selector.insert("statefulset.kubernetes.io/pod-name".to_owned(), name.clone());
     let spec = json!({
         "type": "ClusterIP",
         "publishNotReadyAddresses": true,
-        "selector": selector,
+        "selector": selector(cluster, pool, id),
         "ports": ports(cluster, &[("controller", port::CONTROLLER), ("brokers", port::BROKERS)]),
     });
     let metadata = metadata(cluster, &name, &cluster.names.pool_labels(&pool.name));
     Resource::new(Kind::Service, name, json!({ "metadata": metadata, "spec": spec }))
+}
+
+pub(super) fn selector(
+    cluster: &ValidatedCluster,
+    pool: &ValidatedPool,
+    id: BrokerId,
+) -> BTreeMap<String, String> {
+    let mut selector = cluster.names.selector();
+    selector.insert("statefulset.kubernetes.io/pod-name".to_owned(), cluster.names.broker(&pool.name, id));
+    selector
 }

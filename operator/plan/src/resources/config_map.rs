@@ -3,18 +3,20 @@
 use super::metadata;
 use crate::{
     Kind, Resource,
-    cluster::{OPERATOR_ANNOTATION, ValidatedCluster, yaml},
+    cluster::{BrokerAddresses, OPERATOR_ANNOTATION, Observed, ValidatedCluster, yaml},
 };
 use serde_json::{Value, json};
 
 /// Annotation with the last [accepted spec](crate::cluster::Accepted). The StatefulSets have it too, in case the ConfigMap is deleted.
 pub const ACCEPTED_ANNOTATION: &str = "klamm.dev/accepted";
 
-pub(super) fn build(cluster: &ValidatedCluster) -> Resource {
+pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed) -> Resource {
     let name = cluster.names.config();
-    let files = cluster.pools.iter().flat_map(|pool| &pool.settings);
+    let files = cluster
+        .brokers()
+        .map(|(pool, id)| (id, BrokerAddresses::new(cluster, observed, pool, id).settings()));
     let data: serde_json::Map<String, Value> =
-        files.map(|(id, settings)| (format!("broker-{}.yaml", id.0), yaml(settings).into())).collect();
+        files.map(|(id, settings)| (format!("broker-{}.yaml", id.0), yaml(&settings).into())).collect();
     let mut metadata = metadata(cluster, &name, &cluster.names.labels());
     metadata["annotations"][ACCEPTED_ANNOTATION] = accepted(cluster);
     metadata["annotations"][OPERATOR_ANNOTATION] = json!(cluster.operator_namespace);

@@ -4,6 +4,7 @@ mod bootstrap_service;
 mod broker_service;
 mod budget;
 mod config_map;
+mod external_service;
 mod headless_service;
 mod network_policy;
 mod pod_monitor;
@@ -12,6 +13,7 @@ mod quorum;
 mod stateful_set;
 
 pub use config_map::ACCEPTED_ANNOTATION;
+pub(crate) use external_service::external_services;
 pub use pod_template::{CONFIG_ANNOTATION, TEMPLATE_ANNOTATION, config_hash, template_hash};
 pub use quorum::quorum_record;
 
@@ -27,7 +29,7 @@ use std::collections::BTreeMap;
 #[must_use]
 pub fn all(cluster: &ValidatedCluster, observed: &Observed, replacing: &[bool]) -> Vec<Resource> {
     let mut all = vec![
-        config_map::build(cluster),
+        config_map::build(cluster, observed),
         headless_service::build(cluster),
         bootstrap_service::build(cluster),
         budget::build(cluster),
@@ -35,6 +37,7 @@ pub fn all(cluster: &ValidatedCluster, observed: &Observed, replacing: &[bool]) 
     ];
     all.extend(observed.pod_monitors.then(|| pod_monitor::build(cluster)));
     all.extend(cluster.brokers().map(|(pool, id)| broker_service::build(cluster, pool, id)));
+    all.extend(external_services(cluster).map(|target| external_service::build(cluster, target)));
     let sets = cluster.pools.iter().zip(replacing).map(|(pool, replacing)| {
         let seen = observed.stateful_sets.get(&cluster.names.stateful_set(&pool.name));
         let restart = cluster.restart.clone().or_else(|| seen?.restart.clone());
@@ -57,6 +60,9 @@ pub fn keys(cluster: &ValidatedCluster, pod_monitors: bool) -> Vec<(Kind, String
     ];
     keys.extend(pod_monitors.then(|| (Kind::PodMonitor, names.cluster.clone())));
     keys.extend(cluster.brokers().map(|(pool, id)| (Kind::Service, names.broker(&pool.name, id))));
+    keys.extend(
+        external_services(cluster).map(|target| (Kind::Service, external_service::name(cluster, target))),
+    );
     keys.extend(cluster.pools.iter().map(|pool| (Kind::StatefulSet, names.stateful_set(&pool.name))));
     keys
 }
@@ -92,15 +98,19 @@ pub fn owner(cluster: &ValidatedCluster) -> Value {
     })
 }
 
+fn service_port((name, port): (&str, i32)) -> Value {
+    json!({ "name": name, "port": port, "targetPort": port, "protocol": "TCP", "appProtocol": "kafka" })
+}
+
 fn ports(cluster: &ValidatedCluster, own: &[(&str, i32)]) -> Vec<Value> {
     let listeners = cluster.listeners.iter().map(|listener| (listener.name.as_str(), listener.port));
-    let port = |(name, port): (&str, i32)| json!({ "name": name, "port": port, "targetPort": port, "protocol": "TCP", "appProtocol": "kafka" });
-    let former = cluster.former_ports.iter().map(|number| port((&format!("former-{number}"), *number)));
+    let former =
+        cluster.former_ports.iter().map(|number| service_port((&format!("former-{number}"), *number)));
     listeners
-        .map(port)
+        .map(service_port)
         .chain(former)
         .chain(own.iter().copied().map(|(name, number)| {
-            let mut port = port((name, number));
+            let mut port = service_port((name, number));
             port["appProtocol"] = json!("klamm.dev/internal");
             port
         }))

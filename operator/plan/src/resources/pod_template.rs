@@ -1,8 +1,8 @@
 //! The pod template of a pool. The pods comply with the restricted Pod Security Standard.
 
 use crate::cluster::{
-    Authority, BOOTSTRAP_SERVERS, CONFIG_FOLDER, DATA_FOLDER, ValidatedCluster, ValidatedPool, merge, port,
-    yaml,
+    Authority, BOOTSTRAP_SERVERS, CONFIG_FOLDER, DATA_FOLDER, NODE_IP, NODE_NAME, ValidatedCluster,
+    ValidatedListener, ValidatedPool, merge, port, yaml,
 };
 use klamm_operator_api::annotation;
 use serde_json::{Value, json};
@@ -100,12 +100,7 @@ fn container(cluster: &ValidatedCluster, pool: &ValidatedPool) -> Value {
             "--override",
             "broker.rack=$(KLAMM_RACK)",
         ],
-        "env": [
-            // The ordinal of the pod, which is the broker id. Kubernetes sets the label from version 1.28 on.
-            label("KLAMM_BROKER_ID", "apps.kubernetes.io/pod-index"),
-            // Kubernetes copies the label from the node from version 1.35 on. The variable is empty on older versions.
-            label("KLAMM_RACK", &cluster.rack_key),
-        ],
+        "env": environment(cluster),
         "ports": listeners.chain(own).map(port).collect::<Vec<_>>(),
         "livenessProbe": probe("/livez", 10, 6),
         "readinessProbe": probe("/readyz", 1, 3),
@@ -135,10 +130,19 @@ fn spread(cluster: &ValidatedCluster, topology: &str) -> Value {
     })
 }
 
-/// Returns an environment variable with the value of a pod label.
-fn label(variable: &str, label: &str) -> Value {
-    let path = format!("metadata.labels['{label}']");
-    json!({ "name": variable, "valueFrom": { "fieldRef": { "fieldPath": path } } })
+fn environment(cluster: &ValidatedCluster) -> Vec<Value> {
+    let field = |variable: &str, path: &str| json!({ "name": variable, "valueFrom": { "fieldRef": { "fieldPath": path } } });
+    let label = |variable: &str, label: &str| field(variable, &format!("metadata.labels['{label}']"));
+    let mut variables = vec![
+        // The ordinal of the pod, which is the broker id. Kubernetes sets the label from version 1.28 on.
+        label("KLAMM_BROKER_ID", "apps.kubernetes.io/pod-index"),
+        // Kubernetes copies the label from the node from version 1.35 on. The variable is empty on older versions.
+        label("KLAMM_RACK", &cluster.rack_key),
+    ];
+    if cluster.listeners.iter().any(ValidatedListener::depends_on_node) {
+        variables.extend([field(NODE_NAME, "spec.nodeName"), field(NODE_IP, "status.hostIP")]);
+    }
+    variables
 }
 
 /// Returns the volume that combines the ConfigMap and the Secrets.

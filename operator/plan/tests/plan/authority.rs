@@ -6,8 +6,8 @@ use serde_json::json;
 
 /// Deletes the Secret with the key. Without it, the operator has no certificate for requests to the brokers.
 fn delete_key(fake: &mut FakeCluster) {
-    fake.observed.authorities.remove(&Authority::Cluster);
-    fake.observed.keyless.insert(Authority::Cluster);
+    fake.observed.certificates.authorities.remove(&Authority::Cluster);
+    fake.observed.certificates.keyless.insert(Authority::Cluster);
     fake.observed.brokers.clear();
 }
 
@@ -17,7 +17,7 @@ fn a_lost_key_stops_all_changes() {
     fake.settle();
     delete_key(&mut fake);
     // Without the loss, these changes would issue certificates and replace pods.
-    fake.observed.certificates = None;
+    fake.observed.certificates.requests_hash = None;
     fake.observed.cluster.spec.config = serde_json::from_value(json!({"log.retention.hours": 1})).unwrap();
     let plan = fake.plan();
     let Plan { dry_run, apply, steps, .. } = &plan;
@@ -34,13 +34,12 @@ fn a_lost_key_stops_all_changes() {
 fn a_restored_key_resolves_the_error() {
     let mut fake = FakeCluster::new(QUICKSTART);
     fake.settle();
-    let brokers = fake.observed.brokers.clone();
+    let (brokers, certificates) = (fake.observed.brokers.clone(), fake.observed.certificates.clone());
     delete_key(&mut fake);
     fake.settle();
-    fake.observed.keyless.clear();
-    fake.observed.authorities.insert(Authority::Cluster);
+    fake.observed.certificates = certificates;
     fake.observed.brokers = brokers;
-    let creates = |step: &Step| matches!(step, Step::CreateAuthority(_) | Step::IssueCertificates(_));
+    let creates = |step: &Step| matches!(step, Step::Certificate(_));
     assert!(!fake.plan().steps.iter().any(creates));
     fake.settle();
     assert_eq!(fake.condition("Stalled").0, "False");

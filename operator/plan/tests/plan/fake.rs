@@ -1,12 +1,14 @@
 //! A fake Kubernetes with one Cluster. It applies the changes of a plan to the observed state, as Kubernetes and the brokers would.
 
+mod listeners;
+
 use klamm_operator_api::Cluster;
 use klamm_plan::{
     Kind, Resource,
     cluster::{
-        Accepted, Authority, Defaults, Observed, ObservedBroker, ObservedClaim, ObservedMember,
-        ObservedObject, ObservedPartition, ObservedPod, ObservedQuorum, ObservedStatefulSet, Plan, Step,
-        plan, requests_hash,
+        Accepted, Authority, Defaults, Observed, ObservedBroker, ObservedCertificates, ObservedClaim,
+        ObservedMember, ObservedObject, ObservedPartition, ObservedPod, ObservedQuorum, ObservedStatefulSet,
+        Plan, Step, plan,
     },
     resources::{ACCEPTED_ANNOTATION, CONFIG_ANNOTATION, TEMPLATE_ANNOTATION},
 };
@@ -43,6 +45,12 @@ pub(crate) struct FakeCluster {
     pub(crate) observed: Observed,
     sets: BTreeMap<String, (Value, u32)>,
     pods_made: u32,
+    /// The last serial number of a certificate, or the last node port.
+    last_number: i32,
+    /// The files of the brokers' ConfigMap.
+    config_files: Value,
+    /// Brokers whose kubelets do not update mounted Secrets.
+    pub(crate) stale_mounts: BTreeSet<BrokerId>,
     directories_made: u32,
     /// Deleted pods with the rounds that they have left.
     ending: BTreeMap<BrokerId, u32>,
@@ -93,9 +101,8 @@ impl FakeCluster {
             other_operator: None,
             failed: None,
             quorum: None,
-            authorities: Default::default(),
-            keyless: Authority::ALL.into(),
-            certificates: None,
+            certificates: ObservedCertificates { keyless: Authority::ALL.into(), ..Default::default() },
+            external_services: Default::default(),
             stateful_sets: Default::default(),
             quorum_members: None,
             partitions: None,
@@ -111,6 +118,9 @@ impl FakeCluster {
             observed,
             sets: BTreeMap::new(),
             pods_made: 0,
+            last_number: 30_000,
+            config_files: Value::Null,
+            stale_mounts: BTreeSet::new(),
             directories_made: 0,
             ending: BTreeMap::new(),
             stopped: BTreeMap::new(),
@@ -178,9 +188,9 @@ impl FakeCluster {
     pub(crate) fn settle(&mut self) -> usize {
         for round in 0..100 {
             let plan = self.plan();
-            let effects = Self::effects(&plan);
+            let (effects, was_idle) = (Self::effects(&plan), self.is_idle());
             self.carry_out(&plan, effects);
-            if effects == 0 && self.is_idle() {
+            if effects == 0 && was_idle {
                 return round;
             }
         }
@@ -203,7 +213,11 @@ impl FakeCluster {
             ObservedObject { ours: true, hash: Some(resource.hash.clone()), ..ObservedObject::default() };
         self.observed.objects.insert((resource.kind, resource.name.clone()), seen);
         match resource.kind {
-            Kind::ConfigMap => self.observed.accepted = Some(accepted(&resource.manifest)),
+            Kind::ConfigMap => {
+                self.observed.accepted = Some(accepted(&resource.manifest));
+                self.config_files = resource.manifest["data"].clone();
+            }
+            Kind::Service => self.apply_service(resource),
             Kind::StatefulSet => {
                 let set = self.sets.entry(resource.name.clone()).or_insert((Value::Null, 0));
                 if set.0["spec"]["template"] != resource.manifest["spec"]["template"] {
@@ -226,11 +240,11 @@ impl FakeCluster {
                 let seen = self.observed.objects.get_mut(&(*kind, name.clone())).unwrap();
                 assert_eq!(seen.orphan.take().as_ref(), Some(uid));
             }
-            Step::CreateAuthority(authority) => {
-                self.observed.authorities.insert(*authority);
-                self.observed.keyless.remove(authority);
+            Step::Certificate(step) => self.certificate_step(step),
+            Step::DeleteService { name, .. } => {
+                self.observed.external_services.remove(name);
+                self.observed.objects.remove(&(Kind::Service, name.clone())).unwrap();
             }
-            Step::IssueCertificates(requests) => self.observed.certificates = Some(requests_hash(requests)),
             Step::RecordQuorum(record) => {
                 if self.observed.quorum.is_none() {
                     self.observed.quorum = Some(record.clone());
@@ -335,6 +349,7 @@ impl FakeCluster {
             self.stateful_set(&name, &set, revision);
         }
         self.quorum();
+        self.load_certificates();
         let serving =
             |broker: &Result<ObservedBroker, String>| broker.as_ref().is_ok_and(|seen| seen.serving);
         self.observed.bootstrap_reached = self.services_work && self.observed.brokers.values().any(serving);
@@ -382,6 +397,7 @@ impl FakeCluster {
                 spread,
                 node: Some(format!("n{}", if self.crowded.contains(&id) { 0 } else { id.0 }))
                     .filter(|_| !is_alone),
+                node_ip: Some(format!("192.0.2.{id}")),
                 trouble: is_alone.then(|| NO_NODE.to_owned()),
                 unready_since: is_alone.then(|| self.observed.now.clone()),
                 ..ObservedPod::default()
@@ -390,7 +406,11 @@ impl FakeCluster {
             let is_running = !self.ending.contains_key(&id) && !self.unschedulable.contains(&id);
             if is_running && has_node && has_volume {
                 let seen = self.stopped.remove(&id).unwrap_or_else(|| Ok(ObservedBroker::default()));
-                self.observed.brokers.entry(id).or_insert(seen);
+                let advertised_listeners = self.advertised_listeners(id);
+                self.observed
+                    .brokers
+                    .entry(id)
+                    .or_insert(seen.map(|seen| ObservedBroker { advertised_listeners, ..seen }));
             }
         }
     }

@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // clippy's exception for tests does not cover helper functions
 
+mod addresses;
 mod authority;
+mod certificates;
 mod changes;
 mod disks;
 mod edits;
@@ -20,4 +22,5 @@ mod rollout;
 mod safe;
 mod topic;
 mod topic_owner;
+mod user;
 mod volumes;

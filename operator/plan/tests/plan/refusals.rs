@@ -61,11 +61,20 @@ fn unsupported_fields_are_refused() {
     for name in ["bootstrap", "brokers", "control", "controller", "http"] {
         check(listener(json!({ "name": name })), "InvalidSpec", "Klamm reserves the names");
     }
-    check(listener(json!({"type": "nodeport"})), unsupported, "spec.listeners[plain].type");
-    check(listener(json!({"tls": {"enabled": true}})), unsupported, "spec.listeners[plain].tls");
-    check(listener(json!({"authentication": {"type": "mtls"}})), unsupported, "authentication");
-    check(listener(json!({"advertised": {"host": "h"}})), unsupported, "advertised");
-    check(json!({"authorization": {"enabled": true}}), unsupported, "spec.authorization");
+    check(listener(json!({"type": "sni"})), unsupported, "spec.listeners[plain].type");
+    check(
+        listener(json!({"tls": {"enabled": false, "certificateRef": {"name": "a"}}})),
+        "InvalidSpec",
+        "needs tls",
+    );
+    check(listener(json!({"authentication": {"type": "mtls"}})), "InvalidSpec", "mtls needs tls");
+    check(listener(json!({"authentication": {"type": "oauth"}})), "InvalidConfig", "jwks.endpoint.url");
+    check(listener(json!({"type": "nodeport", "name": "connect"})), "InvalidSpec", "the same names");
+    for host in ["", "a,B://b", "{rack}", "0.0.0.0", "${pod:A}"] {
+        check(listener(json!({"advertised": {"host": host}})), "InvalidSpec", "advertised.host");
+    }
+    check(json!({"authorization": {"enabled": true, "superUsers": ["admin"]}}), "InvalidSpec", "User:admin");
+    check(config("ssl.keystore.location", json!("/a")), "InvalidConfig", "use spec.listeners[].tls");
     check(json!({"balance": {"mode": "Auto"}}), unsupported, "spec.balance.mode");
     check(json!({"rollout": {"strategy": "Canary"}}), unsupported, "spec.rollout.strategy");
     check(json!({"metrics": {"otlp": {"endpoint": "h:1"}}}), unsupported, "spec.metrics.otlp");
@@ -77,22 +86,21 @@ fn unsupported_fields_are_refused() {
 
 #[test]
 fn unsupported_annotations_are_refused() {
-    for name in ["klamm.dev/accept-data-loss", "klamm.dev/renew-certificates"] {
-        let mut fake = FakeCluster::ready(QUICKSTART);
-        let annotations = fake.observed.cluster.metadata.annotations.get_or_insert_default();
-        annotations.insert(name.into(), "1".into());
-        fake.change_spec(json!({"config": {"log.retention.ms": 1000}}));
-        assert_eq!(deletions(&mut fake), ["the settings changed"], "the spec takes effect");
-        let (_, reason, message) = fake.condition("Stalled");
-        assert_eq!(reason, "NotSupportedYet", "{message}");
-        assert!(message.contains(name), "{message}");
+    let name = "klamm.dev/accept-data-loss";
+    let mut fake = FakeCluster::ready(QUICKSTART);
+    let annotations = fake.observed.cluster.metadata.annotations.get_or_insert_default();
+    annotations.insert(name.into(), "1".into());
+    fake.change_spec(json!({"config": {"log.retention.ms": 1000}}));
+    assert_eq!(deletions(&mut fake), ["the settings changed"], "the spec takes effect");
+    let (_, reason, message) = fake.condition("Stalled");
+    assert_eq!(reason, "NotSupportedYet", "{message}");
+    assert!(message.contains(name), "{message}");
 
-        fake.broker(BrokerId(0)).cluster_id = None;
-        deletions(&mut fake);
-        let (_, reason, message) = fake.condition("Stalled");
-        assert_eq!(reason, "QuorumLost", "the reason is that of the worse error");
-        assert!(message.contains(name), "{message}");
-    }
+    fake.broker(BrokerId(0)).cluster_id = None;
+    deletions(&mut fake);
+    let (_, reason, message) = fake.condition("Stalled");
+    assert_eq!(reason, "QuorumLost", "the reason is that of the worse error");
+    assert!(message.contains(name), "{message}");
 }
 
 #[test]
@@ -141,7 +149,7 @@ fn foreign_objects_block_a_new_cluster() {
             "{message}"
         );
         assert_eq!(fake.observed.objects.len(), 1, "nothing is created");
-        assert_eq!(fake.observed.authorities.len(), 0, "nothing is created");
+        assert_eq!(fake.observed.certificates.authorities.len(), 0, "nothing is created");
     }
 }
 
@@ -161,8 +169,8 @@ fn foreign_objects_do_not_block_an_existing_cluster() {
         // The operator ignores the content of the foreign object.
         match name {
             "orders-quorum" => fake.observed.quorum = None,
-            "orders-broker-certs" => fake.observed.certificates = None,
-            _ if kind == Kind::Secret => fake.observed.authorities.clear(),
+            "orders-broker-certs" => fake.observed.certificates.requests_hash = None,
+            _ if kind == Kind::Secret => fake.observed.certificates.authorities.clear(),
             _ => {}
         }
         let id = fake.observed.cluster.status.as_ref().unwrap().cluster_id.clone();
@@ -174,8 +182,8 @@ fn foreign_objects_do_not_block_an_existing_cluster() {
         assert!(!fake.observed.objects[&(kind, name.to_owned())].ours);
         match name {
             "orders-quorum" => assert_eq!(fake.observed.quorum, None, "the record is not created again"),
-            "orders-broker-certs" => assert_eq!(fake.observed.certificates, None),
-            _ if kind == Kind::Secret => assert!(fake.observed.authorities.is_empty()),
+            "orders-broker-certs" => assert_eq!(fake.observed.certificates.requests_hash, None),
+            _ if kind == Kind::Secret => assert!(fake.observed.certificates.authorities.is_empty()),
             _ => {}
         }
         assert_eq!(

@@ -110,8 +110,10 @@ fn validate(manifest: &Manifest) -> anyhow::Result<ValidatedCluster> {
         namespace: String::new(),
         brokers_max: BROKERS_MAX.into(),
     };
-    ValidatedCluster::new(&manifest.cluster, &manifest.cluster.spec, None, &defaults)
-        .map_err(|refusal| anyhow!("{}", refusal.message))
+    let cluster = ValidatedCluster::new(&manifest.cluster, &manifest.cluster.spec, None, &defaults)
+        .map_err(|refusal| anyhow!("{}", refusal.message))?;
+    settings::check_local(&cluster)?;
+    Ok(cluster)
 }
 
 async fn create_topics(

@@ -2,7 +2,8 @@
 
 use super::{ports::local_port, security::Security};
 use crate::local::Folder;
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
+use klamm_operator_api::AuthenticationType;
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
 use std::{
@@ -22,6 +23,26 @@ pub struct Access {
 /// Settings that only brokers on Kubernetes have.
 const KUBERNETES_ONLY: [&str; 4] =
     ["klamm.control.listener", "klamm.tls.certificate.file", "klamm.tls.key.file", "klamm.tls.trust.file"];
+
+/// Refuses the fields that need the operator's Secrets and Services.
+pub fn check_local(cluster: &ValidatedCluster) -> anyhow::Result<()> {
+    const REMEDY: &str = "`klamm up --secure` starts a local cluster with TLS, logins and permissions";
+    for listener in &cluster.listeners {
+        ensure!(
+            listener.has_default_address()
+                && !listener.tls
+                && listener.authentication == AuthenticationType::None,
+            "spec.listeners[{}]: type, tls, authentication and advertised need Kubernetes; {REMEDY}",
+            listener.name
+        );
+    }
+    let authorization = cluster.accepted.spec.authorization.as_ref();
+    ensure!(
+        authorization.is_none_or(|one| one.enabled != Some(true)),
+        "spec.authorization needs Kubernetes; {REMEDY}"
+    );
+    Ok(())
+}
 
 /// Returns the settings of broker `id`, which has its files in `home` and accepts clients as `access` says.
 pub fn broker_settings(

@@ -1,10 +1,8 @@
 //! Checks of a spec. Fields and values that this version does not support are refused, never ignored.
 
-use super::{ValidatedListener, size::same_size};
+use super::size::same_size;
 use crate::{Reason, Refusal};
-use klamm_operator_api::{
-    AuthenticationType, BalanceMode, Cluster, ClusterSpec, Listener, ListenerType, Pool, Role, annotation,
-};
+use klamm_operator_api::{BalanceMode, Cluster, ClusterSpec, Pool, Role, annotation};
 use klamm_types::BrokerId;
 
 /// Default for the size of a volume.
@@ -30,10 +28,6 @@ pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
     let is_copied = |key: &String| [ZONE, "topology.kubernetes.io/region"].contains(&key.as_str());
     let other = spec.rack_key.as_ref().is_some_and(|key| !is_copied(key));
     refuse(other, "spec.rackKey", "topology.kubernetes.io/zone and topology.kubernetes.io/region")?;
-    if let Some(authorization) = &spec.authorization {
-        let some = authorization.enabled == Some(true) || authorization.super_users.is_some();
-        refuse(some, "spec.authorization", "enabled: false, which allows every client everything")?;
-    }
     if let Some(rollout) = &spec.rollout {
         let supported = "restarting one broker at a time";
         refuse(rollout.strategy.is_some(), "spec.rollout.strategy", supported)?;
@@ -45,21 +39,11 @@ pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
     refuse(otlp, "spec.metrics.otlp", "Prometheus metrics at /metrics on port 9644 of each broker")
 }
 
-/// Returns an error for each annotation that this version does not support. The operator still carries out the spec.
-pub(in crate::cluster) fn unsupported_annotations(cluster: &Cluster) -> Vec<Refusal> {
-    let unsupported = [
-        (
-            annotation::ACCEPT_DATA_LOSS,
-            "restoring the volumes, or deleting the Cluster and its volume claims to start anew",
-        ),
-        (annotation::RENEW_CERTIFICATES, "the existing certificates"),
-    ];
-    let set = cluster.metadata.annotations.iter().flatten().map(|(name, _)| name.as_str());
-    let refusal = |name| {
-        let (name, supported) = unsupported.iter().find(|(unsupported, _)| *unsupported == name)?;
-        Some(Refusal::unsupported(format!("metadata.annotations[{name}]"), supported))
-    };
-    set.filter_map(refusal).collect()
+/// Returns an error if the Cluster has an annotation that this version does not support. The operator still carries out the spec.
+pub(in crate::cluster) fn unsupported_annotations(cluster: &Cluster) -> Option<Refusal> {
+    let (name, _) = cluster.metadata.annotations.as_ref()?.get_key_value(annotation::ACCEPT_DATA_LOSS)?;
+    let supported = "restoring the volumes, or deleting the Cluster and its volume claims to start anew";
+    Some(Refusal::unsupported(format!("metadata.annotations[{name}]"), supported))
 }
 
 /// Returns the pools of the spec, or the default pool.
@@ -152,45 +136,10 @@ fn check_change(pools: &[Pool], previous: &Pool) -> Result<(), Refusal> {
     refuse(class(pool) != current_class, &field("class"), &supported)
 }
 
-/// Returns the listeners of the spec, or the default listener.
-pub(super) fn listeners(spec: &ClusterSpec) -> Result<Vec<ValidatedListener>, Refusal> {
-    let Some(listeners) = &spec.listeners else {
-        return Ok(vec![ValidatedListener { name: "plain".to_owned(), port: 9092 }]);
-    };
-    listeners.iter().map(listener).collect()
-}
-
-fn listener(listener: &Listener) -> Result<ValidatedListener, Refusal> {
-    let field = |name: &str| format!("spec.listeners[{}].{name}", listener.name);
-    let plain = "type: internal without TLS and authentication";
-    let external = !matches!(listener.kind, None | Some(ListenerType::Internal));
-    refuse(external, &field("type"), plain)?;
-    let tls =
-        listener.tls.as_ref().is_some_and(|tls| tls.enabled == Some(true) || tls.certificate_ref.is_some());
-    refuse(tls, &field("tls"), plain)?;
-    let kind = listener.authentication.as_ref().map(|authentication| authentication.kind);
-    refuse(!matches!(kind, None | Some(AuthenticationType::None)), &field("authentication"), plain)?;
-    refuse(
-        listener.advertised.is_some(),
-        &field("advertised"),
-        "the broker's Service, <cluster>-<pool>-<id>",
-    )?;
-    // These are also the names of ports in the pods.
-    if ["bootstrap", "brokers", "control", "controller", "http"].contains(&listener.name.as_str()) {
-        let reserved = "Klamm reserves the names bootstrap, brokers, control, controller and http";
-        return Err(invalid(format!("{}: {reserved}", field("name"))));
-    }
-    if !(9000..=65535).contains(&listener.port) || [9090, 9091, 9190, 9644].contains(&listener.port) {
-        let message = format!("{} must be 9000 to 65535, except 9090, 9091, 9190 and 9644", field("port"));
-        return Err(invalid(message));
-    }
-    Ok(ValidatedListener { name: listener.name.clone(), port: listener.port })
-}
-
-fn refuse(condition: bool, field: &str, supported: &str) -> Result<(), Refusal> {
+pub(super) fn refuse(condition: bool, field: &str, supported: &str) -> Result<(), Refusal> {
     if condition { Err(Refusal::unsupported(field, supported)) } else { Ok(()) }
 }
 
-fn invalid(message: impl Into<String>) -> Refusal {
+pub(super) fn invalid(message: impl Into<String>) -> Refusal {
     Refusal::new(Reason::InvalidSpec, message)
 }

@@ -1,0 +1,174 @@
+//! Carries out the steps that change the certificates of a Cluster.
+
+use super::write_secret;
+use crate::{
+    certificates::{self, CERTIFICATE, KEY, REQUEST},
+    context::Context,
+    error::{During, Error},
+    managers::{self, CERTIFICATES},
+    observe::{AuthoritySecrets, ClusterView, parse_referenced, secrets},
+};
+use k8s_openapi::api::core::v1::Pod;
+use klamm_operator_api::annotation;
+use klamm_plan::{
+    HASH_ANNOTATION,
+    cluster::{
+        Authority, CERTIFICATES_ANNOTATION, CertificateRequest, CertificateStep, RenewalStep,
+        ValidatedCluster, listener_certificate_file, requests_hash,
+    },
+};
+use kube::{
+    Api, Resource, ResourceExt,
+    api::{ObjectMeta, Patch},
+};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+pub(super) struct CertificateWriter<'a> {
+    pub(super) context: &'a Context,
+    pub(super) view: &'a ClusterView,
+    pub(super) valid: &'a ValidatedCluster,
+}
+
+pub(super) fn describe(step: &CertificateStep) -> String {
+    match step {
+        CertificateStep::CreateAuthority(authority) => {
+            format!("created the certificate authority {authority:?}")
+        }
+        CertificateStep::Renew(authority, step) => {
+            format!("renewal of the certificate authority {authority:?}: {step:?}")
+        }
+        CertificateStep::Publish(authority) => format!("published the certificate authority {authority:?}"),
+        CertificateStep::IssueForBrokers(requests) => format!("issued {} certificates", requests.len()),
+        CertificateStep::IssueForListener { listener, .. } => {
+            format!("issued the certificate of listener {listener}")
+        }
+        CertificateStep::CopyForListener { listener, secret } => {
+            format!("copied Secret {secret} for listener {listener}")
+        }
+        CertificateStep::RemoveForListener { listener } => {
+            format!("removed the certificate of listener {listener}")
+        }
+        CertificateStep::RefreshPod { pod, .. } => format!("annotated pod {pod}, to update its certificates"),
+    }
+}
+
+impl CertificateWriter<'_> {
+    pub(super) async fn carry_out(&self, step: &CertificateStep) -> Result<(), Error> {
+        match step {
+            CertificateStep::CreateAuthority(authority) => self.create_authority(*authority).await,
+            CertificateStep::Renew(authority, step) => self.renew(*authority, *step).await,
+            CertificateStep::Publish(authority) => {
+                self.publish(*authority, self.view.authorities.get(*authority).keys()?.bundle()).await
+            }
+            CertificateStep::IssueForBrokers(requests) => self.issue_for_brokers(requests).await,
+            CertificateStep::IssueForListener { listener, hosts } => {
+                let authority = self.read_authority(Authority::Cluster).await?;
+                let name = format!("{} listener {listener}", self.valid.names.cluster);
+                let pair = certificates::listener(authority.keys()?, &name, hosts.iter().cloned().collect())?;
+                self.write_for_listener(listener, Some(pair.certificate + &pair.key)).await
+            }
+            CertificateStep::CopyForListener { listener, secret } => {
+                let files = secrets::referenced(self.context, &self.valid.names.namespace, secret).await?;
+                let unreadable = |error| Error::Unreadable(format!("Secret {secret} {error}"));
+                let (text, _) = files.and_then(parse_referenced).map_err(unreadable)?;
+                self.write_for_listener(listener, Some(text)).await
+            }
+            CertificateStep::RemoveForListener { listener } => self.write_for_listener(listener, None).await,
+            CertificateStep::RefreshPod { pod, annotation } => self.annotate_pod(pod, annotation).await,
+        }
+    }
+
+    /// An earlier step may have created the authority after it was observed.
+    async fn read_authority(&self, authority: Authority) -> Result<AuthoritySecrets, Error> {
+        AuthoritySecrets::read(self.context, &self.valid.names, &self.valid.uid, authority).await
+    }
+
+    /// Creates the key, then the certificate. If the operator stops in between, the next one creates the certificate from the existing key.
+    /// An existing certificate never gets another key.
+    async fn create_authority(&self, authority: Authority) -> Result<(), Error> {
+        let (name, present) = (authority.private(&self.valid.names), self.read_authority(authority).await?);
+        if present.published.is_some() {
+            return present.keys().map(drop);
+        }
+        let key = match present.key {
+            Some(key) => key,
+            None => {
+                let key = certificates::authority_key()?;
+                let files =
+                    [(KEY.to_owned(), Some(key.clone())), (REQUEST.to_owned(), self.renewal_request())];
+                self.write(self.metadata(name.clone(), None), files.into()).await?;
+                key
+            }
+        };
+        self.publish(authority, certificates::authority_certificate(&name, &key, None)?).await
+    }
+
+    async fn renew(&self, authority: Authority, step: RenewalStep) -> Result<(), Error> {
+        let (name, observed) = (authority.private(&self.valid.names), self.view.authorities.get(authority));
+        let mut keys = observed.keys()?.clone();
+        keys.renew(step, &name, self.renewal_request())?;
+        let files = keys.into_files().map(|(file, text)| (file.to_owned(), text));
+        self.write(self.metadata(name, observed.version.clone()), files.into()).await
+    }
+
+    fn renewal_request(&self) -> Option<String> {
+        self.view.observed.cluster.annotations().get(annotation::RENEW_CERTIFICATES).cloned()
+    }
+
+    async fn publish(&self, authority: Authority, bundle: String) -> Result<(), Error> {
+        let metadata = self.latest_metadata(authority.public(&self.valid.names)).await?;
+        self.write(metadata, [(CERTIFICATE.to_owned(), Some(bundle))].into()).await
+    }
+
+    async fn issue_for_brokers(&self, requests: &[CertificateRequest]) -> Result<(), Error> {
+        let authority = self.read_authority(Authority::Cluster).await?;
+        let mut files = BTreeMap::new();
+        for request in requests {
+            let pair = certificates::broker(&authority.keys()?.current, request)?;
+            files.insert(format!("{}.crt", request.file), Some(pair.certificate));
+            files.insert(format!("{}.key", request.file), Some(pair.key));
+        }
+        let mut metadata = self.latest_metadata(self.valid.names.broker_certificates()).await?;
+        metadata.annotations = Some([(HASH_ANNOTATION.to_owned(), requests_hash(requests))].into());
+        self.write(metadata, files).await
+    }
+
+    async fn write_for_listener(&self, listener: &str, text: Option<String>) -> Result<(), Error> {
+        let metadata = self.latest_metadata(self.valid.names.broker_certificates()).await?;
+        self.write(metadata, [(listener_certificate_file(listener), text)].into()).await
+    }
+
+    async fn annotate_pod(&self, name: &str, value: &str) -> Result<(), Error> {
+        let pods: Api<Pod> = Api::namespaced(self.context.client.clone(), &self.valid.names.namespace);
+        let patch =
+            Patch::Merge(json!({ "metadata": { "annotations": { CERTIFICATES_ANNOTATION: value } } }));
+        let written = pods.patch(name, &managers::patches(CERTIFICATES), &patch).await;
+        self.context.caches.pods.add(written.during(|| format!("annotate pod {name}"))?);
+        Ok(())
+    }
+
+    async fn write(
+        &self,
+        metadata: ObjectMeta,
+        files: BTreeMap<String, Option<String>>,
+    ) -> Result<(), Error> {
+        write_secret(self.context, CERTIFICATES, metadata, files).await.map(drop)
+    }
+
+    async fn latest_metadata(&self, name: String) -> Result<ObjectMeta, Error> {
+        let present = secrets::ours(self.context, &self.valid.names, &self.valid.uid, &name).await?;
+        Ok(self.metadata(name, present.and_then(|secret| secret.resource_version())))
+    }
+
+    fn metadata(&self, name: String, resource_version: Option<String>) -> ObjectMeta {
+        ObjectMeta {
+            name: Some(name),
+            namespace: Some(self.valid.names.namespace.clone()),
+            labels: Some(self.valid.names.labels()),
+            owner_references: self.view.observed.cluster.controller_owner_ref(&()).map(|owner| vec![owner]),
+            resource_version,
+            ..ObjectMeta::default()
+        }
+    }
+}

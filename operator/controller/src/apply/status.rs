@@ -1,0 +1,35 @@
+//! Writes the status of a custom resource.
+
+use crate::{
+    cache::Cache,
+    context::Context,
+    error::{During, Error},
+    managers,
+};
+use k8s_openapi::NamespaceResourceScope;
+use kube::{Api, Resource, ResourceExt, api::Patch};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::json;
+
+/// Replaces the status, and adds the changed object to `cache`. The uid protects a new object of the same name.
+pub(crate) async fn write_status<K>(
+    context: &Context,
+    cache: &Cache<K>,
+    object: &K,
+    status: &impl Serialize,
+) -> Result<(), Error>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned,
+{
+    let (kind, name) = (K::kind(&()), object.name_any());
+    let api: Api<K> = Api::namespaced(context.client.clone(), &object.namespace().unwrap_or_default());
+    let patch = json!({
+        "apiVersion": K::api_version(&()),
+        "kind": kind,
+        "metadata": { "name": name, "uid": object.uid() },
+        "status": status,
+    });
+    let result = api.patch_status(&name, &managers::applies(managers::STATUS), &Patch::Apply(&patch)).await;
+    cache.add(result.during(|| format!("write the status of {kind} {name}"))?);
+    Ok(())
+}

@@ -1,0 +1,115 @@
+//! Creates and reads keys and certificates.
+
+mod authority;
+mod parse;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use authority::{CERTIFICATE, KEY, Keys, REQUEST};
+pub(crate) use parse::{describe, is_key_of};
+
+use crate::error::Error;
+use klamm_plan::cluster::CertificateRequest;
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType,
+    ExtendedKeyUsagePurpose::{self, ClientAuth, ServerAuth},
+    IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType,
+};
+use time::{Duration, OffsetDateTime};
+
+/// Lifetime of authorities and of the certificates between brokers. The first brokers read these certificates only at their start.
+const LONG_LIFETIME: Duration = Duration::days(3650);
+/// Lifetime of the certificates of listeners and users.
+const LIFETIME: Duration = Duration::days(365);
+/// Certificates are valid from this time before their creation on, because the clocks of nodes differ.
+const BACKDATED: Duration = Duration::hours(1);
+
+/// A certificate chain and its key in PEM format.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Pair {
+    pub(crate) certificate: String,
+    pub(crate) key: String,
+}
+
+/// Creates the key of a certificate authority.
+pub(crate) fn authority_key() -> Result<String, Error> {
+    KeyPair::generate().map(|key| key.serialize_pem()).map_err(during("a certificate authority"))
+}
+
+/// Creates the certificate of the authority with `key`. It is self-signed unless the previous authority signs it.
+pub(crate) fn authority_certificate(name: &str, key: &str, previous: Option<&Pair>) -> Result<String, Error> {
+    let create = || {
+        let (mut params, key) = (params(name, vec![], LONG_LIFETIME)?, KeyPair::from_pem(key)?);
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1)); // it will sign the next authority
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let Some(previous) = previous else { return params.self_signed(&key) };
+        // The default depends on the key only. Two certificates with the same issuer name need different numbers.
+        params.serial_number = Some(klamm_plan::hash(&previous.certificate).into_bytes().into());
+        params.signed_by(&key, &issuer(previous)?)
+    };
+    Ok(create().map_err(during(name))?.pem())
+}
+
+pub(crate) fn broker(authority: &Pair, request: &CertificateRequest) -> Result<Pair, Error> {
+    member(authority, &request.identity, request.dns_names.clone())
+}
+
+/// Creates a certificate with which the operator is a client of one Cluster.
+pub(crate) fn operator(authority: &Pair, identity: &str) -> Result<Pair, Error> {
+    member(authority, identity, vec![])
+}
+
+/// Creates the certificate of a listener. Its chain also leads to the previous authority, which running clients still trust.
+pub(crate) fn listener(authority: &Keys, name: &str, hosts: Vec<String>) -> Result<Pair, Error> {
+    let create = || sign(&authority.current, params(name, hosts, LIFETIME)?, &[ServerAuth]);
+    let mut pair = create().map_err(during(name))?;
+    pair.certificate.extend(authority.cross_signed.clone());
+    Ok(pair)
+}
+
+pub(crate) fn user(authority: &Pair, name: &str) -> Result<Pair, Error> {
+    params(name, vec![], LIFETIME)
+        .and_then(|params| sign(authority, params, &[ClientAuth]))
+        .map_err(during(name))
+}
+
+fn member(authority: &Pair, identity: &str, hosts: Vec<String>) -> Result<Pair, Error> {
+    let create = || {
+        let mut params = params(identity, hosts, LONG_LIFETIME)?;
+        // Peers read the identity from the first URI.
+        params.subject_alt_names.push(SanType::URI(identity.try_into()?));
+        sign(authority, params, &[ServerAuth, ClientAuth])
+    };
+    create().map_err(during(identity))
+}
+
+fn sign(
+    authority: &Pair,
+    mut params: CertificateParams,
+    usages: &[ExtendedKeyUsagePurpose],
+) -> Result<Pair, rcgen::Error> {
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = usages.to_vec();
+    let key = KeyPair::generate()?;
+    Ok(Pair { certificate: params.signed_by(&key, &issuer(authority)?)?.pem(), key: key.serialize_pem() })
+}
+
+fn issuer(authority: &Pair) -> Result<Issuer<'static, KeyPair>, rcgen::Error> {
+    Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)
+}
+
+fn params(name: &str, hosts: Vec<String>, lifetime: Duration) -> Result<CertificateParams, rcgen::Error> {
+    let mut params = CertificateParams::new(hosts)?;
+    let now = OffsetDateTime::now_utc();
+    (params.not_before, params.not_after) = (now - BACKDATED, now + lifetime);
+    params.use_authority_key_identifier_extension = true;
+    params.distinguished_name = rcgen::DistinguishedName::new();
+    // RFC 5280 limits the common name to 64 characters. The alternative names contain the full identity.
+    params.distinguished_name.push(DnType::CommonName, name.chars().take(64).collect::<String>());
+    Ok(params)
+}
+
+fn during(subject: &str) -> impl FnOnce(rcgen::Error) -> Error {
+    let subject = subject.to_owned();
+    |source| Error::Certificate { subject, source }
+}

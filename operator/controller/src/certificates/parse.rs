@@ -1,0 +1,61 @@
+//! Reads certificates and keys in PEM format.
+
+use super::Pair;
+use klamm_plan::cluster::{Lifetime, ObservedCertificate};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use std::net::IpAddr;
+use x509_parser::{extensions::GeneralName, parse_x509_certificate};
+
+fn chain(text: &str) -> Option<Vec<CertificateDer<'static>>> {
+    CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<_, _>>().ok()
+}
+
+/// Returns true if the certificate belongs to the key. Returns false if one of them cannot be parsed.
+pub(crate) fn is_key_of(key: &str, certificate: &str) -> bool {
+    let parse = || {
+        let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).ok()?;
+        let key = rustls::crypto::ring::sign::any_supported_type(&key).ok()?;
+        Some(rustls::sign::CertifiedKey::new(chain(certificate)?, key))
+    };
+    parse().is_some_and(|pair| pair.keys_match().is_ok())
+}
+
+/// Returns `None` unless the certificate belongs to the key.
+pub(crate) fn describe(
+    certificate: &str,
+    key: &str,
+    authority: Option<&Pair>,
+) -> Option<ObservedCertificate> {
+    describe_chain(certificate, authority).filter(|_| is_key_of(key, certificate))
+}
+
+pub(super) fn describe_chain(text: &str, authority: Option<&Pair>) -> Option<ObservedCertificate> {
+    let all = chain(text)?;
+    let (_, first) = parse_x509_certificate(all.first()?).ok()?;
+    let verify = || {
+        let authority = chain(&authority?.certificate)?;
+        let (_, authority) = parse_x509_certificate(authority.first()?).ok()?;
+        first.verify_signature(Some(authority.public_key())).ok()
+    };
+    let (names, validity) = (first.subject_alternative_name().ok()?, first.validity());
+    let common_name = first.subject().iter_common_name().find_map(|name| name.as_str().ok());
+    Some(ObservedCertificate {
+        fingerprints: all.iter().map(klamm_plan::hash).collect(),
+        common_name: common_name.unwrap_or_default().to_owned(),
+        hosts: names.iter().flat_map(|names| &names.value.general_names).filter_map(host).collect(),
+        lifetime: Lifetime {
+            start_seconds: validity.not_before.timestamp(),
+            end_seconds: validity.not_after.timestamp(),
+        },
+        is_from_authority: verify().is_some(),
+    })
+}
+
+fn host(name: &GeneralName<'_>) -> Option<String> {
+    match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        GeneralName::IPAddress(&[a, b, c, d]) => Some(IpAddr::from([a, b, c, d]).to_string()),
+        GeneralName::IPAddress(bytes) => Some(IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?).to_string()),
+        _ => None,
+    }
+}

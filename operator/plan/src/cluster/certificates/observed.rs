@@ -1,0 +1,88 @@
+//! The state of a Cluster's certificates. It contains no keys.
+
+use crate::cluster::Authority;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use klamm_types::BrokerId;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Pod annotation of [`super::CertificateStep::RefreshPod`].
+pub const CERTIFICATES_ANNOTATION: &str = "klamm.dev/certificates-hash";
+
+#[derive(Clone, Debug, Default)]
+pub struct ObservedCertificates {
+    /// Certificate authorities with a certificate and its key.
+    pub authorities: BTreeMap<Authority, ObservedAuthority>,
+    /// Certificate authorities whose key is missing or does not match the certificate.
+    pub keyless: BTreeSet<Authority>,
+    /// Hash of the requests for which the brokers' certificates were issued.
+    pub requests_hash: Option<String>,
+    pub brokers: BTreeMap<BrokerId, ObservedCertificate>,
+    /// The certificates that the brokers mount, by the name of the listener.
+    pub listeners: BTreeMap<String, ObservedCertificate>,
+    /// The Secrets of `certificateRef` by name, or the reasons why they are unusable.
+    pub referenced: BTreeMap<String, Result<ReferencedCertificate, String>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ObservedAuthority {
+    /// Lifetime of the certificate whose key signs.
+    pub lifetime: Lifetime,
+    pub stage: RenewalStage,
+    /// The trusted certificates in PEM format, by fingerprint.
+    pub trusted: BTreeMap<String, String>,
+    /// True if the Secret for brokers and clients has exactly the trusted certificates.
+    pub is_published: bool,
+    /// Value of the annotation `klamm.dev/renew-certificates` at the last renewal.
+    pub renewal_request: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum RenewalStage {
+    #[default]
+    Idle,
+    /// The next certificate exists and signs nothing yet.
+    Distribution,
+    /// The previous certificate is still trusted. It has signed nothing since this Unix time.
+    Overlap { since_seconds: i64 },
+}
+
+/// A certificate whose key exists.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ObservedCertificate {
+    /// Fingerprints of the certificate and its chain.
+    pub fingerprints: Vec<String>,
+    pub common_name: String,
+    /// Host names and IP addresses.
+    pub hosts: BTreeSet<String>,
+    pub lifetime: Lifetime,
+    /// True if the current key of the Cluster's authority has signed it.
+    pub is_from_authority: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ReferencedCertificate {
+    pub certificate: ObservedCertificate,
+    /// The key `ca.crt`. Certificates of public authorities have none.
+    pub authority: Option<String>,
+}
+
+/// Validity of a certificate, in Unix time.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Lifetime {
+    pub start_seconds: i64,
+    pub end_seconds: i64,
+}
+
+impl Lifetime {
+    /// Returns true after two thirds of the lifetime.
+    pub(super) fn needs_renewal(self, now: &Time) -> bool {
+        (now.0.as_second() - self.start_seconds) * 3 >= (self.end_seconds - self.start_seconds) * 2
+    }
+}
+
+impl ObservedCertificate {
+    /// Returns false if the Cluster's authority has to issue the certificate again.
+    pub(crate) fn is_current(&self, now: &Time) -> bool {
+        self.is_from_authority && !self.lifetime.needs_renewal(now)
+    }
+}

@@ -1,0 +1,76 @@
+//! Renews the certificate authorities with an overlap. Each stage begins when all brokers use the certificates of the stage before.
+
+use super::{CertificateStep, ObservedAuthority, RenewalStage, RenewalStep};
+use crate::cluster::{Authority, Observed, Phase, Step, ValidatedCluster};
+use klamm_operator_api::{AuthenticationType, annotation};
+use klamm_types::BrokerId;
+
+/// Time for which the previous authority stays trusted, so that running clients can keep their certificates.
+const OVERLAP_SECONDS: i64 = 90 * 24 * 3600;
+
+pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Phase {
+    let authorities = observed.certificates.authorities.iter();
+    let renewals: Vec<_> = authorities
+        .filter_map(|(kind, state)| Some(CertificateStep::Renew(*kind, next_step(state, observed)?)))
+        .collect();
+    let mut phase = Phase::default();
+    for (pool, id) in cluster.brokers() {
+        let broker = observed.brokers.get(&id).and_then(|one| one.as_ref().ok()).filter(|one| one.serving);
+        let desired = desired_fingerprints(cluster, observed, id);
+        match broker.map(|broker| &broker.certificates) {
+            Some(loaded) if loaded.is_empty() && renewals.is_empty() => {}
+            Some(loaded) if loaded.is_empty() => {
+                phase
+                    .wait_for(format!("an upgrade of broker {id}, whose version cannot reload certificates"));
+            }
+            Some(loaded) if desired.iter().all(|one| loaded.contains(*one)) => {}
+            Some(_) => {
+                phase.wait_for(format!("broker {id} to load its new certificates"));
+                let (pod, annotation) =
+                    (cluster.names.broker(&pool.name, id), crate::hash(&desired.concat()));
+                if observed.pods.get(&id).is_some_and(|pod| pod.certificates_hash != annotation) {
+                    phase.steps.push(Step::Certificate(CertificateStep::RefreshPod { pod, annotation }));
+                }
+            }
+            None if renewals.is_empty() => {}
+            None => phase
+                .wait_for(format!("broker {id} to serve, before the certificate authorities are renewed")),
+        }
+    }
+    if phase.waiting_on.is_none() && !renewals.is_empty() {
+        phase.wait_for("the renewal of the certificate authorities".to_owned());
+        phase.steps.extend(renewals.into_iter().map(Step::Certificate));
+    }
+    phase
+}
+
+fn next_step(authority: &ObservedAuthority, observed: &Observed) -> Option<RenewalStep> {
+    let annotations = observed.cluster.metadata.annotations.as_ref();
+    let request = annotations.and_then(|all| all.get(annotation::RENEW_CERTIFICATES));
+    let is_requested = request.is_some() && request != authority.renewal_request.as_ref();
+    let is_needed = is_requested || authority.lifetime.needs_renewal(&observed.now);
+    match authority.stage {
+        RenewalStage::Idle => is_needed.then_some(RenewalStep::CreateNext),
+        RenewalStage::Distribution => Some(RenewalStep::Switch),
+        RenewalStage::Overlap { since_seconds } => {
+            let has_ended = observed.now.0.as_second() - since_seconds >= OVERLAP_SECONDS;
+            (is_needed || has_ended).then_some(RenewalStep::DropPrevious)
+        }
+    }
+}
+
+/// Returns the fingerprints of the certificates that a broker has to present and to trust.
+fn desired_fingerprints<'a>(
+    cluster: &ValidatedCluster,
+    observed: &'a Observed,
+    id: BrokerId,
+) -> Vec<&'a str> {
+    let certificates = &observed.certificates;
+    let has_mtls =
+        cluster.listeners.iter().any(|listener| listener.authentication == AuthenticationType::Mtls);
+    let authorities =
+        certificates.authorities.iter().filter(|(kind, _)| **kind == Authority::Cluster || has_mtls);
+    let own = certificates.listeners.values().chain(certificates.brokers.get(&id));
+    let own = own.filter_map(|certificate| certificate.fingerprints.first());
+    authorities.flat_map(|(_, authority)| authority.trusted.keys()).chain(own).map(String::as_str).collect()
+}

@@ -1,0 +1,115 @@
+//! The brokers' settings for TLS, authentication and authorization.
+
+use super::{CONFIG_FOLDER, ValidatedListener, listener_certificate_file};
+use crate::{Reason, Refusal};
+use klamm_operator_api::{AuthenticationType, Authorization};
+use std::collections::BTreeMap;
+
+type Settings = BTreeMap<String, String>;
+
+pub(crate) const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
+const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+const OAUTH: &str = "org.apache.kafka.common.security.oauthbearer";
+
+/// Returns the value of `sasl.mechanism`, or `None` without SASL.
+pub(crate) fn mechanism(authentication: AuthenticationType) -> Option<&'static str> {
+    match authentication {
+        AuthenticationType::None | AuthenticationType::Mtls => None,
+        AuthenticationType::ScramSha512 => Some("SCRAM-SHA-512"),
+        AuthenticationType::ScramSha256 => Some("SCRAM-SHA-256"),
+        AuthenticationType::Plain => Some("PLAIN"),
+        AuthenticationType::Oauth => Some("OAUTHBEARER"),
+        AuthenticationType::Gssapi => Some("GSSAPI"),
+    }
+}
+
+/// Returns the value of `security.protocol`.
+pub(crate) fn protocol(tls: bool, authentication: AuthenticationType) -> &'static str {
+    match (mechanism(authentication), tls) {
+        (None, false) => "PLAINTEXT",
+        (None, true) => "SSL",
+        (Some(_), false) => "SASL_PLAINTEXT",
+        (Some(_), true) => "SASL_SSL",
+    }
+}
+
+/// Adds the settings to those of the spec.
+pub(super) fn add(
+    settings: &mut Settings,
+    listeners: &[ValidatedListener],
+    authorization: Option<&Authorization>,
+) -> Result<(), Refusal> {
+    for listener in listeners {
+        let prefix = format!("listener.name.{}.", listener.name);
+        check_required(settings, listener, &prefix)?;
+        settings
+            .extend(of_listener(listener).into_iter().map(|(key, value)| (format!("{prefix}{key}"), value)));
+    }
+    let Some(Authorization { enabled: Some(true), super_users }) = authorization else { return Ok(()) };
+    settings.insert("authorizer.class.name".to_owned(), AUTHORIZER.to_owned());
+    if let Some(wrong) =
+        super_users.iter().flatten().find(|one| !one.starts_with("User:") || one.contains(';'))
+    {
+        let message = format!(
+            "spec.authorization.superUsers: {wrong:?} is not one principal; an example is User:admin"
+        );
+        return Err(Refusal::new(Reason::InvalidSpec, message));
+    }
+    settings.extend(super_users.as_ref().map(|all| ("super.users".to_owned(), all.join(";"))));
+    Ok(())
+}
+
+fn of_listener(listener: &ValidatedListener) -> Vec<(&'static str, String)> {
+    let mut settings = Vec::new();
+    let mut set = |key, value: &str| settings.push((key, value.to_owned()));
+    if listener.tls {
+        set("ssl.keystore.type", "PEM");
+        set(
+            "ssl.keystore.location",
+            &format!("{CONFIG_FOLDER}/{}", listener_certificate_file(&listener.name)),
+        );
+        // The names change with the brokers' addresses and with `certificateRef`.
+        set("ssl.allow.dn.changes", "true");
+        set("ssl.allow.san.changes", "true");
+        set(
+            "ssl.client.auth",
+            if listener.authentication == AuthenticationType::Mtls { "required" } else { "none" },
+        );
+    }
+    if let Some(mechanism) = mechanism(listener.authentication) {
+        set("sasl.enabled.mechanisms", mechanism);
+    }
+    match listener.authentication {
+        AuthenticationType::Mtls => {
+            set("ssl.truststore.type", "PEM");
+            set("ssl.truststore.location", &format!("{CONFIG_FOLDER}/certs/clients-ca.crt"));
+            // A User has the same principal with a certificate as with a password.
+            set("ssl.principal.mapping.rules", "RULE:^CN=(.+)$/$1/");
+        }
+        AuthenticationType::Plain => {
+            set("plain.sasl.jaas.config", &format!("{PLAIN_MODULE} required klamm.credentials=\"scram\";"));
+        }
+        // Kafka accepts tokens without a signature unless this class is set.
+        AuthenticationType::Oauth => set(
+            "oauthbearer.sasl.server.callback.handler.class",
+            &format!("{OAUTH}.OAuthBearerValidatorCallbackHandler"),
+        ),
+        _ => {}
+    }
+    settings
+}
+
+/// OAuth and Kerberos need the address or the key of a server that the operator does not run.
+fn check_required(settings: &Settings, listener: &ValidatedListener, prefix: &str) -> Result<(), Refusal> {
+    let required = match listener.authentication {
+        AuthenticationType::Oauth => "sasl.oauthbearer.jwks.endpoint.url",
+        AuthenticationType::Gssapi => "gssapi.sasl.jaas.config",
+        _ => return Ok(()),
+    };
+    if settings.keys().any(|key| key == required || key.starts_with(prefix) && key.ends_with(required)) {
+        return Ok(());
+    }
+    let message =
+        format!("spec.listeners[{}].authentication needs {prefix}{required} in spec.config", listener.name);
+    Err(Refusal::new(Reason::InvalidConfig, message))
+}

@@ -1,0 +1,125 @@
+//! Checks of the listeners for Kafka clients.
+
+use super::limits::{ids, invalid, refuse};
+use crate::{Refusal, cluster::port};
+use klamm_operator_api::{AdvertisedAddress, AuthenticationType, ClusterSpec, Listener, ListenerType, Pool};
+use std::{collections::BTreeMap, net::IpAddr};
+
+const PLACEHOLDERS: [&str; 3] = ["{id}", "{pod}", "{node}"];
+
+/// A listener for Kafka clients, including defaults.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ValidatedListener {
+    pub name: String,
+    pub port: i32,
+    pub kind: ListenerType,
+    pub tls: bool,
+    /// Name of the Secret with the certificate. Without it, the cluster's CA signs one.
+    pub certificate_secret: Option<String>,
+    pub authentication: AuthenticationType,
+    pub advertised: AdvertisedAddress,
+    pub service_annotations: BTreeMap<String, String>,
+}
+
+impl ValidatedListener {
+    /// Returns true if the listener has Services of its own.
+    #[must_use]
+    pub fn is_external(&self) -> bool {
+        self.kind != ListenerType::Internal
+    }
+
+    /// Returns true if brokers advertise their internal Services.
+    #[must_use]
+    pub fn has_default_address(&self) -> bool {
+        !self.is_external() && self.advertised == AdvertisedAddress::default()
+    }
+
+    /// Returns true if the address of a broker depends on the node of its pod.
+    pub(crate) fn depends_on_node(&self) -> bool {
+        self.advertised
+            .host
+            .as_ref()
+            .map_or(self.kind == ListenerType::Nodeport, |host| host.contains("{node}"))
+    }
+}
+
+/// Returns the listeners of the spec, or the default listener.
+pub(super) fn check(spec: &ClusterSpec, pools: &[Pool]) -> Result<Vec<ValidatedListener>, Refusal> {
+    let Some(listeners) = &spec.listeners else {
+        return Ok(vec![ValidatedListener { name: "plain".to_owned(), port: 9092, ..Default::default() }]);
+    };
+    listeners.iter().map(|listener| check_listener(listener, pools)).collect()
+}
+
+fn check_listener(listener: &Listener, pools: &[Pool]) -> Result<ValidatedListener, Refusal> {
+    let field = format!("spec.listeners[{}]", listener.name);
+    let Listener { name, port, kind, tls, authentication, advertised, service } = listener.clone();
+    refuse(
+        kind == Some(ListenerType::Sni),
+        &format!("{field}.type: sni"),
+        "internal, nodeport and loadbalancer",
+    )?;
+    let tls = tls.unwrap_or_default();
+    let valid = ValidatedListener {
+        name,
+        port,
+        kind: kind.unwrap_or_default(),
+        tls: tls.enabled.unwrap_or(tls.certificate_ref.is_some()),
+        certificate_secret: tls.certificate_ref.map(|secret| secret.name),
+        authentication: authentication.unwrap_or_default().kind,
+        advertised: advertised.unwrap_or_default(),
+        service_annotations: service.and_then(|service| service.annotations).unwrap_or_default(),
+    };
+    match error(&valid, pools) {
+        Some(error) => Err(invalid(format!("{field}.{error}"))),
+        None => Ok(valid),
+    }
+}
+
+fn error(listener: &ValidatedListener, pools: &[Pool]) -> Option<&'static str> {
+    let ValidatedListener { name, port, tls, advertised, .. } = listener;
+    let has_name_of_pods = name == "connect" || pools.iter().any(|pool| pool.name == *name);
+    let has_one_host = advertised.host.as_ref().is_some_and(|host| !host.contains('{'));
+    let has_one_port = listener.kind != ListenerType::Nodeport || advertised.port.is_some();
+    let errors = [
+        (
+            // These are also the names of ports in the pods.
+            ["bootstrap", "brokers", "control", "controller", "http"].contains(&name.as_str()),
+            "name: Klamm reserves the names bootstrap, brokers, control, controller and http",
+        ),
+        (
+            listener.is_external() && has_name_of_pods,
+            "name: an external listener cannot be named connect or like a pool, because their Services would have the same names",
+        ),
+        (
+            !(9000..=65535).contains(port) || port::OWN.contains(port),
+            "port must be 9000 to 65535, except 9090, 9091, 9190 and 9644",
+        ),
+        (!tls && listener.certificate_secret.is_some(), "tls.certificateRef needs tls.enabled: true"),
+        (
+            !tls && listener.authentication == AuthenticationType::Mtls,
+            "authentication: mtls needs tls.enabled: true",
+        ),
+        (
+            !listener.is_external() && !listener.service_annotations.is_empty(),
+            "service needs the type nodeport or loadbalancer",
+        ),
+        (
+            advertised.host.as_ref().is_some_and(|host| !is_host(host)),
+            "advertised.host must be an IP address or a host name, which may contain {id}, {pod} and {node}",
+        ),
+        (
+            has_one_host && has_one_port && pools.iter().flat_map(ids).count() > 1,
+            "advertised: all brokers would have the same address; put {id} into the host",
+        ),
+    ];
+    errors.into_iter().find_map(|(applies, error)| applies.then_some(error))
+}
+
+fn is_host(pattern: &str) -> bool {
+    let host =
+        PLACEHOLDERS.iter().fold(pattern.to_owned(), |host, placeholder| host.replace(placeholder, "1"));
+    let is_label =
+        |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    host.parse::<IpAddr>().map_or_else(|_| host.split('.').all(is_label), |address| !address.is_unspecified())
+}

@@ -1,0 +1,98 @@
+//! The ACLs that the spec of a User stands for.
+
+use super::principal;
+use crate::{Reason, Refusal};
+use klamm_operator_api::{Access, AclEffect, AclOperation, AclPattern, AclResource, AclRule, UserSpec};
+use klamm_security::acl::{
+    Acl, CLUSTER_NAME, Operation, Pattern, PatternType, Permission, ResourceType, host_of,
+};
+use klamm_types::Str;
+use std::collections::BTreeSet;
+
+pub(super) fn desired(username: &str, spec: &UserSpec) -> Result<BTreeSet<Acl>, Refusal> {
+    let rules = spec.access.iter().flatten().flat_map(expand).chain(spec.acls.iter().flatten().cloned());
+    let mut acls = BTreeSet::new();
+    for rule in rules {
+        for operation in &rule.operations {
+            let acl = acl(username, &rule, *operation);
+            acls.insert(
+                acl.map_err(|error| Refusal::new(Reason::InvalidSpec, format!("spec.acls: {error}")))?,
+            );
+        }
+    }
+    Ok(acls)
+}
+
+/// Read and Write imply Describe, and Write to a topic allows idempotent producers.
+fn expand(access: &Access) -> impl Iterator<Item = AclRule> {
+    let parts = [
+        (&access.produce, AclResource::Topic, AclOperation::Write),
+        (&access.transactional_id, AclResource::TransactionalId, AclOperation::Write),
+        (&access.consume, AclResource::Topic, AclOperation::Read),
+        (&access.group, AclResource::Group, AclOperation::Read),
+    ];
+    parts.into_iter().filter_map(|(name, resource, operation)| {
+        let name = name.as_deref()?;
+        let prefix = name.strip_suffix('*').filter(|prefix| !prefix.is_empty());
+        let (name, pattern) = (Some(prefix.unwrap_or(name).to_owned()), prefix.map(|_| AclPattern::Prefix));
+        Some(AclRule { resource, name, pattern, operations: vec![operation], ..AclRule::default() })
+    })
+}
+
+fn acl(username: &str, rule: &AclRule, operation: AclOperation) -> Result<Acl, String> {
+    let default_name = if rule.resource == AclResource::Cluster { CLUSTER_NAME } else { "" };
+    let name = rule.name.as_deref().unwrap_or(default_name);
+    let is_prefix = rule.pattern == Some(AclPattern::Prefix);
+    // Such a rule matches no topic, so a Deny would have no effect.
+    if rule.resource == AclResource::Topic && name.contains('*') && (is_prefix || name != "*") {
+        return Err(format!("no topic matches {name:?}; use pattern: prefix and a name without *"));
+    }
+    let host = match rule.host.as_deref() {
+        None | Some("*") => "*".to_owned(),
+        Some(host) => {
+            host_of(host.parse().map_err(|_| format!("the host {host:?} is not an IP address or *"))?)
+        }
+    };
+    let acl = Acl {
+        pattern: Pattern {
+            resource_type: resource_type(rule.resource),
+            pattern_type: if is_prefix { PatternType::Prefixed } else { PatternType::Literal },
+            name: Str::from(name),
+        },
+        principal: principal(username),
+        host: Str::from(host),
+        operation: kafka_operation(operation),
+        permission: if rule.effect == Some(AclEffect::Deny) { Permission::Deny } else { Permission::Allow },
+    };
+    acl.validate().map_err(|error| error.to_string())?;
+    Ok(acl)
+}
+
+fn resource_type(resource: AclResource) -> ResourceType {
+    match resource {
+        AclResource::Topic => ResourceType::Topic,
+        AclResource::Group => ResourceType::Group,
+        AclResource::Cluster => ResourceType::Cluster,
+        AclResource::TransactionalId => ResourceType::TransactionalId,
+        AclResource::User => ResourceType::User,
+        AclResource::DelegationToken => ResourceType::DelegationToken,
+    }
+}
+
+fn kafka_operation(operation: AclOperation) -> Operation {
+    match operation {
+        AclOperation::All => Operation::All,
+        AclOperation::Read => Operation::Read,
+        AclOperation::Write => Operation::Write,
+        AclOperation::Create => Operation::Create,
+        AclOperation::Delete => Operation::Delete,
+        AclOperation::Alter => Operation::Alter,
+        AclOperation::Describe => Operation::Describe,
+        AclOperation::ClusterAction => Operation::ClusterAction,
+        AclOperation::DescribeConfigs => Operation::DescribeConfigs,
+        AclOperation::AlterConfigs => Operation::AlterConfigs,
+        AclOperation::IdempotentWrite => Operation::IdempotentWrite,
+        AclOperation::CreateTokens => Operation::CreateTokens,
+        AclOperation::DescribeTokens => Operation::DescribeTokens,
+    }
+}

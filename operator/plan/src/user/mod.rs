@@ -1,0 +1,220 @@
+//! The plan of a User: its Secret, and its credentials, ACLs and quotas in Kafka.
+
+mod acls;
+mod kafka;
+mod owners;
+mod secret;
+mod status;
+
+pub use kafka::{KafkaUser, Step, removal_steps};
+pub use owners::{Owner, Owners, assign_owners, orphans};
+pub use secret::{CERTIFICATE, KEY, SecretData};
+pub use status::{Outcome, status};
+
+use crate::{Reason, Refusal, cluster::ObservedCertificate};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use klamm_operator_api::{AuthenticationType, CredentialType, ListenerStatus, ListenerType, User};
+use klamm_security::Secret;
+use klamm_types::Str;
+use secret::Credentials;
+
+/// Annotation of a User's Secret with the name of the User. A name can be too long for a label.
+pub const USER_ANNOTATION: &str = "klamm.dev/user";
+
+/// Everything that the reconciliation of a User reads. It has no `Debug`, because it contains passwords and keys.
+pub struct Observed<'a> {
+    pub user: &'a User,
+    pub listeners: &'a [ListenerStatus],
+    pub owner: &'a Owner,
+    pub actual: &'a KafkaUser,
+    /// The metadata of the User's Secret, if it exists.
+    pub secret: Option<&'a ObjectMeta>,
+    pub secret_data: SecretData,
+    /// The value of `passwordSecretRef`, or the reason why it is unusable.
+    pub referenced_password: Option<Result<String, String>>,
+    /// A random password, used if the User has none.
+    pub fresh_password: String,
+    /// A new certificate and its key, if [`needs_certificate`] is true.
+    pub fresh_certificate: Option<(String, String)>,
+}
+
+/// The Secret is written first: a password that only Kafka has would be lost.
+pub struct Plan {
+    /// The new content of the Secret. `None` if the Secret stays as it is.
+    pub secret: Option<SecretData>,
+    pub steps: Vec<Step>,
+    /// See [`Owner::owns_password`].
+    owns_password: bool,
+    pub outcome: Outcome,
+}
+
+impl Plan {
+    /// Records that the plan was carried out, and that the Secret then had this version.
+    pub fn update_owner(&self, owner: &mut Owner, secret_version: Option<String>) {
+        owner.owns_password = self.owns_password;
+        if self.steps.iter().any(|step| matches!(step, Step::SetPassword(..))) {
+            owner.secret_version = secret_version;
+        }
+    }
+}
+
+#[must_use]
+pub fn username(user: &User) -> &str {
+    user.spec.username.as_deref().or(user.metadata.name.as_deref()).unwrap_or_default()
+}
+
+#[must_use]
+pub fn principal(username: &str) -> Str {
+    Str::from(format!("User:{username}"))
+}
+
+fn credential_type(user: &User) -> CredentialType {
+    user.spec.authentication.as_ref().map(|authentication| authentication.kind).unwrap_or_default()
+}
+
+#[must_use]
+pub fn needs_certificate(user: &User, present: Option<&ObservedCertificate>, now: &Time) -> bool {
+    let is_valid = present.is_some_and(|one| one.is_current(now) && one.common_name == username(user));
+    credential_type(user) == CredentialType::Mtls && !is_valid
+}
+
+/// Returns an error if the Secret with the User's name belongs to somebody else. A User adopts its own Secret from a backup.
+#[must_use]
+pub fn secret_conflict(user: &User, secret: &ObjectMeta) -> Option<Refusal> {
+    let name = user.metadata.name.as_ref()?;
+    let is_orphan = secret.owner_references.as_ref().is_none_or(Vec::is_empty)
+        && secret.annotations.as_ref().and_then(|all| all.get(USER_ANNOTATION)) == Some(name);
+    let message = format!(
+        "Secret {name} already exists and does not belong to this User; rename the User or delete the Secret"
+    );
+    (!is_owner(user, secret) && !is_orphan).then(|| Refusal::new(Reason::NameConflict, message))
+}
+
+fn is_owner(user: &User, secret: &ObjectMeta) -> bool {
+    secret.owner_references.iter().flatten().any(|owner| Some(&owner.uid) == user.metadata.uid.as_ref())
+}
+
+/// Computes the changes of a User. An invalid field keeps its previous effect, and the other fields take effect.
+#[must_use]
+pub fn plan(observed: &Observed<'_>) -> Plan {
+    let Observed { user, owner, actual, .. } = observed;
+    let mut plan =
+        Plan { secret: None, steps: vec![], owns_password: owner.owns_password, outcome: Outcome::Ready };
+    if Some(&owner.user) != user.metadata.name.as_ref() {
+        let message = format!(
+            "the Kafka user {} belongs to the User {}; delete one of the two",
+            username(user),
+            owner.user
+        );
+        return Plan { outcome: Outcome::Stalled(Refusal::new(Reason::NameConflict, message)), ..plan };
+    }
+    let (acls, credentials, listener) =
+        (acls::desired(username(user), &user.spec), credentials(observed), listener(observed));
+    plan.steps.extend(acls.iter().flat_map(|acls| kafka::acl_steps(acls, actual)));
+    plan.steps.extend(kafka::quota_step(user, actual));
+    if let Ok(credentials) = &credentials {
+        plan_credentials(observed, credentials, listener.clone().unwrap_or_default(), &mut plan);
+    }
+    if let Ok(Some(listener)) = listener
+        && listener.bootstrap_servers.is_empty()
+    {
+        let message = format!("the listener {} has no address yet", listener.name);
+        plan.outcome = Outcome::Waiting(Reason::ClusterNotReady, message);
+    }
+    if let Some(refusal) =
+        Refusal::join([acls.err(), credentials.err(), listener.err()].into_iter().flatten())
+    {
+        plan.outcome = Outcome::Stalled(refusal);
+    }
+    plan
+}
+
+fn plan_credentials(
+    observed: &Observed<'_>,
+    credentials: &Credentials,
+    listener: Option<&ListenerStatus>,
+    plan: &mut Plan,
+) {
+    let Observed { user, owner, actual, secret, .. } = observed;
+    let data = secret::data(username(user), credentials, listener);
+    let is_current = data == observed.secret_data && secret.is_some_and(|secret| is_owner(user, secret));
+    plan.secret = (!is_current).then_some(data);
+    let mechanism = kafka::mechanism(user);
+    if let (Credentials::Password(password), Some(mechanism)) = (credentials, mechanism) {
+        let is_in_kafka = secret.is_some_and(|secret| secret.resource_version == owner.secret_version);
+        if !(is_current && is_in_kafka && actual.mechanisms.contains(&mechanism)) {
+            plan.steps.push(Step::SetPassword(mechanism, Secret::new(password.clone())));
+        }
+    }
+    let former = actual.mechanisms.iter().filter(|one| owner.owns_password && Some(**one) != mechanism);
+    plan.steps.extend(former.copied().map(Step::DeletePassword));
+    plan.owns_password = mechanism.is_some();
+}
+
+fn credentials(observed: &Observed<'_>) -> Result<Credentials, Refusal> {
+    let invalid = |message: &str| Err(Refusal::new(Reason::InvalidSpec, message));
+    let name = username(observed.user);
+    // Other characters are escaped in the subject of a certificate, which would change the principal.
+    let is_simple = name.len() <= 64 && name.chars().all(|c| c.is_ascii_alphanumeric() || "._@-".contains(c));
+    match credential_type(observed.user) {
+        CredentialType::Mtls | CredentialType::None if observed.referenced_password.is_some() => {
+            invalid("spec.authentication.passwordSecretRef: the types mtls and none have no password")
+        }
+        CredentialType::None => Ok(Credentials::None),
+        CredentialType::Mtls if !is_simple => invalid(
+            "spec.username: the type mtls allows at most 64 letters, digits and the characters . _ @ -",
+        ),
+        CredentialType::Mtls => {
+            let present = |key| observed.secret_data.get::<str>(key).cloned().unwrap_or_default();
+            let (chain, key) =
+                observed.fresh_certificate.clone().unwrap_or_else(|| (present(CERTIFICATE), present(KEY)));
+            Ok(Credentials::Certificate { chain, key })
+        }
+        _ if name.contains(char::is_control) => invalid("spec.username contains a control character"),
+        _ => password(observed)
+            .map(Credentials::Password)
+            .map_err(|error| Refusal::new(Reason::InvalidPassword, error)),
+    }
+}
+
+fn password(observed: &Observed<'_>) -> Result<String, String> {
+    let present = observed.secret_data.get(secret::PASSWORD).filter(|password| !password.is_empty());
+    let password = match &observed.referenced_password {
+        Some(referenced) => {
+            referenced.as_ref().map_err(|error| format!("spec.authentication.passwordSecretRef: {error}"))?
+        }
+        None => present.unwrap_or(&observed.fresh_password),
+    };
+    let password = password.trim_end_matches(['\r', '\n']);
+    if !(1..=1024).contains(&password.len()) || password.contains(char::is_control) {
+        return Err("the password must be one line of 1 to 1024 bytes".to_owned());
+    }
+    Ok(password.to_owned())
+}
+
+/// Returns the listener for the Secret. A User without credentials needs none.
+fn listener<'a>(observed: &Observed<'a>) -> Result<Option<&'a ListenerStatus>, Refusal> {
+    let (kind, name) = (credential_type(observed.user), &observed.user.spec.listener);
+    let credentials_of = |listener: &ListenerStatus| match listener.authentication.unwrap_or_default() {
+        AuthenticationType::ScramSha512 => CredentialType::ScramSha512,
+        AuthenticationType::ScramSha256 => CredentialType::ScramSha256,
+        AuthenticationType::Plain => CredentialType::Plain,
+        AuthenticationType::Mtls => CredentialType::Mtls,
+        AuthenticationType::None | AuthenticationType::Oauth | AuthenticationType::Gssapi => {
+            CredentialType::None
+        }
+    };
+    let fits = |one: &&ListenerStatus| {
+        credentials_of(one) == kind && name.as_ref().is_none_or(|name| *name == one.name)
+    };
+    let found = observed.listeners.iter().filter(fits).min_by_key(|one| one.kind != ListenerType::Internal);
+    if found.is_some() || kind == CredentialType::None && name.is_none() {
+        return Ok(found);
+    }
+    let name = name.as_ref().map(|name| format!(" named {name}")).unwrap_or_default();
+    let kind = serde_json::json!(kind);
+    let message = format!(
+        "the Cluster has no listener{name} for the authentication type {kind}; add one, or change the User"
+    );
+    Err(Refusal::new(Reason::NoListener, message))
+}

@@ -1,0 +1,43 @@
+//! The Kafka users that belong to User objects. The operator records an owner before it changes a Kafka user, so it can remove the user
+//! after the object without a finalizer.
+
+use super::{kafka::mechanism, username};
+use klamm_operator_api::User;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Owners by the name of the Kafka user.
+pub type Owners = BTreeMap<String, Owner>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Owner {
+    /// Name of the User object.
+    pub user: String,
+    /// True if the SCRAM credentials of the Kafka user belong to the User object.
+    pub owns_password: bool,
+    /// Version of the Secret whose password Kafka has. Kafka does not reveal a password for a comparison.
+    pub secret_version: Option<String>,
+}
+
+/// Returns the recorded Kafka users whose owners were deleted.
+#[must_use]
+pub fn orphans(owners: &Owners, users: &[&User]) -> Vec<(String, Owner)> {
+    let usernames: BTreeMap<_, _> =
+        users.iter().map(|user| (user.metadata.name.as_ref(), username(user))).collect();
+    let orphans =
+        owners.iter().filter(|(name, owner)| usernames.get(&Some(&owner.user)) != Some(&name.as_str()));
+    orphans.map(|(name, owner)| (name.clone(), owner.clone())).collect()
+}
+
+/// Gives each Kafka user without an owner to its oldest User object.
+pub fn assign_owners(owners: &mut Owners, users: &[&User]) {
+    let mut users = users.to_vec();
+    users.sort_by_key(|user| (&user.metadata.creation_timestamp, &user.metadata.name));
+    for user in users {
+        let name = user.metadata.name.clone().unwrap_or_default();
+        let new = || Owner { user: name.clone(), ..Owner::default() };
+        let owner = owners.entry(username(user).to_owned()).or_insert_with(new);
+        owner.owns_password |= owner.user == name && mechanism(user).is_some();
+    }
+}

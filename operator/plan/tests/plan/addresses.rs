@@ -1,0 +1,90 @@
+//! Addresses of external listeners.
+
+use crate::fake::{FakeCluster, THREE};
+use klamm_operator_api::ListenerStatus;
+use klamm_types::BrokerId;
+use serde_json::json;
+
+fn cluster(fields: &str) -> FakeCluster {
+    let spec =
+        format!("spec: {{listeners: [{{name: outside, port: 9094, tls: {{enabled: true}}, {fields}}}]}}");
+    FakeCluster::ready(&THREE.replace("spec: {}", &spec))
+}
+
+fn status(fake: &FakeCluster) -> ListenerStatus {
+    fake.observed.cluster.status.clone().unwrap().listeners.unwrap().remove(0)
+}
+
+/// Checks that broker 1, the status and the certificate agree.
+fn check(fake: &mut FakeCluster, host: &str, port: i32) {
+    fake.settle();
+    assert_eq!(fake.condition("Reconciling").1, "Done");
+    let advertised = fake.broker(BrokerId(1)).advertised_listeners.clone().unwrap().replace(['[', ']'], "");
+    assert!(advertised.starts_with(&format!("OUTSIDE://{host}:{port},")), "{advertised}");
+    let address = status(fake).addresses.unwrap().remove(1);
+    assert_eq!((address.host.as_str(), address.port), (host, port));
+    assert!(fake.observed.certificates.listeners["outside"].hosts.contains(host));
+}
+
+fn assign_load_balancers(fake: &mut FakeCluster) {
+    for (name, service) in &mut fake.observed.external_services {
+        service.ingress = Some(format!("{name}.example"));
+    }
+}
+
+#[test]
+fn a_new_node_port_restarts_only_its_broker() {
+    let mut fake = cluster("type: nodeport");
+    let port = fake.observed.external_services["orders-outside-1"].node_port.unwrap();
+    check(&mut fake, "192.0.2.1", port);
+    let before = fake.pod_uids();
+    fake.observed.external_services.get_mut("orders-outside-1").unwrap().node_port = Some(32_000);
+    check(&mut fake, "192.0.2.1", 32_000);
+    let kept: Vec<bool> = fake.pod_uids().iter().map(|uid| before.contains(uid)).collect();
+    assert_eq!(kept, [true, false, true]);
+}
+
+#[test]
+fn a_broker_without_a_pod_keeps_its_address() {
+    let mut fake = cluster("type: nodeport");
+    fake.observed.pods.remove(&BrokerId(1));
+    assert_eq!(fake.plan().status.unwrap().listeners.unwrap(), [status(&fake)]);
+}
+
+#[test]
+fn placeholders_are_replaced() {
+    check(&mut cluster("type: nodeport, advertised: {host: '{node}.example', port: 443}"), "n1.example", 443);
+    check(&mut cluster("advertised: {host: '{pod}.b{id}.example'}"), "orders-brokers-1.b1.example", 9094);
+    assert!(cluster("advertised: {host: one.example}").condition("Stalled").2.contains("the same address"));
+}
+
+#[test]
+fn brokers_wait_for_their_load_balancers() {
+    let mut fake = cluster("type: loadbalancer");
+    assert!(fake.observed.pods.is_empty() && fake.condition("Ready").2.contains("Service orders-outside-0"));
+    assign_load_balancers(&mut fake);
+    check(&mut fake, "orders-outside-1.example", 9094);
+    assert_eq!(status(&fake).bootstrap_servers, "orders-outside.example:9094");
+}
+
+#[test]
+fn a_missing_load_balancer_does_not_block_the_cluster() {
+    let mut fake = cluster("type: loadbalancer");
+    fake.pass_days(1);
+    assert_eq!([fake.condition("Ready").1, fake.condition("Stalled").1], ["Ready", "AddressPending"]);
+    assign_load_balancers(&mut fake);
+    check(&mut fake, "orders-outside-1.example", 9094);
+}
+
+#[test]
+fn a_removed_listener_is_deleted_after_the_restarts() {
+    let mut fake = cluster("type: nodeport");
+    for (pause, expected) in [(true, (4, 1)), (false, (0, 0))] {
+        fake.change_spec(json!({"listeners": null, "rollout": {"pause": pause}}));
+        fake.settle();
+        assert_eq!(
+            (fake.observed.external_services.len(), fake.observed.certificates.listeners.len()),
+            expected
+        );
+    }
+}

@@ -1,0 +1,192 @@
+//! The plan of a User, with a fake Secret and a fake Kafka.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use klamm_operator_api::{ListenerStatus, User};
+use klamm_plan::user::{
+    KafkaUser, Observed, Outcome, Owners, SecretData, Step, assign_owners, orphans, plan, removal_steps,
+    secret_conflict, status,
+};
+use klamm_security::{acl::Acl, scram::Mechanism};
+use serde_json::{Value, from_value, json};
+
+fn user(name: &str, mut spec: Value) -> User {
+    spec["clusterRef"] = json!({"name": "orders"});
+    from_value(json!({"metadata": {"name": name, "uid": name}, "spec": spec})).unwrap()
+}
+
+#[derive(Default)]
+struct Fake {
+    owners: Owners,
+    actual: KafkaUser,
+    /// The password in Kafka.
+    password: String,
+    secret: SecretData,
+    version: u32,
+    referenced: Option<Result<String, String>>,
+}
+
+impl Fake {
+    /// Reconciles the User ann, and checks that a second time changes nothing. Returns the message of the condition Stalled.
+    fn settle(&mut self, spec: Value) -> String {
+        let user = user("ann", spec);
+        let (outcome, _) = self.reconcile(&user, true);
+        assert_eq!(self.reconcile(&user, true), (outcome.clone(), false));
+        let conditions = status(&user, &outcome, Time(Default::default())).unwrap().conditions;
+        crate::manual::check("User", conditions.as_ref());
+        conditions.unwrap().remove(2).message
+    }
+
+    /// Returns the outcome, and true if the plan has changes.
+    fn reconcile(&mut self, user: &User, reaches_kafka: bool) -> (Outcome, bool) {
+        let listener = |(name, kind, authentication)| -> ListenerStatus {
+            let mut status =
+                json!({"name": name, "type": kind, "authentication": authentication, "tls": true});
+            (status["bootstrapServers"], status["certificates"]) =
+                (json!(format!("{name}:9093")), json!(["CA\n"]));
+            from_value(status).unwrap()
+        };
+        let listeners = [
+            ("out", "nodeport", "scram-sha-512"),
+            ("in", "internal", "scram-sha-512"),
+            ("tls", "internal", "mtls"),
+        ];
+        let secret =
+            json!({"resourceVersion": self.version.to_string(), "ownerReferences": [{"uid": "ann"}]});
+        assign_owners(&mut self.owners, &[user]);
+        let plan = plan(&Observed {
+            user,
+            listeners: &listeners.map(listener),
+            owner: &self.owners["ann"],
+            actual: &self.actual,
+            secret: Some(&from_value(secret).unwrap()),
+            secret_data: self.secret.clone(),
+            referenced_password: self.referenced.clone(),
+            fresh_password: format!("random{}", self.version),
+            fresh_certificate: Some(("CHAIN".into(), "KEY".into())),
+        });
+        if let Some(data) = &plan.secret {
+            (self.secret, self.version) = (data.clone(), self.version + 1);
+        }
+        if reaches_kafka {
+            plan.steps.iter().for_each(|step| self.carry_out(step.clone()));
+            plan.update_owner(self.owners.get_mut("ann").unwrap(), Some(self.version.to_string()));
+        }
+        (plan.outcome, plan.secret.is_some() || !plan.steps.is_empty())
+    }
+
+    fn carry_out(&mut self, step: Step) {
+        let KafkaUser { mechanisms, acls, quotas } = &mut self.actual;
+        match step {
+            Step::SetPassword(mechanism, password) => {
+                mechanisms.push(mechanism);
+                self.password.clone_from(password.expose());
+            }
+            Step::DeletePassword(mechanism) => mechanisms.retain(|one| *one != mechanism),
+            Step::CreateAcls(new) => acls.extend(new),
+            Step::DeleteAcls(old) => acls.retain(|acl| !old.contains(acl)),
+            Step::DeleteAllAcls => acls.clear(),
+            Step::AlterQuotas(changes) => changes.into_iter().for_each(|(name, value)| {
+                quotas.remove(name);
+                quotas.extend(value.map(|value| (name.to_owned(), value)));
+            }),
+        }
+    }
+
+    fn acls(&self) -> Vec<String> {
+        let text = |Acl { pattern, operation, permission, host, .. }: &Acl| {
+            format!(
+                "{permission:?} {operation:?} {:?} {:?} {} {host}",
+                pattern.resource_type, pattern.pattern_type, pattern.name
+            )
+        };
+        self.actual.acls.iter().map(text).collect()
+    }
+}
+
+#[test]
+fn the_secret_has_the_settings_of_a_client() {
+    let mut fake = Fake { referenced: Some(Ok("a\"\\ü\r\n".into())), ..Fake::default() };
+    assert_eq!(fake.settle(json!({})), "No error");
+    assert_eq!([&fake.password, &fake.secret["password"]], ["a\"\\ü"; 2]);
+    let expected = r#"bootstrap.servers=in:9093
+security.protocol=SASL_SSL
+sasl.mechanism=SCRAM-SHA-512
+sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="a\\"\\\\\u00fc";
+ssl.truststore.type=PEM
+ssl.truststore.certificates=CA\n
+"#;
+    assert_eq!(fake.secret["client.properties"], expected);
+    fake.settle(json!({"listener": "out"}));
+    assert_eq!(fake.secret["bootstrapServers"], "out:9093");
+    assert!(fake.settle(json!({"listener": "tls"})).contains("no listener named tls"));
+}
+
+#[test]
+fn kafka_gets_each_new_password() {
+    let mut fake = Fake::default();
+    fake.settle(json!({}));
+    fake.secret.clear();
+    fake.reconcile(&user("ann", json!({})), false); // the operator is killed after it has written the Secret
+    assert_eq!(fake.password, "random0");
+    fake.settle(json!({}));
+    assert_eq!(fake.password, "random1");
+    fake.secret.insert("password".into(), "edited".into());
+    fake.settle(json!({}));
+    assert!(fake.password == "edited" && fake.secret["sasl.jaas.config"].contains("edited"));
+    fake.settle(json!({"authentication": {"type": "mtls"}}));
+    assert!(fake.actual.mechanisms.is_empty() && !fake.secret.contains_key("password"));
+    assert!(fake.secret["client.properties"].ends_with("chain=CHAIN\nssl.keystore.key=KEY\n"));
+}
+
+#[test]
+fn acls_follow_the_spec() {
+    let mut fake = Fake::default();
+    fake.settle(
+        json!({"access": [{"produce": "a", "transactionalId": "t*"}, {"consume": "b-*", "group": "*"}]}),
+    );
+    let expected = [
+        "Allow Write Topic Literal a *",
+        "Allow Read Topic Prefixed b- *",
+        "Allow Read Group Literal * *",
+        "Allow Write TransactionalId Prefixed t *",
+    ];
+    assert_eq!(fake.acls(), expected);
+    let wrong = json!({"acls": [{"resource": "topic", "name": "a*", "operations": ["Read"]}]});
+    assert!(fake.settle(wrong).contains("use pattern: prefix"));
+    assert_eq!(fake.acls(), expected);
+    // An invalid password does not delay a revocation.
+    fake.referenced = Some(Ok("two\nlines".into()));
+    let rule = json!({"resource": "cluster", "operations": ["Alter"], "host": "::1", "effect": "Deny"});
+    assert_eq!(fake.settle(json!({"acls": [rule]})), "the password must be one line of 1 to 1024 bytes");
+    assert_eq!(fake.acls(), ["Deny Alter Cluster Literal kafka-cluster 0:0:0:0:0:0:0:1"]);
+}
+
+#[test]
+fn a_deleted_user_leaves_only_credentials_of_others() {
+    for (kind, left) in [("scram-sha-512", vec![]), ("none", vec![Mechanism::Sha256])] {
+        let mut fake = Fake::default();
+        fake.actual.mechanisms.push(Mechanism::Sha256);
+        fake.settle(json!({"authentication": {"type": kind}, "access": [{"produce": "a"}], "quotas": {"producerByteRate": 9}}));
+        assert_eq!(fake.actual.quotas, [("producer_byte_rate".into(), 9.0)].into());
+        assert_eq!(orphans(&fake.owners, &[&user("ann", json!({}))]), []);
+        let (_, owner) = orphans(&fake.owners, &[]).remove(0);
+        removal_steps(&owner).into_iter().for_each(|step| fake.carry_out(step));
+        assert_eq!(fake.actual, KafkaUser { mechanisms: left, ..KafkaUser::default() });
+    }
+}
+
+#[test]
+fn names_of_others_are_refused() {
+    let mut fake = Fake::default();
+    fake.settle(json!({}));
+    let (outcome, has_changes) = fake.reconcile(&user("aaron", json!({"username": "ann"})), true);
+    assert!(!has_changes && format!("{outcome:?}").contains("belongs to the User ann"));
+    let is_refused = |secret: Value| {
+        secret_conflict(&user("ann", json!({})), &from_value::<ObjectMeta>(secret).unwrap()).is_some()
+    };
+    assert!(is_refused(json!({})));
+    assert!(is_refused(
+        json!({"annotations": {"klamm.dev/user": "ann"}, "ownerReferences": [{"uid": "other"}]})
+    ));
+    assert!(!is_refused(json!({"annotations": {"klamm.dev/user": "ann"}})));
+}
