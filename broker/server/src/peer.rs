@@ -95,17 +95,22 @@ impl Peers {
         let mut connection = open().await?;
         if let Some(login) = self.logins.get(listener) {
             let of_file = login.of_file().map_err(|reason| invalid(reason.clone()));
-            match login.dynamic() {
-                None => connection.log_in(of_file?).await?,
+            let logged_in = match login.dynamic() {
+                None => connection.log_in(of_file?).await,
                 Some(dynamic) => match (connection.log_in(&dynamic).await, of_file) {
                     // a node with old metadata needs a connection to learn the present dynamic settings
                     (Err(error), Ok(of_file)) if !error.is_retriable() => {
                         connection = open().await?;
-                        connection.log_in(of_file).await?;
+                        connection.log_in(of_file).await
                     }
-                    (result, _) => result?,
+                    (result, _) => result,
                 },
-            }
+            };
+            // an OAuth issuer or a KDC may return, so its failure must not end the registration of this broker
+            logged_in.map_err(|error| match error {
+                ClientError::Login(reason) => invalid(reason),
+                other => other,
+            })?;
         }
         let release = self.settings.release;
         Ok(connection.within(|key, served| release.limit(key, served)).with_timeout(self.request_max))

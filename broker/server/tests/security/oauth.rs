@@ -124,6 +124,13 @@ async fn clients_and_nodes_get_tokens_over_https() {
         let error = broker.log_in(&client(&url, &options)).await.err().unwrap().to_string();
         assert!(error.contains(expected) && !error.contains("hazel"), "{error}");
     }
+    issuer.state().is_down = true;
+    let connect = || broker.running.broker.node.peers.connect("CLIENTS", "127.0.0.1", port);
+    broker.clock.advance(3000);
+    connect().await.expect("the old token is still valid");
+    broker.clock.advance(700);
+    let error = connect().await.err().unwrap();
+    assert!(error.is_retriable() && error.to_string().contains("503"), "{error}");
     broker.running.stop().await;
 }
 
