@@ -18,6 +18,7 @@ const TOOLS: &[(&str, &str)] = &[
     ("kafka-console-producer", "org.apache.kafka.tools.ConsoleProducer"),
     ("kafka-consumer-groups", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"),
     ("kafka-consumer-perf-test", "org.apache.kafka.tools.ConsumerPerformance"),
+    ("kafka-delegation-tokens", "org.apache.kafka.tools.DelegationTokenCommand"),
     ("kafka-delete-records", "org.apache.kafka.tools.DeleteRecordsCommand"),
     ("kafka-dump-log", "org.apache.kafka.tools.DumpLogSegments"),
     ("kafka-features", "org.apache.kafka.tools.FeatureCommand"),
@@ -125,7 +126,7 @@ impl Installed {
         // Java uses an archive only if the class path begins with the archive's.
         let class_path = format!("{}:{}", self.jars(), self.cache.join("java/classes").display());
         write_tool(bin, "java-checks", &self.java_line(&archive, &class_path, "Checks"))?;
-        for program in ["confluent-kafka-checks", "kafka-python-checks", "history-client"] {
+        for program in ["confluent-kafka-checks", "kafka-python-checks", "history-client", "token-checks"] {
             let script = self.sources.join(format!("python/{}.py", program.replace('-', "_")));
             let python = self.cache.join("python/bin/python");
             write_tool(

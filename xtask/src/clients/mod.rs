@@ -73,6 +73,8 @@ enum Suite {
     Librdkafka,
     /// A file of shell lines with their expected output.
     Transcript(PathBuf),
+    /// A program that starts its own nodes of Klamm, and prints TAP.
+    ProgramWithNodes,
     /// `klamm up`, and a broker that is configured by hand.
     Up,
     /// Clusters with brokers of Klamm and of Apache Kafka.
@@ -83,7 +85,7 @@ enum Suite {
 
 impl Suite {
     fn has_own_brokers(&self) -> bool {
-        matches!(self, Suite::Up | Suite::Beside | Suite::Mirror)
+        matches!(self, Suite::ProgramWithNodes | Suite::Up | Suite::Beside | Suite::Mirror)
     }
 }
 
@@ -100,6 +102,7 @@ fn suites(sources: &Path) -> Result<Vec<(String, Suite)>> {
         let name = stem.trim_start_matches(|c: char| c.is_ascii_digit() || c == '-').to_owned();
         suites.push((name, Suite::Transcript(file)));
     }
+    suites.push(("token-checks".to_owned(), Suite::ProgramWithNodes));
     suites.push(("up".to_owned(), Suite::Up));
     suites.push(("beside".to_owned(), Suite::Beside));
     suites.push(("mirror".to_owned(), Suite::Mirror));
@@ -250,7 +253,7 @@ impl Run {
         for (name, suite) in suites {
             println!("-- {name}");
             match suite {
-                Suite::Program => self.program(name)?,
+                Suite::Program | Suite::ProgramWithNodes => self.program(name)?,
                 Suite::Up => up::run(self),
                 Suite::Beside => beside::run(self, &program("debug", "klamm-broker"), &installed.jars())?,
                 Suite::Mirror => mirror::run(self, &program("debug", "klamm-broker"), installed)?,

@@ -1,0 +1,108 @@
+"""A cluster on loopback whose listeners all need SASL. Clients use node 2, which forwards requests to the controller on node 1."""
+import atexit
+import pathlib
+import random
+import shutil
+import socket
+import subprocess
+import tempfile
+
+from tap import eventually
+
+FOLDER = pathlib.Path(tempfile.mkdtemp(prefix="klamm-logins-"))
+atexit.register(shutil.rmtree, FOLDER)
+
+
+def free_ports(count):
+    """Returns ports below those that the kernel gives to outgoing connections."""
+    candidates = (port for port in random.sample(range(2000, 9000), 500) if is_free(port))
+    return [next(candidates) for _ in range(count)]
+
+
+def is_free(port):
+    try:
+        socket.create_server(("127.0.0.1", port)).close()
+    except OSError:
+        return False
+    return True
+
+
+def is_open(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def write(name, *lines):
+    (FOLDER / name).write_text("\n".join(lines) + "\n")
+    return FOLDER / name
+
+
+def run(line, succeeds=True):
+    """Runs a shell line and returns its output."""
+    done = subprocess.run(line, shell=True, cwd=FOLDER, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    assert (done.returncode == 0) == succeeds, f"{logs()[-3000:]}\n$ {line}\n{done.stdout}"
+    return done.stdout
+
+
+def contains(text, part):
+    assert part in text, f"expected {part!r} in:\n{text}"
+
+
+def logs():
+    return "".join(log.read_text() for log in sorted(FOLDER.glob("node-*.log")))
+
+
+def spawn(name, *command):
+    """Starts a process that ends with this program."""
+    with open(FOLDER / f"{name}.log", "w") as log:
+        process = subprocess.Popen(command, stdout=log, stderr=log)
+    atexit.register(process.wait)
+    atexit.register(process.kill)
+
+
+class Cluster:
+    def __init__(self, mechanism, *settings):
+        controller, *ports = free_ports(3)
+        self.address = f"localhost:{ports[1]}"
+        for node, port in enumerate(ports, start=1):
+            config = write(
+                f"node-{node}.properties",
+                f"node.id={node}",
+                f"log.dirs={FOLDER}/data-{node}",
+                "process.roles=broker" + (",controller" if node == 1 else ""),
+                f"listeners=CLIENTS://127.0.0.1:{port}" + (f",CONTROLLER://127.0.0.1:{controller}" if node == 1 else ""),
+                f"advertised.listeners=CLIENTS://localhost:{port}" + (f",CONTROLLER://localhost:{controller}" if node == 1 else ""),
+                f"controller.quorum.voters=1@localhost:{controller}",
+                "controller.listener.names=CONTROLLER",
+                "inter.broker.listener.name=CLIENTS",
+                "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+                f"sasl.enabled.mechanisms={mechanism},SCRAM-SHA-512",
+                f"sasl.mechanism.controller.protocol={mechanism}",
+                f"sasl.mechanism.inter.broker.protocol={mechanism}",
+                "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "delegation.token.secret.key=token-secret",
+                "connections.max.reauth.ms=3000",
+                *settings,
+            )
+            run(f"klamm-broker format --cluster-id a2xhbW0tY2xpZW50LXRlcw --config {config}")
+            spawn(f"node-{node}", "klamm-broker", "--config", config)
+            eventually(f"node {node} listens", lambda: is_open(port))
+
+    def tool(self, line, client, succeeds=True):
+        """Runs klamm or one of Kafka's tools with the file of a client."""
+        option = "--bootstrap" if line.startswith("klamm") else "--bootstrap-server"
+        return run(f"{line} {option} {self.address} --command-config {client}", succeeds)
+
+    def check_replication(self, client):
+        """Produces to both nodes for longer than a session lasts."""
+        self.tool("kafka-topics --create --topic both --replica-assignment 1:2,2:1 --config min.insync.replicas=2", client)
+        produce = "kafka-producer-perf-test --topic both --num-records 50 --record-size 9000 --throughput 10 --print-metrics"
+        output = self.tool(produce, client)
+        contains(output, "50 records sent")
+        metrics = {line.split(":")[1]: float(line.split()[-1]) for line in output.splitlines() if line.startswith("producer-metrics:")}
+        assert metrics["successful-reauthentication-total"] > 0, output
+        assert metrics["failed-reauthentication-total"] == metrics["record-error-total"] == 0, output
+
+
+def client_file(name, mechanism, module, *settings):
+    return write(f"{name}.properties", "security.protocol=SASL_PLAINTEXT", f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module};", *settings)
