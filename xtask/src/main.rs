@@ -6,6 +6,7 @@ mod compare;
 mod e2e;
 mod faults;
 mod generate;
+mod gssapi;
 mod images;
 mod package;
 mod shell;
@@ -31,6 +32,9 @@ enum Command {
     Faults(faults::Args),
     /// Write the generated files
     Gen(generate::Args),
+    /// Test the build with Kerberos, or build its image
+    #[command(subcommand)]
+    Gssapi(gssapi::Args),
     /// Benchmark Apache Kafka and Klamm side by side
     Bench(bench::Args),
     /// Build the static programs and the container images
@@ -55,6 +59,7 @@ fn main() -> anyhow::Result<()> {
         Command::E2e(args) => e2e::run(&args),
         Command::Faults(args) => faults::run(&args),
         Command::Gen(args) => generate::run(&args),
+        Command::Gssapi(args) => gssapi::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Images(args) => images::run(&args),
         Command::Package(args) => package::run(&args),

@@ -19,7 +19,7 @@ pub struct Args {
     /// Parts to leave out
     #[arg(long, value_name = "PART")]
     without: Vec<Part>,
-    /// Also run the long tests: seeded bugs, more seeds, random requests beside Apache Kafka, kind, librdkafka's suite, mixed clusters with Apache Kafka, cargo install
+    /// Also run the long tests: seeded bugs, more seeds, random requests beside Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, cargo install
     #[arg(long)]
     long: bool,
 }
@@ -98,7 +98,10 @@ impl Part {
                 vec![keep_temporary_files_in_memory(xtask(&["compare", "--all", "--seeds", "500"])?)]
             }
             Part::Clients => {
-                vec![keep_temporary_files_in_memory(xtask(&["clients", "librdkafka", "beside"])?)]
+                vec![
+                    keep_temporary_files_in_memory(xtask(&["clients", "librdkafka", "beside"])?),
+                    keep_temporary_files_in_memory(xtask(&["gssapi", "test"])?),
+                ]
             }
             Part::E2e => {
                 let mut kind = xtask(&["e2e", "--on", "kind", "--as-built"])?;
