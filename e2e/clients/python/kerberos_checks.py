@@ -7,7 +7,7 @@ from two_nodes import FOLDER, Cluster, client_file, contains, free_ports, is_ope
 
 REALM = "KLAMM.TEST"
 MODULE = "com.sun.security.auth.module.Krb5LoginModule required"
-tap.LIMIT_S = 90
+tap.LIMIT_S = 240
 
 
 def start_kdc():

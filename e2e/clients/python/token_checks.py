@@ -13,7 +13,7 @@ from tap import check
 from two_nodes import FOLDER, Cluster, client_file, contains, logs, run
 
 OAUTH = "org.apache.kafka.common.security.oauthbearer"
-tap.LIMIT_S = 90
+tap.LIMIT_S = 240
 secrets = ["node-secret", "admin-secret", "token-secret"]
 
 

@@ -7,7 +7,7 @@ import socket
 import subprocess
 import tempfile
 
-from tap import eventually
+from tap import eventually, expect
 
 FOLDER = pathlib.Path(tempfile.mkdtemp(prefix="klamm-logins-"))
 atexit.register(shutil.rmtree, FOLDER)
@@ -96,12 +96,15 @@ class Cluster:
     def check_replication(self, client):
         """Produces to both nodes for longer than a session lasts."""
         self.tool("kafka-topics --create --topic both --replica-assignment 1:2,2:1 --config min.insync.replicas=2", client)
-        produce = "kafka-producer-perf-test --topic both --num-records 50 --record-size 9000 --throughput 10 --print-metrics"
-        output = self.tool(produce, client)
-        contains(output, "50 records sent")
-        metrics = {line.split(":")[1]: float(line.split()[-1]) for line in output.splitlines() if line.startswith("producer-metrics:")}
-        assert metrics["successful-reauthentication-total"] > 0, output
-        assert metrics["failed-reauthentication-total"] == metrics["record-error-total"] == 0, output
+        # the tool counts its own start as time of the run, so a busy machine needs more records
+        for count in [50, 200, 600]:
+            output = self.tool(f"kafka-producer-perf-test --topic both --num-records {count} --record-size 9000 --throughput 10 --print-metrics", client)
+            contains(output, f"{count} records sent")
+            metrics = {line.split(":")[1]: float(line.split()[-1]) for line in output.splitlines() if line.startswith("producer-metrics:")}
+            expect([0, 0], [metrics["failed-reauthentication-total"], metrics["record-error-total"]], "failed logins and records")
+            if metrics["successful-reauthentication-total"] > 0:
+                return
+        raise AssertionError("the producer has not logged in again")
 
 
 def client_file(name, mechanism, module, *settings):
