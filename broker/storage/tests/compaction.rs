@@ -211,6 +211,36 @@ fn a_compacted_log_has_the_same_values() {
 }
 
 #[test]
+fn skipped_pieces_do_not_change_the_result() {
+    let compacted = |seed: u64, buffer_bytes: usize| {
+        let (disk, mut random) = (formatted(), Random(seed));
+        let (_dir, mut filled) = Filled::new(&disk);
+        let mut skipped = 0;
+        for round in 0..3 {
+            for batch in 0..60 {
+                let keys = ["a", "a", "ab", "b", "B", "cd", "e", "Ef", "g"][random.below(9) as usize];
+                filled.append(3 * round + batch / 25, keys).expect("appends");
+            }
+            filled.flush();
+            let limits = CompactionLimits { buffer_bytes, keys_bytes: 100 << (seed % 3), ..LIMITS };
+            let mut run = filled.log.begin_compaction(now(0), limits).expect("works").expect("dirty");
+            while step(&mut filled.log, &mut run).expect("works") {}
+            skipped += run.stats().skipped_bytes;
+        }
+        ((filled.check(), batches_from(&mut filled.log, 0)), skipped)
+    };
+    for seed in 0..30 {
+        let (expected, skipped) = compacted(seed, 1 << 20);
+        assert_eq!(skipped, 0, "each segment is one piece");
+        for buffer_bytes in [0, 200, 700] {
+            let (result, skipped) = compacted(seed, buffer_bytes);
+            assert_eq!(result, expected, "seed {seed}, {buffer_bytes} bytes");
+            assert!(skipped > 0 || seed % 3 == 0, "a map with room for all keys finds obsolete pieces");
+        }
+    }
+}
+
+#[test]
 fn a_small_key_map_needs_several_runs() {
     let disk = formatted();
     let (_dir, mut filled) = Filled::new(&disk);

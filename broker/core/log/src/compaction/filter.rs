@@ -48,6 +48,7 @@ pub struct BatchFilter {
     first_dirty: Offset,
     /// End of the keys that were added. Later records are kept.
     covered_end: Offset,
+    skippable_from: Offset,
     transactions: TransactionEnds,
     producers: BTreeMap<ProducerId, LastOfProducer>,
     now: Wall,
@@ -69,6 +70,7 @@ impl BatchFilter {
             keys,
             first_dirty,
             covered_end: first_dirty,
+            skippable_from: first_dirty,
             transactions: TransactionEnds::default(),
             producers,
             now,
@@ -92,6 +94,13 @@ impl BatchFilter {
         self.covered_end
     }
 
+    /// The added batches from this offset on depend on their keys alone. Those without the last offset of any key are removed, and
+    /// [`BatchFilter::filter`] does not need them, unless they end a segment.
+    #[must_use]
+    pub fn skippable_from(&self) -> Offset {
+        self.skippable_from
+    }
+
     /// Skips a gap before `offset`.
     pub fn cover_until(&mut self, offset: Offset) {
         self.covered_end = self.covered_end.max(offset);
@@ -102,10 +111,15 @@ impl BatchFilter {
     #[must_use]
     pub fn add_keys(&mut self, batch: &Batch) -> bool {
         let header = batch.header();
+        let mut is_needed = self.pass_epoch(header)
+            || self.is_last_of_producer(header)
+            || header.attributes.is_transactional()
+            || header.attributes.is_control();
         if header.attributes.is_control() {
             self.transactions.pass_marker(header);
         } else if header.last_offset() >= self.first_dirty && !self.transactions.is_aborted(header) {
             let (body, first_dirty) = (read(batch), self.first_dirty);
+            is_needed |= body.is_none();
             let records = body.iter().flat_map(|body| body.records()).flatten();
             for record in records.filter(|record| record.offset >= first_dirty) {
                 if record.key.is_some_and(|key| !self.keys.insert(key, record.offset)) {
@@ -114,19 +128,28 @@ impl BatchFilter {
                 }
             }
         }
+        if is_needed {
+            self.skippable_from = self.skippable_from.max(header.next_offset());
+        }
         self.cover_until(header.next_offset());
         true
+    }
+
+    /// Returns true if the batch is the first of its leader epoch.
+    fn pass_epoch(&mut self, header: &BatchHeader) -> bool {
+        std::mem::replace(&mut self.epoch, header.leader_epoch) != header.leader_epoch
     }
 
     /// Prepares for the calls of [`BatchFilter::filter`].
     pub fn rewind(&mut self) {
         self.transactions = TransactionEnds::default();
+        self.epoch = LeaderEpoch::NONE;
     }
 
     /// Filters the next batch. The last batch of a new segment must have `ends_segment`.
     pub fn filter(&mut self, batch: &Batch, ends_segment: bool) -> FilteredBatch {
         let header = batch.header();
-        let begins_epoch = std::mem::replace(&mut self.epoch, header.leader_epoch) != header.leader_epoch;
+        let begins_epoch = self.pass_epoch(header);
         let keeps_header = (ends_segment || begins_epoch || self.is_last_of_producer(header))
             && !Mutant::RemoveEmptyBatches.active();
         if header.attributes.is_control() {

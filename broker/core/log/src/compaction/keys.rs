@@ -72,7 +72,15 @@ impl KeyOffsets {
 
     #[must_use]
     pub fn last_offset(&self, key: &[u8]) -> Option<Offset> {
-        let slot = self.slots[self.slot_of(hash_of(key))];
+        self.offset_in(self.slots[self.slot_of(hash_of(key))])
+    }
+
+    /// Returns the last offsets of all keys, in no order.
+    pub fn last_offsets(&self) -> impl Iterator<Item = Offset> {
+        self.slots.iter().filter_map(|slot| self.offset_in(*slot))
+    }
+
+    fn offset_in(&self, slot: u128) -> Option<Offset> {
         (slot != 0).then(|| self.first.plus(i64::from(slot as u32) - 1))
     }
 

@@ -3,6 +3,7 @@
 
 use super::{
     names::unfinished_paths,
+    obsolete::ObsoletePieces,
     permission::Grant,
     reader::{Piece, Reader},
     target::{CompactedSegment, Target},
@@ -43,6 +44,8 @@ pub struct CompactionStats {
     pub scanned_bytes: u64,
     /// Bytes of the old segments.
     pub read_bytes: u64,
+    /// The part of `read_bytes` that was removed without a second read.
+    pub skipped_bytes: u64,
     /// Bytes of the new segments.
     pub written_bytes: u64,
 }
@@ -51,7 +54,7 @@ impl CompactionStats {
     /// Total I/O.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.scanned_bytes + self.read_bytes + self.written_bytes
+        self.scanned_bytes + self.read_bytes - self.skipped_bytes + self.written_bytes
     }
 }
 
@@ -91,6 +94,7 @@ pub struct Compaction {
     /// All segments. Those after the dirty part are only searched for transaction markers.
     segments: Vec<SegmentSizes>,
     filter: BatchFilter,
+    obsolete: ObsoletePieces,
     buffer_bytes: usize,
     /// The memory of the last read.
     buffer: Bytes,
@@ -126,6 +130,7 @@ impl Compaction {
             segments,
             filter: BatchFilter::new(part.start, keys, producers, log.config.delete_retention_ms, now),
             buffer_bytes: limits.buffer_bytes / 2,
+            obsolete: ObsoletePieces::default(),
             buffer: Bytes::new(),
             now,
             ahead: reader.clone(),
@@ -243,8 +248,9 @@ impl Compaction {
             Some(piece) => self.stats.scanned_bytes += piece.size_bytes(),
             None => self.filter.cover_until(self.segments[end - 1].end),
         }
-        if !piece.is_some_and(|piece| piece.batches.iter().all(|batch| self.filter.add_keys(batch))) {
-            self.begin_copy();
+        match piece.filter(|piece| piece.batches.iter().all(|batch| self.filter.add_keys(batch))) {
+            Some(piece) => self.obsolete.add_candidate(&piece, self.filter.skippable_from()),
+            None => self.begin_copy(),
         }
         Ok(CompactionStep::Working)
     }
@@ -254,6 +260,7 @@ impl Compaction {
         let count = self.segments.partition_point(|segment| segment.base < end);
         let (log_bytes, index_bytes) = (self.config.segment_bytes, self.config.segment_index_bytes);
         let groups = group_segments(&self.segments[..count], log_bytes.into(), index_bytes.into());
+        self.obsolete.remove_live(self.filter.keys());
         self.filter.rewind();
         (self.reader, self.ahead) = (Reader::at(0), Reader::at(0));
         self.stage = Stage::Copying { groups: groups.into() };
@@ -261,6 +268,9 @@ impl Compaction {
 
     /// Copies the next batches of a group.
     fn copy(&mut self, group: Range<usize>) -> io::Result<CompactionStep> {
+        let skipped = self.obsolete.skip(&mut self.reader);
+        self.stats.skipped_bytes += skipped;
+        self.stats.read_bytes += skipped;
         let piece = self.read(group.end)?;
         let place = place_of(&self.device, &self.directory);
         let mut target = match self.target.take() {

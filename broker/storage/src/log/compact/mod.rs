@@ -3,6 +3,7 @@
 
 mod job;
 mod names;
+mod obsolete;
 mod permission;
 mod reader;
 mod target;

@@ -2,7 +2,7 @@
 
 use crate::index_file::Place;
 use klamm_log::{FileKind, SegmentSizes};
-use klamm_records::{Batch, BatchHeader, Batches};
+use klamm_records::{Batch, BatchHeader, Batches, HEADER_BYTES};
 use klamm_types::{Bytes, BytesMut};
 use klamm_world::File;
 use std::{io, ops::Range, sync::Arc};
@@ -11,6 +11,8 @@ use std::{io, ops::Range, sync::Arc};
 pub(super) struct Piece {
     /// Index of the segment.
     pub(super) segment: usize,
+    /// Position of the first batch in the segment.
+    pub(super) position: u64,
     pub(super) batches: Vec<Batch>,
     /// True if these are the last batches of the segment.
     pub(super) ends_segment: bool,
@@ -36,7 +38,17 @@ impl Reader {
     }
 
     pub(super) fn is_before(&self, other: &Self) -> bool {
-        (self.segment, self.position) < (other.segment, other.position)
+        self.position() < other.position()
+    }
+
+    /// Index of the segment, and position in it.
+    pub(super) fn position(&self) -> (usize, u64) {
+        (self.segment, self.position)
+    }
+
+    /// Moves past whole batches of the current segment.
+    pub(super) fn skip(&mut self, bytes: u64) {
+        self.position += bytes;
     }
 
     /// Returns the next batches, about `bytes` of them, or `None` at the end of `segments`. Reads them into `buffer` if no earlier batch uses it
@@ -59,7 +71,8 @@ impl Reader {
                 None => self.file.insert(place.open(segment.base, FileKind::Log)?),
             };
             let batches = read_batches(file.as_ref(), self.position, left, bytes, buffer)?;
-            let piece = Piece { segment: self.segment, batches, ends_segment: false };
+            let piece =
+                Piece { segment: self.segment, position: self.position, batches, ends_segment: false };
             self.position += piece.size_bytes();
             return Ok(Some(Piece { ends_segment: self.position == segment.log_bytes, ..piece }));
         }
@@ -77,7 +90,7 @@ fn read_batches(
 ) -> io::Result<Vec<Batch>> {
     let damaged = |error: String| io::Error::new(io::ErrorKind::InvalidData, error);
     let mut read = std::mem::take(buffer).try_into_mut().unwrap_or_default();
-    let mut end = left.min(bytes as u64) as usize;
+    let mut end = left.min(bytes.max(HEADER_BYTES) as u64) as usize;
     fill(&mut read, file, position, 0..end)?;
     let first = BatchHeader::parse(&read[..end]).map_err(|error| damaged(error.to_string()))?;
     if first.size_bytes as usize > end {

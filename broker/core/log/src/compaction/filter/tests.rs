@@ -212,3 +212,29 @@ fn the_last_marker_of_a_producer_keeps_its_header() {
     log.compact(3, MEMORY, 1000);
     assert_eq!(log.text(), "0:x 2:y");
 }
+
+#[test]
+fn only_ordinary_batches_may_be_skipped() {
+    let mut log = Batches::default();
+    log.producers.insert(ProducerId(1), LastOfProducer::Batch(Offset(6)));
+    for epoch in [0, 0, 0, 1, 1] {
+        log.push(epoch, None, "a");
+    }
+    for producer in [producer(1, false), producer(1, false), producer(2, true)] {
+        log.push(1, Some(producer), "a");
+    }
+    log.push(0, None, "a");
+    log.push_marker(2, ControlKind::Commit);
+    log.push(0, None, "a");
+    let mut malformed = log.all.pop().unwrap().bytes().to_vec();
+    malformed[klamm_records::HEADER_BYTES] = 0x7e; // the length of the record
+    log.all.push(Batch::parse(&malformed.into()).unwrap());
+    log.push(0, None, "A");
+    let keys = KeyOffsets::new(Offset(2), MEMORY, 0.9);
+    let mut filter = BatchFilter::new(Offset(2), keys, log.producers, RETENTION_MS, Wall(0));
+    let skippable = log
+        .all
+        .iter()
+        .filter(|batch| filter.add_keys(batch) && filter.skippable_from() <= batch.header().base_offset);
+    assert_eq!(skippable.map(|batch| batch.header().base_offset.0).collect::<Vec<_>>(), [2, 4, 5, 11]);
+}
