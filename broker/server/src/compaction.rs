@@ -1,5 +1,5 @@
 //! The log cleaner: compacts logs in the background. Log threads determine the dirty logs and replace their segments. The I/O is done by
-//! other threads, one buffer at a time.
+//! other threads, in short steps.
 
 use crate::{
     background::{flush_log, on_all_shards},

@@ -241,6 +241,22 @@ fn skipped_pieces_do_not_change_the_result() {
 }
 
 #[test]
+fn a_step_reads_a_limited_number_of_buffers() {
+    let dir = LogDir::open(Arc::new(formatted()), Path::new(FOLDER)).expect("formatted");
+    let config = Arc::new(LogConfig { segment_bytes: 4 << 20, ..LogConfig::clone(&config()) });
+    let mut log = dir.create_log(&name(0), topic(), config, now(0)).expect("created");
+    for _ in 0..50 {
+        append(&mut log, batch(1, 100_000, 0)).expect("appends");
+    }
+    flush(&mut log);
+    let mut run = log.begin_compaction(now(0), LIMITS).expect("works").expect("dirty");
+    assert_eq!(step(&mut log, &mut run), Ok(true));
+    assert_eq!(run.stats().bytes() / 100_000, 21);
+    while step(&mut log, &mut run).expect("works") {}
+    assert_eq!(records(&mut log).iter().map(|record| record.0).collect::<Vec<_>>(), Vec::from_iter(40..50));
+}
+
+#[test]
 fn a_small_key_map_needs_several_runs() {
     let disk = formatted();
     let (_dir, mut filled) = Filled::new(&disk);

@@ -37,6 +37,12 @@ pub struct CompactionLimits {
 /// Size that a new segment may have while free space is low: compaction usually frees more than it needs.
 const LOW_SPACE_BYTES: u64 = 8 << 20;
 
+/// I/O of a step. Each step moves to another thread and back, which costs a tenth of the CPU time with one buffer per step.
+const STEP_BYTES: u64 = 2 << 20;
+
+/// A step ends after a smaller read, so that it never opens many small segments.
+const SHORT_READ_BYTES: u64 = 64 << 10;
+
 /// Progress of a compaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CompactionStats {
@@ -84,7 +90,7 @@ enum Stage {
     Copying { groups: VecDeque<Range<usize>> },
 }
 
-/// A compaction of one log, in steps that read one buffer each.
+/// A compaction of one log, in steps of a few milliseconds.
 pub struct Compaction {
     device: Arc<Device>,
     directory: PathBuf,
@@ -168,7 +174,7 @@ impl Compaction {
         if self.grant.is_revoked() {
             return Ok(CompactionStep::Revoked);
         }
-        match self.advance() {
+        match self.advance_repeatedly() {
             // a missing file belongs to a deleted log; a truncated one may look damaged
             Err(error) if error.kind() == io::ErrorKind::NotFound || self.grant.is_revoked() => {
                 Ok(CompactionStep::Revoked)
@@ -199,6 +205,17 @@ impl Compaction {
             removal.run();
         }
         Ok(())
+    }
+
+    fn advance_repeatedly(&mut self) -> io::Result<CompactionStep> {
+        let end = self.stats.bytes() + STEP_BYTES;
+        loop {
+            let least = self.stats.bytes() + SHORT_READ_BYTES;
+            match self.advance()? {
+                CompactionStep::Working if (least..end).contains(&self.stats.bytes()) => {}
+                step => return Ok(step),
+            }
+        }
     }
 
     fn advance(&mut self) -> io::Result<CompactionStep> {
