@@ -97,8 +97,8 @@ struct Rows {
 }
 
 impl Rows {
-    async fn start() -> Self {
-        let (world, home) = (real::world(), Home::new("permissions", SETTINGS));
+    async fn start(name: &str) -> Self {
+        let (world, home) = (real::world(), Home::new(name, SETTINGS));
         let running = home.start(world.clone()).await;
         let admin = alone::client(&world, running.addresses["PLAINTEXT"]);
         let ann = log_in(&world, &running, "ann").await;
@@ -299,7 +299,7 @@ fn versions(key: ApiKey) -> Vec<i16> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_api_needs_the_permissions_of_kafka() {
-    let mut rows = Rows::start().await;
+    let mut rows = Rows::start("permissions").await;
     topics::check(&mut rows).await;
     records::check(&mut rows).await;
     groups::check(&mut rows).await;

@@ -53,6 +53,16 @@ macro_rules! cluster_operation {
     };
 }
 
+/// The function that refuses a forwarded request. Only that of ElectLeaders depends on the version.
+macro_rules! error_response {
+    (topics::elect_leaders, $version:expr) => {
+        topics::elect_leaders::error_response($version)
+    };
+    ($folder:ident::$file:ident, $version:expr) => {
+        $folder::$file::error_response
+    };
+}
+
 macro_rules! served {
     (
         local { $($local:ident $local_versions:expr, $local_permission:tt => $handler:path;)* }
@@ -90,7 +100,7 @@ macro_rules! served {
                 ApiKey::Produce => records::produce::start(call, frame, reservation),
                 $(ApiKey::$local => serve_allowed!($local_permission, (call, frame, reservation), $handler),)*
                 $(ApiKey::$forwarded => {
-                    forward::serve(call, frame, reservation, $folder::$file::decide, $folder::$file::error_response)
+                    forward::serve(call, frame, reservation, $folder::$file::decide, error_response!($folder::$file, frame.version))
                 })*
                 // a broker checks these requests before it forwards them
                 $(ApiKey::$checked if call.scope == Scope::Broker => {
@@ -121,7 +131,7 @@ macro_rules! served {
                 _ if !versions.is_some_and(|versions| versions.contains(&call.version)) => {
                     Err(ErrorCode::UnsupportedVersion)
                 }
-                $(ApiKey::$forwarded => envelope::decide(call, frame, $folder::$file::decide, $folder::$file::error_response).await,)*
+                $(ApiKey::$forwarded => envelope::decide(call, frame, $folder::$file::decide, error_response!($folder::$file, frame.version)).await,)*
                 $(ApiKey::$checked => {
                     use $checked_folder::$checked_file::{decide, error_response};
                     envelope::decide(call, frame, decide, error_response).await

@@ -11,9 +11,11 @@ use klamm_protocol::{
     delete_topics_request::DeleteTopicState,
     describe_topic_partitions_request::TopicRequest,
     elect_leaders_request::TopicPartitions,
+    list_partition_reassignments_request::ListPartitionReassignmentsTopics,
     metadata_request::MetadataRequestTopic,
 };
 use klamm_security::acl::Operation::{Alter, Create, Delete, Describe};
+use std::time::Duration;
 
 pub async fn check(rows: &mut Rows) {
     describe(rows).await;
@@ -79,4 +81,29 @@ async fn place(rows: &mut Rows) {
     rows.check(|_| moves.clone(), &[&[on_cluster(Alter)]], DONE).await;
     let list = ListPartitionReassignmentsRequest::default();
     rows.check(|_| list.clone(), &[&[on_cluster(Describe)]], DONE).await;
+}
+
+#[tokio::test]
+async fn refusals_have_an_error_and_the_requested_partitions() {
+    let mut rows = Rows::start("refusals").await;
+    let denied = ErrorCode::ClusterAuthorizationFailed.code();
+    let one = TopicPartitions { topic: TOPIC.into(), partitions: vec![0] };
+    for topic_partitions in [None, Some(vec![one])] {
+        let request = ElectLeadersRequest { topic_partitions, ..Default::default() };
+        for (version, expected) in [(0, 0), (1, denied), (2, denied)] {
+            let response = rows.ann.call_with_max_version(&request, version, Duration::ZERO).await.unwrap();
+            assert_eq!(response.error_code, expected, "version {version}");
+            assert_eq!(response.replica_election_results.is_empty(), request.topic_partitions.is_none());
+        }
+    }
+    let topics =
+        vec![ReassignableTopic { name: TOPIC.into(), partitions: vec![ReassignablePartition::default()] }];
+    let response =
+        rows.ann.call(&AlterPartitionReassignmentsRequest { topics, ..Default::default() }).await.unwrap();
+    assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (denied, denied));
+    let topics =
+        Some(vec![ListPartitionReassignmentsTopics { name: TOPIC.into(), partition_indexes: vec![7] }]);
+    let response =
+        rows.ann.call(&ListPartitionReassignmentsRequest { topics, ..Default::default() }).await.unwrap();
+    assert_eq!((response.error_code, response.topics[0].partitions[0].partition_index), (denied, 7));
 }

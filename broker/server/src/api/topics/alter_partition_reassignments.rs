@@ -32,10 +32,19 @@ pub async fn decide(
 }
 
 pub fn error_response(
-    _: &AlterPartitionReassignmentsRequest,
+    request: &AlterPartitionReassignmentsRequest,
     error: &Refused,
 ) -> AlterPartitionReassignmentsResponse {
+    let responses = request.topics.iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|one| ReassignablePartitionResponse {
+            partition_index: one.partition_index,
+            error_code: error.code.code(),
+            error_message: Some(Str::from(error.message.as_str())),
+        });
+        ReassignableTopicResponse { name: topic.name.clone(), partitions: partitions.collect() }
+    });
     AlterPartitionReassignmentsResponse {
+        responses: responses.collect(),
         error_code: error.code.code(),
         error_message: Some(Str::from(error.message.as_str())),
         ..Default::default()

@@ -19,7 +19,7 @@ pub async fn decide(
 ) -> Result<ElectLeadersResponse, NotController> {
     let kind = match ElectionType::from_wire(request.election_type) {
         Ok(kind) => kind,
-        Err(refused) => return Ok(error_response(&request, &refused)),
+        Err(refused) => return Ok(error_response(call.version)(&request, &refused)),
     };
     let partitions: Option<Vec<(Str, Vec<PartitionIndex>)>> =
         request.topic_partitions.as_ref().map(|topics| {
@@ -34,12 +34,16 @@ pub async fn decide(
     Ok(ElectLeadersResponse { replica_election_results: results, ..Default::default() })
 }
 
-/// Returns the error for each partition. Version 0 has no field for the error of a request, which is needed only for a request without
-/// partitions.
-pub fn error_response(request: &ElectLeadersRequest, error: &Refused) -> ElectLeadersResponse {
-    let Some(topics) = &request.topic_partitions else {
-        return ElectLeadersResponse { error_code: error.code.code(), ..Default::default() };
-    };
+/// Returns the function that refuses a request of this version. Version 0 has no field for the error of the whole request.
+pub fn error_response(version: i16) -> fn(&ElectLeadersRequest, &Refused) -> ElectLeadersResponse {
+    if version == 0 { refuse_partitions } else { refuse_request }
+}
+
+fn refuse_request(request: &ElectLeadersRequest, error: &Refused) -> ElectLeadersResponse {
+    ElectLeadersResponse { error_code: error.code.code(), ..refuse_partitions(request, error) }
+}
+
+fn refuse_partitions(request: &ElectLeadersRequest, error: &Refused) -> ElectLeadersResponse {
     let partition = |partition_id: &i32| PartitionResult {
         partition_id: *partition_id,
         error_code: error.code.code(),
@@ -49,7 +53,7 @@ pub fn error_response(request: &ElectLeadersRequest, error: &Refused) -> ElectLe
         topic: one.topic.clone(),
         partition_result: one.partitions.iter().map(partition).collect(),
     };
-    let replica_election_results = topics.iter().map(topic).collect();
+    let replica_election_results = request.topic_partitions.iter().flatten().map(topic).collect();
     ElectLeadersResponse { replica_election_results, ..Default::default() }
 }
 

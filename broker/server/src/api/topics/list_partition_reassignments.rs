@@ -31,10 +31,17 @@ pub async fn decide(
 }
 
 pub fn error_response(
-    _: &ListPartitionReassignmentsRequest,
+    request: &ListPartitionReassignmentsRequest,
     error: &Refused,
 ) -> ListPartitionReassignmentsResponse {
+    let partition =
+        |index: &i32| OngoingPartitionReassignment { partition_index: *index, ..Default::default() };
+    let topics = request.topics.iter().flatten().map(|topic| OngoingTopicReassignment {
+        name: topic.name.clone(),
+        partitions: topic.partition_indexes.iter().map(partition).collect(),
+    });
     ListPartitionReassignmentsResponse {
+        topics: topics.collect(),
         error_code: error.code.code(),
         error_message: Some(Str::from(error.message.as_str())),
         ..Default::default()
