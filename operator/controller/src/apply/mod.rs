@@ -12,4 +12,4 @@ pub(crate) use cluster::{cluster, dry_run, failure, status};
 pub(crate) use object::record_operator;
 pub(crate) use secret::write_secret;
 pub(crate) use status::write_status;
-pub(crate) use topic::topic;
+pub(crate) use topic::{topic, topic_failure};

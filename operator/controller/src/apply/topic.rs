@@ -7,8 +7,12 @@ use crate::{
     observe::TopicView,
     topic_owners,
 };
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use klamm_operator_api::{Topic, TopicStatus};
-use klamm_plan::topic::{FINALIZER, Owner, Plan, Step, kafka_name};
+use klamm_plan::{
+    Refusal,
+    topic::{FINALIZER, Owner, Plan, Step, failed_status, kafka_name},
+};
 use kube::{Api, ResourceExt, api::Patch};
 use serde_json::json;
 use tracing::info;
@@ -32,6 +36,16 @@ pub(crate) async fn topic(context: &Context, view: &TopicView, plan: &Plan) -> R
     }
     match &plan.status {
         Some(status) => write_status(context, topic, status).await,
+        None => Ok(()),
+    }
+}
+
+/// Writes the error of a reconciliation into the status.
+pub(crate) async fn topic_failure(context: &Context, topic: &Topic, error: &Refusal) -> Result<(), Error> {
+    // The reconciliation may have written a newer status.
+    let current = context.caches.topics.get(&topic.namespace().unwrap_or_default(), &topic.name_any());
+    match current.and_then(|current| failed_status(&current, Time(Timestamp::now()), error)) {
+        Some(status) => write_status(context, topic, &status).await,
         None => Ok(()),
     }
 }

@@ -11,7 +11,7 @@ use k8s_openapi::{api::core::v1::Namespace, apimachinery::pkg::apis::meta::v1::T
 use klamm_operator_api::{Cluster, Topic};
 use klamm_plan::{
     Reason,
-    cluster::{Names, port},
+    cluster::{Names, leaving_brokers, port},
     topic::{ClusterState, Observed, ObservedTopic, kafka_name},
 };
 use kube::{Api, Client, ResourceExt, runtime::reflector::Store};
@@ -67,6 +67,7 @@ pub(crate) async fn topic(context: &Context, topic: Arc<Topic>) -> Result<TopicV
         younger,
         actual,
         racks,
+        leaving: cluster.as_deref().map(leaving_brokers).unwrap_or_default(),
         failed: None,
         topic: Arc::unwrap_or_clone(topic),
     };

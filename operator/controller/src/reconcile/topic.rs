@@ -8,6 +8,7 @@ use klamm_plan::{
 };
 use kube::{ResourceExt, runtime::controller::Action};
 use std::{sync::Arc, time::Duration};
+use tracing::debug;
 
 /// Interval of the checks for topics that were changed directly in Kafka.
 const CHECK_EVERY: Duration = Duration::from_secs(60);
@@ -23,6 +24,9 @@ const STEPS_MAX: usize = 8;
 pub(crate) async fn topic(topic: Arc<Topic>, context: Arc<Context>) -> Result<Action, Error> {
     let started = context.now();
     let outcome = reconcile(&topic, &context).await;
+    if let Err(error) = &outcome {
+        report(&topic, &context, error).await;
+    }
     super::record(&context, &super::key("Topic", &*topic), started, &outcome);
     outcome
 }
@@ -63,6 +67,54 @@ async fn reconcile(topic: &Topic, context: &Context) -> Result<Action, Error> {
     Ok(Action::requeue(AGAIN))
 }
 
+/// Writes the error into the status if a person has to resolve it or if it lasts.
+async fn report(topic: &Topic, context: &Context, error: &Error) {
+    let is_lasting = context.retries().is_lasting(&super::key("Topic", topic));
+    let Some(refusal) = error.refusal().or_else(|| error.lasting().filter(|_| is_lasting)) else { return };
+    if let Err(error) = apply::topic_failure(context, topic, &refusal).await {
+        debug!(%error, "cannot write the error into the status");
+    }
+}
+
 pub(crate) fn topic_failed(topic: Arc<Topic>, error: &Error, context: Arc<Context>) -> Action {
     super::schedule_retry(&context, super::key("Topic", &*topic), error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        error::During,
+        reconcile::tests::{TOPICS, created},
+    };
+    use kube::core::Status;
+
+    #[tokio::test]
+    async fn errors_of_kubernetes_are_in_the_status_until_they_end() {
+        for (code, message, attempts, reason) in
+            [(403, "exceeded quota", 1, "Refused"), (500, "etcd is full", 4, "RequestFailed")]
+        {
+            let (api, operator) = created().await;
+            let stalled = || {
+                let topic = api.get(&format!("{TOPICS}/events")).unwrap();
+                let mut conditions = topic["status"]["conditions"].as_array().unwrap().iter();
+                conditions.find(|one| one["type"] == "Stalled" && one["status"] == "True").cloned()
+            };
+            let error = kube::Error::Api(Box::new(Status::failure(message, "").with_code(code)));
+            let error = Err::<(), _>(error).during(|| "write a ConfigMap".to_owned()).unwrap_err();
+            let topic = operator.context.caches.topics.get("shop", "events").unwrap();
+            for _ in 0..attempts {
+                assert_eq!(stalled(), None);
+                report(&topic, &operator.context, &error).await;
+                let _ = topic_failed(Arc::clone(&topic), &error, Arc::clone(&operator.context));
+            }
+            assert_eq!(stalled().unwrap()["reason"], reason);
+            assert!(stalled().unwrap()["message"].as_str().unwrap().contains(message));
+            api.take_requests();
+            report(&topic, &operator.context, &error).await;
+            assert_eq!(api.take_requests(), [""; 0], "the status has the error already");
+            operator.settle().await;
+            assert_eq!(stalled(), None);
+        }
+    }
 }

@@ -30,6 +30,7 @@ pub use conflict::{Ownership, is_labelled, ownership};
 pub use names::*;
 pub use observed::*;
 pub use operators::{Duty, OPERATOR_ANNOTATION, Tenure};
+pub use removal::leaving_brokers;
 pub use rollout::{is_rolling, needs_partitions};
 pub use safe::{Blocker, blockers};
 pub use status::{failed_status, is_bootstrap_awaited, last_failure};

@@ -1,9 +1,9 @@
 //! Removal of brokers that the spec does not have any more. A broker is removed when it has no partitions and is no voter of the metadata
 //! quorum, for example after `replicas` was raised for a moment. Until then it keeps running.
 
-use super::{Accepted, Observed, ValidatedCluster, ValidatedPool, pools_or_default, problem::list};
+use super::{Accepted, Observed, ValidatedCluster, pools_or_default, problem::list};
 use crate::{Reason, Refusal};
-use klamm_operator_api::{ClusterSpec, Pool};
+use klamm_operator_api::{Cluster, ClusterSpec, Pool, annotation};
 use klamm_types::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,16 +39,31 @@ fn count(pool: &Pool) -> i32 {
 
 /// Returns the brokers that run although the spec does not have them.
 pub(super) fn leaving(cluster: &ValidatedCluster, observed: &Observed) -> BTreeSet<BrokerId> {
-    let desired = pools_or_default(&observed.cluster.spec);
+    let running = cluster.brokers().map(|(pool, id)| (id, pool.name.as_str()));
+    surplus(&observed.cluster.spec, &running.collect())
+}
+
+/// Returns the brokers in the status that the operator is going to remove.
+#[must_use]
+pub fn leaving_brokers(cluster: &Cluster) -> BTreeSet<BrokerId> {
+    if annotation::is_paused(cluster) {
+        return BTreeSet::new();
+    }
+    let running = cluster.status.iter().flat_map(|status| status.brokers.iter().flatten());
+    surplus(&cluster.spec, &running.map(|broker| (BrokerId(broker.id), broker.pool.as_str())).collect())
+}
+
+/// Returns the last brokers of each pool that exceed its `replicas`. `running` has the pool of each broker.
+fn surplus(spec: &ClusterSpec, running: &BTreeMap<BrokerId, &str>) -> BTreeSet<BrokerId> {
+    let desired = pools_or_default(spec);
     if desired.iter().all(|pool| count(pool) == 0) {
         return BTreeSet::new();
     }
-    let of_pool = |pool: &ValidatedPool| {
-        let desired = desired.iter().find(|other| other.name == pool.name).map(count);
-        let staying = desired.and_then(|count| usize::try_from(count).ok()).unwrap_or(pool.brokers.len());
-        pool.brokers.iter().copied().skip(staying).collect::<Vec<_>>()
-    };
-    cluster.pools.iter().flat_map(of_pool).collect()
+    let of_pools = desired.iter().flat_map(|pool| {
+        let brokers = running.iter().filter(|(_, name)| **name == pool.name).map(|(id, _)| *id);
+        brokers.skip(usize::try_from(count(pool)).unwrap_or(usize::MAX))
+    });
+    of_pools.collect()
 }
 
 /// Returns the accepted spec without the last brokers of each pool that the current spec does not have and that can be removed.

@@ -6,6 +6,7 @@ mod status;
 
 pub use owner::{DELETE_AFTER_SECONDS, Deletion, OrphanStep, Owner};
 pub use replicas::Replicas;
+pub use status::failed_status;
 
 use crate::{Reason, Refusal, kafka_settings};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -39,6 +40,8 @@ pub struct Observed {
     pub actual: Option<ObservedTopic>,
     /// Racks of the live brokers. Only read if the Cluster is available.
     pub racks: BTreeMap<BrokerId, Option<String>>,
+    /// Brokers that still run although the Cluster's spec does not have them.
+    pub leaving: BTreeSet<BrokerId>,
     /// Error with which Kafka refused the previous step.
     pub failed: Option<String>,
 }
@@ -178,7 +181,7 @@ pub fn plan(observed: &Observed) -> Plan {
         return refusal_plan(observed, &Refusal::new(Reason::NameConflict, message));
     }
     let brokers = match &observed.cluster {
-        ClusterState::Available { brokers } => *brokers,
+        ClusterState::Available { brokers } => replicas::usable_brokers(observed, *brokers),
         ClusterState::Absent => return waiting_plan(observed, Reason::ClusterAbsent, absent_cluster(topic)),
         ClusterState::Unavailable(why) => {
             return waiting_plan(observed, Reason::ClusterNotReady, why.clone());

@@ -40,8 +40,18 @@ pub(super) fn desired_count(observed: &Observed, valid: &ValidatedTopic, adopted
     (is_set || !adopted).then(|| usize::try_from(valid.replicas).unwrap_or(1).max(1))
 }
 
-/// Plans a reassignment of the partitions that have too many or too few replicas. A partition that needs more live brokers than there
-/// are stays unchanged.
+/// Returns the brokers that must not have replicas of the topic. Only a topic without `spec.replicas` follows the size of its Cluster.
+fn avoided_brokers(observed: &Observed) -> BTreeSet<BrokerId> {
+    if observed.topic.spec.replicas.is_none() { observed.leaving.clone() } else { BTreeSet::new() }
+}
+
+/// Returns the number of the Cluster's `brokers` that may have replicas of the topic.
+pub(super) fn usable_brokers(observed: &Observed, brokers: i32) -> i32 {
+    brokers - i32::try_from(avoided_brokers(observed).len()).unwrap_or(brokers)
+}
+
+/// Plans a reassignment of the partitions that have too many or too few replicas, or replicas on brokers that leave. A partition that needs
+/// more live brokers than there are stays unchanged.
 pub(super) fn reassign(
     observed: &Observed,
     actual: &ObservedTopic,
@@ -49,11 +59,15 @@ pub(super) fn reassign(
     brokers: i32,
 ) -> Option<Step> {
     let count = desired?.min(usize::try_from(brokers).unwrap_or(1).max(1));
-    let mut load = Load::of(&observed.racks, actual);
+    let avoided = avoided_brokers(observed);
+    let mut racks = observed.racks.clone();
+    racks.retain(|id, _| !avoided.contains(id));
+    let mut load = Load::of(&racks, actual);
     let mut targets = BTreeMap::new();
     for (index, replicas) in &actual.partitions {
         let target = replicas.target();
         let changed = match target.len() {
+            _ if target.iter().any(|id| avoided.contains(id)) => load.move_replicas(&target, &avoided, count),
             now if now < count => load.add_replicas(&target, count),
             now if now > count => Some(load.remove_replicas(&target, count)),
             _ => None,
@@ -123,6 +137,23 @@ impl<'a> Load<'a> {
         }
         self.count(&replicas);
         Some(replicas)
+    }
+
+    /// Replaces the replicas on `avoided` brokers, up to a total of `count`. Returns `None` if a remaining replica is down or too few
+    /// brokers are live.
+    fn move_replicas(
+        &mut self,
+        target: &[BrokerId],
+        avoided: &BTreeSet<BrokerId>,
+        count: usize,
+    ) -> Option<Vec<BrokerId>> {
+        let remaining: Vec<_> = target.iter().copied().filter(|id| !avoided.contains(id)).collect();
+        if self.racks.len() < count || !remaining.iter().all(|id| self.racks.contains_key(id)) {
+            return None;
+        }
+        self.uncount(target);
+        self.count(&remaining);
+        self.add_replicas(&remaining, count)
     }
 
     /// Removes replicas: first those on brokers that are down, then those on the racks and brokers with the most replicas. The preferred

@@ -2,7 +2,8 @@
 
 use super::{Observed, ObservedTopic, ValidatedTopic, config_keys, replicas::desired_count};
 use crate::{ConditionState, Conditions, Reason, Refusal};
-use klamm_operator_api::{Condition, TopicStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use klamm_operator_api::{Condition, Topic, TopicStatus};
 
 /// Condition that is true if the topic existed before the Topic object.
 pub(super) const ADOPTED: &str = "Adopted";
@@ -37,6 +38,22 @@ pub(super) fn stalled(observed: &Observed, refusal: &Refusal) -> Option<TopicSta
         .add("Reconciling", no)
         .add("Stalled", ConditionState::yes(refusal.reason, refusal.message.clone()));
     if_changed(observed, keep_others(observed, conditions))
+}
+
+/// Returns the status after a failed request of the operator, or `None` if it is unchanged. A topic that was ready stays ready.
+#[must_use]
+pub fn failed_status(topic: &Topic, now: Time, error: &Refusal) -> Option<TopicStatus> {
+    let previous = topic.status.clone().unwrap_or_default();
+    let observed_generation = topic.metadata.generation;
+    let no = ConditionState::no(error.reason, error.message.clone());
+    let ready = ConditionState::find(previous.conditions.as_ref(), "Ready").filter(|ready| ready.is_true);
+    let conditions = Conditions::update(previous.conditions.as_ref(), observed_generation, now)
+        .add("Ready", ready.unwrap_or_else(|| no.clone()))
+        .add("Reconciling", no)
+        .add("Stalled", ConditionState::yes(error.reason, error.message.clone()))
+        .into_vec();
+    let status = TopicStatus { conditions: Some(conditions), observed_generation, ..previous };
+    (topic.status.as_ref() != Some(&status)).then_some(status)
 }
 
 /// The status of a topic that matches its spec, except for refused fields.

@@ -5,6 +5,7 @@ use crate::{
     quorum::{ids, voters},
     restart::steps,
 };
+use klamm_plan::cluster::leaving_brokers;
 use klamm_types::BrokerId;
 use serde_json::json;
 
@@ -39,6 +40,7 @@ fn a_broker_with_partitions_keeps_running() {
     fake.partitions = vec![("t-0".into(), vec![0, 1, 3], 2), ("t-1".into(), vec![0, 1, 3], 2)];
     scale(&mut fake, 3);
     assert_eq!(brokers(&fake), ids(&[0, 1, 2, 3]), "broker 4 has no partitions");
+    assert_eq!(leaving_brokers(&fake.observed.cluster), ids(&[3]));
     let (status, reason, message) = fake.condition("Stalled");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "BrokerInUse"));
     let expected = "replicas: broker 3 keeps running, because it has replicas of partition t-0 and 1 more";
@@ -54,6 +56,7 @@ fn a_broker_with_partitions_keeps_running() {
 fn the_last_brokers_are_never_removed() {
     let mut fake = FakeCluster::ready(THREE);
     scale(&mut fake, 0);
+    assert_eq!(leaving_brokers(&fake.observed.cluster), ids(&[]));
     assert_eq!((brokers(&fake), voters(&fake)), (ids(&[0, 1, 2]), ids(&[0, 1, 2])));
     assert!(fake.condition("Stalled").2.contains("at least one pool must have replicas"));
 }

@@ -24,6 +24,7 @@ pub fn observed(spec: Value, actual: Option<ObservedTopic>) -> Observed {
         younger: None,
         actual,
         racks: [(BrokerId(0), None)].into(),
+        leaving: [].into(),
         failed: None,
     }
 }
@@ -414,4 +415,34 @@ fn an_adopted_topic_keeps_its_replicas_unless_the_spec_sets_them() {
     assert_eq!(condition(&o, "FullyReplicated"), is("True", "AllReplicas"));
     o.topic.spec.replicas = Some(2);
     assert_eq!(targets(&settle(&mut o)), [vec![0, 1]]);
+}
+
+/// Returns a Topic that was created on `count` brokers, of which only the first `staying` are still in the Cluster's spec.
+fn shrinking(spec: Value, count: i32, staying: i32) -> Observed {
+    let mut o = observed(spec, None);
+    set_brokers(&mut o, count, |_| None);
+    settle(&mut o);
+    o.leaving = (staying..count).map(BrokerId).collect();
+    o
+}
+
+#[test]
+fn default_replicas_leave_brokers_that_are_removed() {
+    for (count, staying) in [(3, 1), (3, 2), (5, 1), (5, 3), (9, 4)] {
+        let mut o = shrinking(json!({"partitions": 9}), count, staying);
+        assert_eq!(settle(&mut o).len(), 1);
+        for replicas in o.actual.as_ref().unwrap().partitions.values() {
+            assert_eq!(replicas.all.len() as i32, staying.min(3), "{count} to {staying}");
+            assert!(replicas.all.iter().all(|id| id.0 < staying), "{count} to {staying}: {replicas:?}");
+        }
+        assert_eq!(condition(&o, "FullyReplicated"), is("True", "AllReplicas"));
+    }
+}
+
+#[test]
+fn replicas_stay_if_the_spec_sets_them_or_the_remaining_broker_is_down() {
+    assert_eq!(settle(&mut shrinking(json!({"replicas": 3}), 3, 1)), []);
+    let mut o = shrinking(json!({}), 3, 1);
+    o.racks.remove(&BrokerId(0));
+    assert_eq!(settle(&mut o), []);
 }

@@ -74,6 +74,7 @@ async fn observe(
         younger: None,
         actual,
         racks,
+        leaving: [].into(),
         failed: None,
     })
 }
@@ -148,6 +149,7 @@ mod tests {
                 younger: None,
                 actual: actual.clone(),
                 racks: [(BrokerId(0), None)].into(),
+                leaving: [].into(),
                 failed: None,
             };
             let plan = plan(&observed);
