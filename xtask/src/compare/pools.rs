@@ -99,7 +99,7 @@ pub const POOLS: &[Pool] = &[
         "Records",
         r#"[
             [{"BaseTimestamp":"now","Records":[{"Value":"a"}]}],
-            [{"BaseTimestamp":"now-5000","Records":[{"Key":"k","Value":"a"},{"TimestampDelta":1000,"Key":"k","Value":null}]}],
+            [{"BaseTimestamp":"now-500000","Records":[{"Key":"k","Value":"a"},{"TimestampDelta":1000,"Key":"k","Value":null}]}],
             [{"BaseTimestamp":"now","Records":[{"Value":"a"},{"Value":"b","Headers":[{"Key":"h","Value":"1"}]},{"Value":"c"}]}],
             [{"BaseTimestamp":"now-1000","ProducerId":"@producer","ProducerEpoch":0,"BaseSequence":0,"Records":[{"Value":"a"}]}],
             [{"BaseTimestamp":"now-1000","ProducerId":"@producer","ProducerEpoch":0,"BaseSequence":1,"Records":[{"Value":"a"},{"Value":"b"}]}]
@@ -137,7 +137,7 @@ pub const POOLS: &[Pool] = &[
     pool("LeaderEpoch", "[0]", "[1,-1]"),
     pool("LastFetchedEpoch", "[-1,0]", "[1]"),
     pool("LogStartOffset", "[-1]", "[]"),
-    pool("Timestamp", r#"[-1,-1,-2,-2,-3,0,"now","now-1000","now-5000","now-4000"]"#, "[-4,-5,-9]"),
+    pool("Timestamp", r#"[-1,-1,-2,-2,-3,0,"now","now-1000","now-500000","now-499000"]"#, "[-4,-5,-9]"),
     pool("DeleteRecordsPartition.Offset", "[0,1,2,-1]", "[100,-2]"),
     pool("InitProducerIdRequest.ProducerId", "[-1]", r#"["@producer"]"#),
     pool("InitProducerIdRequest.ProducerEpoch", "[-1]", "[0]"),
@@ -194,7 +194,7 @@ const USUAL_SETTINGS: &str = r#"[
     {"Name":"min.insync.replicas","Value":"2"},
     {"Name":"message.timestamp.type","Value":"LogAppendTime"},
     {"Name":"message.timestamp.type","Value":"CreateTime"},
-    {"Name":"message.timestamp.before.max.ms","Value":"2000"},
+    {"Name":"message.timestamp.before.max.ms","Value":"200000"},
     {"Name":"message.timestamp.after.max.ms","Value":"86400000"},
     {"Name":"segment.bytes","Value":"1048576"}
 ]"#;
