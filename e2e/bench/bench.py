@@ -17,10 +17,11 @@ import cluster_phases
 import phases
 from cluster import IDS, Cluster
 from machine import Broker
+from tls_phase import tls
 
 SCRIPTS = {"Kafka": "kafka.sh", "Klamm": "klamm.sh"}
 HERE = os.path.dirname(os.path.abspath(__file__))
-PHASES = phases.ALL | cluster_phases.ALL
+PHASES = phases.ALL | {"tls": tls} | cluster_phases.ALL
 # Limits for Klamm, by row. The median of several runs counts.
 LIMITS = {
     "start to first answer, s": 0.15,
@@ -29,6 +30,7 @@ LIMITS = {
     "creation of 1,000 partitions until all are writable, s": 0.5,
     "restart after SIGKILL until all 16 partitions are readable and writable, s": 1,
     "compaction: ack p99 during it, relative to before": 2,
+    "TLS: memory, 5,000 idle connections, MiB": 150,
     "1,000 partitions on three brokers: memory of the largest broker, idle, MiB": 80,
 }
 # Limits for the worst run.
@@ -40,7 +42,13 @@ WORST_RUN = [
     (r"^failed runs of ", 0),
 ]
 # Limits relative to the best run of Kafka.
-RELATIVE_TO_KAFKA = {"fixed3s, ack p99, ms": 1 / 2, "fixed3s, broker CPU-s/GB": 1 / 3, "compaction: additional broker CPU-s/GB": 1 / 2}
+RELATIVE_TO_KAFKA = {
+    "fixed3s, ack p99, ms": 1 / 2,
+    "fixed3s, broker CPU-s/GB": 1 / 3,
+    "compaction: additional broker CPU-s/GB": 1 / 2,
+    "TLS: produce 1 KiB, broker CPU-s/GB": 1 / 3,
+    "TLS: consume 1 KiB, broker CPU-s/GB": 1 / 3,
+}
 
 
 def free_ports(count):

@@ -89,9 +89,11 @@ class Broker:
     def start(self):
         self.pid = int(self._run("start", self.folder).split()[-1])
 
-    def fresh(self):
-        """Formats and starts the broker, and waits until it answers."""
+    def fresh(self, *settings):
+        """Formats and starts the broker with additional lines of settings, and waits until it answers."""
+        self.environment["PROPERTIES"] = "\n".join(settings)
         self.format()
+        self.environment["PROPERTIES"] = ""
         self.start()
         self.wait_up()
 

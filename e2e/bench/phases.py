@@ -85,13 +85,13 @@ def performance(broker, *options):
     return int(found[1]), int(found[2]) / 1000, usage
 
 
-def write(broker, topic, size, count):
-    return performance(broker, "-P", "-t", topic, "-s", size, "-c", count, "-a", "-1", "-X", "linger.ms=5", "-X", "queue.buffering.max.messages=1000000")
+def write(broker, topic, size, count, *options):
+    return performance(broker, "-P", "-t", topic, "-s", size, "-c", count, "-a", "-1", "-X", "linger.ms=5", "-X", "queue.buffering.max.messages=1000000", *options)
 
 
-def read(broker, topic, partitions, count):
+def read(broker, topic, partitions, count, *options):
     chosen = [word for partition in range(partitions) for word in ("-p", partition)]
-    return performance(broker, "-C", "-t", topic, *chosen, "-o", "beginning", "-c", count)
+    return performance(broker, "-C", "-t", topic, *chosen, "-o", "beginning", "-c", count, *options)
 
 
 def peak(broker, scale):
@@ -201,9 +201,7 @@ DIRTY, DIRTY_PARTITIONS = "dirty", 4
 
 def compaction(broker, scale):
     """Compacts a topic beside the fixed load, and compares with the load alone. The topic has the policy `delete` while it is filled."""
-    broker.environment["PROPERTIES"] = "log.cleaner.backoff.ms=500"
-    broker.fresh()
-    broker.environment["PROPERTIES"] = ""
+    broker.fresh("log.cleaner.backoff.ms=500")
     broker.create(DIRTY, DIRTY_PARTITIONS, {"cleanup.policy": "delete", "segment.bytes": str(int(scale.dirty_gb * 1e7))})
     fill(broker, int(scale.dirty_gb * 1e9 / 1024))
     broker.create("load", 16)

@@ -71,10 +71,12 @@ class Reader:
 
 
 class Client:
-    def __init__(self, port, timeout=5):
+    def __init__(self, port, timeout=5, tls=None):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout)
         self.socket.settimeout(timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname="127.0.0.1")
         self.correlation = 0
 
     def __enter__(self):
