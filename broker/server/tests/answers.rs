@@ -6,9 +6,10 @@ mod raw;
 
 use klamm_client::{NewTopic, Record};
 use klamm_protocol::{
-    ConsumerGroupHeartbeatRequest, DeleteRecordsRequest, ErrorCode, FindCoordinatorRequest,
-    InitProducerIdRequest, LeaveGroupRequest, ListOffsetsRequest, MetadataRequest, OffsetDeleteRequest,
-    ProduceRequest, ShareGroupHeartbeatRequest,
+    AlterConfigsRequest, ApiKey, ConsumerGroupHeartbeatRequest, DeleteRecordsRequest, ErrorCode,
+    FindCoordinatorRequest, InitProducerIdRequest, LeaveGroupRequest, ListOffsetsRequest, MetadataRequest,
+    OffsetDeleteRequest, ProduceRequest, ShareGroupHeartbeatRequest,
+    alter_configs_request::{AlterConfigsResource, AlterableConfig},
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
     leave_group_request::MemberIdentity,
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
@@ -198,5 +199,82 @@ async fn missing_names_and_ids_get_the_answers_of_kafka() {
     let response = client.ask_broker_with_max_version(BrokerId(3), &early, 11, Duration::ZERO).await;
     let response = response.expect("the broker responds");
     assert_eq!(code(response.topics[0].error_code), ErrorCode::InvalidRequest, "version 12 finds ids");
+    broker.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn followers_on_a_client_listener_need_an_explicit_permission() {
+    let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let refused = ErrorCode::TopicAuthorizationFailed;
+    for (more, expected) in [
+        (vec![], refused),
+        (vec![("klamm.replica.listener.names", "brokers")], refused),
+        (vec![("klamm.replica.listener.names", "brokers,plaintext")], ErrorCode::None),
+        (vec![authorizer, ("allow.everyone.if.no.acl.found", "true")], refused),
+        (vec![authorizer, ("super.users", "User:ANONYMOUS")], ErrorCode::None),
+    ] {
+        let listeners = [
+            ("listeners", "PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:0"),
+            ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT"),
+            ("inter.broker.listener.name", "BROKERS"),
+        ];
+        let broker = Broker::start("followers", &[&listeners[..], &more].concat()).await;
+        create(&broker, "t", None).await;
+        let latest = ListOffsetsPartition { timestamp: -1, current_leader_epoch: -1, ..Default::default() };
+        let topics = vec![ListOffsetsTopic { name: "t".into(), partitions: vec![latest] }];
+        let request = ListOffsetsRequest { replica_id: 7, topics, ..Default::default() };
+        let response = broker.client().ask(&request).await.expect("the broker responds");
+        assert_eq!(code(response.topics[0].partitions[0].error_code), expected, "{more:?}");
+        broker.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_settings_and_those_of_other_brokers_are_refused() {
+    const BROKER: i8 = 4;
+    let broker = Broker::start("alter-configs", &[]).await;
+    let setting = AlterableConfig { name: "log.retention.ms".into(), value: Some("60000".into()) };
+    for (id, count, expected) in
+        [("3", 1, ErrorCode::None), ("3", 2, ErrorCode::InvalidRequest), ("4", 1, ErrorCode::InvalidRequest)]
+    {
+        let configs = vec![setting.clone(); count];
+        let resources =
+            vec![AlterConfigsResource { resource_type: BROKER, resource_name: id.into(), configs }];
+        let request = AlterConfigsRequest { resources, validate_only: false };
+        let response = broker.client().ask(&request).await.expect("the broker responds");
+        assert_eq!(code(response.responses[0].error_code), expected, "broker {id}, {count} times");
+    }
+    broker.stop().await;
+}
+
+/// Kafka differs: docs/beside-kafka.md.
+#[tokio::test(flavor = "multi_thread")]
+async fn both_batches_of_a_repeated_partition_are_appended() {
+    let broker = Broker::start("produce-twice", &[]).await;
+    let topic_id = create(&broker, "t", None).await.0;
+    let batch = Record::batch(&[Record::default()], Wall(0), Compression::None);
+    let partition_data =
+        vec![PartitionProduceData { index: 0, records: Some(batch.bytes().clone().into()) }; 2];
+    let topic_data = vec![TopicProduceData { topic_id, partition_data, ..Default::default() }];
+    let request = ProduceRequest { acks: 1, topic_data, ..Default::default() };
+    let response = broker.client().ask(&request).await.expect("the broker responds");
+    let offsets: Vec<_> =
+        response.responses[0].partition_responses.iter().map(|one| one.base_offset).collect();
+    assert_eq!(offsets, [0, 1]);
+    broker.stop().await;
+}
+
+#[test]
+fn versions_that_kafka_lacks_are_not_offered() {
+    for (key, newest) in [(ApiKey::ApiVersions, 4), (ApiKey::DeleteGroups, 2)] {
+        assert!(klamm_server::api::SERVED.contains(&(key, 0..=newest)), "{key:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn host_names_of_listeners_are_resolved() {
+    // Only the resolver understands this short form, and it needs no name server for it.
+    let broker = Broker::start("host-name", &[("listeners", "plaintext://127.1:0")]).await;
+    assert_eq!(broker.address.ip().to_string(), "127.0.0.1");
     broker.stop().await;
 }

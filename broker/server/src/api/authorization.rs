@@ -5,7 +5,8 @@ use crate::controller::NotController;
 use klamm_metadata::decide::Refused;
 use klamm_protocol::{ErrorCode, Request};
 use klamm_security::acl::{
-    Authorizer, CLUSTER_NAME, Client, Operation, Resource, ResourceType, operation_bits, supported_operations,
+    Authorizer, CLUSTER_NAME, Client, Operation, Reason, Resource, ResourceType, operation_bits,
+    supported_operations,
 };
 use klamm_types::Uuid;
 use std::{future::Future, sync::Arc};
@@ -38,6 +39,15 @@ impl Call {
     /// them.
     pub fn can_manage_acls(&self) -> bool {
         self.broker.authorizer.is_some() || self.client.is_member()
+    }
+
+    /// Returns true if the client is a super user, or an ACL permits the operation. Defaults that permit everything do not count.
+    pub(super) fn is_granted_on_cluster(&self, operation: Operation) -> bool {
+        let Some(authorizer) = &self.broker.authorizer else { return false };
+        let image = self.broker.metadata.image();
+        let cluster = Resource { resource_type: ResourceType::Cluster, name: CLUSTER_NAME };
+        let decision = authorizer.authorize(image.security().acls(), self.acl_client(), operation, cluster);
+        decision.is_allowed && decision.reason != Reason::ResourceWithoutAcls
     }
 
     /// Returns `None` if the client may do everything.

@@ -7,11 +7,15 @@ use crate::{
     group::{Groups, confirm_leadership},
     session::Client,
 };
+use klamm_metadata::config::elements;
 use klamm_net::{Answer, Peer, PendingAnswer, Reservation};
 use klamm_protocol::{ApiKey, ErrorCode, Request, RequestFrame, encode_response};
 use klamm_security::acl::Operation;
 use klamm_types::{Mono, Str};
-use std::{future::Future, sync::Arc};
+use std::{
+    future::Future,
+    sync::{Arc, Once},
+};
 
 /// A request and its context.
 pub struct Call {
@@ -37,20 +41,27 @@ pub struct Call {
 }
 
 impl Call {
-    /// Returns true if the request came through the inter-broker listener. Requests of followers are allowed on no other listener: any
-    /// client could claim to be a replica there, read uncommitted records and move high watermarks.
+    /// Returns true if the client may act as a follower, which reads uncommitted records and moves high watermarks. Outside of the listeners
+    /// for brokers it needs an explicit permission. Followers come through another listener while the inter-broker listener is changed.
     pub fn is_between_brokers(&self) -> bool {
-        let own = self.peer.listener.eq_ignore_ascii_case(&self.broker.node.peers.inter_broker_listener());
-        if !own {
-            self.broker.node.metrics.count_refused_replica();
-            tracing::debug!(
-                api = self.key.name(),
-                listener = %self.peer.listener,
-                client = %self.peer.address,
-                "a replica's request was refused because it did not come through the inter-broker listener"
-            );
+        /// Any client can cause the warning, so it appears once.
+        static WARNING: Once = Once::new();
+        let node = &self.broker.node;
+        let is_used = |name: &str| self.peer.listener.eq_ignore_ascii_case(name);
+        let is_allowed = is_used(&node.peers.inter_broker_listener())
+            || elements(&node.settings.get("klamm.replica.listener.names").unwrap_or_default()).any(is_used)
+            || self.is_granted_on_cluster(Operation::ClusterAction);
+        if !is_allowed {
+            node.metrics.count_refused_replica();
+            WARNING.call_once(|| {
+                tracing::warn!(
+                    listener = %self.peer.listener,
+                    client = %self.peer.address,
+                    "a follower was refused outside of the inter-broker listener; if it is a broker, add the listener to klamm.replica.listener.names"
+                );
+            });
         }
-        own
+        is_allowed
     }
 
     /// Sends a request to the coordinator of a group.

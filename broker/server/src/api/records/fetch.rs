@@ -111,7 +111,7 @@ fn count_throttled(call: &Call, outcomes: &[(DuePartition, Outcome)]) {
     }
 }
 
-/// The response to a fetch of a follower that did not come through the inter-broker listener. Kafka has the same one.
+/// The response to a fetch of a client that may not act as a follower. Kafka has the same one.
 fn authorization_error(request: &FetchRequest) -> FetchResponse {
     let partition = |one: &klamm_protocol::fetch_request::FetchPartition| PartitionData {
         partition_index: one.partition,

@@ -63,6 +63,12 @@ pub(super) const NETWORK: &[ConfigDef] = &[
         From(0),
         "Memory for client requests in progress, in bytes. 0 is a quarter of the memory that the process may use, at most 1 GiB.",
     ),
+    list(
+        "klamm.replica.listener.names",
+        "",
+        Normal(upper_case, "a comma-separated list"),
+        "Listeners that serve followers in addition to the inter-broker listener. A cluster without an authorizer needs the old and the new listener here while its inter-broker listener is changed.",
+    ),
     unset(
         "klamm.tls.certificate.file",
         Kind::String,
