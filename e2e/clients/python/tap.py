@@ -49,7 +49,7 @@ def _run(body, outcome):
         outcome.append(traceback.format_exc())
 
 
-def run_all():
+def run_all(stop_at_failure=False):
     print(f"1..{len(_checks)}", flush=True)
     for name, body in _checks:
         outcome = []
@@ -61,3 +61,5 @@ def run_all():
         if failure:
             print(failure, flush=True)
         print(f"{'not ok' if failure else 'ok'} - {name}", flush=True)
+        if failure and stop_at_failure:
+            return

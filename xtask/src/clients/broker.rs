@@ -1,5 +1,6 @@
 //! One broker process on loopback with its own folder: Klamm or Apache Kafka, both with the same configuration file.
 
+use crate::shell;
 use anyhow::{Context, Result, bail, ensure};
 use klamm_world::real::unused_port;
 use rustix::process::{Pid, Signal, kill_process};
@@ -9,10 +10,10 @@ use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 /// A valid cluster id: 16 bytes in URL-safe base64.
-const CLUSTER_ID: &str = "a2xhbW0tY2xpZW50LXRlcw";
+pub const CLUSTER_ID: &str = "a2xhbW0tY2xpZW50LXRlcw";
 
 /// Heap of a single Kafka broker.
-const HEAP_MIB: u32 = 512;
+pub const HEAP_MIB: u32 = 512;
 
 /// The broker under test.
 #[derive(Clone, Debug, PartialEq)]
@@ -98,6 +99,8 @@ struct Ports {
     /// With SASL and TLS.
     sasl_secure: u16,
     controllers: u16,
+    /// For the metrics of Klamm.
+    http: u16,
 }
 
 impl Broker {
@@ -109,6 +112,7 @@ impl Broker {
             sasl: unused_port()?,
             sasl_secure: unused_port()?,
             controllers: unused_port()?,
+            http: unused_port()?,
         };
         fs::create_dir_all(folder)?;
         create_certificate(folder)?;
@@ -153,8 +157,19 @@ impl Broker {
         self.folder.join("data")
     }
 
+    /// Appends the metrics of Klamm to `metrics.log`.
+    pub fn save_metrics(&self) -> Result<()> {
+        let Kind::Klamm(_) = self.kind else { return Ok(()) };
+        let log = File::options().create(true).append(true).open(self.folder.join("metrics.log"))?;
+        let url = format!("http://127.0.0.1:{}/metrics", self.ports.http);
+        shell::run(
+            Command::new("curl").args(["-fsS", "--noproxy", "*", "--max-time", "60", &url]).stdout(log),
+        )
+    }
+
     /// Stops the process with a signal and starts it again on the same data.
     pub fn restart(&mut self, signal: Signal) -> Result<()> {
+        self.save_metrics()?;
         self.stop(signal)?;
         self.child = spawn(&self.kind, &self.folder)?;
         self.wait_until_it_answers()
@@ -223,7 +238,7 @@ fn create_certificate(folder: &Path) -> Result<()> {
 
 /// Kafka's defaults, except where a single node or short tests need other values.
 fn configuration(folder: &Path, ports: Ports, more: &str) -> String {
-    let Ports { clients, secure, sasl, sasl_secure, controllers } = ports;
+    let Ports { clients, secure, sasl, sasl_secure, controllers, http } = ports;
     let security = security(folder);
     format!(
         "process.roles=broker,controller
@@ -246,6 +261,7 @@ default.replication.factor=1
 min.insync.replicas=1
 group.initial.rebalance.delay.ms=0
 log.cleaner.backoff.ms=1000
+klamm.http.listener=127.0.0.1:{http}
 {more}
 {security}",
         folder.join("broker.keystore").display(),

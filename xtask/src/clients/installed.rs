@@ -1,6 +1,7 @@
 //! The clients and tools of other projects: Kafka's jars, a Python environment, our compiled Java program, and wrappers with the names
 //! that users know (`kafka-topics`, …). Everything is in the cache folder and built once per version of its inputs.
 
+use super::secured;
 use crate::shell;
 use anyhow::{Context, Result, ensure};
 use std::fs;
@@ -67,6 +68,20 @@ impl Installed {
         Ok(folder.join("libs/*").display().to_string())
     }
 
+    /// The path of our program on top of franz-go.
+    pub fn franz_go(&self) -> Result<PathBuf> {
+        let (sources, folder) = (self.sources.join("franz-go"), self.cache.join("franz-go"));
+        let program = folder.join("franz-go");
+        once(&folder, &[sources.join("main.go"), sources.join("go.mod")], "franz-go", || {
+            // With the flags of `e2e/kubernetes/node/build.sh`, Go compiles its standard library once for both.
+            let mut go = Command::new("go");
+            go.args(["build", "-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false -l", "-o"])
+                .arg(&program);
+            shell::fetch(go.env("CGO_ENABLED", "0").current_dir(&sources))
+        })?;
+        Ok(program)
+    }
+
     /// The folder with librdkafka's test suite and performance tool, linked to the library in Python's package. The first build takes minutes.
     pub fn librdkafka(&self) -> Result<PathBuf> {
         let (script, folder) = (self.sources.join("librdkafka/build.sh"), self.cache.join("built"));
@@ -126,7 +141,16 @@ impl Installed {
         // Java uses an archive only if the class path begins with the archive's.
         let class_path = format!("{}:{}", self.jars(), self.cache.join("java/classes").display());
         write_tool(bin, "java-checks", &self.java_line(&archive, &class_path, "Checks"))?;
-        for program in ["confluent-kafka-checks", "kafka-python-checks", "history-client", "token-checks"] {
+        let source = format!("'{}'", self.sources.join("secured/RoundTrips.java").display());
+        write_tool(bin, "java-round-trips", &self.java_line(&archive, &self.jars(), &source))?;
+        let programs = [
+            "confluent-kafka-checks",
+            "kafka-python-checks",
+            "history-client",
+            "token-checks",
+            secured::SEARCH,
+        ];
+        for program in programs.into_iter().chain(secured::PROGRAMS) {
             let script = self.sources.join(format!("python/{}.py", program.replace('-', "_")));
             let python = self.cache.join("python/bin/python");
             write_tool(

@@ -7,6 +7,7 @@ mod installed;
 mod librdkafka;
 mod mirror;
 mod mixed;
+mod secured;
 mod tap;
 mod transcript;
 mod up;
@@ -18,6 +19,7 @@ pub use installed::Installed;
 use installed::PROGRAMS;
 use rustix::process::Signal;
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
@@ -69,6 +71,8 @@ impl Args {
 enum Suite {
     /// One of our programs, which prints TAP.
     Program,
+    /// One of our programs that starts brokers of the kind under test.
+    Secured,
     /// Tests of librdkafka's own suite.
     Librdkafka,
     /// A file of shell lines with their expected output.
@@ -103,6 +107,7 @@ fn suites(sources: &Path) -> Result<Vec<(String, Suite)>> {
         suites.push((name, Suite::Transcript(file)));
     }
     suites.push(("token-checks".to_owned(), Suite::ProgramWithNodes));
+    suites.extend(secured::PROGRAMS.map(|name| (name.to_owned(), Suite::Secured)));
     suites.push(("up".to_owned(), Suite::Up));
     suites.push(("beside".to_owned(), Suite::Beside));
     suites.push(("mirror".to_owned(), Suite::Mirror));
@@ -184,6 +189,7 @@ pub fn run(args: &Args) -> Result<()> {
     let sources = shell::root().join("e2e/clients");
     let installed = Installed::ensure(&shell::cache(), &sources)?;
     if args.install {
+        installed.franz_go()?;
         return if args.long {
             installed.librdkafka().and_then(|_| installed.mirror_maker()).map(drop)
         } else {
@@ -194,6 +200,7 @@ pub fn run(args: &Args) -> Result<()> {
     installed.write_wrappers(&folder.join("bin"))?;
     let mut run = Run::start(args, &installed, folder, sources)?;
     run.all(args, &installed)?;
+    secured::search_secrets(&mut run)?;
     run.finish(began)
 }
 
@@ -253,7 +260,11 @@ impl Run {
         for (name, suite) in suites {
             println!("-- {name}");
             match suite {
-                Suite::Program | Suite::ProgramWithNodes => self.program(name)?,
+                Suite::Program | Suite::ProgramWithNodes => self.program(name, &[])?,
+                Suite::Secured => match self.broker.as_ref().map(Broker::kind) {
+                    Some(kind) => secured::run(self, name, &kind, installed)?,
+                    None => self.summary.left_out(name, "it starts its own brokers"),
+                },
                 Suite::Up => up::run(self),
                 Suite::Beside => beside::run(self, &program("debug", "klamm-broker"), &installed.jars())?,
                 Suite::Mirror => mirror::run(self, &program("debug", "klamm-broker"), installed)?,
@@ -289,6 +300,7 @@ impl Run {
             Step::Run { script, expected, forbidden } => {
                 let output =
                     self.shell(CHECK_SECONDS, &format!("exec 2>&1; set -o pipefail; {script}")).output()?;
+                self.output_log()?.write_all(&output.stdout)?;
                 let text = String::from_utf8_lossy(&output.stdout);
                 ensure!(output.status.success(), "$ {script}\n{text}ended with {}", output.status);
                 match transcript::mismatch(&text, expected, forbidden) {
@@ -310,9 +322,15 @@ impl Run {
     }
 
     /// Runs a program that prints TAP. Each of its checks counts.
-    fn program(&mut self, program: &str) -> Result<()> {
+    fn program(&mut self, program: &str, variables: &[(&str, String)]) -> Result<()> {
         let mut command = self.shell(PROGRAM_SECONDS, &format!("exec {program} \"$B\" \"$TARGET\" 2>&1"));
-        tap::follow(&mut command, program, &mut self.summary)
+        let log = self.output_log()?;
+        tap::follow(command.envs(variables.iter().cloned()), program, &mut self.summary, log)
+    }
+
+    /// The file with the output of all clients, for the search for secrets.
+    fn output_log(&self) -> Result<fs::File> {
+        Ok(fs::File::options().create(true).append(true).open(self.folder.join("output.log"))?)
     }
 
     /// Bash with the tools on the path. `timeout` also ends its children.

@@ -2,7 +2,7 @@
 
 use super::Summary;
 use anyhow::{Context, Result};
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
@@ -27,8 +27,13 @@ fn parse(line: &str) -> Line<'_> {
     }
 }
 
-/// Runs a program and counts its checks. A program that ends before all planned checks adds a failure.
-pub fn follow(command: &mut Command, program: &str, summary: &mut Summary) -> Result<()> {
+/// Runs a program and counts its checks. A program that ends before all planned checks adds a failure. `log` gets all output.
+pub fn follow(
+    command: &mut Command,
+    program: &str,
+    summary: &mut Summary,
+    mut log: impl Write,
+) -> Result<()> {
     let mut child =
         command.stdout(Stdio::piped()).spawn().with_context(|| format!("cannot start {program}"))?;
     let output = child.stdout.take().context("standard output is piped")?;
@@ -37,6 +42,7 @@ pub fn follow(command: &mut Command, program: &str, summary: &mut Summary) -> Re
     let mut said = String::new();
     for line in BufReader::new(output).split(b'\n') {
         let line = String::from_utf8_lossy(&line?).into_owned();
+        log.write_all(format!("{line}\n").as_bytes())?;
         match parse(line.trim_end()) {
             Line::Plan(count) => planned = Some(count),
             Line::Other(text) => said += &format!("{text}\n"),

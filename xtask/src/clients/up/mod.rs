@@ -12,6 +12,7 @@ use klamm_world::real::unused_port;
 use process::Up;
 use rustix::process::Signal;
 use std::fs;
+use std::io::Write;
 use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -197,6 +198,7 @@ fn run_in_shell(run: &Run, folder: &Path, script: &str) -> Result<String> {
         run.shell(COMMAND_SECONDS, &format!("set -o pipefail; {script}")).current_dir(folder).output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let errors = String::from_utf8_lossy(&output.stderr);
+    write!(run.output_log()?, "{text}{errors}")?;
     ensure!(output.status.success(), "$ {script}\n{text}{errors}ended with {}", output.status);
     Ok(text)
 }
