@@ -28,6 +28,9 @@ use tracing::{debug, warn};
 /// retransmission takes, and much shorter than the time that clients wait for a response (`delivery.timeout.ms`).
 const STALL_MAX: Duration = Duration::from_secs(20);
 
+/// The time between the last response and the end of a connection. kafka-python discards a response that it reads together with the end.
+const LINGER: Duration = Duration::from_millis(10);
+
 /// The client of a connection.
 #[derive(Clone, Debug)]
 pub struct Peer {
@@ -206,6 +209,7 @@ async fn write(
             Answer::SendAndClose(chunks, reason) => {
                 debug!(%peer, %reason, "closing a connection after its last response");
                 let _ = send_all(&mut *sink, &chunks).await; // the client may be gone
+                world.sleep(LINGER).await;
                 break;
             }
             Answer::Close(reason) => {
@@ -316,7 +320,8 @@ mod tests {
         }
 
         fn sleep_until(&self, deadline: Mono) -> BoxFuture<'static, ()> {
-            if deadline == Mono(0).plus(STALL_MAX) { Box::pin(ready(())) } else { Box::pin(pending()) }
+            let has_passed = [STALL_MAX, LINGER].contains(&deadline.since(Mono(0)));
+            if has_passed { Box::pin(ready(())) } else { Box::pin(pending()) }
         }
     }
 
