@@ -2,45 +2,79 @@
 
 use anyhow::{Context, bail};
 use http_body_util::{BodyExt, Empty};
-use hyper::{StatusCode, Uri, body::Bytes};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper::{
+    StatusCode, Uri,
+    body::{Bytes, Incoming},
+    header::LOCATION,
+};
+use hyper_rustls::{ConfigBuilderExt, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
     rt::TokioExecutor,
 };
+use rustls::{ClientConfig, RootCertStore};
 use std::time::Duration;
+use tokio::time::timeout;
 
-/// Time for a request and its response.
-const RESPONSE_MAX: Duration = Duration::from_secs(120);
+/// Time for which a server may send nothing. A slow download has no limit.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+const REDIRECTS_MAX: usize = 5;
 
 pub struct Http(Client<HttpsConnector<HttpConnector>, Empty<Bytes>>);
 
 impl Http {
-    /// Servers need a certificate that this machine trusts.
-    pub fn new() -> anyhow::Result<Self> {
-        let connector = HttpsConnectorBuilder::new()
-            .with_provider_and_native_roots(rustls::crypto::ring::default_provider())
-            .context("cannot read the trusted certificates of this machine")?
-            .https_or_http()
-            .enable_http1()
-            .build();
-        Ok(Self(Client::builder(TokioExecutor::new()).build(connector)))
+    /// Servers with TLS need a certificate that this machine trusts. A machine without any, such as the broker's image, can use plain HTTP.
+    pub fn new() -> Self {
+        let without_roots = |_| ClientConfig::builder().with_root_certificates(RootCertStore::empty());
+        let tls = ClientConfig::builder().with_native_roots().unwrap_or_else(without_roots);
+        let connector = HttpsConnectorBuilder::new().with_tls_config(tls.with_no_client_auth());
+        Self(Client::builder(TokioExecutor::new()).build(connector.https_or_http().enable_http1().build()))
     }
 
     /// Returns the body of a successful response.
-    pub async fn get(&self, url: &str) -> anyhow::Result<Bytes> {
-        let uri: Uri = url.parse().with_context(|| format!("{url} is no address"))?;
-        let exchange = async {
-            let response = self.0.get(uri).await?;
-            let status = response.status();
-            Ok::<_, anyhow::Error>((status, response.into_body().collect().await?.to_bytes()))
-        };
-        let exchange = tokio::time::timeout(RESPONSE_MAX, exchange).await;
-        let (status, body) =
-            exchange.with_context(|| format!("{url} does not answer"))?.with_context(|| url.to_owned())?;
-        if status != StatusCode::OK {
-            bail!("{url}: {status}");
+    pub async fn get(&self, url: &str) -> anyhow::Result<Vec<u8>> {
+        self.follow_redirects(url).await.with_context(|| url.to_owned())
+    }
+
+    async fn follow_redirects(&self, url: &str) -> anyhow::Result<Vec<u8>> {
+        let mut uri: Uri = url.parse()?;
+        for _ in 0..=REDIRECTS_MAX {
+            let response = timeout(IDLE_MAX, self.0.get(uri.clone())).await.context("no response")??;
+            match (response.status(), response.headers().get(LOCATION)) {
+                (StatusCode::OK, _) => return read_body(response.into_body()).await,
+                (status, Some(target)) if status.is_redirection() => uri = resolve(uri, target.to_str()?)?,
+                (status, _) => bail!("{status}"),
+            }
         }
-        Ok(body)
+        bail!("more than {REDIRECTS_MAX} redirects")
+    }
+}
+
+fn resolve(base: Uri, target: &str) -> anyhow::Result<Uri> {
+    let (base, mut target) = (base.into_parts(), target.parse::<Uri>()?.into_parts());
+    target.scheme = target.scheme.or(base.scheme);
+    target.authority = target.authority.or(base.authority);
+    Ok(Uri::from_parts(target)?)
+}
+
+async fn read_body(mut body: Incoming) -> anyhow::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    while let Some(frame) = timeout(IDLE_MAX, body.frame()).await.context("the response has stalled")? {
+        content.extend_from_slice(&frame?.into_data().unwrap_or_default());
+    }
+    Ok(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::resolve;
+
+    #[test]
+    fn redirects_may_be_relative() {
+        let check = |target: &str, expected: &str| {
+            assert_eq!(resolve("http://a.example:81/x".parse().unwrap(), target).unwrap(), expected);
+        };
+        check("/y?z", "http://a.example:81/y?z");
+        check("https://b.example/y", "https://b.example/y");
     }
 }

@@ -3,7 +3,7 @@
 use super::{VERSION, http::Http};
 use crate::output;
 use anyhow::{Context, bail};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use sha2::{Digest, Sha256};
 use std::{
     io::IsTerminal,
@@ -81,9 +81,12 @@ fn installed() -> Option<PathBuf> {
     home.into_iter().chain(scripts).map(|home| home.join("libs")).find(|libraries| has_connect(libraries))
 }
 
+/// Kafka before 4.0 has no Log4j 2, so its worker would print no errors.
 fn has_connect(libraries: &Path) -> bool {
-    let files = std::fs::read_dir(libraries).into_iter().flatten().flatten();
-    files.into_iter().any(|file| file.file_name().to_string_lossy().starts_with("connect-runtime-"))
+    ["connect-runtime-", "log4j-core-"].iter().all(|jar| {
+        let mut files = std::fs::read_dir(libraries).into_iter().flatten().flatten();
+        files.any(|file| file.file_name().to_string_lossy().starts_with(jar))
+    })
 }
 
 async fn download(jars: Vec<Jar>, folder: &Path) -> anyhow::Result<()> {
@@ -93,11 +96,11 @@ async fn download(jars: Vec<Jar>, folder: &Path) -> anyhow::Result<()> {
     }
     std::fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
     let repository = std::env::var("KLAMM_MAVEN").unwrap_or_else(|_| CENTRAL.to_owned());
-    let (http, mut progress) = (Http::new()?, Progress::new(missing.iter().map(|jar| jar.size).sum()));
+    let (http, mut progress) = (Http::new(), Progress::new(missing.iter().map(|jar| jar.size).sum()));
     let fetch = |jar: Jar| {
         let (http, url) = (&http, format!("{}/{}", repository.trim_end_matches('/'), jar.path));
         async move {
-            let content = http.get(&url).await?;
+            let content = http.get(&url).or_else(|_| http.get(&url)).or_else(|_| http.get(&url)).await?;
             let hash: String = Sha256::digest(&content).iter().map(|byte| format!("{byte:02x}")).collect();
             if hash != jar.sha256 {
                 bail!("{url} has other content than expected");

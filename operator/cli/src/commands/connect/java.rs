@@ -31,7 +31,7 @@ pub fn find() -> anyhow::Result<PathBuf> {
 
 /// Reads the version in the output of `java -version`: `openjdk version "17.0.15" 2025-04-15`, or `java version "1.8.0_402"`.
 fn major_version(text: &str) -> Option<u32> {
-    let version = text.split('"').nth(1)?;
+    let version = text.split_once(" version \"")?.1;
     let mut numbers = version.split(|letter: char| !letter.is_ascii_digit()).map(str::parse);
     match numbers.next()?.ok()? {
         1 => numbers.next()?.ok(),
@@ -56,6 +56,7 @@ mod tests {
         check("java version \"21\" 2023-09-19 LTS", Some(21));
         check("openjdk version \"25-ea\" 2025-09-16", Some(25));
         check("java version \"1.8.0_402\"", Some(8));
+        check("Picked up JAVA_TOOL_OPTIONS: -Da=\"1\"\nopenjdk version \"21\"", Some(21));
         check("Error: could not find libjvm.so", None);
     }
 }

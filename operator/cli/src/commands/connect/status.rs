@@ -9,8 +9,9 @@ use crate::output::{self, Format};
 use anyhow::Context;
 
 pub async fn run(url: &str, format: Format) -> anyhow::Result<()> {
-    let http = Http::new()?;
+    let http = Http::new();
     let url = url.trim_end_matches('/');
+    let url = &if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
     let status = http.get(&format!("{url}/connectors?expand=status")).await;
     let status = status
         .context("no worker answers; `klamm connect WORKER.properties CONNECTOR.properties` starts one")?;

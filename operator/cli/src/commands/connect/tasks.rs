@@ -53,33 +53,27 @@ fn sample(line: &str) -> Option<(Series, f64)> {
 
 pub const HEADERS: [&str; 7] = ["CONNECTOR", "TASK", "STATE", "RECORDS/S", "LAG", "ERRORS", "MESSAGE"];
 
-/// Returns a row for each task, and for each connector without tasks. `status` is the answer to `/connectors?expand=status`.
+/// Returns a row for each task, and for each connector that has failed or has no tasks. `status` is the answer to `/connectors?expand=status`.
 pub fn rows(status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
     let connectors = status.as_object().into_iter().flatten();
     connectors.flat_map(|(name, connector)| rows_of(name, &connector["status"], metrics)).collect()
 }
 
 fn rows_of(name: &str, status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
-    let tasks = status["tasks"].as_array().filter(|tasks| !tasks.is_empty());
-    let Some(tasks) = tasks else {
-        let connector = &status["connector"];
-        return vec![vec![
-            json!(name),
-            json!("-"),
-            connector["state"].clone(),
-            json!("-"),
-            json!("-"),
-            json!("-"),
-            json!(cause(connector)),
-        ]];
-    };
+    let (connector, tasks) =
+        (&status["connector"], status["tasks"].as_array().map_or(&[][..], Vec::as_slice));
+    let own = (tasks.is_empty() || connector["state"] == "FAILED").then(|| {
+        let state = connector["state"].as_str().unwrap_or_default();
+        [name, "-", state, "-", "-", "-", cause(connector)].map(Value::from).to_vec()
+    });
     let row = |task: &Value| {
         let id = task["id"].to_string();
         let value = |metric: &str| metrics.get(metric, name, &id);
         let speed = value("kafka_connect_source_task_source_record_write_rate")
             .or_else(|| value("kafka_connect_sink_task_sink_record_send_rate"));
         let errors = value("kafka_connect_task_error_total_record_failures");
-        let lag = value("kafka_connect_sink_task_lag");
+        let lag = value("kafka_connect_sink_task_lag")
+            .or_else(|| value("kafka_connect_source_task_source_record_active_count"));
         let number =
             |value: Option<f64>| value.map_or(json!("-"), |value| json!((value * 10.0).round() / 10.0));
         let count = |value: Option<f64>| value.map_or(json!("-"), |value| json!(value as u64));
@@ -93,14 +87,14 @@ fn rows_of(name: &str, status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
             json!(cause(task)),
         ]
     };
-    tasks.iter().map(row).collect()
+    own.into_iter().chain(tasks.iter().map(row)).collect()
 }
 
 /// Returns the cause of a failure: the last `Caused by` of the trace, or else its first line.
 fn cause(state: &Value) -> &str {
     let trace = state["trace"].as_str().unwrap_or_default();
-    let causes = trace.lines().filter_map(|line| line.strip_prefix("Caused by: "));
-    causes.last().or_else(|| trace.lines().next()).unwrap_or_default()
+    let mut causes = trace.lines().filter_map(|line| line.strip_prefix("Caused by: "));
+    causes.next_back().or_else(|| trace.lines().next()).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -124,6 +118,7 @@ jvm_threads_current 31.0
                 {"id": 1, "state": "FAILED", "trace": "org.Outer: a\n\tat x\nCaused by: org.Inner: no such table\n\tat y"},
             ]}},
             "new": {"status": {"connector": {"state": "FAILED", "trace": "org.Outer: b\n\tat x"}, "tasks": []}},
+            "old": {"status": {"connector": {"state": "FAILED"}, "tasks": [{"id": 0, "state": "RUNNING"}]}},
         });
         let rows: Vec<String> =
             rows(&status, &Metrics::parse(METRICS)).iter().map(|row| json!(row).to_string()).collect();
@@ -133,6 +128,8 @@ jvm_threads_current 31.0
                 r#"["files","0","RUNNING",12.3,7,"-",""]"#,
                 r#"["files","1","FAILED","-","-","-","org.Inner: no such table"]"#,
                 r#"["new","-","FAILED","-","-","-","org.Outer: b"]"#,
+                r#"["old","-","FAILED","-","-","-",""]"#,
+                r#"["old","0","RUNNING","-","-","-",""]"#,
             ]
         );
     }

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{local::write_secret, output};
 use anyhow::{Context, bail};
+use futures::future::join_all;
 use hyper::Uri;
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
@@ -14,22 +15,37 @@ use std::{
     time::Duration,
 };
 use tokio::{
+    net::TcpStream,
     process::{Child, Command},
     signal::unix::{SignalKind, signal},
+    time::timeout,
 };
 
 const CLASS: &str = "org.apache.kafka.connect.cli.ConnectStandalone";
 const DEFAULT_LISTENER: &str = "http://localhost:8083";
+const DEFAULT_BROKER: &str = "localhost:9092";
+const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// Interval between two readiness checks.
 const READINESS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs a worker until it ends. SIGINT and SIGTERM end it.
 pub async fn run(file: &Path, connectors: &[PathBuf]) -> anyhow::Result<()> {
-    let worker = settings::read(file)?;
+    let mut worker = settings::read(file)?;
+    if worker.contains_key("connector.class") {
+        bail!("{} has the settings of a connector; name the file of the worker first", file.display());
+    }
     let java = java::find()?;
+    check_brokers(worker.entry("bootstrap.servers".to_owned()).or_insert_with(|| DEFAULT_BROKER.to_owned()))
+        .await?;
+    let url = rest_url(worker.get("listeners").map_or("", String::as_str));
+    if accepts_connections(&url).await {
+        bail!(
+            "{url} is in use; stop the other worker, or set another port with `listeners` in {}",
+            file.display()
+        );
+    }
     let cache = cache()?;
     let jars = jars::find(&cache).await?;
-    let url = rest_url(worker.get("listeners").map_or("", String::as_str));
     let folder = WorkerFolder::create(&cache, &url)?;
     let mut arguments = vec![folder.path.join("worker.properties")];
     write_secret(&arguments[0], &settings::write(&worker))?;
@@ -66,30 +82,45 @@ fn command(java: &Path, jars: &Jars, folder: &WorkerFolder) -> anyhow::Result<Co
         command.arg(format!("-javaagent:{}=127.0.0.1:{port}:{}", agent.display(), rules.display()));
         folder.write(METRICS_PORT, &port.to_string())?;
     }
-    command.arg("-cp").arg(&jars.class_path);
+    let own_jars = std::env::var("CLASSPATH").ok().filter(|path| !path.is_empty());
+    let class_path: Vec<String> = own_jars.into_iter().chain([jars.class_path.clone()]).collect();
+    command.arg("-cp").arg(class_path.join(":"));
     Ok(command)
 }
 
-/// Waits for the end of the process. Ctrl-C reaches it without help.
+/// Waits for the end of the process, and passes signals on to it.
 async fn wait(child: &mut Child) -> anyhow::Result<std::process::ExitStatus> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     loop {
         tokio::select! {
             status = child.wait() => return Ok(status?),
             _ = interrupt.recv() => {}
-            _ = terminate.recv() => {
-                if let Some(pid) = child.id().and_then(|pid| Pid::from_raw(pid as i32)) {
-                    let _ = kill_process(pid, Signal::TERM); // fails if the process has just ended
-                }
-            }
+            _ = terminate.recv() => {}
+        }
+        if let Some(pid) = child.id().and_then(|pid| Pid::from_raw(pid as i32)) {
+            let _ = kill_process(pid, Signal::TERM); // fails if the process has just ended
         }
     }
 }
 
+async fn accepts_connections(address: &str) -> bool {
+    let address = address.rsplit("://").next().unwrap_or(address).trim();
+    matches!(timeout(CONNECT_MAX, TcpStream::connect(address)).await, Ok(Ok(_)))
+}
+
+/// Without a broker, the worker would log warnings for a minute and end with a time-out.
+async fn check_brokers(servers: &str) -> anyhow::Result<()> {
+    let is_reference = servers.contains("${"); // only the worker can resolve it
+    if !is_reference && !join_all(servers.split(',').map(accepts_connections)).await.contains(&true) {
+        bail!("no broker answers at {servers} (bootstrap.servers); `klamm up` starts a cluster");
+    }
+    Ok(())
+}
+
 /// Prints a message when the worker answers.
 async fn report_readiness(url: &str) {
-    let Ok(http) = Http::new() else { return std::future::pending().await };
-    while http.get(url).await.is_err() {
+    let http = Http::new();
+    while http.get(&format!("{url}/health")).await.is_err() {
         tokio::time::sleep(READINESS_INTERVAL).await;
     }
     let option = if url == DEFAULT_LISTENER { String::new() } else { format!(" --url {url}") };
@@ -127,10 +158,14 @@ impl WorkerFolder {
         Ok(this)
     }
 
-    /// Each worker of a machine has another port.
+    /// Each worker of a machine has another address.
     fn path(cache: &Path, url: &str) -> anyhow::Result<PathBuf> {
-        let uri: Uri = url.parse().with_context(|| format!("{url} is no address"))?;
-        Ok(cache.join("workers").join(uri.port_u16().unwrap_or(8083).to_string()))
+        let uri: Uri = rest_url(url).parse().with_context(|| format!("{url} is no address"))?;
+        Ok(cache.join("workers").join(format!(
+            "{}-{}",
+            uri.host().unwrap_or_default(),
+            uri.port_u16().unwrap_or_default()
+        )))
     }
 
     fn write(&self, name: &str, text: &str) -> anyhow::Result<PathBuf> {
