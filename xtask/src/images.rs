@@ -1,6 +1,8 @@
-//! `cargo xtask images`: static programs in `dist/<arch>/`, and images that contain only them.
+//! `cargo xtask images`: static programs in `dist/<arch>/`, images that contain only them, and the image of Kafka Connect.
 //!
 //! The Dockerfiles copy from `dist/` and compile nothing. They work with Docker and buildah, and need no base image.
+
+mod connect;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,7 +13,7 @@ use crate::shell;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Images to build: broker, operator; all by default
+    /// Images to build: broker, operator, connect; all by default
     names: Vec<String>,
     /// Build only the programs in dist/, not the images
     #[arg(long)]
@@ -37,16 +39,22 @@ struct Image {
 const IMAGES: &[Image] = &[
     Image { name: "broker", programs: &["klamm-broker", "klamm"], size_max_mib: 25 },
     Image { name: "operator", programs: &["klamm-operator"], size_max_mib: 20 },
+    Image { name: "connect", programs: &[], size_max_mib: 200 },
 ];
 
 pub fn run(args: &Args) -> Result<()> {
     let images = select(&args.names)?;
-    build_programs(&images)?;
+    if images.iter().any(|image| !image.programs.is_empty()) {
+        build_programs(&images)?;
+    }
     if args.programs {
         return Ok(());
     }
     for image in images {
         let reference = format!("{}/klamm-{}:{}", args.registry, image.name, args.tag);
+        if image.name == "connect" {
+            connect::fill_dist()?;
+        }
         let size = build_image(image, &reference, args.archives.as_deref())?;
         let mib = size as f64 / f64::from(1 << 20);
         println!("{reference}  {mib:.1} MiB");
@@ -59,7 +67,7 @@ pub fn run(args: &Args) -> Result<()> {
 
 fn select(names: &[String]) -> Result<Vec<&'static Image>> {
     if let Some(unknown) = names.iter().find(|n| IMAGES.iter().all(|i| i.name != n.as_str())) {
-        bail!("there is no image {unknown}; the images are broker and operator");
+        bail!("there is no image {unknown}; the images are broker, operator and connect");
     }
     Ok(IMAGES.iter().filter(|i| names.is_empty() || names.iter().any(|n| n == i.name)).collect())
 }
@@ -125,6 +133,18 @@ fn build_image(image: &Image, reference: &str, archives: Option<&Path>) -> Resul
         builder.save(reference, &folder.join(format!("klamm-{}.tar", image.name)))?;
     }
     builder.size(reference)
+}
+
+/// Builds an image with the content of a tar file, and returns its archive.
+pub fn from_tar(content: &Path, name: &str) -> Result<PathBuf> {
+    let (folder, reference) = (shell::cache().join("images").join(name), format!("localhost/{name}:1"));
+    std::fs::create_dir_all(&folder)?;
+    std::fs::copy(content, folder.join("content.tar.gz"))?;
+    std::fs::write(folder.join("Dockerfile"), "FROM scratch\nADD content.tar.gz /\n")?;
+    let (builder, archive) = (Builder::find()?, folder.with_extension("tar"));
+    shell::run(builder.build().args(["-q", "-t", &reference]).arg(&folder))?;
+    builder.save(&reference, &archive)?;
+    Ok(archive)
 }
 
 fn revision() -> String {

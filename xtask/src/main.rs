@@ -8,6 +8,7 @@ mod faults;
 mod generate;
 mod gssapi;
 mod images;
+mod maven;
 mod package;
 mod shell;
 mod sim;

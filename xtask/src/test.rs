@@ -19,7 +19,7 @@ pub struct Args {
     /// Parts to leave out
     #[arg(long, value_name = "PART")]
     without: Vec<Part>,
-    /// Also run the long tests: seeded bugs, more seeds, random requests beside Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, cargo install
+    /// Also run the long tests: seeded bugs, more seeds, random requests beside Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, cargo install
     #[arg(long)]
     long: bool,
 }
@@ -99,14 +99,16 @@ impl Part {
             }
             Part::Clients => {
                 vec![
-                    keep_temporary_files_in_memory(xtask(&["clients", "librdkafka", "beside"])?),
+                    keep_temporary_files_in_memory(xtask(&["clients", "librdkafka", "beside", "debezium"])?),
                     keep_temporary_files_in_memory(xtask(&["gssapi", "test"])?),
                 ]
             }
             Part::E2e => {
                 let mut kind = xtask(&["e2e", "--on", "kind", "--as-built"])?;
                 kind.env_remove("KUBECONFIG"); // it names the cluster of the whole suite
-                vec![kind]
+                let mut debezium = xtask(&["e2e", "--as-built", "debezium"])?;
+                debezium.env_remove("KUBECONFIG");
+                vec![kind, debezium]
             }
             _ => Vec::new(),
         })

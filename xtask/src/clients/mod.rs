@@ -43,7 +43,7 @@ pub struct Args {
     /// Install the clients and run nothing
     #[arg(long, conflicts_with_all = ["bootstrap", "suites"])]
     install: bool,
-    /// Also run (or install) the long suites: librdkafka, beside and mirror
+    /// Also run (or install) the long suites: librdkafka, beside, mirror and debezium
     #[arg(long)]
     long: bool,
     /// Suites by name; by default all but the long ones
@@ -51,7 +51,7 @@ pub struct Args {
 }
 
 /// Suites that take minutes.
-const LONG: [&str; 3] = ["librdkafka", "beside", "mirror"];
+const LONG: [&str; 4] = ["librdkafka", "beside", "mirror", "debezium"];
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
 enum Target {
@@ -198,6 +198,10 @@ pub fn run(args: &Args) -> Result<()> {
     }
     let folder = std::env::temp_dir().join(format!("klamm-clients-{}", std::process::id()));
     installed.write_wrappers(&folder.join("bin"))?;
+    if args.wants("debezium") {
+        fs::copy(crate::maven::debezium()?, folder.join("debezium.tar.gz"))?;
+        fs::copy(sources.join("mariadb.sh"), folder.join("mariadb.sh"))?;
+    }
     let mut run = Run::start(args, &installed, folder, sources)?;
     run.all(args, &installed)?;
     secured::search_secrets(&mut run)?;

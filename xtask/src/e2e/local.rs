@@ -13,12 +13,16 @@ pub struct Local {
 }
 
 impl Local {
-    /// Starts a cluster, or reuses one that an earlier run kept.
-    pub fn start(harness: &Path, nodes: usize) -> Result<Local> {
+    /// Starts a cluster, or reuses one that an earlier run kept. A new cluster prefers the `programs` of this folder to the machine's.
+    pub fn start(harness: &Path, nodes: usize, programs: Option<PathBuf>) -> Result<Local> {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let path = std::env::join_paths(programs.into_iter().chain(std::env::split_paths(&path)))?;
         let kept = shell::read(Command::new(harness).arg("list"))?;
         let folder = match kept.lines().next() {
             Some(folder) => folder.to_owned(),
-            None => shell::read(Command::new(harness).args(["up", "--nodes", &nodes.to_string()]))?,
+            None => shell::read(
+                Command::new(harness).args(["up", "--nodes", &nodes.to_string()]).env("PATH", path),
+            )?,
         };
         Ok(Local { harness: harness.into(), folder: folder.trim().into() })
     }

@@ -55,6 +55,15 @@ enum On {
 /// The tests that run on kind.
 const SMOKE: &[&str] = &["quickstart", "stock_clients", "topic_life_cycle", "applying_twice", "deletion"];
 
+/// A long test that runs only if it is named. It needs a plug-in's image, and a containerd with image volumes.
+const DEBEZIUM: &str = "debezium";
+
+impl Args {
+    fn wants_debezium(&self) -> bool {
+        self.tests.iter().any(|test| test.contains(DEBEZIUM))
+    }
+}
+
 pub fn run(args: &Args) -> Result<()> {
     let harness = build()?;
     if args.down {
@@ -76,7 +85,10 @@ pub fn run(args: &Args) -> Result<()> {
     if args.on == On::Local || !kind::engine() {
         shell::read(Command::new(&harness).arg("program"))?; // installs buildah, which builds the images
     }
-    let archives = images(args.as_built)?;
+    let mut archives = images(args.as_built)?;
+    if args.wants_debezium() {
+        archives.push(crate::images::from_tar(&crate::maven::debezium()?, DEBEZIUM)?);
+    }
     let cluster = Cluster::start(args, &harness)?;
     let outcome = cluster.load(&archives).and_then(|()| test(args, Some(&cluster), &harness));
     if args.keep {
@@ -95,7 +107,10 @@ enum Cluster {
 impl Cluster {
     fn start(args: &Args, harness: &Path) -> Result<Cluster> {
         Ok(match args.on {
-            On::Local => Cluster::Local(Local::start(harness, args.nodes)?),
+            On::Local => {
+                let containerd = args.wants_debezium().then(go::containerd).transpose()?;
+                Cluster::Local(Local::start(harness, args.nodes, containerd)?)
+            }
             On::Kind => Cluster::Kind(Kind::start(harness)?),
         })
     }
@@ -137,7 +152,10 @@ fn images(as_built: bool) -> Result<Vec<PathBuf>> {
         images.args(["images", "--registry", REGISTRY, "--archives"]).arg(&folder);
         shell::run(&mut images)?;
     }
-    Ok(["klamm-broker.tar", "klamm-operator.tar"].iter().map(|file| folder.join(file)).collect())
+    Ok(["klamm-broker.tar", "klamm-operator.tar", "klamm-connect.tar"]
+        .iter()
+        .map(|file| folder.join(file))
+        .collect())
 }
 
 /// Runs the tests, inside the cluster's network if this command started the cluster.
@@ -146,6 +164,9 @@ fn test(args: &Args, cluster: Option<&Cluster>, harness: &Path) -> Result<()> {
     cargo.args(["test", "--workspace", "--test", "e2e", "--"]).args(&args.tests);
     if args.tests.is_empty() && args.on == On::Kind {
         cargo.args(SMOKE);
+    }
+    if !args.wants_debezium() {
+        cargo.args(["--skip", DEBEZIUM]);
     }
     // Two cores are too slow for two Clusters at a time.
     cargo.args(["--test-threads=1", "--show-output"]).env("RUST_LIB_BACKTRACE", "0"); // tests print measured times

@@ -1,0 +1,89 @@
+//! The files of `Dockerfile.connect`: the jars of `klamm connect`, and a Java runtime from this machine's JDK.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::{maven, shell};
+
+const SOURCES: &str = "operator/cli/src/commands/connect";
+
+/// Plug-ins are unknown here, so the runtime has all standard modules and those of the JDK that drivers commonly use.
+const MODULES: &str = "java.se,jdk.charsets,jdk.crypto.ec,jdk.dynalink,jdk.httpserver,jdk.management,jdk.naming.dns,jdk.net,\
+                       jdk.security.auth,jdk.security.jgss,jdk.unsupported,jdk.zipfs";
+
+/// Files of the runtime whose shared libraries the image needs. The others are for graphics and sound.
+const LINKED: [&str; 4] = ["bin/java", "lib/server/libjvm.so", "lib/libzip.so", "lib/libjimage.so"];
+
+/// Libraries beside the C library that the compression codecs in the jars, and older resolvers, load at run time.
+const LOADED: [&str; 8] = [
+    "libdl.so.2",
+    "libgcc_s.so.1",
+    "libnss_dns.so.2",
+    "libnss_files.so.2",
+    "libpthread.so.0",
+    "libresolv.so.2",
+    "librt.so.1",
+    "libstdc++.so.6",
+];
+
+/// Java needs this locale for file names that are not ASCII.
+const LOCALE: &str = "/usr/lib/locale/C.utf8";
+
+pub fn fill_dist() -> Result<()> {
+    let dist = shell::root().join("dist");
+    let (jars, root) = (dist.join("connect"), dist.join(format!("connect-{}", super::architecture())));
+    for folder in [&jars, &root].into_iter().filter(|folder| folder.exists()) {
+        fs::remove_dir_all(folder)?;
+    }
+    link_runtime(&root)?;
+    copy_jars(&jars)
+}
+
+fn copy_jars(folder: &Path) -> Result<()> {
+    let sources = shell::root().join(SOURCES);
+    fs::create_dir_all(folder.join("libs"))?;
+    fs::copy(sources.join("jmx.yaml"), folder.join("jmx.yaml"))?;
+    for line in fs::read_to_string(sources.join("jars.txt"))?.lines() {
+        let [path, sha256, _] = line.split(' ').collect::<Vec<_>>()[..] else {
+            bail!("jars.txt: cannot read {line}")
+        };
+        let name = path.rsplit('/').next().unwrap_or(path);
+        let copy = if name.contains("javaagent") { "metrics.jar".to_owned() } else { format!("libs/{name}") };
+        fs::copy(maven::file(path, sha256)?, folder.join(copy))?;
+    }
+    Ok(())
+}
+
+fn link_runtime(root: &Path) -> Result<()> {
+    ensure!(
+        shell::has("jlink"),
+        "the image connect needs a JDK 17 or newer (`apt-get install default-jdk-headless`); \
+         `cargo xtask images broker operator` builds the other images"
+    );
+    let java = root.join("opt/java");
+    let options =
+        ["--add-modules", MODULES, "--strip-debug", "--no-header-files", "--no-man-pages", "--output"];
+    shell::run(shell::command("jlink").args(options).arg(&java))?;
+    shell::read(shell::command(java.join("bin/java")).arg("-Xshare:dump"))?; // shortens the start
+    fs::create_dir_all(root.join("etc"))?;
+    fs::write(root.join("etc/passwd"), "connect:x:65532:65532::/tmp:/nonexistent\n")?;
+    fs::write(root.join("etc/nsswitch.conf"), "passwd: files\nhosts: files dns\n")?;
+    copy_libraries(&java, root)
+}
+
+fn copy_libraries(java: &Path, root: &Path) -> Result<()> {
+    let listing = shell::read(shell::command("ldd").args(LINKED).current_dir(java))?;
+    let paths = listing.split_whitespace().map(Path::new).filter(|path| path.is_absolute() && path.is_file());
+    let java = java.canonicalize()?;
+    let linked: Vec<&Path> = paths.filter(|path| !path.starts_with(&java)).collect();
+    let libc =
+        linked.iter().find(|path| path.ends_with("libc.so.6")).context("the JDK does not use glibc")?;
+    let optional = LOADED.map(|name| libc.with_file_name(name)).into_iter().chain([LOCALE.into()]);
+    let mut all: Vec<_> =
+        optional.filter(|path| path.exists()).chain(linked.iter().map(Into::into)).collect();
+    all.sort();
+    all.dedup();
+    shell::run(shell::command("cp").args(["-rL", "--parents"]).args(all).arg(root))
+}
