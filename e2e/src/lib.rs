@@ -6,6 +6,7 @@
 
 pub mod clients;
 pub mod cluster;
+pub mod connect;
 pub mod documents;
 pub mod faults;
 pub mod history;

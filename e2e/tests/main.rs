@@ -4,6 +4,8 @@ mod applying_twice_changes_nothing;
 mod argocd_health;
 mod broker_killed_and_node_lost;
 mod brokers_on_different_nodes;
+mod connector_life_cycle;
+mod debezium;
 mod deletion_follows_on_delete;
 mod drift;
 mod helm;

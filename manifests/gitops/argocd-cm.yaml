@@ -23,3 +23,4 @@ data:
     return {status = ready.status == "True" and "Healthy" or "Degraded", message = ready.message}
   resource.customizations.health.klamm.dev_Topic: *health
   resource.customizations.health.klamm.dev_User: *health
+  resource.customizations.health.klamm.dev_Connector: *health

@@ -91,6 +91,299 @@ spec:
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              connect:
+                description: >-
+                  Workers of Kafka Connect, which run the Connectors of this Cluster. Removing
+                  the field deletes the offsets of all source connectors.
+                nullable: true
+                properties:
+                  config:
+                    description: >-
+                      Worker settings, by their Kafka names. The default converters write JSON
+                      without schemas.
+                    maxProperties: 512
+                    nullable: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  image:
+                    description: "Container image of the workers. Default: klamm-connect with the version of the brokers, from the operator's registry."
+                    maxLength: 512
+                    nullable: true
+                    type: string
+                  listener:
+                    description: "Name of the listener that the workers use. Default: an internal one, with authentication and TLS if there is such a listener."
+                    maxLength: 11
+                    nullable: true
+                    type: string
+                  plugins:
+                    description: >-
+                      Connectors, converters and transformations, in addition to those of Apache
+                      Kafka.
+                    items:
+                      description: The jars of a plug-in.
+                      properties:
+                        claimName:
+                          description: PersistentVolumeClaim that contains the jars. All workers mount it read-only.
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        image:
+                          description: OCI image that contains the jars. The nodes must have image volumes.
+                          maxLength: 512
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        name:
+                          description: "Name of the plug-in: lower-case letters, digits and hyphens."
+                          maxLength: 56
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        path:
+                          description: "Folder of the jars in the image or the claim. Default: the root folder."
+                          maxLength: 512
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a plug-in needs either image or claimName
+                        rule: has(self.image) != has(self.claimName)
+                    maxItems: 64
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  replicas:
+                    description: "Number of workers. 0 stops all connectors and keeps their offsets. Default: 1."
+                    format: int32
+                    maximum: 100.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  resources:
+                    description: "CPU and memory of each worker. Java's heap gets 60 % of the memory limit. Default: those of a broker."
+                    nullable: true
+                    properties:
+                      claims:
+                        description: Claims of devices, as in a pod.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: >-
+                                Name must match the name of one entry in pod.spec.resourceClaims of the Pod
+                                where this field is used. It makes that resource available inside a container.
+                              type: string
+                            request:
+                              description: >-
+                                Request is the name chosen for a request in the referenced claim. If empty,
+                                everything from the claim is made available, otherwise only the result of this
+                                request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        nullable: true
+                        type: array
+                      limits:
+                        additionalProperties:
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: "Maximum amounts by name, for example memory: 2Gi."
+                        maxProperties: 64
+                        nullable: true
+                        type: object
+                      requests:
+                        additionalProperties:
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: "Reserved amounts by name, for example cpu: 500m, which is the same as cpu: 0.5."
+                        maxProperties: 64
+                        nullable: true
+                        type: object
+                    type: object
+                  template:
+                    description: Labels, annotations and scheduling of the workers' pods.
+                    nullable: true
+                    properties:
+                      metadata:
+                        description: Metadata of the pods.
+                        nullable: true
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations of the pods.
+                            nullable: true
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: >-
+                              Labels of the pods, except those that begin with klamm.dev/ and
+                              app.kubernetes.io/.
+                            nullable: true
+                            type: object
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        description: Scheduling of the pods. A value of null removes the operator's own value.
+                        nullable: true
+                        properties:
+                          affinity:
+                            description: Rules for the selection of a node.
+                            nullable: true
+                            properties:
+                              nodeAffinity:
+                                description: Rules for the labels of the node.
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              podAffinity:
+                                description: Rules for pods that must run nearby.
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              podAntiAffinity:
+                                description: Rules for pods that must not run nearby.
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          imagePullSecrets:
+                            description: Secrets with which the nodes pull the images.
+                            items:
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the Secret.
+                                  nullable: true
+                                  type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          nodeSelector:
+                            additionalProperties:
+                              type: string
+                            description: Labels that a node must have.
+                            nullable: true
+                            type: object
+                          preemptionPolicy:
+                            description: "Whether the pods may replace others: PreemptLowerPriority or Never."
+                            nullable: true
+                            type: string
+                          priorityClassName:
+                            description: PriorityClass of the pods.
+                            nullable: true
+                            type: string
+                          runtimeClassName:
+                            description: RuntimeClass of the pods.
+                            nullable: true
+                            type: string
+                          schedulerName:
+                            description: Scheduler of the pods.
+                            nullable: true
+                            type: string
+                          tolerations:
+                            description: Taints of nodes that the pods tolerate.
+                            items:
+                              nullable: true
+                              properties:
+                                effect:
+                                  description: "Effect of the taint: NoSchedule, PreferNoSchedule or NoExecute. Default: all effects."
+                                  nullable: true
+                                  type: string
+                                key:
+                                  description: "Key of the taint. Default: all keys."
+                                  nullable: true
+                                  type: string
+                                operator:
+                                  description: "Comparison with the taint's value: Equal (default) or Exists."
+                                  nullable: true
+                                  type: string
+                                tolerationSeconds:
+                                  description: "Time for which a running pod tolerates a NoExecute taint. Default: for ever."
+                                  nullable: true
+                                  type: integer
+                                value:
+                                  description: Value of the taint.
+                                  nullable: true
+                                  type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          topologySpreadConstraints:
+                            description: >-
+                              Rules that spread the pods over nodes and zones. They replace the operator's
+                              own rules.
+                            items:
+                              nullable: true
+                              properties:
+                                labelSelector:
+                                  description: Labels of the counted pods.
+                                  nullable: true
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                maxSkew:
+                                  description: Largest difference between the numbers of pods.
+                                  nullable: true
+                                  type: integer
+                                topologyKey:
+                                  description: Label of nodes, for example topology.kubernetes.io/zone.
+                                  nullable: true
+                                  type: string
+                                whenUnsatisfiable:
+                                  description: "Handling of a pod that violates the rule: DoNotSchedule or ScheduleAnyway."
+                                  nullable: true
+                                  type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  volumes:
+                    description: Folders with files that connectors read or write.
+                    items:
+                      description: A folder of all workers.
+                      properties:
+                        claimName:
+                          description: PersistentVolumeClaim that all workers mount.
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        name:
+                          description: "Name of the folder in /mnt: lower-case letters, digits and hyphens."
+                          maxLength: 56
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        secretName:
+                          description: Secret whose keys become files, for example a trust store.
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a volume needs either claimName or secretName
+                        rule: has(self.claimName) != has(self.secretName)
+                    maxItems: 64
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                type: object
               image:
                 description: "Container image of the brokers. Default: klamm-broker with the tag `version`, from the operator's registry."
                 maxLength: 512
@@ -357,7 +650,7 @@ spec:
                       nullable: true
                       properties:
                         metadata:
-                          description: Metadata of the brokers' pods.
+                          description: Metadata of the pods.
                           nullable: true
                           properties:
                             annotations:
@@ -377,9 +670,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         spec:
-                          description: >-
-                            Scheduling of the brokers' pods. A value of null removes the operator's own
-                            value.
+                          description: Scheduling of the pods. A value of null removes the operator's own value.
                           nullable: true
                           properties:
                             affinity:
@@ -404,7 +695,7 @@ spec:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
                             imagePullSecrets:
-                              description: Secrets with which the nodes pull the broker's image.
+                              description: Secrets with which the nodes pull the images.
                               items:
                                 nullable: true
                                 properties:
@@ -553,6 +844,11 @@ spec:
                 nullable: true
                 type: string
             type: object
+            x-kubernetes-validations:
+            - message: the workers of spec.connect need the name of the pool connect
+              rule: "!has(self.connect) || !has(self.pools) || self.pools.all(pool, pool.name != 'connect')"
+            - message: the workers of spec.connect need the name of the external listener connect
+              rule: "!has(self.connect) || !has(self.listeners) || self.listeners.all(one, one.name != 'connect' || !has(one.type) || one.type == 'internal')"
           status:
             description: Observed state of the Cluster.
             nullable: true
@@ -678,6 +974,74 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              connect:
+                description: State of the workers of `spec.connect`.
+                nullable: true
+                properties:
+                  conditions:
+                    description: "Conditions of the workers: Ready, Reconciling and Stalled."
+                    items:
+                      description: >-
+                        Condition contains details for one aspect of the current state of this API
+                        Resource.
+                      properties:
+                        lastTransitionTime:
+                          description: >-
+                            lastTransitionTime is the last time the condition transitioned from one status
+                            to another. This should be when the underlying condition changed.  If that is not
+                            known, then using the time when the API field changed is acceptable.
+                          format: date-time
+                          type: string
+                        message:
+                          description: >-
+                            message is a human readable message indicating details about the transition.
+                            This may be an empty string.
+                          type: string
+                        observedGeneration:
+                          description: >-
+                            observedGeneration represents the .metadata.generation that the condition was
+                            set based upon. For instance, if .metadata.generation is currently 12, but the
+                            .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                            respect to the current state of the instance.
+                          format: int64
+                          type: integer
+                        reason:
+                          description: >-
+                            reason contains a programmatic identifier indicating the reason for the
+                            condition's last transition. Producers of specific condition types may define expected
+                            values and meanings for this field, and whether the values are considered a
+                            guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                          type: string
+                        status:
+                          description: status of the condition, one of True, False, Unknown.
+                          type: string
+                        type:
+                          description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                          type: string
+                      required:
+                      - lastTransitionTime
+                      - message
+                      - reason
+                      - status
+                      - type
+                      type: object
+                    maxItems: 32
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - type
+                    x-kubernetes-list-type: map
+                  readyReplicas:
+                    description: Number of workers that are ready.
+                    format: int32
+                    type: integer
+                  url:
+                    description: Address of the workers' REST API.
+                    type: string
+                required:
+                - readyReplicas
+                - url
+                type: object
               listeners:
                 description: Addresses for clients, one entry per listener.
                 items:
@@ -833,6 +1197,420 @@ spec:
             a Cluster's name has at most 30 lower-case letters, digits and hyphens, and
             begins with a letter
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]{0,29}$')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Generated from operator/api by `cargo xtask gen crds`.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: connectors.klamm.dev
+spec:
+  group: klamm.dev
+  names:
+    categories:
+    - klamm
+    kind: Connector
+    plural: connectors
+    shortNames:
+    - kco
+    singular: connector
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: Cluster
+      type: string
+    - jsonPath: .status.state
+      name: State
+      type: string
+    - jsonPath: .status.runningTasks
+      name: Tasks
+      type: string
+    - description: True if the connector and all its tasks match the spec
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A connector of Kafka Connect on the workers of a Cluster.
+        properties:
+          spec:
+            description: Desired state of the connector.
+            properties:
+              access:
+                description: >-
+                  Permissions that the connector needs, in addition to those for the topics in
+                  its settings.
+                items:
+                  description: Permissions of a producer or a consumer. A name that ends with `*` is a prefix.
+                  properties:
+                    consume:
+                      description: Topic from which the user may consume. A trailing `*` makes it a prefix.
+                      maxLength: 250
+                      minLength: 1
+                      nullable: true
+                      pattern: ^[a-zA-Z0-9._-]*[*]?$
+                      type: string
+                    group:
+                      description: Consumer group that the consumer may use. A trailing `*` makes it a prefix.
+                      maxLength: 512
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    produce:
+                      description: Topic to which the user may produce. A trailing `*` makes it a prefix.
+                      maxLength: 250
+                      minLength: 1
+                      nullable: true
+                      pattern: ^[a-zA-Z0-9._-]*[*]?$
+                      type: string
+                    transactionalId:
+                      description: Transactional id that the producer may use. A trailing `*` makes it a prefix.
+                      maxLength: 512
+                      minLength: 1
+                      nullable: true
+                      type: string
+                  type: object
+                  x-kubernetes-validations:
+                  - message: an entry needs produce or consume
+                    rule: has(self.produce) || has(self.consume)
+                maxItems: 100
+                nullable: true
+                type: array
+              class:
+                description: Java class of the connector, or its short name, for example FileStreamSink.
+                maxLength: 512
+                minLength: 1
+                type: string
+              clusterRef:
+                description: Cluster whose workers run the connector. It cannot be changed.
+                properties:
+                  name:
+                    description: Name of the Cluster.
+                    maxLength: 30
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: "clusterRef never changes: create another Connector for another Cluster"
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
+              config:
+                description: Settings of the connector, by their names in Kafka Connect.
+                maxProperties: 512
+                nullable: true
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              offsets:
+                description: Request to read or change the offsets.
+                nullable: true
+                properties:
+                  action:
+                    description: Action of the request.
+                    enum:
+                    - Read
+                    - Reset
+                    - Set
+                    type: string
+                  id:
+                    description: Any text. The operator carries out a request once; a new id repeats it.
+                    maxLength: 253
+                    nullable: true
+                    type: string
+                  values:
+                    description: New offsets for the action Set, in the format of `status.offsets.values`.
+                    items:
+                      description: Position of a connector in a partition of its source.
+                      properties:
+                        offset:
+                          description: "Offset, as the connector defines it. For a sink: kafka_offset. Without it, the action Set deletes the offset of the partition."
+                          maxProperties: 512
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        partition:
+                          description: "Partition, as the connector defines it. For a sink: kafka_topic and kafka_partition."
+                          maxProperties: 512
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                      required:
+                      - partition
+                      type: object
+                    maxItems: 1000
+                    minItems: 1
+                    nullable: true
+                    type: array
+                required:
+                - action
+                type: object
+                x-kubernetes-validations:
+                - message: the action Set needs values, and the others have none
+                  rule: has(self.values) == (self.action == 'Set')
+              restart:
+                description: Automatic restarts after failures.
+                nullable: true
+                properties:
+                  maxAttempts:
+                    description: "Maximum number of consecutive restarts. The pause between two of them doubles from 10 seconds to 10 minutes. Default: 7."
+                    format: int32
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                type: object
+              secretConfig:
+                description: >-
+                  Settings whose values are in Secrets. Kafka stores only references to them. A
+                  new value restarts the connector.
+                items:
+                  description: A setting whose value is in a Secret.
+                  properties:
+                    key:
+                      description: Name of the setting, for example database.password.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    secretKeyRef:
+                      description: Source of the value.
+                      properties:
+                        key:
+                          description: >-
+                            Key of the value, which is text of at most 64 KiB. A line break at its end is
+                            ignored.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        name:
+                          description: Name of the Secret.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - key
+                      - name
+                      type: object
+                  required:
+                  - key
+                  - secretKeyRef
+                  type: object
+                maxItems: 64
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - key
+                x-kubernetes-list-type: map
+              state:
+                description: "Desired state of a connector. A paused connector keeps its tasks, and a stopped one has none. Default: Running."
+                enum:
+                - Running
+                - Paused
+                - Stopped
+                nullable: true
+                type: string
+              tasksMax:
+                description: "Maximum number of tasks. Default: 1."
+                format: int32
+                maximum: 500.0
+                minimum: 1.0
+                nullable: true
+                type: integer
+            required:
+            - class
+            - clusterRef
+            type: object
+          status:
+            description: Observed state of the connector.
+            nullable: true
+            properties:
+              conditions:
+                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and Warning."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 32
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: "`metadata.generation` of the spec that this status describes."
+                format: int64
+                nullable: true
+                type: integer
+              observedRestart:
+                description: Last value of the annotation klamm.dev/restart that the operator has handled.
+                nullable: true
+                type: string
+              offsets:
+                description: Result of `spec.offsets`.
+                nullable: true
+                properties:
+                  omitted:
+                    description: Number of further partitions. `values` has at most 1000.
+                    format: int32
+                    nullable: true
+                    type: integer
+                  requestHash:
+                    description: Hash of the request.
+                    type: string
+                  time:
+                    description: Time at which the operator has carried out the request.
+                    format: date-time
+                    type: string
+                  values:
+                    description: Offsets after the request.
+                    items:
+                      description: Position of a connector in a partition of its source.
+                      properties:
+                        offset:
+                          description: "Offset, as the connector defines it. For a sink: kafka_offset. Without it, the action Set deletes the offset of the partition."
+                          maxProperties: 512
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        partition:
+                          description: "Partition, as the connector defines it. For a sink: kafka_topic and kafka_partition."
+                          maxProperties: 512
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                      required:
+                      - partition
+                      type: object
+                    type: array
+                required:
+                - requestHash
+                - time
+                - values
+                type: object
+              restarts:
+                description: >-
+                  Automatic restarts. A changed spec and 10 minutes without a failure remove the
+                  field.
+                nullable: true
+                properties:
+                  attempts:
+                    description: Number of restarts.
+                    format: int32
+                    type: integer
+                  lastTime:
+                    description: Time of the last restart.
+                    format: date-time
+                    type: string
+                required:
+                - attempts
+                - lastTime
+                type: object
+              runningTasks:
+                description: Tasks that run, for example 2/3.
+                nullable: true
+                type: string
+              state:
+                description: State of a connector or task. Unassigned means that no ready worker has it.
+                enum:
+                - Unassigned
+                - Running
+                - Paused
+                - Stopped
+                - Failed
+                - Restarting
+                nullable: true
+                type: string
+              tasks:
+                description: State of each task.
+                items:
+                  description: State of a task.
+                  properties:
+                    id:
+                      description: Number of the task.
+                      format: int32
+                      type: integer
+                    state:
+                      description: State of the task.
+                      enum:
+                      - Unassigned
+                      - Running
+                      - Paused
+                      - Stopped
+                      - Failed
+                      - Restarting
+                      type: string
+                    trace:
+                      description: First lines and causes of the exception of a failed task.
+                      nullable: true
+                      type: string
+                    worker:
+                      description: Name of the worker's pod.
+                      nullable: true
+                      type: string
+                  required:
+                  - id
+                  - state
+                  type: object
+                nullable: true
+                type: array
+            type: object
+        required:
+        - spec
+        title: Connector
+        type: object
+    selectableFields:
+    - jsonPath: .spec.clusterRef.name
     served: true
     storage: true
     subresources:

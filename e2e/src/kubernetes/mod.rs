@@ -23,5 +23,6 @@ pub(crate) mod process;
 mod tools;
 
 pub use machine::Machine;
+pub use network::CONTROL_PLANE;
 pub use node::Node;
 pub use tools::Tools;

@@ -2,7 +2,7 @@
 
 #![allow(clippy::duplicated_attributes)] // printer columns repeat attribute names
 
-use crate::{ClusterStatus, Config, Listener, Pool};
+use crate::{ClusterStatus, Config, Connect, Listener, Pool};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -55,6 +55,11 @@ use serde::{Deserialize, Serialize};
         .message("a Cluster's name has at most 30 lower-case letters, digits and hyphens, and begins with a letter")
 )]
 #[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("!has(self.connect) || !has(self.pools) || self.pools.all(pool, pool.name != 'connect')")
+    .message("the workers of spec.connect need the name of the pool connect"))]
+#[x_kube(validation = Rule::new(
+    "!has(self.connect) || !has(self.listeners) || self.listeners.all(one, one.name != 'connect' || !has(one.type) || one.type == 'internal')")
+    .message("the workers of spec.connect need the name of the external listener connect"))]
 pub struct ClusterSpec {
     /// Klamm version of the brokers. A change restarts the brokers one at a time. Removing the field reverts an upgrade that is not
     /// finished. Default: the version of the operator that created the Cluster. A newer operator does not change it,
@@ -98,6 +103,9 @@ pub struct ClusterSpec {
     /// Distribution of partitions over brokers. Not supported yet: partitions are not moved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub balance: Option<Balance>,
+    /// Workers of Kafka Connect, which run the Connectors of this Cluster. Removing the field deletes the offsets of all source connectors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connect: Option<Connect>,
     /// Export of metrics, in addition to the /metrics endpoint of each broker. Not supported yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metrics: Option<Metrics>,

@@ -8,6 +8,8 @@
 
 mod cluster;
 mod config;
+mod connect;
+mod connector;
 mod listener;
 mod permissions;
 mod pool;
@@ -19,6 +21,8 @@ mod user;
 
 pub use cluster::*;
 pub use config::*;
+pub use connect::*;
+pub use connector::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 pub use listener::*;
 pub use permissions::*;
@@ -41,7 +45,8 @@ pub const GROUP: &str = "klamm.dev";
 pub mod annotation {
     /// The value `"true"` stops the operator from changing anything for this object.
     pub const PAUSE: &str = "klamm.dev/pause";
-    /// A new value restarts all brokers of the Cluster, one at a time. On a broker's pod, it restarts that broker.
+    /// A new value restarts all brokers of the Cluster, one at a time. On a broker's pod, it restarts that broker. On a
+    /// Connector, it restarts the connector and its tasks.
     pub const RESTART: &str = "klamm.dev/restart";
     /// Id of a Cluster whose data may be discarded after a lost quorum. Not supported yet.
     pub const ACCEPT_DATA_LOSS: &str = "klamm.dev/accept-data-loss";
@@ -58,7 +63,7 @@ pub mod annotation {
 /// Returns the CustomResourceDefinitions of all kinds.
 #[must_use]
 pub fn definitions() -> Vec<CustomResourceDefinition> {
-    let mut definitions = vec![Cluster::crd(), Topic::crd(), User::crd()];
+    let mut definitions = vec![Cluster::crd(), Topic::crd(), User::crd(), Connector::crd()];
     let versions = definitions.iter_mut().flat_map(|definition| &mut definition.spec.versions);
     for schema in versions.filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut()) {
         describe_unsupported(schema, false);

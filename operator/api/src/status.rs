@@ -1,6 +1,6 @@
 //! The status of a Cluster.
 
-use crate::{AuthenticationType, Condition, ListenerType};
+use crate::{AuthenticationType, Condition, ConnectStatus, ListenerType};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -41,6 +41,9 @@ pub struct ClusterStatus {
     /// Values for the columns of `kubectl get`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<ClusterSummary>,
+    /// State of the workers of `spec.connect`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connect: Option<ConnectStatus>,
 }
 
 /// Values for the columns of `kubectl get`, which cannot compute them.

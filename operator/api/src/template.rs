@@ -31,7 +31,7 @@ impl JsonSchema for Template {
 fn metadata() -> Value {
     let labels = "Labels of the pods, except those that begin with klamm.dev/ and app.kubernetes.io/.";
     object(
-        "Metadata of the brokers' pods.",
+        "Metadata of the pods.",
         &[("labels", texts(labels)), ("annotations", texts("Annotations of the pods."))],
     )
 }
@@ -39,10 +39,10 @@ fn metadata() -> Value {
 fn spec() -> Value {
     let secret = object("", &[("name", text("Name of the Secret."))]);
     object(
-        "Scheduling of the brokers' pods. A value of null removes the operator's own value.",
+        "Scheduling of the pods. A value of null removes the operator's own value.",
         &[
             ("affinity", affinity()),
-            ("imagePullSecrets", list("Secrets with which the nodes pull the broker's image.", secret)),
+            ("imagePullSecrets", list("Secrets with which the nodes pull the images.", secret)),
             ("nodeSelector", texts("Labels that a node must have.")),
             ("preemptionPolicy", text("Whether the pods may replace others: PreemptLowerPriority or Never.")),
             ("priorityClassName", text("PriorityClass of the pods.")),

@@ -2,7 +2,7 @@
 
 use crate::cache::Cache;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
-use klamm_operator_api::{Cluster, Topic, User};
+use klamm_operator_api::{Cluster, Connector, Topic, User};
 use klamm_plan::Kind;
 use kube::{
     ResourceExt,
@@ -18,6 +18,7 @@ pub(crate) struct Caches {
     pub(crate) clusters: Cache<Cluster>,
     pub(crate) topics: Cache<Topic>,
     pub(crate) users: Cache<User>,
+    pub(crate) connectors: Cache<Connector>,
     pub(crate) pods: Cache<Pod>,
     pub(crate) claims: Cache<PersistentVolumeClaim>,
     /// Only the metadata of Secrets is watched, so that the operator does not receive the keys of others.
@@ -44,6 +45,7 @@ impl Default for Caches {
             clusters: Cache::new((), false),
             topics: Cache::new((), false),
             users: Cache::new((), true),
+            connectors: Cache::new((), true),
             pods: Cache::new((), false),
             claims: Cache::new((), false),
             secrets: Cache::new((), false),
@@ -73,6 +75,7 @@ impl Caches {
         self.clusters.loaded().await;
         self.topics.loaded().await;
         self.users.loaded().await;
+        self.connectors.loaded().await;
         self.pods.loaded().await;
         self.claims.loaded().await;
         self.secrets.loaded().await;

@@ -7,6 +7,7 @@ mod broker_admin;
 mod cache;
 mod caches;
 mod certificates;
+mod connect;
 mod context;
 mod control;
 mod error;

@@ -15,6 +15,8 @@ pub(crate) const OWNER: &str = "klamm-operator/owner";
 pub(crate) const TOPIC: &str = "klamm-operator/topic";
 /// Field manager of the Secrets of Users, and of the owners of Kafka users.
 pub(crate) const USER: &str = "klamm-operator/user";
+/// Field manager of `status.connect`, and of the Topics, the User and the Secret of Connect's workers.
+pub(crate) const CONNECT: &str = "klamm-operator/connect";
 pub(crate) const LEASE: &str = "klamm-operator/lease";
 
 /// Parameters for creating and replacing objects.

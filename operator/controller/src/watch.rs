@@ -1,5 +1,7 @@
 //! Watches of Kubernetes objects. They fill the caches, and a change triggers the reconciliation of the Cluster or Topic that it concerns.
 
+mod connect;
+
 use crate::{
     cache::Cache,
     caches::{APPLIED, Caches, api_resource},
@@ -12,7 +14,7 @@ use crate::{
 use futures::{
     FutureExt, Stream, StreamExt,
     channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded},
-    future::{BoxFuture, join_all, join4},
+    future::{BoxFuture, join_all, join5},
 };
 use k8s_openapi::api::core::v1::Secret;
 use klamm_operator_api::{Cluster, Topic, User};
@@ -43,6 +45,7 @@ struct Queues {
     clusters: UnboundedSender<ObjectRef<Cluster>>,
     topics: UnboundedSender<ObjectRef<Topic>>,
     orphans: UnboundedSender<Orphan>,
+    connect: connect::Queues,
     /// Clusters whose Users have to be reconciled.
     users: UnboundedSender<Names>,
 }
@@ -52,10 +55,12 @@ pub(crate) async fn namespace(context: Arc<Context>, name: &str, stopping: watch
     let ((clusters, changed_clusters), (topics, changed_topics)) = (unbounded(), unbounded());
     let (orphans, new_orphans) = unbounded();
     let (users, changed_users) = unbounded();
-    let watches = join_all(watches(&context, name, &Queues { clusters, topics, orphans, users }));
+    let (connect, connect_controllers) = connect::controllers(&context, stopping.clone());
+    let watches = join_all(watches(&context, name, &Queues { clusters, topics, orphans, connect, users }));
     let controllers = async {
         context.caches.loaded().await;
-        join4(
+        join5(
+            connect_controllers,
             reconcile_clusters(Arc::clone(&context), changed_clusters, stopping.clone()),
             reconcile_topics(Arc::clone(&context), changed_topics, stopping.clone()),
             topic_owners::delete_orphans(&context, new_orphans, stopping.clone()),
@@ -78,6 +83,11 @@ fn watches<'a>(context: &'a Context, namespace: &'a str, queues: &Queues) -> Vec
     let mut watches = vec![
         follow(&caches.clusters, watcher(api(context, namespace), all()), cluster_changed(caches, queues)),
         follow(&caches.topics, watcher(api(context, namespace), all()), topic_changed(caches, queues)),
+        follow(
+            &caches.connectors,
+            watcher(api(context, namespace), all()),
+            queues.connect.connector_changed(caches),
+        ),
         follow(&caches.pods, watcher(api(context, namespace), labelled()), part_changed(queues)),
         follow(&caches.claims, watcher(api(context, namespace), labelled()), part_changed(queues)),
         follow(
@@ -113,10 +123,11 @@ where
 
 /// Topics and Users wait for their Cluster to become ready, so changes of its status trigger them too.
 fn cluster_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(&Cluster) + use<'a> {
-    let Queues { clusters, topics, users, .. } = queues.clone();
+    let Queues { clusters, topics, users, connect, .. } = queues.clone();
     move |cluster| {
         let _ = clusters.unbounded_send(ObjectRef::from_obj(cluster)); // fails only during the shutdown
         let _ = users.unbounded_send(names(cluster));
+        connect.cluster_changed(caches, &names(cluster));
         let (namespace, name) = (cluster.namespace(), cluster.name_any());
         let is_mine = |topic: &Topic| topic.namespace() == namespace && topic.spec.cluster_ref.name == name;
         for topic in caches.topics.store().state_filter(is_mine) {
@@ -149,10 +160,11 @@ fn trim_secret(secret: &mut PartialObjectMeta<Secret>) {
 
 /// A Secret concerns the Clusters and Users that own it or refer to it.
 fn secret_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(&PartialObjectMeta<Secret>) + use<'a> {
-    let (Queues { clusters, users, .. }, user_changed) = (queues.clone(), user_changed(queues));
+    let (Queues { clusters, users, connect, .. }, user_changed) = (queues.clone(), user_changed(queues));
     move |secret| {
         let (namespace, name) = (&secret.metadata.namespace, secret.name_any());
         caches.forget_outdated_secret(namespace.as_deref().unwrap_or_default(), &name);
+        connect.secret_changed(caches, namespace.as_ref(), &name);
         let owns = |cluster: &Cluster| {
             secret.labels().get(CLUSTER_LABEL) == cluster.metadata.name.as_ref()
                 || secret
@@ -175,12 +187,13 @@ fn secret_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(&PartialOb
 
 /// An object belongs to the Cluster in its label.
 fn part_changed<K: ResourceExt>(queues: &Queues) -> impl Fn(&K) + use<K> {
-    let clusters = queues.clusters.clone();
+    let Queues { clusters, connect, .. } = queues.clone();
     move |object| {
         let (Some(name), Some(namespace)) = (object.labels().get(CLUSTER_LABEL), object.namespace()) else {
             return;
         };
         let _ = clusters.unbounded_send(ObjectRef::new(name).within(&namespace));
+        connect.add_pool(&namespace, name);
     }
 }
 

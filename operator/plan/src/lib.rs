@@ -6,6 +6,8 @@
 
 pub mod cluster;
 mod conditions;
+pub mod connect;
+pub mod connector;
 mod edits;
 mod kafka_settings;
 mod reason;

@@ -3,7 +3,7 @@
 /// Defines the enum, its text and the list of all its variants from one list of names.
 macro_rules! reasons {
     ($($reason:ident),* $(,)?) => {
-        /// Reason of a condition of a custom resource. `docs/operate.md` explains each of them. Users and their alerts rely on the
+        /// Reason of a condition of a custom resource. The manual explains each of them. Users and their alerts rely on the
         /// names: never change one.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Reason {
@@ -54,6 +54,7 @@ reasons! {
     NoQuorumLeader,
     NotEnoughBrokers,
     NotSupportedYet,
+    NoWorkers,
     PartitionsOffline,
     PartitionsShrink,
     Paused,
@@ -65,16 +66,22 @@ reasons! {
     Recovering,
     Refused,
     RequestFailed,
+    RestartsExhausted,
     RollingOut,
     RolloutPaused,
+    SecretUnusable,
     SharedNode,
     Stalled,
     Starting,
+    TaskFailed,
     TwoOperators,
     UnderReplicated,
+    UnknownClass,
+    UnknownSettings,
     UpdatingListeners,
     VolumeClaimDeleted,
     WasReady,
+    WorkerFailed,
 }
 
 impl std::fmt::Display for Reason {
@@ -89,9 +96,10 @@ mod tests {
 
     #[test]
     fn the_manual_explains_every_reason() {
-        let page = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operate.md"));
+        let page =
+            concat!(include_str!("../../../docs/operate.md"), include_str!("../../../docs/connect.md"));
         for reason in Reason::ALL {
-            assert!(page.contains(&format!("| `{reason}` |")), "docs/operate.md lacks the reason {reason}");
+            assert!(page.contains(&format!("| `{reason}` |")), "the manual lacks the reason {reason}");
         }
     }
 }

@@ -17,6 +17,8 @@ pub enum Kind {
     Secret,
     Service,
     StatefulSet,
+    Topic,
+    User,
 }
 
 impl Kind {
@@ -31,6 +33,8 @@ impl Kind {
             Kind::Secret => ("", "v1", "Secret", "secrets"),
             Kind::Service => ("", "v1", "Service", "services"),
             Kind::StatefulSet => ("apps", "v1", "StatefulSet", "statefulsets"),
+            Kind::Topic => ("klamm.dev", "v1alpha1", "Topic", "topics"),
+            Kind::User => ("klamm.dev", "v1alpha1", "User", "users"),
         }
     }
 }

@@ -62,6 +62,7 @@ pub(crate) async fn status(
     cluster: &Cluster,
     status: &ClusterStatus,
 ) -> Result<(), Error> {
+    let status = &ClusterStatus { connect: None, ..status.clone() }; // it has its own field manager
     let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
     let api: Api<Cluster> = Api::namespaced(context.client.clone(), &namespace);
     let patch = json!({

@@ -2,7 +2,7 @@
 
 mod certificates;
 mod cluster;
-mod object;
+pub(crate) mod object;
 mod secret;
 mod status;
 mod steps;
@@ -11,5 +11,5 @@ mod topic;
 pub(crate) use cluster::{cluster, dry_run, failure, status};
 pub(crate) use object::record_operator;
 pub(crate) use secret::write_secret;
-pub(crate) use status::write_status;
+pub(crate) use status::{write_status, write_status_as};
 pub(crate) use topic::{topic, topic_failure};

@@ -21,12 +21,12 @@ use kube::{
 use serde_json::json;
 use tracing::{info, warn};
 
-pub(super) fn api(context: &Context, names: &Names, kind: Kind) -> Api<DynamicObject> {
+pub(crate) fn api(context: &Context, names: &Names, kind: Kind) -> Api<DynamicObject> {
     Api::namespaced_with(context.client.clone(), &names.namespace, &api_resource(kind))
 }
 
 /// Applies an object and removes what others have added to it.
-pub(super) async fn apply(context: &Context, names: &Names, resource: &Resource) -> Result<(), Error> {
+pub(crate) async fn apply(context: &Context, names: &Names, resource: &Resource) -> Result<(), Error> {
     let (kind, name) = (resource.kind, &resource.name);
     let api = api(context, names, kind);
     take_back_fields(context, names, &api, resource).await?;

@@ -21,6 +21,20 @@ pub(crate) async fn write_status<K>(
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned,
 {
+    write_status_as(context, managers::STATUS, cache, object, status).await
+}
+
+/// Replaces the part of the status that belongs to a field manager.
+pub(crate) async fn write_status_as<K>(
+    context: &Context,
+    manager: &str,
+    cache: &Cache<K>,
+    object: &K,
+    status: &impl Serialize,
+) -> Result<(), Error>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned,
+{
     let (kind, name) = (K::kind(&()), object.name_any());
     let api: Api<K> = Api::namespaced(context.client.clone(), &object.namespace().unwrap_or_default());
     let patch = json!({
@@ -29,7 +43,7 @@ where
         "metadata": { "name": name, "uid": object.uid() },
         "status": status,
     });
-    let result = api.patch_status(&name, &managers::applies(managers::STATUS), &Patch::Apply(&patch)).await;
+    let result = api.patch_status(&name, &managers::applies(manager), &Patch::Apply(&patch)).await;
     cache.add(result.during(|| format!("write the status of {kind} {name}"))?);
     Ok(())
 }

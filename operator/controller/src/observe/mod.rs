@@ -7,13 +7,13 @@ mod claims;
 mod cluster;
 mod external_services;
 mod kept_volumes;
-mod objects;
-mod pods;
+pub(crate) mod objects;
+pub(crate) mod pods;
 mod quorum;
 pub(crate) mod secrets;
 mod stateful_sets;
 mod topic;
-mod warnings;
+pub(crate) mod warnings;
 
 pub(crate) use broker::address as broker_address;
 pub(crate) use certificates::{Authorities, AuthoritySecrets, parse_referenced, refers_to_secret};

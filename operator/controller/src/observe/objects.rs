@@ -55,7 +55,7 @@ fn object_seen(metadata: &ObjectMeta, valid: &ValidatedCluster) -> ObservedObjec
 }
 
 /// Returns an object. If it is not in the cache, asks the API server, because objects without the operator's labels are not watched.
-pub(super) async fn find(
+pub(crate) async fn find(
     context: &Context,
     names: &Names,
     kind: Kind,

@@ -68,7 +68,7 @@ fn is(status: &PodStatus, kind: &str) -> bool {
 }
 
 /// Returns the time since which the pod has no node or is not ready.
-fn unready_since(pod: &Pod, status: &PodStatus) -> Option<Time> {
+pub(crate) fn unready_since(pod: &Pod, status: &PodStatus) -> Option<Time> {
     let conditions = status.conditions.as_deref().unwrap_or_default();
     let since = |kind: &str| {
         let found = conditions.iter().find(|one| one.type_ == kind && one.status == "False")?;
@@ -87,7 +87,7 @@ pub(super) fn is_spread(spec: Option<&PodSpec>) -> bool {
     constraints.iter().any(is_strict)
 }
 
-fn unschedulable(status: &PodStatus) -> Option<String> {
+pub(crate) fn unschedulable(status: &PodStatus) -> Option<String> {
     let conditions = status.conditions.as_deref().unwrap_or_default();
     let found = conditions.iter().find(|c| c.type_ == "PodScheduled" && c.status == "False")?;
     Some(found.message.clone().or_else(|| found.reason.clone()).unwrap_or_default())
@@ -95,7 +95,7 @@ fn unschedulable(status: &PodStatus) -> Option<String> {
 
 /// Returns the error of a container that does not run, with the image if it cannot be pulled. The last log line of the broker explains more
 /// than Kubernetes' CrashLoopBackOff.
-fn stopped(container: &ContainerStatus) -> Option<String> {
+pub(crate) fn stopped(container: &ContainerStatus) -> Option<String> {
     let state = container.state.as_ref()?;
     if state.running.is_some() {
         return None;
@@ -116,7 +116,7 @@ fn stopped(container: &ContainerStatus) -> Option<String> {
     Some(if lacks_image { format!("{text} (image {})", container.image) } else { text })
 }
 
-fn exit_message(container: &ContainerStatus) -> Option<String> {
+pub(crate) fn exit_message(container: &ContainerStatus) -> Option<String> {
     let ended = |state: Option<&k8s_openapi::api::core::v1::ContainerState>| state?.terminated.clone();
     let ended = ended(container.state.as_ref()).or_else(|| ended(container.last_state.as_ref()))?;
     let message = ended.message.unwrap_or_default();

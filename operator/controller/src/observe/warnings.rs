@@ -40,7 +40,7 @@ async fn try_read(
         let missing: Vec<BrokerId> =
             pool.brokers.iter().copied().filter(|id| !observed.pods.contains_key(id)).collect();
         if !missing.is_empty() && observed.stateful_sets.contains_key(&set) {
-            let events = events(context, valid, "StatefulSet", &set).await?;
+            let events = events(context, &valid.names.namespace, "StatefulSet", &set).await?;
             let about = |id: &BrokerId| format!("Pod {} in", valid.names.broker(&pool.name, *id));
             let found = missing.iter().filter_map(|id| Some((*id, latest(&events, &about(id))?)));
             observed.warnings.extend(found);
@@ -51,7 +51,7 @@ async fn try_read(
                 Some(claim) if claim.pending => ("PersistentVolumeClaim", valid.names.claim(&pool.name, *id)),
                 _ => ("Pod", valid.names.broker(&pool.name, *id)),
             };
-            let warning = latest(&events(context, valid, kind, &name).await?, "");
+            let warning = latest(&events(context, &valid.names.namespace, kind, &name).await?, "");
             observed.warnings.extend(warning.map(|warning| (*id, warning)));
         }
     }
@@ -68,13 +68,13 @@ fn is_stuck(observed: &Observed, id: BrokerId) -> bool {
     })
 }
 
-async fn events(
+pub(crate) async fn events(
     context: &Context,
-    valid: &ValidatedCluster,
+    namespace: &str,
     kind: &str,
     name: &str,
 ) -> Result<Vec<Event>, Error> {
-    let events: Api<Event> = Api::namespaced(context.client.clone(), &valid.names.namespace);
+    let events: Api<Event> = Api::namespaced(context.client.clone(), namespace);
     // The claim of a provisioner that tries again has other Events after each warning.
     let kinds = if kind == "PersistentVolumeClaim" { "type=Warning," } else { "" };
     let fields = format!("{kinds}involvedObject.kind={kind},involvedObject.name={name}");
@@ -83,7 +83,7 @@ async fn events(
 }
 
 /// Returns the latest Event that contains `text`, if it is a warning. Otherwise the cause of earlier warnings is gone.
-fn latest(events: &[Event], text: &str) -> Option<Warning> {
+pub(crate) fn latest(events: &[Event], text: &str) -> Option<Warning> {
     let last = |event: &Event| {
         let series = event.series.as_ref().and_then(|series| series.last_observed_time.as_ref());
         let time = series.or(event.event_time.as_ref()).map(|time| Time(time.0));

@@ -15,12 +15,12 @@ use klamm_types::Mono;
 use kube::{ResourceExt, runtime::controller::Action};
 use tracing::warn;
 
-fn key(kind: &'static str, object: &impl ResourceExt) -> Key {
+pub(crate) fn key(kind: &'static str, object: &impl ResourceExt) -> Key {
     (kind, object.namespace().unwrap_or_default(), object.name_any())
 }
 
 /// Records the outcome of a reconciliation in the metrics and the retries.
-fn record(context: &Context, key: &Key, started: Mono, outcome: &Result<Action, Error>) {
+pub(crate) fn record(context: &Context, key: &Key, started: Mono, outcome: &Result<Action, Error>) {
     let duration = context.now().since(started);
     context.metrics.reconciled(key.0, outcome.is_ok(), duration);
     if outcome.is_ok() {
@@ -29,7 +29,7 @@ fn record(context: &Context, key: &Key, started: Mono, outcome: &Result<Action, 
 }
 
 /// Logs the error and returns the time of the next attempt.
-fn schedule_retry(context: &Context, key: Key, error: &Error) -> Action {
+pub(crate) fn schedule_retry(context: &Context, key: Key, error: &Error) -> Action {
     let (kind, namespace, name) = key.clone();
     let retry_after = context.retries().failed(key, context.now());
     warn!(kind, namespace, name, %error, ?retry_after, "reconciliation failed");

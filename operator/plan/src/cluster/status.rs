@@ -63,6 +63,7 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         summary: Some(summary(brokers.as_deref(), refusal, progress)),
         brokers,
         rollout: progress.rollout.clone(),
+        connect: previous.connect,
     };
     (observed.cluster.status.as_ref() != Some(&status)).then_some(status)
 }

@@ -18,9 +18,10 @@ mod template;
 
 pub(super) use limits::{pools_or_default, unsupported_annotations};
 pub use listeners::ValidatedListener;
+pub(crate) use resources::check as check_resources;
 pub(super) use served::{Served, serve};
 pub(super) use size::same_size;
-pub(crate) use template::merge;
+pub(crate) use template::{check as check_template, merge};
 
 /// Desired state of a Cluster.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,6 +6,8 @@ mod addresses;
 mod authority;
 mod certificates;
 mod changes;
+mod connect;
+mod connector;
 mod disks;
 mod edits;
 mod fake;

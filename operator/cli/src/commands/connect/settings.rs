@@ -3,6 +3,7 @@
 
 use crate::local::write_secret;
 use anyhow::{Context, anyhow};
+use klamm_plan::connect::properties;
 use klamm_server::parse_properties;
 use klamm_types::decode_text;
 use std::{
@@ -23,35 +24,11 @@ pub fn copy_connector(file: &Path, index: usize, folder: &Path) -> anyhow::Resul
     let is_json = file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
     let (extension, text) = match is_json {
         true => ("json", decode_text(&content(file)?).with_context(|| file.display().to_string())?),
-        false => ("properties", write(&read(file)?)),
+        false => ("properties", properties(&read(file)?)),
     };
     let copy = folder.join(format!("connector-{index}.{extension}"));
     write_secret(&copy, &text)?;
     Ok(copy)
-}
-
-/// Formats settings for `java.util.Properties`.
-pub fn write(settings: &BTreeMap<String, String>) -> String {
-    settings.iter().map(|(name, value)| format!("{}={}\n", escape(name), escape(value))).collect()
-}
-
-fn escape(text: &str) -> String {
-    let mut escaped = String::new();
-    for letter in text.chars() {
-        match letter {
-            '\n' => escaped.push_str("\\n"),
-            '\r' => escaped.push_str("\\r"),
-            '\t' => escaped.push_str("\\t"),
-            ' ' | ':' | '=' | '#' | '!' | '\\' => escaped.extend(['\\', letter]),
-            '!'..='~' => escaped.push(letter),
-            _ => {
-                for unit in letter.encode_utf16(&mut [0; 2]) {
-                    escaped.push_str(&format!("\\u{unit:04x}"));
-                }
-            }
-        }
-    }
-    escaped
 }
 
 #[cfg(test)]
@@ -62,7 +39,7 @@ mod tests {
     fn written_settings_are_read_unchanged() {
         let check = |name: &str, value: &str| {
             let settings = BTreeMap::from([(name.to_owned(), value.to_owned())]);
-            let text = write(&settings);
+            let text = properties(&settings);
             assert!(text.is_ascii());
             assert_eq!(parse_properties(text.as_bytes()), Ok(settings), "{text}");
         };

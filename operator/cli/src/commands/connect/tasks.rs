@@ -90,11 +90,8 @@ fn rows_of(name: &str, status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
     own.into_iter().chain(tasks.iter().map(row)).collect()
 }
 
-/// Returns the cause of a failure: the last `Caused by` of the trace, or else its first line.
 fn cause(state: &Value) -> &str {
-    let trace = state["trace"].as_str().unwrap_or_default();
-    let mut causes = trace.lines().filter_map(|line| line.strip_prefix("Caused by: "));
-    causes.next_back().or_else(|| trace.lines().next()).unwrap_or_default()
+    klamm_plan::connector::root_cause(state["trace"].as_str().unwrap_or_default())
 }
 
 #[cfg(test)]

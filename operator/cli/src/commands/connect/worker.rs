@@ -48,7 +48,7 @@ pub async fn run(file: &Path, connectors: &[PathBuf]) -> anyhow::Result<()> {
     let jars = jars::find(&cache).await?;
     let folder = WorkerFolder::create(&cache, &url)?;
     let mut arguments = vec![folder.path.join("worker.properties")];
-    write_secret(&arguments[0], &settings::write(&worker))?;
+    write_secret(&arguments[0], &klamm_plan::connect::properties(&worker))?;
     for (index, connector) in connectors.iter().enumerate() {
         arguments.push(settings::copy_connector(connector, index, &folder.path)?);
     }

@@ -49,6 +49,9 @@ impl Manifest {
             }
         }
         let cluster: Cluster = cluster.ok_or_else(|| anyhow!("the file has no Cluster"))?;
+        if cluster.spec.connect.is_some() {
+            crate::output::progress("spec.connect has no effect here; `klamm connect` starts a worker");
+        }
         let own = cluster.metadata.name.as_deref().unwrap_or_default();
         if let Some(other) = topics.iter().find(|topic| topic.spec.cluster_ref.name != own) {
             let (name, of) = (klamm_plan::topic::kafka_name(other), &other.spec.cluster_ref.name);

@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Returns the resources with all amounts as text. Kubernetes checks the text.
-pub(super) fn check(field: &str, resources: Option<&Resources>) -> Result<ResourceRequirements, Refusal> {
+pub(crate) fn check(field: &str, resources: Option<&Resources>) -> Result<ResourceRequirements, Refusal> {
     let Some(resources) = resources else { return Ok(default()) };
     let amounts = |name: &str, amounts: Option<&Amounts>| {
         amounts.map(|amounts| quantities(&format!("{field}.resources.{name}"), amounts)).transpose()

@@ -18,7 +18,7 @@ const SPEC: &[&str] = &[
 
 /// Returns the template if it only contains `metadata.labels`, `metadata.annotations` and the fields of [`SPEC`]. The CRD has no schema
 /// for the template, so the types of the maps are checked here.
-pub(super) fn check(field: &str, template: Option<&Value>) -> Result<Value, Refusal> {
+pub(crate) fn check(field: &str, template: Option<&Value>) -> Result<Value, Refusal> {
     let Some(template) = template else { return Ok(json!({})) };
     check_keys(&format!("{field}.template"), template, &["metadata", "spec"])?;
     if let Some(metadata) = template.get("metadata") {

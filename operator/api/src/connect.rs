@@ -1,0 +1,97 @@
+//! The workers of Kafka Connect that belong to a Cluster.
+
+use crate::{Condition, Config, Resources, Template};
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+/// A pool of distributed workers of Kafka Connect.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Connect {
+    /// Number of workers. 0 stops all connectors and keeps their offsets. Default: 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 100))]
+    pub replicas: Option<i32>,
+    /// Container image of the workers. Default: klamm-connect with the version of the brokers, from the operator's registry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
+    pub image: Option<String>,
+    /// Name of the listener that the workers use. Default: an internal one, with authentication and TLS if there is such a listener.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 11))]
+    pub listener: Option<String>,
+    /// Connectors, converters and transformations, in addition to those of Apache Kafka.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub plugins: Option<Vec<Plugin>>,
+    /// Folders with files that connectors read or write.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub volumes: Option<Vec<WorkerVolume>>,
+    /// CPU and memory of each worker. Java's heap gets 60 % of the memory limit. Default: those of a broker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resources: Option<Resources>,
+    /// Labels, annotations and scheduling of the workers' pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub template: Option<Template>,
+    /// Worker settings, by their Kafka names. The default converters write JSON without schemas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub config: Option<Config>,
+}
+
+/// The jars of a plug-in.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("has(self.image) != has(self.claimName)").message("a plug-in needs either image or claimName"))]
+pub struct Plugin {
+    /// Name of the plug-in: lower-case letters, digits and hyphens.
+    #[schemars(length(max = 56), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// OCI image that contains the jars. The nodes must have image volumes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    pub image: Option<String>,
+    /// PersistentVolumeClaim that contains the jars. All workers mount it read-only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub claim_name: Option<String>,
+    /// Folder of the jars in the image or the claim. Default: the root folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    pub path: Option<String>,
+}
+
+/// A folder of all workers.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("has(self.claimName) != has(self.secretName)").message("a volume needs either claimName or secretName"))]
+pub struct WorkerVolume {
+    /// Name of the folder in /mnt: lower-case letters, digits and hyphens.
+    #[schemars(length(max = 56), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// PersistentVolumeClaim that all workers mount.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub claim_name: Option<String>,
+    /// Secret whose keys become files, for example a trust store.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: Option<String>,
+}
+
+/// Observed state of the workers.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ConnectStatus {
+    /// Conditions of the workers: Ready, Reconciling and Stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    pub conditions: Option<Vec<Condition>>,
+    /// Number of workers that are ready.
+    pub ready_replicas: i32,
+    /// Address of the workers' REST API.
+    pub url: String,
+}

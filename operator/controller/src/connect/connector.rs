@@ -1,0 +1,60 @@
+//! Reconciles a Connector.
+
+use super::{
+    NOT_IN_CHARGE, cluster_of, read_secrets, responses,
+    rest::{Rest, RestError, path},
+    steps, workers,
+};
+use crate::{apply, context::Context, error::Error, observe};
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use klamm_operator_api::Connector;
+use klamm_plan::{
+    cluster::is_labelled,
+    connect::PoolNames,
+    connector::{Instance, Observed, Outcome, next_step, report},
+};
+use kube::{ResourceExt, runtime::controller::Action};
+use serde_json::Value;
+use std::{sync::Arc, time::Duration};
+use tracing::info;
+
+pub(crate) async fn reconcile(connector: Arc<Connector>, context: Arc<Context>) -> Result<Action, Error> {
+    let names = PoolNames(cluster_of(&connector));
+    if !observe::is_in_charge(&context, &names.0) {
+        return Ok(Action::requeue(NOT_IN_CHARGE));
+    }
+    let observed = read(&context, &names, &connector).await?;
+    let mut outcome = None;
+    if let Some(step) = next_step(&observed) {
+        outcome = Some(steps::carry_out(&observed, &step).await);
+    }
+    let report = report(&observed, outcome.as_ref());
+    if connector.status.as_ref() != Some(&report.status) {
+        apply::write_status(&context, &context.caches.connectors, &connector, &report.status).await?;
+        let state = report.status.conditions.iter().flatten().next().map(|ready| &ready.message);
+        info!(namespace = names.0.namespace, connector = connector.name_any(), state, "wrote the status");
+    }
+    if matches!(outcome, Some(Outcome::SecretsPending)) {
+        workers::refresh_volumes(&context, &names, &observed.workers).await?;
+    }
+    Ok(Action::requeue(Duration::from_millis(report.requeue_millis)))
+}
+
+async fn read(context: &Context, names: &PoolNames, connector: &Connector) -> Result<Observed, Error> {
+    let (caches, namespace, workers) = (&context.caches, &names.0.namespace, workers::of(context, names));
+    Ok(Observed {
+        instance: instance(&Rest::new(&workers), &connector.name_any()).await.map_err(|error| error.message),
+        secrets: read_secrets(context, names, std::slice::from_ref(connector)).await?,
+        cluster: caches.clusters.get(namespace, &names.0.cluster),
+        user: caches.users.get(namespace, &names.pool()).filter(|user| is_labelled(&user.metadata, &names.0)),
+        connector: connector.clone(),
+        now: Time(Timestamp::now()),
+        workers,
+    })
+}
+
+async fn instance(rest: &Rest, name: &str) -> Result<Option<Instance>, RestError> {
+    let Some(info) = rest.get_optional(&path("connectors", name, "")).await? else { return Ok(None) };
+    let status: Option<Value> = rest.get_optional(&path("connectors", name, "/status")).await?;
+    Ok(Some(responses::instance(&info, &status.unwrap_or_default())))
+}

@@ -1,0 +1,113 @@
+//! Reconciles the pool of a Cluster.
+
+use super::{
+    NOT_IN_CHARGE, connectors_of, objects, read_secrets, responses,
+    rest::{Rest, path},
+    workers,
+};
+use crate::{
+    apply,
+    context::Context,
+    error::{During, Error},
+    managers, observe, reconcile,
+};
+use hyper::Method;
+use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use klamm_operator_api::{Cluster, ClusterStatus, ConnectStatus, annotation};
+use klamm_plan::{
+    cluster::Names,
+    connect::{Observed, Plan, PoolNames, Step, plan},
+};
+use kube::{Api, runtime::controller::Action};
+use serde_json::Value;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tracing::{info, warn};
+
+/// Name of this reconciler in logs and metrics.
+pub(crate) const KIND: &str = "ConnectPool";
+
+pub(crate) async fn reconcile(cluster: Arc<Cluster>, context: Arc<Context>) -> Result<Action, Error> {
+    let names = PoolNames::of(&cluster);
+    if cluster.metadata.deletion_timestamp.is_some() || annotation::is_paused(&*cluster) {
+        return Ok(Action::await_change());
+    }
+    if !observe::is_in_charge(&context, &names.0) {
+        return Ok(Action::requeue(NOT_IN_CHARGE));
+    }
+    let mut observed = read(&context, &names, &cluster).await?;
+    let changes = plan(&observed);
+    if let Err(error) = carry_out(&context, &names.0, &observed, &changes).await {
+        let is_lasting = context.retries().is_lasting(&reconcile::key(KIND, &*cluster));
+        observed.failed = error.refusal().or_else(|| error.lasting().filter(|_| is_lasting));
+        if observed.failed.is_some() {
+            write_status(&context, &cluster, plan(&observed).status).await?;
+        }
+        return Err(error);
+    }
+    write_status(&context, &cluster, changes.status).await?;
+    Ok(changes.requeue_millis.map(Duration::from_millis).map_or_else(Action::await_change, Action::requeue))
+}
+
+async fn read(context: &Context, names: &PoolNames, cluster: &Cluster) -> Result<Observed, Error> {
+    // The Connectors are read after the workers' list, so that a new connector is never taken for an unwanted one.
+    let running = Rest::new(&workers::of(context, names))
+        .get::<BTreeMap<String, Value>>("/connectors?expand=info")
+        .await
+        .ok();
+    let settings =
+        |(name, connector): (String, Value)| (name, responses::settings(&connector["info"]["config"]));
+    let is_complete = context.caches.connectors.is_complete();
+    let connectors: Vec<_> =
+        connectors_of(&context.caches, &names.0).into_iter().map(Arc::unwrap_or_clone).collect();
+    let workers = workers::of(context, names);
+    Ok(Observed {
+        cluster: cluster.clone(),
+        defaults: context.defaults.clone(),
+        now: Time(Timestamp::now()),
+        objects: objects::read(context, names, cluster.spec.connect.is_some()).await?,
+        warning: workers::warning(context, names, &workers).await,
+        secrets: read_secrets(context, names, &connectors).await?,
+        connectors: is_complete.then_some(connectors),
+        running: running.map(|all| all.into_iter().map(settings).collect()),
+        failed: None,
+        workers,
+    })
+}
+
+async fn carry_out(context: &Context, names: &Names, observed: &Observed, plan: &Plan) -> Result<(), Error> {
+    for step in &plan.steps {
+        info!(namespace = names.namespace, cluster = names.cluster, ?step, "carrying out a step");
+        match step {
+            Step::DeleteObject { kind, name, uid } => {
+                let api = apply::object::api(context, names, *kind);
+                objects::delete(api, name, uid).await.during(|| format!("delete {kind:?} {name}"))?;
+            }
+            Step::DeletePod { name, uid } => {
+                let api = Api::<Pod>::namespaced(context.client.clone(), &names.namespace);
+                objects::delete(api, name, uid).await.during(|| format!("delete pod {name}"))?;
+            }
+            Step::DeleteConnector(name) => {
+                let (rest, path) = (Rest::new(&observed.workers), path("connectors", name, ""));
+                if let Err(error) = rest.send(Method::DELETE, &path, Value::Null).await {
+                    warn!(namespace = names.namespace, connector = name, status = ?error.status, "cannot delete the connector yet");
+                }
+            }
+        }
+    }
+    for resource in &plan.apply {
+        objects::apply(context, names, resource).await?;
+    }
+    Ok(())
+}
+
+async fn write_status(
+    context: &Context,
+    cluster: &Cluster,
+    connect: Option<ConnectStatus>,
+) -> Result<(), Error> {
+    if cluster.status.as_ref().and_then(|status| status.connect.as_ref()) == connect.as_ref() {
+        return Ok(());
+    }
+    let status = ClusterStatus { connect, ..ClusterStatus::default() };
+    apply::write_status_as(context, managers::CONNECT, &context.caches.clusters, cluster, &status).await
+}

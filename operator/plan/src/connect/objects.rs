@@ -1,0 +1,103 @@
+//! The Kubernetes objects of a pool.
+
+use super::{
+    Observed, Settings,
+    names::{METRICS_PORT, REST_PORT},
+    permissions, pod_template, secrets, settings,
+    validated::ValidatedPool,
+};
+use crate::{Kind, Refusal, Resource, hash};
+use serde_json::{Value, json};
+
+/// Partitions of the topics for settings, offsets and states. Connect requires one for the settings.
+const PARTITIONS: [i32; 3] = [1, 5, 1];
+/// Time for a new worker to take over tasks before the next one is replaced.
+const SETTLE_SECONDS: i32 = 5;
+
+/// Returns the objects that must exist before a worker starts.
+pub(super) fn prerequisites(pool: &ValidatedPool<'_>, observed: &Observed) -> Result<Vec<Resource>, Refusal> {
+    let names = &pool.names;
+    let with_spec = |kind, name, spec: Value| object(pool, observed, kind, name, json!({ "spec": spec }));
+    let cluster = json!({ "name": names.0.cluster });
+    let budget = json!({ "maxUnavailable": 1, "selector": { "matchLabels": names.selector() }, "unhealthyPodEvictionPolicy": "AlwaysAllow" });
+    let port = json!({ "name": "rest", "port": REST_PORT, "protocol": "TCP", "appProtocol": "http" });
+    let mut all = vec![
+        with_spec(Kind::NetworkPolicy, names.pool(), network_policy(pool, observed)),
+        with_spec(Kind::PodDisruptionBudget, names.pool(), budget),
+        with_spec(Kind::Service, names.pool(), json!({ "selector": names.selector(), "ports": [port] })),
+        object(
+            pool,
+            observed,
+            Kind::Secret,
+            names.secrets(),
+            json!({ "data": secrets::data(observed, names) }),
+        ),
+    ];
+    for (name, partitions) in names.topics().into_iter().zip(PARTITIONS) {
+        let spec = json!({ "clusterRef": cluster, "partitions": partitions, "config": { "cleanup.policy": "compact" } });
+        all.push(with_spec(Kind::Topic, name, spec));
+    }
+    if let Some(credentials) = pool.credentials {
+        let spec = json!({
+            "clusterRef": cluster,
+            "authentication": { "type": credentials },
+            "listener": pool.listener.name,
+            "acls": permissions::of_pool(pool, observed)?,
+        });
+        all.push(with_spec(Kind::User, names.pool(), spec));
+    }
+    Ok(all)
+}
+
+/// Returns the ConfigMap and the StatefulSet. A worker reads its settings and credentials once, so a change of them replaces the pods.
+pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Settings) -> [Resource; 2] {
+    let name = pool.names.pool();
+    let worker = settings::properties(&settings::worker(pool, client));
+    let credentials =
+        pool.credentials.map(|_| secrets::salted_hash(&observed.secrets, &name, secrets::CLIENT_FILE));
+    let config_hash = hash(&format!("{worker}{}", credentials.unwrap_or_default()));
+    let files =
+        json!({ "worker.properties": worker, "log4j2.properties": include_str!("log4j2.properties") });
+    let spec = json!({
+        "serviceName": name,
+        "replicas": pool.replicas,
+        "podManagementPolicy": "Parallel",
+        "minReadySeconds": SETTLE_SECONDS,
+        "selector": { "matchLabels": pool.names.selector() },
+        "template": pod_template::build(pool, &observed.defaults.registry, &config_hash),
+    });
+    [
+        object(pool, observed, Kind::ConfigMap, name.clone(), json!({ "data": files })),
+        object(pool, observed, Kind::StatefulSet, name, json!({ "spec": spec })),
+    ]
+}
+
+/// The REST API has no authentication, so only the workers and the operator may reach it.
+fn network_policy(pool: &ValidatedPool<'_>, observed: &Observed) -> Value {
+    let workers = json!({ "matchLabels": pool.names.selector() });
+    let operator = json!({
+        "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": observed.defaults.namespace } },
+        "podSelector": { "matchLabels": { "app.kubernetes.io/name": "klamm-operator" } },
+    });
+    json!({
+        "podSelector": workers,
+        "policyTypes": ["Ingress"],
+        "ingress": [
+            { "ports": [{ "port": METRICS_PORT, "protocol": "TCP" }] },
+            { "ports": [{ "port": REST_PORT, "protocol": "TCP" }], "from": [{ "podSelector": workers }, operator] },
+        ],
+    })
+}
+
+fn object(
+    pool: &ValidatedPool<'_>,
+    observed: &Observed,
+    kind: Kind,
+    name: String,
+    mut manifest: Value,
+) -> Resource {
+    let cluster = &observed.cluster.metadata;
+    let owner = json!({ "apiVersion": "klamm.dev/v1alpha1", "kind": "Cluster", "name": cluster.name, "uid": cluster.uid, "controller": true });
+    manifest["metadata"] = json!({ "name": name, "namespace": cluster.namespace, "labels": pool.names.labels(), "ownerReferences": [owner] });
+    Resource::new(kind, name, manifest)
+}

@@ -1,0 +1,101 @@
+//! The input of a pool's plan.
+
+use super::{PoolNames, Secrets, names::COMPONENT_LABEL};
+use crate::{
+    Kind, Refusal, Resource,
+    cluster::{Defaults, Ownership, names, ownership},
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use klamm_operator_api::{Cluster, Connector};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// Settings of a worker, a client or a connector.
+pub type Settings = BTreeMap<String, String>;
+
+pub struct Observed {
+    pub cluster: Cluster,
+    pub defaults: Defaults,
+    pub now: Time,
+    /// Existing objects with names that the pool uses.
+    pub objects: BTreeMap<(Kind, String), ObservedObject>,
+    pub workers: Vec<Worker>,
+    /// Kubernetes' warning about a pod that it does not create or start.
+    pub warning: Option<String>,
+    /// Connectors of the Cluster. `None` if the operator cannot list them.
+    pub connectors: Option<Vec<Connector>>,
+    /// Settings of the workers' connectors. `None` if no worker answers.
+    pub running: Option<BTreeMap<String, Settings>>,
+    pub secrets: Secrets,
+    /// Error of this reconciliation that needs a person.
+    pub failed: Option<Refusal>,
+}
+
+pub struct ObservedObject {
+    pub metadata: ObjectMeta,
+    /// The other top-level fields.
+    pub content: Value,
+    /// True if the object has changed since the operator applied it.
+    pub edited: bool,
+}
+
+/// The pod of a worker.
+#[derive(Clone, Debug, Default)]
+pub struct Worker {
+    pub name: String,
+    pub uid: String,
+    /// Address of the REST API of a ready worker. It is also the worker's id.
+    pub address: Option<std::net::SocketAddr>,
+    pub revision: String,
+    pub terminating: bool,
+    /// True until the container has started.
+    pub pending: bool,
+    pub unready_seconds: i64,
+    /// Reason why the container does not run, or why it has ended last.
+    pub trouble: Option<String>,
+}
+
+impl Observed {
+    pub(super) fn object(&self, kind: Kind, name: &str) -> Option<&ObservedObject> {
+        self.objects.get(&(kind, name.to_owned()))
+    }
+
+    /// The objects of a broker pool named `connect` have the same names and the same owner.
+    pub(super) fn owns(&self, object: &ObservedObject) -> bool {
+        let uid = self.cluster.metadata.uid.as_deref().unwrap_or_default();
+        let component = object.metadata.labels.as_ref().and_then(|labels| labels.get(COMPONENT_LABEL));
+        ownership(&object.metadata, &names(&self.cluster), uid) != Ownership::Foreign
+            && component.map_or(self.cluster.spec.connect.is_some(), |component| component == "connect")
+    }
+
+    /// Returns true if the object needs no apply.
+    pub(super) fn has(&self, resource: &Resource) -> bool {
+        let Some(object) = self.object(resource.kind, &resource.name) else { return false };
+        let matches = |field: &str| contains(&object.content[field], &resource.manifest[field]);
+        let is_unchanged = match resource.kind {
+            // Kubernetes adds no defaults to these kinds.
+            Kind::Topic | Kind::User => matches("spec"),
+            Kind::Secret => matches("data"),
+            _ => !object.edited,
+        };
+        is_unchanged && contains(&json!(object.metadata), &resource.manifest["metadata"])
+    }
+
+    /// Returns the revision that the pods must have, once Kubernetes has computed it.
+    pub(super) fn revision(&self) -> Option<&str> {
+        let set = self.object(Kind::StatefulSet, &PoolNames::of(&self.cluster).pool())?;
+        let status = &set.content["status"];
+        status["updateRevision"]
+            .as_str()
+            .filter(|_| status["observedGeneration"].as_i64() == set.metadata.generation)
+    }
+}
+
+/// Returns true if `actual` has all fields of `desired`. Others may add owners.
+fn contains(actual: &Value, desired: &Value) -> bool {
+    let Some(fields) = desired.as_object() else { return actual == desired };
+    fields.iter().all(|(name, value)| match (name.as_str(), actual[name].as_array()) {
+        ("ownerReferences", Some(owners)) => owners.iter().any(|owner| contains(owner, &value[0])),
+        _ => contains(&actual[name], value),
+    })
+}

@@ -1,0 +1,166 @@
+//! The ACLs of the pool's User: the workers' own topics and group, and those that the Connectors name.
+
+use super::{Observed, Settings, settings::as_text, validated::ValidatedPool};
+use crate::{Kind, Reason, Refusal};
+use klamm_operator_api::{
+    AclOperation::{self, Create, Delete, DescribeConfigs, Read, Write},
+    AclPattern,
+    AclResource::{self, Cluster, Group, Topic, TransactionalId},
+    AclRule, Connector,
+};
+use serde_json::json;
+
+/// Debezium's setting for the topic in which it stores the schemas of tables.
+pub(crate) const HISTORY_TOPIC: &str = "schema.history.internal.kafka.topic";
+
+const PRODUCE: &[AclOperation] = &[Write, Create];
+const STORE: &[AclOperation] = &[Read, Write, Create, DescribeConfigs];
+/// Limits of a User.
+const RULES_MAX: usize = 1000;
+const NAME_MAX: usize = 512;
+
+/// Returns all rules. An old rule stays as long as a connector may need it.
+pub(super) fn of_pool(pool: &ValidatedPool<'_>, observed: &Observed) -> Result<Vec<AclRule>, Refusal> {
+    let name = pool.names.pool();
+    let user = observed.object(Kind::User, &name).map(|user| user.content["spec"]["acls"].clone());
+    let mut rules: Vec<AclRule> =
+        user.and_then(|rules| serde_json::from_value(rules).ok()).unwrap_or_default();
+    if let (Some(running), Some(_)) = (&observed.running, &observed.connectors) {
+        let used: Vec<_> = running.iter().flat_map(|(name, settings)| of_settings(name, settings)).collect();
+        rules.retain(|rule| used.contains(rule));
+    }
+    rules.extend(
+        pool.names.topics().iter().filter_map(|topic| rule(Topic, topic, &[Read, Write, DescribeConfigs])),
+    );
+    rules.extend(rule(Group, &name, &[Read]));
+    if pool.config.get("exactly.once.source.support").is_some_and(|support| support != "disabled") {
+        let ids = [format!("connect-cluster-{name}"), format!("{name}-*")];
+        rules.extend(ids.iter().filter_map(|id| rule(TransactionalId, id, &[Write])));
+    }
+    rules.extend(observed.connectors.iter().flatten().flat_map(of_connector));
+    rules.sort_by_cached_key(|rule| json!(rule).to_string());
+    rules.dedup();
+    if rules.len() > RULES_MAX {
+        let message = format!(
+            "the Connectors need {} ACLs, and a User has at most {RULES_MAX}; replace lists of topics by topics.regex",
+            rules.len()
+        );
+        return Err(Refusal::new(Reason::InvalidSpec, message));
+    }
+    Ok(rules)
+}
+
+pub(crate) fn of_connector(connector: &Connector) -> Vec<AclRule> {
+    let settings = as_text("spec.config", connector.spec.config.as_ref()).unwrap_or_default();
+    let mut rules = of_settings(connector.metadata.name.as_deref().unwrap_or_default(), &settings);
+    for access in connector.spec.access.iter().flatten() {
+        let all = [
+            (Topic, &access.produce, PRODUCE),
+            (Topic, &access.consume, &[Read]),
+            (Group, &access.group, &[Read]),
+            (TransactionalId, &access.transactional_id, &[Write]),
+        ];
+        rules.extend(
+            all.into_iter()
+                .filter_map(|(resource, name, operations)| rule(resource, name.as_ref()?, operations)),
+        );
+    }
+    rules
+}
+
+pub(crate) fn is_sink(settings: &Settings) -> bool {
+    settings.contains_key("topics") || settings.contains_key("topics.regex")
+}
+
+fn of_settings(name: &str, settings: &Settings) -> Vec<AclRule> {
+    let get = |key: &str| settings.get(key).map(|value| value.trim()).filter(|value| !value.is_empty());
+    let topic = |key: &str, operations| rule(Topic, get(key)?, operations);
+    let mut rules = vec![];
+    if is_sink(settings) {
+        let listed = get("topics").unwrap_or_default().split(',').map(|topic| topic.trim().to_owned());
+        rules.extend(
+            listed.chain(get("topics.regex").map(pattern_of_regex)).map(|topic| rule(Topic, &topic, &[Read])),
+        );
+        let group =
+            get("consumer.override.group.id").map_or_else(|| format!("connect-{name}"), str::to_owned);
+        // A reset of the offsets deletes the group.
+        rules.extend([
+            rule(Group, &group, &[Read, Delete]),
+            topic("errors.deadletterqueue.topic.name", PRODUCE),
+        ]);
+        return rules.into_iter().flatten().collect();
+    }
+    rules.extend([
+        topic("topic", PRODUCE),
+        topic("kafka.topic", PRODUCE),
+        topic("offsets.storage.topic", STORE),
+    ]);
+    if let Some(prefix) = get("topic.prefix") {
+        rules.push(rule(Topic, &format!("{prefix}*"), PRODUCE));
+        if get("heartbeat.interval.ms").is_some() {
+            let heartbeats = get("topic.heartbeat.prefix").unwrap_or("__debezium-heartbeat");
+            rules.push(rule(Topic, &format!("{heartbeats}.{prefix}"), PRODUCE));
+        }
+        if get(HISTORY_TOPIC).is_some() {
+            rules.extend([
+                topic(HISTORY_TOPIC, STORE),
+                rule(Group, &format!("{prefix}-schemahistory"), &[Read]),
+            ]);
+            rules.push(rule(Cluster, "kafka-cluster", &[DescribeConfigs])); // Debezium reads default.replication.factor
+        }
+    }
+    rules.into_iter().flatten().collect()
+}
+
+/// A trailing `*` makes the name a prefix. A name that the User would refuse gets no rule, so it cannot block other Connectors.
+fn rule(resource: AclResource, name: &str, operations: &[AclOperation]) -> Option<AclRule> {
+    let prefix = name.strip_suffix('*').filter(|prefix| !prefix.is_empty());
+    (1..=NAME_MAX).contains(&name.len()).then(|| AclRule {
+        resource,
+        name: Some(prefix.unwrap_or(name).to_owned()),
+        pattern: prefix.map(|_| AclPattern::Prefix),
+        operations: operations.to_vec(),
+        ..AclRule::default()
+    })
+}
+
+/// Returns the text with which all matches of a regular expression begin, followed by `*`.
+fn pattern_of_regex(regex: &str) -> String {
+    if has_outer_alternatives(regex) {
+        return "*".to_owned();
+    }
+    let (mut prefix, mut letters) = (String::new(), regex.trim_start_matches('^').chars());
+    loop {
+        match letters.next() {
+            Some(letter) if letter.is_ascii_alphanumeric() || "-_".contains(letter) => prefix.push(letter),
+            Some('\\') if letters.as_str().starts_with(['.', '-']) => prefix.extend(letters.next()),
+            Some('?' | '*' | '{') => return format!("{}*", &prefix[..prefix.len().saturating_sub(1)]),
+            _ => return format!("{prefix}*"),
+        }
+    }
+}
+
+fn has_outer_alternatives(regex: &str) -> bool {
+    let mut depth = 0;
+    regex.chars().any(|letter| {
+        depth += i32::from(letter == '(') - i32::from(letter == ')');
+        letter == '|' && depth <= 0
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::pattern_of_regex;
+
+    #[test]
+    fn patterns_cover_all_matches_of_a_regex() {
+        let check = |regex: &str, expected: &str| assert_eq!(pattern_of_regex(regex), expected, "{regex}");
+        check("orders-.*", "orders-*");
+        check(r"^shop\.(a|b)$", "shop.*");
+        check("orders?", "order*");
+        check(r"a\d+", "a*");
+        check("(a)x|b", "*");
+        check("a|b", "*");
+        check("*", "*");
+    }
+}

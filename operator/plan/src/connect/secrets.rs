@@ -1,0 +1,127 @@
+//! The values of `secretConfig`. The operator copies them into one Secret that all workers mount, so a new Connector restarts no worker.
+//! The name of a file depends on its content: a new value changes the connector's settings, which restarts it.
+
+use super::{Observed, PoolNames, Settings, names::SECRETS_FOLDER};
+use crate::{Reason, Refusal, hash};
+use k8s_openapi::{ByteString, api::core::v1::Secret};
+use klamm_operator_api::{Connector, RunState, SecretKeyRef};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// The existing Secrets of [`secret_names`], by name.
+pub type Secrets = BTreeMap<String, Arc<Secret>>;
+
+/// Key in the Secret of a User.
+pub(super) const CLIENT_FILE: &str = "client.properties";
+/// File with the names of all files. It shows which values a worker has, and reveals none.
+const INDEX: &str = "index";
+/// All values of a pool share the 1 MiB of one Secret.
+const VALUE_MAX: usize = 64 << 10;
+
+/// Returns the names of the Secrets that plans need.
+#[must_use]
+pub fn secret_names(names: &PoolNames, connectors: &[Connector]) -> BTreeSet<String> {
+    sources(connectors).map(|source| source.name.clone()).chain([names.pool(), names.secrets()]).collect()
+}
+
+/// Returns the text that a worker replaces by the names of its files.
+#[must_use]
+pub fn index_reference() -> String {
+    reference(INDEX)
+}
+
+pub(crate) fn reference(file: &str) -> String {
+    format!("${{klammsecrets:{SECRETS_FOLDER}:{file}}}")
+}
+
+fn sources(connectors: &[Connector]) -> impl Iterator<Item = &SecretKeyRef> {
+    let settings = connectors.iter().flat_map(|connector| connector.spec.secret_config.iter().flatten());
+    settings.map(|setting| &setting.secret_key_ref)
+}
+
+fn bytes<'a>(secrets: &'a Secrets, name: &str, key: &str) -> Option<&'a [u8]> {
+    Some(&secrets.get(name)?.data.as_ref()?.get(key)?.0)
+}
+
+pub(crate) fn text<'a>(secrets: &'a Secrets, name: &str, key: &str) -> Option<&'a str> {
+    str::from_utf8(bytes(secrets, name, key)?).ok()
+}
+
+/// Returns a hash of a value. The Secret's uid is its salt, so that readers of the hash cannot guess a weak password.
+pub(super) fn salted_hash(secrets: &Secrets, name: &str, key: &str) -> String {
+    let salt = secrets.get(name).and_then(|secret| secret.metadata.uid.as_deref()).unwrap_or_default();
+    hash(&format!("{salt}{}", text(secrets, name, key).unwrap_or_default()))
+}
+
+/// Returns the name and the content of the file for a value.
+pub(crate) fn file<'a>(
+    secrets: &'a Secrets,
+    connector: &Connector,
+    source: &SecretKeyRef,
+) -> Result<(String, &'a str), Refusal> {
+    let SecretKeyRef { name, key } = source;
+    let manager = secrets
+        .get(name)
+        .and_then(|secret| secret.metadata.labels.as_ref()?.get("app.kubernetes.io/managed-by"));
+    let problem = match bytes(secrets, name, key).map(str::from_utf8) {
+        _ if manager.is_some_and(|manager| manager == "klamm-operator") => {
+            "belongs to the operator".to_owned()
+        }
+        Some(Ok(value)) if value.len() <= VALUE_MAX => {
+            let value = value.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+            return Ok((file_prefix(connector) + &salted_hash(secrets, name, key), value));
+        }
+        Some(Ok(_)) => format!("has more than {VALUE_MAX} bytes in {key}"),
+        Some(Err(_)) => format!("has no UTF-8 text in {key}; spec.connect.volumes can mount it as a file"),
+        None if secrets.contains_key(name) => format!("has no key {key}"),
+        None => "does not exist".to_owned(),
+    };
+    Err(Refusal::new(Reason::SecretUnusable, format!("spec.secretConfig: the Secret {name} {problem}")))
+}
+
+/// Returns the names and the contents of the files in the pool's Secret.
+pub(crate) fn copies<'a>(secrets: &'a Secrets, names: &PoolNames) -> BTreeMap<String, &'a str> {
+    let read = |file: &str| text(secrets, &names.secrets(), file);
+    let files = read(INDEX).unwrap_or_default().split(' ').filter(|file| *file != INDEX);
+    files.filter_map(|file| Some((file.to_owned(), read(file)?))).collect()
+}
+
+/// Returns the beginning of the names of a Connector's files.
+pub(crate) fn file_prefix(connector: &Connector) -> String {
+    hash(connector.metadata.name.as_deref().unwrap_or_default()) + "-"
+}
+
+fn has_failure(connector: &Connector) -> bool {
+    connector.status.as_ref().is_some_and(|status| {
+        let mut states = status.tasks.iter().flatten().map(|task| task.state).chain(status.state);
+        states.any(|state| state == RunState::Failed)
+    })
+}
+
+fn is_used(file: &str, settings: &Settings) -> bool {
+    let reference = reference(file);
+    settings.values().any(|value| *value == reference)
+}
+
+/// Returns the data of the pool's Secret. An old value stays as long as a connector may use it, or as long as the trace of a
+/// failure may contain it.
+pub(super) fn data(observed: &Observed, names: &PoolNames) -> BTreeMap<String, ByteString> {
+    let mut files = copies(&observed.secrets, names);
+    let connectors = observed.connectors.as_deref().unwrap_or_default();
+    if let Some(running) = &observed.running {
+        let failed: Vec<String> = connectors.iter().filter(|one| has_failure(one)).map(file_prefix).collect();
+        files.retain(|file, _| {
+            running.values().any(|settings| is_used(file, settings))
+                || failed.iter().any(|prefix| file.starts_with(prefix))
+        });
+    }
+    for connector in connectors {
+        let sources = sources(std::slice::from_ref(connector));
+        files.extend(sources.filter_map(|source| file(&observed.secrets, connector, source).ok()));
+    }
+    let index = files.keys().map(String::as_str).chain([INDEX]).collect::<Vec<_>>().join(" ");
+    files.insert(INDEX.to_owned(), &index);
+    files.into_iter().map(|(file, value)| (file, ByteString(value.into()))).collect()
+}

@@ -1,0 +1,145 @@
+//! The file `worker.properties`. It contains references to credentials, not their values.
+
+use super::{
+    Secrets, Settings,
+    names::{PLUGINS_FOLDER, REST_PORT, SECRETS_FOLDER, USER_FOLDER},
+    secrets::{self, CLIENT_FILE},
+    status::Phase,
+    validated::ValidatedPool,
+};
+use crate::{Reason, Refusal};
+use klamm_operator_api::Config;
+
+/// Prefixes of the settings for the worker's own clients and for those of its tasks.
+const CLIENTS: [&str; 4] = ["", "producer.", "consumer.", "admin."];
+
+const DEFAULTS: [(&str, &str); 7] = [
+    ("key.converter", "org.apache.kafka.connect.json.JsonConverter"),
+    ("key.converter.schemas.enable", "false"),
+    ("value.converter", "org.apache.kafka.connect.json.JsonConverter"),
+    ("value.converter.schemas.enable", "false"),
+    // Kafka waits five minutes before it moves the tasks of a worker that has ended, and 45 s for the partitions of its consumers.
+    ("scheduled.rebalance.max.delay.ms", "0"),
+    ("consumer.session.timeout.ms", "10000"),
+    // A killed task repeats the records of this time.
+    ("offset.flush.interval.ms", "10000"),
+];
+
+/// Beginnings of the names that the operator sets.
+const RESERVED: [&str; 12] = [
+    "bootstrap.servers",
+    "config.providers.klamm",
+    "config.storage.",
+    "group.id",
+    "listeners",
+    "offset.storage.",
+    "plugin.path",
+    "rest.advertised.",
+    "sasl.",
+    "security.protocol",
+    "ssl.",
+    "status.storage.",
+];
+
+/// Returns the settings of `field` as text.
+pub(crate) fn as_text(field: &str, config: Option<&Config>) -> Result<Settings, Refusal> {
+    config.map_or_else(|| Ok(Settings::new()), Config::values_as_text).map_err(|error| {
+        let message = format!(
+            "{field}: {} must be text, a number or a boolean; separate the elements of a list with commas",
+            error.key
+        );
+        Refusal::new(Reason::InvalidConfig, message)
+    })
+}
+
+pub(super) fn check(config: Option<&Config>) -> Result<Settings, Refusal> {
+    let settings = as_text("spec.connect.config", config)?;
+    let is_reserved = |key: &&String| {
+        let mut names = CLIENTS.iter().filter_map(|prefix| key.strip_prefix(prefix));
+        names.any(|name| RESERVED.iter().any(|reserved| name.starts_with(reserved)))
+    };
+    let refuse =
+        |key| Refusal::new(Reason::InvalidConfig, format!("spec.connect.config: the operator sets {key}"));
+    Refusal::join(settings.keys().filter(is_reserved).map(refuse)).map_or(Ok(settings), Err)
+}
+
+/// Returns the settings with which a client in a worker reaches the brokers.
+pub(crate) fn client(pool: &ValidatedPool<'_>, secrets: &Secrets) -> Result<Settings, Phase> {
+    let mut settings = Settings::new();
+    if pool.credentials.is_some() {
+        let name = pool.names.pool();
+        let missing = || Phase::Waiting(Reason::Starting, format!("Waiting for the Secret of User {name}"));
+        let file = secrets::text(secrets, &name, CLIENT_FILE).ok_or_else(missing)?;
+        let keys = file.lines().filter_map(|line| Some(line.split_once('=')?.0));
+        let keys =
+            keys.filter(|key| ["sasl.", "security.", "ssl."].iter().any(|group| key.starts_with(group)));
+        settings.extend(
+            keys.map(|key| (key.to_owned(), format!("${{klammuser:{USER_FOLDER}/{CLIENT_FILE}:{key}}}"))),
+        );
+    }
+    settings.insert("bootstrap.servers".to_owned(), pool.listener.bootstrap_servers.clone());
+    Ok(settings)
+}
+
+pub(super) fn worker(pool: &ValidatedPool<'_>, client: &Settings) -> Settings {
+    let mut settings: Settings = DEFAULTS.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+    settings.extend(pool.config.clone());
+    let [configs, offsets, status] = pool.names.topics();
+    let own = [
+        ("group.id", pool.names.pool()),
+        ("config.storage.topic", configs),
+        ("offset.storage.topic", offsets),
+        ("status.storage.topic", status),
+        ("listeners", format!("http://:{REST_PORT}")),
+    ];
+    settings.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    if pool.spec.plugins.as_ref().is_some_and(|plugins| !plugins.is_empty()) {
+        settings.insert("plugin.path".to_owned(), PLUGINS_FOLDER.to_owned());
+    } else if pool.spec.image.is_none() {
+        // The scan of all classes takes half of the start, and only plug-ins without a manifest need it.
+        settings.entry("plugin.discovery".to_owned()).or_insert_with(|| "service_load".to_owned());
+    }
+    add_provider(&mut settings, "klammsecrets", "DirectoryConfigProvider", SECRETS_FOLDER);
+    if pool.credentials.is_some() {
+        add_provider(&mut settings, "klammuser", "FileConfigProvider", USER_FOLDER);
+    }
+    for prefix in CLIENTS {
+        settings.extend(client.iter().map(|(key, value)| (format!("{prefix}{key}"), value.clone())));
+    }
+    settings
+}
+
+fn add_provider(settings: &mut Settings, name: &str, class: &str, folder: &str) {
+    let all = settings.entry("config.providers".to_owned()).or_default();
+    *all = if all.is_empty() { name.to_owned() } else { format!("{all},{name}") };
+    settings.insert(
+        format!("config.providers.{name}.class"),
+        format!("org.apache.kafka.common.config.provider.{class}"),
+    );
+    settings.insert(format!("config.providers.{name}.param.allowed.paths"), folder.to_owned());
+}
+
+/// Formats settings for `java.util.Properties`.
+#[must_use]
+pub fn properties(settings: &Settings) -> String {
+    settings.iter().map(|(name, value)| format!("{}={}\n", escape(name), escape(value))).collect()
+}
+
+fn escape(text: &str) -> String {
+    let mut escaped = String::new();
+    for letter in text.chars() {
+        match letter {
+            '\n' => escaped.push_str("\\n"),
+            '\r' => escaped.push_str("\\r"),
+            '\t' => escaped.push_str("\\t"),
+            ' ' | ':' | '=' | '#' | '!' | '\\' => escaped.extend(['\\', letter]),
+            '!'..='~' => escaped.push(letter),
+            _ => {
+                for unit in letter.encode_utf16(&mut [0; 2]) {
+                    escaped.push_str(&format!("\\u{unit:04x}"));
+                }
+            }
+        }
+    }
+    escaped
+}

@@ -1,0 +1,108 @@
+//! `status.connect` of a Cluster.
+
+use super::{Observed, Plan, PoolNames, REST_PORT, validated::ValidatedPool};
+use crate::{ConditionState, Conditions, Kind, Reason, Refusal};
+use klamm_operator_api::{Condition, ConnectStatus};
+
+/// Progress of a pool or a Connector. It determines the conditions.
+#[derive(Clone, Debug)]
+pub(crate) enum Phase {
+    Done(String),
+    Waiting(Reason, String),
+    Stalled(Refusal),
+}
+
+impl From<Refusal> for Phase {
+    fn from(refusal: Refusal) -> Self {
+        Self::Stalled(refusal)
+    }
+}
+
+impl Phase {
+    /// Workers report no changes, so the operator polls them. This needs no request to Kubernetes.
+    pub(crate) fn requeue_millis(&self) -> u64 {
+        match self {
+            Self::Waiting(Reason::Starting | Reason::RollingOut, _) => 1_000,
+            Self::Waiting(..) | Self::Done(_) => 5_000,
+            Self::Stalled(_) => 15_000,
+        }
+    }
+
+    pub(crate) fn add_to<'a>(&self, conditions: Conditions<'a>) -> Conditions<'a> {
+        let (yes, no) = (ConditionState::yes, ConditionState::no);
+        let no_error = ConditionState::no(Reason::Progressing, "No error");
+        let [ready, reconciling, stalled] = match self {
+            Self::Done(message) => [yes(Reason::Ready, message), no(Reason::Done, message), no_error],
+            Self::Waiting(reason, message) => [no(*reason, message), yes(*reason, message), no_error],
+            Self::Stalled(Refusal { reason, message }) => {
+                [no(*reason, message), no(Reason::Stalled, message), yes(*reason, message)]
+            }
+        };
+        conditions.add("Ready", ready).add("Reconciling", reconciling).add("Stalled", stalled)
+    }
+}
+
+pub(super) fn build(observed: &Observed, phase: &Phase) -> ConnectStatus {
+    let (cluster, names) = (&observed.cluster, PoolNames::of(&observed.cluster));
+    let previous = cluster.status.as_ref().and_then(|status| status.connect.as_ref()?.conditions.as_ref());
+    let conditions = Conditions::new(previous, cluster.metadata.generation, observed.now.clone());
+    ConnectStatus {
+        conditions: Some(phase.add_to(conditions).into_vec()),
+        ready_replicas: observed.workers.iter().map(|worker| i32::from(worker.address.is_some())).sum(),
+        url: format!("http://{}:{REST_PORT}", names.0.host(&names.pool())),
+    }
+}
+
+pub(super) fn of_workers(pool: &ValidatedPool<'_>, observed: &Observed, plan: &Plan) -> Phase {
+    let (workers, total) = (&observed.workers, pool.replicas);
+    let is_changed = plan.apply.iter().any(|resource| resource.kind == Kind::StatefulSet);
+    let revision = observed.revision().filter(|_| !is_changed);
+    let current =
+        || workers.iter().filter(|worker| Some(worker.revision.as_str()) == revision && !worker.terminating);
+    if let Some((worker, trouble)) = current().find_map(|worker| Some((worker, worker.trouble.as_ref()?))) {
+        let reason = if worker.pending { Reason::PodPending } else { Reason::WorkerFailed };
+        return Phase::Waiting(reason, format!("The pod {} does not run: {trouble}", worker.name));
+    }
+    let ready = current().filter(|worker| worker.address.is_some()).count();
+    let message = format!("{ready} of {total} workers are ready and up to date");
+    match &observed.warning {
+        Some(warning) => Phase::Waiting(Reason::PodPending, format!("{message}: {warning}")),
+        None if current().count() < workers.len() || workers.len() > total => {
+            Phase::Waiting(Reason::RollingOut, message)
+        }
+        None if ready < total => Phase::Waiting(Reason::Starting, message),
+        None if observed.connectors.is_none() => {
+            let message = "the operator cannot list Connectors; install their definition and the operator's current role";
+            Refusal::new(Reason::Refused, message).into()
+        }
+        None => Phase::Done(message),
+    }
+}
+
+/// Returns an error until a Topic or User of the pool is ready with its desired spec.
+pub(super) fn await_ready(observed: &Observed, plan: &Plan, kind: Kind, name: &str) -> Result<(), Phase> {
+    let is_changed = plan.apply.iter().any(|resource| resource.kind == kind && resource.name == name);
+    let object = observed.object(kind, name).filter(|_| !is_changed);
+    let conditions =
+        object.and_then(|object| serde_json::from_value(object.content["status"]["conditions"].clone()).ok());
+    check_ready(
+        &format!("{kind:?} {name}"),
+        conditions.as_ref(),
+        object.and_then(|object| object.metadata.generation),
+    )
+}
+
+pub(crate) fn check_ready(
+    title: &str,
+    conditions: Option<&Vec<Condition>>,
+    generation: Option<i64>,
+) -> Result<(), Phase> {
+    let mut current =
+        conditions.into_iter().flatten().filter(|condition| condition.observed_generation == generation);
+    let cause = match current.find(|condition| condition.type_ == "Ready") {
+        Some(ready) if ready.status == "True" => return Ok(()),
+        Some(ready) => format!(": {}", ready.message),
+        None => String::new(),
+    };
+    Err(Phase::Waiting(Reason::Starting, format!("Waiting for {title}{cause}")))
+}

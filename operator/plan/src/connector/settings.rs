@@ -1,0 +1,97 @@
+//! The settings that the workers get for a Connector.
+
+use super::{Observed, Step};
+use crate::{
+    Reason, Refusal,
+    connect::{
+        PoolNames, Settings,
+        permissions::{self, HISTORY_TOPIC, is_sink},
+        secrets,
+        settings::{as_text, client},
+        status::{Phase, check_ready},
+        validated::ValidatedPool,
+    },
+};
+use klamm_operator_api::{Cluster, TargetState};
+
+const HISTORY_SERVERS: &str = "schema.history.internal.kafka.bootstrap.servers";
+
+pub(super) fn desired(observed: &Observed, cluster: &Cluster) -> Result<Settings, Phase> {
+    let mut settings = of_spec(observed)?;
+    let mut defaults = Settings::new();
+    if !is_sink(&settings) {
+        // The brokers of a Cluster create no topics by default. The value -1 selects their default.
+        let keys = ["partitions", "replication.factor"];
+        defaults.extend(keys.map(|key| (format!("topic.creation.default.{key}"), "-1".to_owned())));
+    }
+    if let Some(spec) = &cluster.spec.connect
+        && settings.contains_key(HISTORY_TOPIC)
+        && !settings.contains_key(HISTORY_SERVERS)
+    {
+        defaults.extend(schema_history(client(&ValidatedPool::new(cluster, spec)?, &observed.secrets)?));
+    }
+    defaults.append(&mut settings);
+    Ok(defaults)
+}
+
+fn of_spec(observed: &Observed) -> Result<Settings, Refusal> {
+    let (spec, name) = (&observed.connector.spec, observed.connector.metadata.name.clone());
+    let mut settings = as_text("spec.config", spec.config.as_ref())?;
+    let mut own = vec![
+        ("name", "metadata.name", name.unwrap_or_default()),
+        ("connector.class", "spec.class", spec.class.clone()),
+    ];
+    own.extend(spec.tasks_max.map(|count| ("tasks.max", "spec.tasksMax", count.to_string())));
+    for setting in spec.secret_config.iter().flatten() {
+        let (file, _) = secrets::file(&observed.secrets, &observed.connector, &setting.secret_key_ref)?;
+        own.push((&setting.key, "spec.secretConfig", secrets::reference(&file)));
+    }
+    for (key, field, value) in own {
+        if settings.insert(key.to_owned(), value.clone()).is_some_and(|other| other != value) {
+            return Err(Refusal::new(
+                Reason::InvalidConfig,
+                format!("{key} has two values; keep only the one of {field}"),
+            ));
+        }
+    }
+    Ok(settings)
+}
+
+/// Debezium's schema history has its own clients, which do not get the worker's settings.
+fn schema_history(mut client: Settings) -> Settings {
+    let servers = client.remove("bootstrap.servers").map(|servers| (HISTORY_SERVERS.to_owned(), servers));
+    let of_role = |role| {
+        client
+            .iter()
+            .map(move |(key, value)| (format!("schema.history.internal.{role}.{key}"), value.clone()))
+    };
+    ["producer", "consumer"].into_iter().flat_map(of_role).chain(servers).collect()
+}
+
+/// Returns the step that stores the settings, once the pool has the permissions and the secrets for them.
+pub(super) fn configure(
+    observed: &Observed,
+    cluster: &Cluster,
+    settings: Settings,
+    initial_state: Option<TargetState>,
+) -> Result<Step, Phase> {
+    let names = PoolNames::of(cluster);
+    let sources = observed.connector.spec.secret_config.iter().flatten();
+    let files = sources
+        .map(|setting| Ok(secrets::file(&observed.secrets, &observed.connector, &setting.secret_key_ref)?.0));
+    let secret_files = files.collect::<Result<Vec<String>, Refusal>>()?;
+    let copies = secrets::copies(&observed.secrets, &names);
+    let is_granted = observed.user.as_ref().is_none_or(|user| {
+        let granted = user.spec.acls.as_deref().unwrap_or_default();
+        permissions::of_connector(&observed.connector).iter().all(|rule| granted.contains(rule))
+    });
+    if !is_granted || !secret_files.iter().all(|file| copies.contains_key(file)) {
+        let message = "Waiting for the permissions and secrets of the workers; status.connect of the Cluster has their errors";
+        return Err(Phase::Waiting(Reason::Starting, message.to_owned()));
+    }
+    if let Some(user) = &observed.user {
+        let conditions = user.status.as_ref().and_then(|status| status.conditions.as_ref());
+        check_ready(&format!("User {}", names.pool()), conditions, user.metadata.generation)?;
+    }
+    Ok(Step::Configure { settings, secret_files, initial_state })
+}

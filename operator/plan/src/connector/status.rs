@@ -1,0 +1,184 @@
+//! The status of a Connector.
+
+use super::{
+    Assignment, Instance, Observed, Outcome, Step, decide, is_paused, request_hash, restarts,
+    traces::{redact, root_cause, shorten},
+    validation::unknown_class,
+};
+use crate::{ConditionState, Conditions, Reason, Refusal, connect::status::Phase};
+use klamm_operator_api::{ConnectorStatus, OffsetsStatus, Restarts, RunState, TaskStatus};
+
+/// Condition for settings that look misspelled.
+const WARNING: &str = "Warning";
+/// Limits that keep the status far below the size limit of an object.
+const OFFSETS_MAX: usize = 1000;
+const TRACES_MAX: usize = 20;
+
+/// The end of a reconciliation.
+#[derive(Debug)]
+pub struct Report {
+    pub status: ConnectorStatus,
+    pub requeue_millis: u64,
+}
+
+/// `outcome` is the result of the [next step](super::next_step), if there was one.
+#[must_use]
+pub fn report(observed: &Observed, outcome: Option<&Outcome>) -> Report {
+    let mut status = current(observed);
+    let previous = status.conditions.take();
+    let mut warning = ConditionState::find(previous.as_ref(), WARNING);
+    let phase = match (decide(observed), outcome) {
+        (Ok(step), Some(outcome)) => {
+            if let (Step::Configure { settings, .. }, Outcome::Validation(validation)) = (&step, outcome) {
+                let message = validation.suggestions(settings).join(" ");
+                warning =
+                    (!message.is_empty()).then(|| ConditionState::yes(Reason::UnknownSettings, message));
+            }
+            record(observed, &step, outcome, &mut status);
+            of_outcome(observed, &step, outcome)
+        }
+        (Ok(_), None) => Phase::Waiting(Reason::Paused, "The connector does not match the spec".to_owned()),
+        (Err(phase), _) => phase,
+    };
+    if matches!(phase, Phase::Done(_)) && restarts::is_expired(observed) {
+        status.restarts = None;
+    }
+    let mut conditions =
+        phase.add_to(Conditions::new(previous.as_ref(), status.observed_generation, observed.now.clone()));
+    if is_paused(observed) {
+        let message =
+            "The annotation klamm.dev/pause is \"true\": the operator does not change this connector";
+        let paused = ConditionState::no(Reason::Paused, message);
+        conditions = conditions.add("Reconciling", paused.clone()).add("Stalled", paused);
+    }
+    status.conditions = Some(conditions.add_if_some(WARNING, warning).into_vec());
+    Report { status, requeue_millis: phase.requeue_millis() }
+}
+
+/// Returns the previous status with the current states of the connector and its tasks.
+fn current(observed: &Observed) -> ConnectorStatus {
+    let previous = observed.connector.status.clone().unwrap_or_default();
+    let instance = observed.instance.as_ref().ok().and_then(Option::as_ref);
+    let tasks = instance.map(|instance| tasks(observed, instance));
+    let running = tasks.iter().flatten().filter(|task| task.state == RunState::Running).count();
+    ConnectorStatus {
+        observed_generation: observed.connector.metadata.generation,
+        state: instance.map(|instance| state(observed, &instance.connector)),
+        running_tasks: tasks.as_ref().map(|tasks| format!("{running}/{}", tasks.len())),
+        tasks,
+        restarts: restarts::history(observed).cloned(),
+        offsets: previous.offsets.filter(|_| observed.connector.spec.offsets.is_some()),
+        ..previous
+    }
+}
+
+fn tasks(observed: &Observed, instance: &Instance) -> Vec<TaskStatus> {
+    let task = |(id, task): (&i32, &Assignment)| TaskStatus {
+        id: *id,
+        state: state(observed, task),
+        worker: pod(observed, task),
+        trace: task.trace.as_ref().map(|trace| shorten(observed, trace)),
+    };
+    let mut tasks: Vec<TaskStatus> = instance.tasks.iter().map(task).collect();
+    tasks.iter_mut().filter(|task| task.trace.is_some()).skip(TRACES_MAX).for_each(|task| task.trace = None);
+    tasks
+}
+
+fn pod(observed: &Observed, assignment: &Assignment) -> Option<String> {
+    let address = assignment.worker?;
+    observed.workers.iter().find(|worker| worker.address == Some(address)).map(|worker| worker.name.clone())
+}
+
+/// Connect reports the tasks of a killed worker as running until another worker has them.
+fn state(observed: &Observed, assignment: &Assignment) -> RunState {
+    match assignment.state {
+        RunState::Running if pod(observed, assignment).is_none() => RunState::Unassigned,
+        state => state,
+    }
+}
+
+/// Records the steps that must not be repeated.
+fn record(observed: &Observed, step: &Step, outcome: &Outcome, status: &mut ConnectorStatus) {
+    match (step, outcome) {
+        (Step::Restart { only_failed: true, .. }, Outcome::Done) => {
+            status.restarts = Some(Restarts {
+                attempts: restarts::attempts(observed) + 1,
+                last_time: observed.now.clone(),
+            });
+        }
+        (_, Outcome::Validation(validation)) if !validation.is_valid() => {}
+        (Step::Restart { .. }, Outcome::Done) | (_, Outcome::Validation(_)) => {
+            status.restarts = None;
+            status.observed_restart = restarts::request(observed).cloned();
+        }
+        (Step::Offsets(request), Outcome::Offsets(values)) => {
+            status.offsets = Some(OffsetsStatus {
+                request_hash: request_hash(request),
+                time: observed.now.clone(),
+                values: values.iter().take(OFFSETS_MAX).cloned().collect(),
+                omitted: i32::try_from(values.len().saturating_sub(OFFSETS_MAX))
+                    .ok()
+                    .filter(|count| *count > 0),
+            });
+        }
+        _ => {}
+    }
+}
+
+fn of_outcome(observed: &Observed, step: &Step, outcome: &Outcome) -> Phase {
+    let stalled = |reason, message: String| Phase::Stalled(Refusal::new(reason, message));
+    let starting = |message: &str| Phase::Waiting(Reason::Starting, message.to_owned());
+    match (step, outcome) {
+        (Step::Configure { settings, .. }, Outcome::Validation(validation)) if !validation.is_valid() => {
+            let errors = validation.errors().map(|error| redact(observed, &error));
+            stalled(
+                Reason::InvalidConfig,
+                errors.chain(validation.suggestions(settings)).collect::<Vec<_>>().join("\n"),
+            )
+        }
+        (_, Outcome::UnknownClass(classes)) => {
+            stalled(Reason::UnknownClass, unknown_class(&observed.connector.spec.class, classes))
+        }
+        (Step::Offsets(_), Outcome::Refusal(error)) => {
+            stalled(Reason::InvalidSpec, format!("spec.offsets: {}", redact(observed, error)))
+        }
+        (_, Outcome::Refusal(error)) => stalled(Reason::InvalidConfig, redact(observed, error)),
+        (_, Outcome::Failure(error)) => Phase::Waiting(Reason::RequestFailed, redact(observed, error)),
+        (_, Outcome::SecretsPending) => {
+            starting("Waiting until all workers have the values of spec.secretConfig")
+        }
+        (Step::Configure { .. }, _) => starting("The workers have accepted the settings"),
+        (Step::ChangeState(state), _) => starting(&format!("Waiting for the state {state:?}")),
+        (Step::Restart { .. }, _) => starting("The workers restart the connector or its failed tasks"),
+        (Step::Offsets(_), _) => starting("The workers have carried out spec.offsets"),
+    }
+}
+
+/// Returns the phase of a connector that has the desired settings.
+pub(super) fn of_instance(observed: &Observed, instance: &Instance, target: RunState) -> Phase {
+    if let Some((task, failure)) = restarts::first_failure(instance) {
+        return of_failure(observed, task, failure);
+    }
+    let mut all = instance.tasks.values().chain([&instance.connector]);
+    if !all.all(|one| state(observed, one) == target) {
+        return Phase::Waiting(Reason::Starting, format!("Waiting for the state {target:?}"));
+    }
+    if target == RunState::Running && instance.tasks.is_empty() {
+        return Phase::Waiting(Reason::Starting, "The connector runs and has created no task yet".to_owned());
+    }
+    Phase::Done(format!("The connector has the state {target:?}"))
+}
+
+fn of_failure(observed: &Observed, task: Option<i32>, failure: &Assignment) -> Phase {
+    let subject = task.map_or_else(|| "The connector".to_owned(), |id| format!("Task {id}"));
+    let trace = shorten(observed, failure.trace.as_deref().unwrap_or_default());
+    let (attempts, limit) = (restarts::attempts(observed), restarts::attempts_max(observed));
+    let remedy =
+        if trace.contains("AuthorizationException") { "; spec.access grants more permissions" } else { "" };
+    let message =
+        format!("{subject} has failed after {attempts} of {limit} restarts: {}{remedy}", root_cause(&trace));
+    match attempts < limit {
+        true => Phase::Waiting(Reason::TaskFailed, message),
+        false => Refusal::new(Reason::RestartsExhausted, message).into(),
+    }
+}

@@ -1,0 +1,41 @@
+//! Prepares the texts of workers for the status. Plug-ins quote the values of settings in their errors.
+
+use super::Observed;
+use crate::connect::{PoolNames, secrets};
+
+const FIRST_LINES: usize = 3;
+const LAST_CAUSES: usize = 2;
+const LINE_MAX: usize = 400;
+
+/// Replaces the connector's current and previous values from Secrets.
+pub(super) fn redact(observed: &Observed, text: &str) -> String {
+    let mut values = vec![];
+    if let Some(names) = observed.cluster.as_deref().map(PoolNames::of) {
+        values.extend(secrets::text(&observed.secrets, &names.pool(), "password"));
+        let (copies, prefix) =
+            (secrets::copies(&observed.secrets, &names), secrets::file_prefix(&observed.connector));
+        values
+            .extend(copies.into_iter().filter(|(file, _)| file.starts_with(&prefix)).map(|(_, value)| value));
+    }
+    values.sort_by_key(|value| (std::cmp::Reverse(value.len()), *value)); // one value may contain another
+    values.dedup();
+    let values = values.into_iter().map(str::trim).filter(|value| !value.is_empty());
+    values.fold(text.to_owned(), |text, value| text.replace(value, "[hidden]"))
+}
+
+/// Returns the first lines of a Java stack trace and its innermost causes.
+pub(super) fn shorten(observed: &Observed, trace: &str) -> String {
+    let trace = redact(observed, trace);
+    let causes: Vec<&str> =
+        trace.lines().skip(FIRST_LINES).filter(|line| line.starts_with("Caused by: ")).collect();
+    let causes = &causes[causes.len().saturating_sub(LAST_CAUSES)..];
+    let lines = trace.lines().take(FIRST_LINES).chain(causes.iter().copied()).map(str::trim);
+    lines.map(|line| &line[..line.floor_char_boundary(LINE_MAX)]).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the innermost cause of a Java stack trace.
+#[must_use]
+pub fn root_cause(trace: &str) -> &str {
+    let cause = trace.lines().rev().find_map(|line| line.strip_prefix("Caused by: "));
+    cause.or_else(|| trace.lines().next()).unwrap_or_default()
+}

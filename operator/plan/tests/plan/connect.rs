@@ -1,0 +1,216 @@
+//! The pool of Connect workers.
+
+use k8s_openapi::{ByteString, api::core::v1::Secret};
+use klamm_plan::{
+    Kind,
+    cluster::Defaults,
+    connect::{Observed, ObservedObject, Plan, Step, Worker, plan},
+};
+use serde_json::{Value, from_value, json};
+use std::sync::Arc;
+
+const POOL: &str = "orders-connect";
+const NOW: &str = "2026-01-01T00:00:00Z";
+
+pub fn secret(key: &str, value: &[u8]) -> Arc<Secret> {
+    Arc::new(from_value(json!({"metadata": {"uid": "s"}, "data": {key: ByteString(value.into())}})).unwrap())
+}
+
+pub fn connector(mut spec: Value) -> klamm_operator_api::Connector {
+    (spec["clusterRef"], spec["class"]) = (json!({"name": "orders"}), json!("Files"));
+    from_value(json!({"metadata": {"name": "files", "generation": 1}, "spec": spec})).unwrap()
+}
+
+pub fn with_password() -> Value {
+    json!({"config": {"topics": "a"}, "secretConfig": [{"key": "password", "secretKeyRef": {"name": "db", "key": "p"}}]})
+}
+
+/// A Cluster with a plain and a secure listener.
+pub fn pool(connect: Value) -> Observed {
+    let listeners = json!([
+        {"name": "plain", "type": "internal", "bootstrapServers": "b:9092"},
+        {"name": "tokens", "type": "internal", "bootstrapServers": "b:9094", "tls": true, "authentication": "oauth"},
+        {"name": "secure", "type": "internal", "bootstrapServers": "b:9093", "tls": true, "authentication": "scram-sha-512"},
+    ]);
+    let cluster = json!({
+        "metadata": {"name": "orders", "namespace": "shop", "uid": "c"},
+        "spec": {"connect": connect},
+        "status": {"version": "0.1.0", "listeners": listeners},
+    });
+    let secrets = [
+        (POOL, secret("client.properties", b"sasl.jaas.config=sesame\n")),
+        ("db", secret("p", b"hunter2\n")),
+    ];
+    Observed {
+        cluster: from_value(cluster).unwrap(),
+        defaults: Defaults {
+            version: "0.2.0".into(),
+            registry: "r".into(),
+            namespace: "klamm".into(),
+            brokers_max: 9,
+        },
+        now: from_value(json!(NOW)).unwrap(),
+        objects: [].into(),
+        workers: vec![Worker {
+            name: "w".into(),
+            address: "127.0.0.1:8083".parse().ok(),
+            revision: "1".into(),
+            ..Worker::default()
+        }],
+        warning: None,
+        connectors: Some(vec![]),
+        running: Some([].into()),
+        secrets: secrets.map(|(name, secret)| (name.to_owned(), secret)).into(),
+        failed: None,
+    }
+}
+
+/// Applies objects, which become ready at once, until the plan has none.
+pub fn settle(observed: &mut Observed) -> Plan {
+    let ready = json!({"type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": NOW});
+    for _ in 0..2 {
+        for resource in plan(observed).apply {
+            let mut content = resource.manifest;
+            content["metadata"]["uid"] = json!("u");
+            content["status"] = json!({"conditions": [ready], "updateRevision": "1"});
+            if resource.kind == Kind::Secret {
+                observed
+                    .secrets
+                    .insert(resource.name.clone(), Arc::new(from_value(content.clone()).unwrap()));
+            }
+            let object = ObservedObject {
+                metadata: from_value(content["metadata"].clone()).unwrap(),
+                content,
+                edited: false,
+            };
+            observed.objects.insert((resource.kind, resource.name), object);
+        }
+    }
+    let last = plan(observed);
+    assert!(last.apply.is_empty());
+    last
+}
+
+pub fn object(observed: &Observed, kind: Kind) -> &Value {
+    &observed.objects[&(kind, POOL.to_owned())].content
+}
+
+fn applied(observed: &Observed) -> Vec<Kind> {
+    plan(observed).apply.iter().map(|resource| resource.kind).collect()
+}
+
+fn check_ready(plan: Plan, reason: &str, text: &str) {
+    let ready = plan.status.unwrap().conditions.unwrap().remove(0);
+    assert!(ready.reason == reason && ready.message.contains(text), "{ready:?}");
+}
+
+#[test]
+fn workers_start_after_their_topics_and_user() {
+    let mut observed = pool(json!({}));
+    assert!(!applied(&observed).contains(&Kind::StatefulSet));
+    check_ready(settle(&mut observed), "Ready", "1 of 1");
+    assert_eq!(object(&observed, Kind::User)["spec"]["listener"], "secure");
+    assert!(object(&observed, Kind::StatefulSet).to_string().contains("r/klamm-connect:0.1.0"));
+    let settings = object(&observed, Kind::ConfigMap).to_string();
+    assert!(settings.contains("consumer.sasl.jaas.config=${klammuser") && !settings.contains("sesame"));
+}
+
+#[test]
+fn new_credentials_replace_the_workers_and_new_connectors_do_not() {
+    let mut observed = pool(json!({}));
+    settle(&mut observed);
+    let before = object(&observed, Kind::StatefulSet).clone();
+    observed.connectors = Some(vec![connector(with_password())]);
+    settle(&mut observed);
+    assert_eq!(*object(&observed, Kind::StatefulSet), before);
+    observed.secrets.insert(POOL.into(), secret("client.properties", b"sasl.jaas.config=other\n"));
+    assert_eq!(applied(&observed), [Kind::StatefulSet]);
+}
+
+#[test]
+fn the_user_has_only_the_permissions_of_the_connectors() {
+    let check = |spec: Value, expected: &[&str]| {
+        let mut observed = Observed { connectors: Some(vec![connector(spec)]), ..pool(json!({})) };
+        observed.running = Some([("edited".into(), [("topics".into(), "payments".into())].into())].into());
+        settle(&mut observed);
+        let text = |rule: &Value| {
+            let star = if rule["pattern"] == "prefix" { "*" } else { "" };
+            format!("{} {}{star} {}", rule["resource"], rule["name"], rule["operations"]).replace('"', "")
+        };
+        let rules = object(&observed, Kind::User)["spec"]["acls"].as_array().unwrap().iter().map(text);
+        assert_eq!(rules.filter(|rule| !rule.contains(POOL)).collect::<Vec<_>>(), expected);
+    };
+    check(json!({}), &[]);
+    check(
+        json!({"config": {"topics": "a, b,"}}),
+        &["topic a [Read]", "topic b [Read]", "group connect-files [Read,Delete]"],
+    );
+    check(json!({"config": {"topic.prefix": "db"}}), &["topic db* [Write,Create]"]);
+    check(json!({"access": [{"produce": "x-*"}]}), &["topic x-* [Write,Create]"]);
+}
+
+#[test]
+fn permissions_and_secrets_stay_until_no_connector_uses_them() {
+    let mut observed = Observed { connectors: Some(vec![connector(with_password())]), ..pool(json!({})) };
+    settle(&mut observed);
+    (observed.connectors, observed.running) = (Some(vec![]), None);
+    assert_eq!(applied(&observed), []);
+    observed.running = Some([].into());
+    assert_eq!(applied(&observed), [Kind::Secret, Kind::User]);
+}
+
+#[test]
+fn connectors_are_deleted_only_if_all_objects_are_known() {
+    let mut observed = Observed { running: Some([("files".into(), [].into())].into()), ..pool(json!({})) };
+    assert_eq!(settle(&mut observed).steps, [Step::DeleteConnector("files".into())]);
+    observed.connectors = None;
+    assert_eq!(plan(&observed).steps, []);
+    check_ready(plan(&observed), "Refused", "cannot list Connectors");
+}
+
+#[test]
+fn wrong_specs_change_nothing() {
+    let check = |connect: Value, reason: &str, text: &str| {
+        let plan = plan(&pool(connect));
+        assert!(plan.apply.is_empty());
+        check_ready(plan, reason, text);
+    };
+    check(json!({"listener": "x"}), "InvalidSpec", "plain, tokens, secure");
+    check(json!({"listener": "tokens"}), "NotSupportedYet", "listener tokens");
+    check(json!({"config": {"producer.ssl.protocol": "x"}}), "InvalidConfig", "sets producer.ssl.protocol");
+    check(json!({"config": {"a": []}}), "InvalidConfig", "a must be text");
+    check(json!({"template": {"spec": {"hostNetwork": true}}}), "NotSupportedYet", "hostNetwork");
+}
+
+#[test]
+fn plugins_of_one_claim_share_a_volume() {
+    let plugin = |name: &str| json!({"name": name, "claimName": "jars", "path": name});
+    let mut observed = pool(json!({"plugins": [plugin("a"), plugin("b")]}));
+    settle(&mut observed);
+    let set = object(&observed, Kind::StatefulSet).to_string();
+    assert_eq!((set.matches("claimName").count(), set.matches("plugin-a").count()), (1, 3));
+}
+
+#[test]
+fn only_outdated_workers_that_stay_unready_are_deleted() {
+    let check = |revision: &str, unready_seconds: i64, expected: usize| {
+        let worker = Worker { revision: revision.into(), unready_seconds, ..Worker::default() };
+        assert_eq!(settle(&mut Observed { workers: vec![worker], ..pool(json!({})) }).steps.len(), expected);
+    };
+    check("0", 30, 1);
+    check("0", 29, 0);
+    check("1", 300, 0);
+}
+
+#[test]
+fn removal_ends_the_workers_first_and_spares_objects_of_others() {
+    let mut observed = pool(json!({}));
+    settle(&mut observed);
+    let service = observed.objects.get_mut(&(Kind::Service, POOL.into())).unwrap();
+    service.metadata.labels.as_mut().unwrap().insert("app.kubernetes.io/component".into(), "broker".into());
+    check_ready(plan(&observed), "NameConflict", "Service orders-connect");
+    observed.cluster.spec.connect = None;
+    assert!(matches!(plan(&observed).steps[..], [Step::DeleteObject { kind: Kind::StatefulSet, .. }]));
+    observed.workers.clear();
+    assert_eq!((plan(&observed).steps.len(), plan(&observed).status), (observed.objects.len() - 1, None));
+}

@@ -1,0 +1,199 @@
+//! Connectors, with workers that carry out each step at once.
+
+use crate::connect::{connector, object, pool, secret, settle, with_password};
+use klamm_operator_api::{RunState, TargetState};
+use klamm_plan::{
+    Kind,
+    connector::{Assignment, Instance, Observed, Outcome, Step, Validation, next_step, report},
+};
+use serde_json::{Value, from_value, json};
+use std::{sync::Arc, time::Duration};
+
+fn new(spec: Value) -> Observed {
+    let (connector, mut pool) = (connector(spec), pool(json!({})));
+    pool.connectors = Some(vec![connector.clone()]);
+    settle(&mut pool);
+    let user = Some(Arc::new(from_value(object(&pool, Kind::User).clone()).unwrap()));
+    let cluster = Some(Arc::new(pool.cluster));
+    Observed {
+        connector,
+        now: pool.now,
+        cluster,
+        user,
+        secrets: pool.secrets,
+        workers: pool.workers,
+        instance: Ok(None),
+    }
+}
+
+fn running(spec: Value) -> Observed {
+    let mut observed = new(spec);
+    run(&mut observed, 2);
+    check_ready(&observed, None, "Ready", "");
+    observed
+}
+
+fn instance(observed: &mut Observed) -> &mut Instance {
+    observed.instance.as_mut().unwrap().get_or_insert_default()
+}
+
+fn carry_out(observed: &mut Observed, step: &Step) {
+    if let Step::Configure { settings, .. } = step {
+        instance(observed).settings = settings.clone();
+    }
+    if let Step::Configure { initial_state: Some(state), .. } | Step::ChangeState(state) = step {
+        let one = Assignment {
+            state: from_value(json!(state)).unwrap(),
+            worker: observed.workers[0].address,
+            trace: None,
+        };
+        instance(observed).tasks =
+            (*state != TargetState::Stopped).then(|| (0, one.clone())).into_iter().collect();
+        instance(observed).connector = one;
+    }
+}
+
+/// Reconciles once a second. Returns the seconds with a step, and the steps.
+fn run(observed: &mut Observed, seconds: u64) -> (Vec<u64>, Vec<Step>) {
+    let reconcile = |second| {
+        let step = next_step(observed);
+        let outcome = step.as_ref().map(|step| match step {
+            Step::Configure { .. } => Outcome::Validation(Validation::default()),
+            Step::Offsets(_) => Outcome::Offsets(vec![]),
+            _ => Outcome::Done,
+        });
+        observed.connector.status = Some(report(observed, outcome.as_ref()).status);
+        observed.now.0 += Duration::from_secs(1);
+        step.inspect(|step| carry_out(observed, step)).map(|step| (second, step))
+    };
+    (0..seconds).filter_map(reconcile).unzip()
+}
+
+fn check_ready(observed: &Observed, outcome: Option<Outcome>, reason: &str, text: &str) {
+    let status = report(observed, outcome.as_ref()).status;
+    assert!(!json!(status).to_string().contains("hunter2"));
+    let ready = status.conditions.unwrap().remove(0);
+    assert!(ready.reason == reason && ready.message.contains(text), "{ready:?}");
+}
+
+fn fail(observed: &mut Observed) {
+    let trace = format!("Outer\n{}Caused by: wrong password hunter2\n\tat b", "\tat a\n".repeat(50));
+    let task = instance(observed).tasks.get_mut(&0).unwrap();
+    (task.state, task.trace) = (RunState::Failed, Some(trace));
+}
+
+fn annotate(observed: &mut Observed, name: &str) {
+    observed.connector.metadata.annotations = Some([(name.to_owned(), "true".to_owned())].into());
+}
+
+#[test]
+fn restarts_back_off_and_end() {
+    let mut observed = running(with_password());
+    fail(&mut observed);
+    assert_eq!(run(&mut observed, 2000).0, [0, 10, 30, 70, 150, 310, 630]);
+    check_ready(&observed, None, "RestartsExhausted", "7 of 7 restarts: wrong password [hidden]");
+    annotate(&mut observed, "klamm.dev/restart");
+    assert_eq!(
+        run(&mut observed, 5).1,
+        [false, true].map(|only_failed| Step::Restart { only_failed, state: None })
+    );
+    carry_out(&mut observed, &Step::ChangeState(TargetState::Running));
+    run(&mut observed, 600);
+    assert_eq!(observed.connector.status.unwrap().restarts, None);
+}
+
+#[test]
+fn offsets_are_reset_once_for_each_id() {
+    let mut observed = running(json!({}));
+    for id in ["1", "2"] {
+        observed.connector.spec.offsets = from_value(json!({"action": "Reset", "id": id})).unwrap();
+        let reset = Step::Offsets(observed.connector.spec.offsets.clone().unwrap());
+        assert_eq!(
+            run(&mut observed, 9).1,
+            [Step::ChangeState(TargetState::Stopped), reset, Step::ChangeState(TargetState::Running)]
+        );
+    }
+}
+
+#[test]
+fn edits_are_reverted_unless_the_operator_is_paused() {
+    let mut observed = running(json!({}));
+    instance(&mut observed).settings.insert("added".into(), "1".into());
+    carry_out(&mut observed, &Step::ChangeState(TargetState::Paused));
+    annotate(&mut observed, "klamm.dev/pause");
+    assert_eq!(run(&mut observed, 5).1, []);
+    annotate(&mut observed, "other");
+    assert!(matches!(
+        run(&mut observed, 5).1[..],
+        [Step::Configure { .. }, Step::ChangeState(TargetState::Running)]
+    ));
+}
+
+#[test]
+fn a_connector_with_invalid_settings_can_be_stopped() {
+    let mut observed = running(json!({}));
+    observed.connector.spec = connector(json!({"state": "Stopped", "config": {"name": "other"}})).spec;
+    assert_eq!(run(&mut observed, 5).1, [Step::ChangeState(TargetState::Stopped)]);
+    check_ready(&observed, None, "InvalidConfig", "metadata.name");
+}
+
+#[test]
+fn unusable_secrets_are_named() {
+    let check = |key: &str, value: &[u8], reason: &str, text: &str| {
+        let mut observed = running(with_password());
+        assert!(!json!(instance(&mut observed).settings).to_string().contains("hunter2"));
+        observed.secrets.insert("db".into(), secret(key, value));
+        fail(&mut observed);
+        run(&mut observed, 1);
+        check_ready(&observed, None, reason, text);
+    };
+    check("q", b"x", "SecretUnusable", "db has no key p");
+    check("p", b"\xff", "SecretUnusable", "no UTF-8");
+    check("p", &vec![b'x'; 65_537], "SecretUnusable", "more than 65536 bytes");
+    check("p", b"new", "Starting", "permissions and secrets");
+}
+
+#[test]
+fn wrong_settings_get_messages_and_suggestions() {
+    let mut spec = with_password();
+    spec["config"] = json!({"hostnmae": "a", "driver.option": "b"});
+    let observed = new(spec);
+    let errors = [("hostname", "required"), ("password", "hunter2 is short")];
+    let validation = Validation(errors.map(|(key, error)| (key.into(), vec![error.into()])).into());
+    let expected = "hostname: required\npassword: [hidden] is short\nthe connector has no setting hostnmae; did you mean hostname?";
+    check_ready(&observed, Some(Outcome::Validation(validation)), "InvalidConfig", expected);
+    let classes = |class: &str| Some(Outcome::UnknownClass(vec![class.into()]));
+    check_ready(&observed, classes("org.FileConnector"), "UnknownClass", "did you mean File?");
+    check_ready(&observed, classes("org.Jdbc"), "UnknownClass", "spec.connect.plugins");
+}
+
+#[test]
+fn tasks_of_a_lost_worker_are_not_ready() {
+    let mut observed = running(json!({}));
+    observed.workers[0].address = "127.0.0.2:8083".parse().ok();
+    check_ready(&observed, None, "Starting", "Running");
+    observed.workers.clear();
+    check_ready(&observed, None, "NoWorkers", "no ready worker");
+    observed.cluster = None;
+    check_ready(&observed, None, "ClusterAbsent", "orders");
+}
+
+#[test]
+fn secrets_of_the_operator_are_refused() {
+    let mut spec = with_password();
+    spec["secretConfig"][0]["secretKeyRef"] = json!({"name": "orders-connect-secrets", "key": "index"});
+    check_ready(&new(spec), None, "SecretUnusable", "belongs to the operator");
+}
+
+#[test]
+fn an_old_trace_does_not_reveal_the_previous_password() {
+    let (mut observed, mut pool) = (running(with_password()), pool(json!({})));
+    fail(&mut observed);
+    run(&mut observed, 1);
+    (pool.connectors, pool.secrets) = (Some(vec![observed.connector.clone()]), observed.secrets.clone());
+    pool.secrets.insert("db".into(), secret("p", b"another"));
+    settle(&mut pool);
+    observed.secrets = pool.secrets;
+    run(&mut observed, 3);
+    check_ready(&observed, None, "TaskFailed", "wrong password [hidden]");
+}
