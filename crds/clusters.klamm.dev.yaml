@@ -68,11 +68,19 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
               balance:
-                description: "Distribution of partitions over brokers. Not supported yet: partitions are not moved."
+                description: Distribution of partitions over brokers.
                 nullable: true
                 properties:
+                  bytesPerSecond:
+                    description: "Rate at which each broker copies the replicas that move to it. It must exceed the rate of their producers. Default: 50000000."
+                    format: int64
+                    minimum: 1024.0
+                    nullable: true
+                    type: integer
                   mode:
-                    description: "Handling of unevenly distributed partitions. Only Off, the default, is supported: partitions are not moved."
+                    description: |-
+                      Handling of unevenly distributed partitions. Auto moves them, and Suggest lists the moves in the status. Partitions leave a
+                      removed broker in every mode. Default: Off.
                     enum:
                     - Auto
                     - Suggest
@@ -850,6 +858,34 @@ spec:
             description: Observed state of the Cluster.
             nullable: true
             properties:
+              balance:
+                description: Planned and running moves of partitions. Absent if there are none.
+                nullable: true
+                properties:
+                  bytesPerSecond:
+                    description: Rate of the throttle that is in force.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  moves:
+                    description: "The next moves, for example `orders-3: 0,1,2 -> 0,1,4`."
+                    items:
+                      type: string
+                    type: array
+                  partitions:
+                    description: Number of partitions that have to move for the current goal.
+                    format: int32
+                    type: integer
+                  throttledTopics:
+                    description: Topics whose throttles the operator has to remove after the moves.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - moves
+                - partitions
+                - throttledTopics
+                type: object
               brokers:
                 description: State of each broker.
                 items:

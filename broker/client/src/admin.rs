@@ -179,6 +179,25 @@ impl Client {
         name: &Str,
         changes: &BTreeMap<String, Option<String>>,
     ) -> Result<(), ClientError> {
+        self.alter_config(TOPIC, name, changes, || format!("set settings of topic {name}")).await
+    }
+
+    /// Changes the dynamic default settings of all brokers. `None` removes a setting.
+    pub async fn alter_broker_defaults(
+        &mut self,
+        changes: &BTreeMap<String, Option<String>>,
+    ) -> Result<(), ClientError> {
+        const BROKER: i8 = 4;
+        self.alter_config(BROKER, &Str::default(), changes, || "set settings of all brokers".to_owned()).await
+    }
+
+    async fn alter_config(
+        &mut self,
+        resource_type: i8,
+        name: &Str,
+        changes: &BTreeMap<String, Option<String>>,
+        what: impl Fn() -> String,
+    ) -> Result<(), ClientError> {
         let configs = changes.iter().map(|(key, value)| AlterableConfig {
             name: Str::from(key.as_str()),
             config_operation: if value.is_some() { SET } else { DELETE },
@@ -186,14 +205,13 @@ impl Client {
         });
         let request = IncrementalAlterConfigsRequest {
             resources: vec![AlterConfigsResource {
-                resource_type: TOPIC,
+                resource_type,
                 resource_name: name.clone(),
                 configs: configs.collect(),
             }],
             ..Default::default()
         };
         let response = self.ask(&request).await?;
-        let what = || format!("set settings of topic {name}");
         let result = response.responses.first().ok_or_else(|| no_result(what()))?;
         check_error_code(result.error_code, result.error_message.as_ref(), what)
     }

@@ -80,6 +80,35 @@ impl Client {
         topic: &Str,
         targets: &BTreeMap<PartitionIndex, Vec<BrokerId>>,
     ) -> Result<(), ClientError> {
+        self.alter_reassignments(topic, targets, true).await
+    }
+
+    /// Like [`Client::reassign`], but fails if a target has another number of replicas than its partition (KIP-860).
+    pub async fn move_replicas(
+        &mut self,
+        topic: &Str,
+        targets: &BTreeMap<PartitionIndex, Vec<BrokerId>>,
+    ) -> Result<(), ClientError> {
+        self.alter_reassignments(topic, targets, false).await
+    }
+
+    /// Returns the number of partitions that are being reassigned.
+    pub async fn reassignment_count(&mut self) -> Result<usize, ClientError> {
+        let response = self
+            .ask(&ListPartitionReassignmentsRequest { timeout_ms: self.timeout_ms(), topics: None })
+            .await?;
+        check_error_code(response.error_code, response.error_message.as_ref(), || {
+            "list reassignments".to_owned()
+        })?;
+        Ok(response.topics.iter().map(|topic| topic.partitions.len()).sum())
+    }
+
+    async fn alter_reassignments(
+        &mut self,
+        topic: &Str,
+        targets: &BTreeMap<PartitionIndex, Vec<BrokerId>>,
+        allow_replication_factor_change: bool,
+    ) -> Result<(), ClientError> {
         let partition = |(index, target): (&PartitionIndex, &Vec<BrokerId>)| ReassignablePartition {
             partition_index: index.0,
             replicas: Some(target.iter().map(|id| id.0).collect()),
@@ -88,7 +117,7 @@ impl Client {
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: self.timeout_ms(),
             topics: vec![ReassignableTopic { name: topic.clone(), partitions }],
-            ..Default::default()
+            allow_replication_factor_change,
         };
         let response = self.ask(&request).await?;
         check_error_code(response.error_code, response.error_message.as_ref(), || {

@@ -100,7 +100,7 @@ pub struct ClusterSpec {
     /// Policy for restarting brokers after a change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutPolicy>,
-    /// Distribution of partitions over brokers. Not supported yet: partitions are not moved.
+    /// Distribution of partitions over brokers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub balance: Option<Balance>,
     /// Workers of Kafka Connect, which run the Connectors of this Cluster. Removing the field deletes the offsets of all source connectors.
@@ -153,13 +153,19 @@ pub enum RolloutStrategy {
 
 /// Distribution of partitions over brokers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct Balance {
     /// Handling of unevenly distributed partitions. Default: Off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mode: Option<BalanceMode>,
+    /// Rate at which each broker copies the replicas that move to it. It must exceed the rate of their producers. Default: 50000000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1024))]
+    pub bytes_per_second: Option<i64>,
 }
 
-/// Handling of unevenly distributed partitions. Only Off, the default, is supported: partitions are not moved.
+/// Handling of unevenly distributed partitions. Auto moves them, and Suggest lists the moves in the status. Partitions leave a
+/// removed broker in every mode. Default: Off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum BalanceMode {
     /// Moves partitions to other brokers.

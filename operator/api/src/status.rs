@@ -38,6 +38,9 @@ pub struct ClusterStatus {
     /// Progress of a rolling restart. Absent when no broker has to be restarted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
+    /// Planned and running moves of partitions. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub balance: Option<BalanceStatus>,
     /// Values for the columns of `kubectl get`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<ClusterSummary>,
@@ -159,4 +162,19 @@ pub struct RolloutStatus {
     /// Start time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,
+}
+
+/// Planned and running moves of partitions.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BalanceStatus {
+    /// Number of partitions that have to move for the current goal.
+    pub partitions: i32,
+    /// The next moves, for example `orders-3: 0,1,2 -> 0,1,4`.
+    pub moves: Vec<String>,
+    /// Topics whose throttles the operator has to remove after the moves.
+    pub throttled_topics: Vec<String>,
+    /// Rate of the throttle that is in force.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes_per_second: Option<i64>,
 }

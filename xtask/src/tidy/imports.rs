@@ -32,10 +32,14 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ),
     ("klamm-server", BELOW_SERVER),
     ("klamm-sim", ANY_OF_THE_BROKER),
+    ("klamm-balance", &["klamm-types"]),
     // The operator never imports storage, net or server.
     ("klamm-operator-api", &[]),
     // The plan checks a Cluster's settings with the brokers' own definitions.
-    ("klamm-plan", &["klamm-operator-api", "klamm-types", "klamm-metadata", "klamm-security"]),
+    (
+        "klamm-plan",
+        &["klamm-operator-api", "klamm-types", "klamm-metadata", "klamm-security", "klamm-balance"],
+    ),
     ("klamm-controller", OPERATOR),
     ("klamm", CLI),
     // The end-to-end tests know the wire and the resources.

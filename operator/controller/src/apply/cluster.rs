@@ -13,9 +13,7 @@ use klamm_plan::{
     Refusal,
     cluster::{Plan, failed_status, names},
 };
-use kube::{Api, ResourceExt, api::Patch};
-use serde_json::json;
-use tracing::debug;
+use kube::api::Patch;
 
 /// Applies the objects, carries out the steps and writes the status. The status is also written after an error, unless Kubernetes has
 /// refused a request: then the caller writes a status with this error.
@@ -34,7 +32,7 @@ pub(crate) async fn cluster(context: &Context, view: &ClusterView, plan: &Plan) 
         }
     }
     if let (Some(status), None) = (&plan.status, outcome.as_ref().err().and_then(Error::refusal)) {
-        self::status(context, cluster, status).await?;
+        self::status(context, cluster, status, outcome.is_ok()).await?;
     }
     outcome
 }
@@ -57,25 +55,18 @@ pub(crate) async fn dry_run(
     Ok(None)
 }
 
+/// Writes the status of a plan. `balance` keeps its value unless all steps have succeeded, because it lists the throttles that exist.
 pub(crate) async fn status(
     context: &Context,
     cluster: &Cluster,
     status: &ClusterStatus,
+    has_succeeded: bool,
 ) -> Result<(), Error> {
-    let status = &ClusterStatus { connect: None, ..status.clone() }; // it has its own field manager
-    let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    let api: Api<Cluster> = Api::namespaced(context.client.clone(), &namespace);
-    let patch = json!({
-        "apiVersion": "klamm.dev/v1alpha1",
-        "kind": "Cluster",
-        "metadata": { "name": name, "uid": cluster.uid() },
-        "status": status,
-    });
-    let params = managers::applies(managers::STATUS);
-    let result = api.patch_status(&name, &params, &Patch::Apply(&patch)).await;
-    context.caches.clusters.add(result.during(|| format!("write the status of Cluster {name}"))?);
-    debug!(namespace, cluster = name, "wrote the status");
-    Ok(())
+    let mut status = ClusterStatus { connect: None, ..status.clone() }; // it has its own field manager
+    if !has_succeeded {
+        status.balance = cluster.status.as_ref().and_then(|previous| previous.balance.clone());
+    }
+    super::write_status(context, &context.caches.clusters, cluster, &status).await
 }
 
 /// Writes an error into the status of the Cluster. The other fields stay as they are.
@@ -84,7 +75,7 @@ pub(crate) async fn failure(context: &Context, cluster: &Cluster, refusal: &Refu
     // The reconciliation may have written a status before the error.
     let Some(current) = context.caches.clusters.get(&names.namespace, &names.cluster) else { return Ok(()) };
     match failed_status(&current, Time(Timestamp::now()), refusal) {
-        Some(status) => self::status(context, &current, &status).await,
+        Some(status) => self::status(context, &current, &status, false).await,
         None => Ok(()),
     }
 }

@@ -1,5 +1,6 @@
 //! Carries out plans: writes to Kubernetes, the brokers and Kafka.
 
+mod balance;
 mod certificates;
 mod cluster;
 pub(crate) mod object;

@@ -1,6 +1,7 @@
 //! Carries out the steps of a Cluster's plan.
 
 use super::{
+    balance,
     certificates::{self, CertificateWriter},
     object,
 };
@@ -47,6 +48,9 @@ pub(super) async fn carry_out(
     let cluster = &valid.names.cluster;
     match step {
         Step::Adopt { kind, name, uid } => object::adopt(context, valid, *kind, name, uid).await?,
+        Step::Balance(step) => {
+            balance::carry_out(&observe::admin(context, &valid.names).await?, step).await?
+        }
         Step::Certificate(step) => CertificateWriter { context, view, valid }.carry_out(step).await?,
         Step::DeleteService { name, uid } => {
             delete::<Service>(context, valid, name, uid, None, DeleteParams::default()).await?;
@@ -99,6 +103,7 @@ pub(super) async fn carry_out(
 fn describe(step: &Step) -> String {
     match step {
         Step::Adopt { kind, name, .. } => format!("adopted {kind:?} {name}"),
+        Step::Balance(step) => format!("carried out {step:?}"),
         Step::Certificate(step) => certificates::describe(step),
         Step::DeleteService { name, .. } => format!("deleted Service {name}"),
         Step::RecordQuorum(record) => format!("created the quorum record of cluster {}", record.cluster_id),

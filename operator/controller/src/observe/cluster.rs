@@ -12,7 +12,7 @@ use klamm_plan::{
     Kind,
     cluster::{
         Accepted, Names, OPERATOR_ANNOTATION, Observed, Ownership, QuorumRecord, ValidatedCluster,
-        effective_spec, is_bootstrap_awaited, names, ownership,
+        effective_spec, is_bootstrap_awaited, names, needs_placement, ownership,
     },
     resources::ACCEPTED_ANNOTATION,
 };
@@ -60,6 +60,7 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         stateful_sets: BTreeMap::new(),
         quorum_members: None,
         partitions: None,
+        placement: None,
         growing_topics: vec![],
         bootstrap_reached: false,
         pods: BTreeMap::new(),
@@ -85,7 +86,7 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         }
         let requests = addresses.iter().map(|(id, ip)| broker::identify(valid, *id, ip, &authorities));
         observed.brokers = join_all(requests).await.into_iter().flatten().collect();
-        if valid.brokers().count() > 1 {
+        if valid.brokers().count() > 1 || needs_placement(valid, &observed) {
             quorum::read(context, valid, &mut observed).await;
         }
         if is_bootstrap_awaited(valid, &observed) {

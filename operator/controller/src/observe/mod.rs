@@ -8,6 +8,7 @@ mod cluster;
 mod external_services;
 mod kept_volumes;
 pub(crate) mod objects;
+mod placement;
 pub(crate) mod pods;
 mod quorum;
 pub(crate) mod secrets;

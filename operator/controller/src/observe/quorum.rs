@@ -1,10 +1,10 @@
 //! Reads the state of the metadata quorum and the partitions of a Cluster with several brokers.
 
-use super::topic::admin;
+use super::{placement, topic::admin};
 use crate::{broker_admin::Admin, context::Context, error::Error};
 use klamm_operator_api::Topic;
 use klamm_plan::{
-    cluster::{Observed, ValidatedCluster, needs_partitions},
+    cluster::{Observed, ValidatedCluster, needs_partitions, needs_placement},
     topic::is_growing,
 };
 use kube::ResourceExt;
@@ -27,6 +27,9 @@ async fn try_read(context: &Context, valid: &ValidatedCluster, observed: &mut Ob
     if needs_partitions(valid, observed) {
         observed.partitions = Some(admin.partitions().await?);
         observed.growing_topics = growing(context, valid);
+    }
+    if needs_placement(valid, observed) {
+        observed.placement = Some(placement::read(&admin).await?);
     }
     Ok(())
 }

@@ -42,7 +42,7 @@ async fn reconcile(cluster: &Cluster, context: &Context) -> Result<Action, Error
     if let Some(refusal) = outcome.as_ref().err().and_then(Error::refusal) {
         view.observed.failed = Some(refusal);
         if let Some(status) = klamm_plan::cluster::plan(&view.observed).status {
-            apply::status(context, &view.observed.cluster, &status).await?;
+            apply::status(context, &view.observed.cluster, &status, false).await?;
         }
     }
     outcome?;

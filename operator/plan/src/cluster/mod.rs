@@ -2,6 +2,7 @@
 //! status.
 
 mod addresses;
+mod balance;
 mod broker_config;
 mod certificates;
 mod conflict;
@@ -24,6 +25,7 @@ mod version;
 mod volumes;
 mod voters;
 
+pub use balance::{BalanceStep, ObservedPlacement, PartitionPlacement, needs_placement};
 pub use broker_config::{CONFIG_FOLDER, DATA_FOLDER, yaml};
 pub use certificates::*;
 pub use conflict::{Ownership, is_labelled, ownership};
@@ -76,6 +78,7 @@ pub enum Step {
         /// Precondition: another object of the same name is not adopted.
         uid: String,
     },
+    Balance(BalanceStep),
     Certificate(CertificateStep),
     DeleteService {
         name: String,
@@ -192,7 +195,11 @@ pub fn plan(observed: &Observed) -> Plan {
 
 /// Returns a plan that changes nothing but the status.
 fn stalled(spec: Spec<'_>, observed: &Observed) -> Plan {
-    let status = status::of(spec, observed, &Progress::default());
+    let status = status::of(
+        spec,
+        observed,
+        &Progress { balance: balance::previous(observed).cloned(), ..Progress::default() },
+    );
     let requeue_millis = back_off(observed, STALLED_MILLIS);
     Plan { dry_run: vec![], apply: vec![], steps: vec![], status, requeue_millis }
 }
@@ -216,6 +223,8 @@ struct Progress {
     voters_wait_for: Option<String>,
     /// The address or certificate that the listeners wait for.
     listeners_wait_for: Option<String>,
+    balance_waits_for: Option<String>,
+    balance: Option<klamm_operator_api::BalanceStatus>,
     rollout: Option<klamm_operator_api::RolloutStatus>,
     /// True if the quorum is formed and all volumes are formatted.
     formed: bool,
@@ -265,7 +274,11 @@ fn plan_spec(mut valid: ValidatedCluster, observed: &Observed, mut refusals: Vec
     dry_run.retain(|resource| is_new(resource, observed)); // Kubernetes has accepted the others before
     let is_conflicting = conflict.is_some();
     refusals.extend(conflict.into_iter().chain(observed.failed.clone()));
-    refusals.extend(removal::refusal(valid, observed));
+    let (moves, balance) = balance::phase(valid, observed, rollout.is_some() && !valid.rollout_paused);
+    refusals.extend(
+        removal::refusal(valid, observed).filter(|_| moves.waiting_on.is_none() && rollout.is_none()),
+    );
+    (progress.balance_waits_for, progress.balance) = (moves.waiting_on, balance);
     refusals.extend(problem::overdue(valid, observed));
     if steps.is_empty() {
         match quorum_steps(valid, observed, rollout.is_some(), &mut progress) {
@@ -280,7 +293,8 @@ fn plan_spec(mut valid: ValidatedCluster, observed: &Observed, mut refusals: Vec
     let is_rolling = rollout.is_some();
     progress.rollout = rollout;
     // Restarts do not wait for the formation: a broker may need its new template to start at all.
-    let steps: Vec<Step> = replaced.into_values().flatten().chain(steps).chain(restart).collect();
+    let steps: Vec<Step> =
+        replaced.into_values().flatten().chain(steps).chain(restart).chain(moves.steps).collect();
     let status = status::of(Spec::Valid(valid, refusal.as_ref()), observed, &progress);
     let requeue_millis = if !apply.is_empty() || !steps.is_empty() {
         EFFECT_MILLIS

@@ -1,6 +1,6 @@
 //! Input of the plan of a Cluster.
 
-use super::{Accepted, Defaults, ObservedCertificates};
+use super::{Accepted, Defaults, ObservedCertificates, ObservedPlacement};
 use crate::{Kind, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::Cluster;
@@ -40,6 +40,8 @@ pub struct Observed {
     pub quorum_members: Option<ObservedQuorum>,
     /// All partitions. Only read during a rolling restart of a Cluster with several brokers.
     pub partitions: Option<Vec<ObservedPartition>>,
+    /// Only read if [`super::needs_placement`].
+    pub placement: Option<ObservedPlacement>,
     /// Names of the Topics whose partitions are getting more replicas. Only read during a rolling restart of a Cluster with several brokers.
     pub growing_topics: Vec<String>,
     /// True if the operator has connected to a broker through the bootstrap Service. Only tried if [`super::is_bootstrap_awaited`].

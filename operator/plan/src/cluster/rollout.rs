@@ -6,7 +6,7 @@
 
 use super::{
     BrokerAddresses, Observed, ObservedPod, ObservedStatefulSet, Step, ValidatedCluster, ValidatedPool,
-    impact, removal, safe,
+    balance, impact, removal, safe,
     status::was_ready,
     voters::{self, VoterChange},
 };
@@ -160,6 +160,9 @@ fn blocker(
         VoterChange::Wait(event) => return Some(event),
         VoterChange::Act(_) => return Some("the voters to change".to_owned()),
     }
+    if balance::has_throttles(observed) {
+        return Some("the running moves of partitions to end".to_owned());
+    }
     if let Some(topic) = observed.growing_topics.first() {
         return Some(format!("topic {topic} to have all of its replicas"));
     }
@@ -184,7 +187,7 @@ pub(super) fn are_voters_ready(observed: &Observed) -> bool {
         .all(|voter| is_ready(observed, voter.broker))
 }
 
-fn is_ready(observed: &Observed, id: BrokerId) -> bool {
+pub(super) fn is_ready(observed: &Observed, id: BrokerId) -> bool {
     observed.pods.get(&id).is_some_and(|pod| pod.ready && !pod.terminating)
 }
 

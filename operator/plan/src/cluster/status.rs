@@ -62,6 +62,7 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         listeners: valid.map(|valid| listeners(valid, observed)).or_else(|| previous.listeners.clone()),
         summary: Some(summary(brokers.as_deref(), refusal, progress)),
         brokers,
+        balance: progress.balance.clone(),
         rollout: progress.rollout.clone(),
         connect: previous.connect,
     };
@@ -125,6 +126,7 @@ pub fn last_failure(cluster: &Cluster) -> Option<Refusal> {
 pub(super) fn is_settled(valid: &ValidatedCluster, observed: &Observed, progress: &Progress) -> bool {
     progress.formed
         && progress.listeners_wait_for.is_none()
+        && progress.balance_waits_for.is_none()
         && progress.rollout.is_none()
         && problem(valid, observed).or(unready_pod(valid, observed)).is_none()
 }
@@ -211,6 +213,9 @@ fn reconciling(valid: Option<&ValidatedCluster>, observed: &Observed, progress: 
     }
     if let Some((reason, message)) = pods {
         return ConditionState::yes(reason, message);
+    }
+    if let Some(event) = &progress.balance_waits_for {
+        return ConditionState::yes(Reason::Reassigning, format!("Waiting for {event}"));
     }
     if let Some(event) = &progress.formation_waits_for {
         return ConditionState::yes(Reason::Forming, format!("Waiting for {event}"));

@@ -6,9 +6,9 @@ use klamm_operator_api::Cluster;
 use klamm_plan::{
     Kind, Resource,
     cluster::{
-        Accepted, Authority, Defaults, Observed, ObservedBroker, ObservedCertificates, ObservedClaim,
-        ObservedMember, ObservedObject, ObservedPartition, ObservedPod, ObservedQuorum, ObservedStatefulSet,
-        Plan, Step, plan,
+        Accepted, Authority, BalanceStep, Defaults, Observed, ObservedBroker, ObservedCertificates,
+        ObservedClaim, ObservedMember, ObservedObject, ObservedPartition, ObservedPod, ObservedQuorum,
+        ObservedStatefulSet, Plan, Step, plan,
     },
     resources::{ACCEPTED_ANNOTATION, CONFIG_ANNOTATION, TEMPLATE_ANNOTATION},
 };
@@ -44,6 +44,7 @@ const UNREADY_ROUNDS: u32 = 2;
 pub(crate) struct FakeCluster {
     pub(crate) observed: Observed,
     sets: BTreeMap<String, (Value, u32)>,
+    pub(crate) balance_steps: Vec<BalanceStep>,
     pods_made: u32,
     /// The last serial number of a certificate, or the last node port.
     last_number: i32,
@@ -106,6 +107,7 @@ impl FakeCluster {
             stateful_sets: Default::default(),
             quorum_members: None,
             partitions: None,
+            placement: None,
             growing_topics: vec![],
             bootstrap_reached: false,
             pods: Default::default(),
@@ -117,6 +119,7 @@ impl FakeCluster {
         Self {
             observed,
             sets: BTreeMap::new(),
+            balance_steps: vec![],
             pods_made: 0,
             last_number: 30_000,
             config_files: Value::Null,
@@ -240,6 +243,7 @@ impl FakeCluster {
                 let seen = self.observed.objects.get_mut(&(*kind, name.clone())).unwrap();
                 assert_eq!(seen.orphan.take().as_ref(), Some(uid));
             }
+            Step::Balance(step) => self.balance_steps.push(step.clone()),
             Step::Certificate(step) => self.certificate_step(step),
             Step::DeleteService { name, .. } => {
                 self.observed.external_services.remove(name);
@@ -343,7 +347,7 @@ impl FakeCluster {
         self.run_round();
     }
 
-    fn run_round(&mut self) {
+    pub(crate) fn run_round(&mut self) {
         self.end_pods();
         for (name, (set, revision)) in self.sets.clone() {
             self.stateful_set(&name, &set, revision);

@@ -4,6 +4,7 @@
 
 mod addresses;
 mod authority;
+mod balance;
 mod certificates;
 mod changes;
 mod connect;

@@ -75,7 +75,6 @@ fn unsupported_fields_are_refused() {
     }
     check(json!({"authorization": {"enabled": true, "superUsers": ["admin"]}}), "InvalidSpec", "User:admin");
     check(config("ssl.keystore.location", json!("/a")), "InvalidConfig", "use spec.listeners[].tls");
-    check(json!({"balance": {"mode": "Auto"}}), unsupported, "spec.balance.mode");
     check(json!({"rollout": {"strategy": "Canary"}}), unsupported, "spec.rollout.strategy");
     check(json!({"metrics": {"otlp": {"endpoint": "h:1"}}}), unsupported, "spec.metrics.otlp");
     check(config("node.id", json!(7)), "InvalidConfig", "the operator sets node.id");

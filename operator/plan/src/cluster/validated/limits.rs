@@ -2,7 +2,7 @@
 
 use super::size::same_size;
 use crate::{Reason, Refusal};
-use klamm_operator_api::{BalanceMode, Cluster, ClusterSpec, Pool, Role, annotation};
+use klamm_operator_api::{Cluster, ClusterSpec, Pool, Role, annotation};
 use klamm_types::BrokerId;
 
 /// Default for the size of a volume.
@@ -33,8 +33,6 @@ pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
         refuse(rollout.strategy.is_some(), "spec.rollout.strategy", supported)?;
         refuse(rollout.soak.is_some(), "spec.rollout.soak", supported)?;
     }
-    let balanced = spec.balance.as_ref().and_then(|balance| balance.mode);
-    refuse(matches!(balanced, Some(BalanceMode::Auto | BalanceMode::Suggest)), "spec.balance.mode", "Off")?;
     let otlp = spec.metrics.as_ref().is_some_and(|metrics| metrics.otlp.is_some());
     refuse(otlp, "spec.metrics.otlp", "Prometheus metrics at /metrics on port 9644 of each broker")
 }

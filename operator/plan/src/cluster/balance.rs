@@ -1,0 +1,200 @@
+//! Moves partitions away from leaving brokers, and between all brokers with `balance.mode: Auto`.
+//!
+//! Each batch of moves is computed from the observed assignment. The status lists a topic before the topic gets a throttle, so the next
+//! operator can remove the throttle.
+
+use super::{
+    Observed, Phase, Step, ValidatedCluster, removal,
+    rollout::{are_all_ready, is_ready},
+};
+use klamm_balance::{Broker, Goal, Partition, solve};
+use klamm_operator_api::{BalanceMode, BalanceStatus};
+use klamm_types::{BrokerId, PartitionIndex};
+use std::collections::{BTreeMap, BTreeSet};
+
+const DEFAULT_BYTES_PER_SECOND: i64 = 50_000_000;
+const BATCH_MOVES_MAX: usize = 50;
+/// A batch is about this long, because restarts wait for its end.
+const BATCH_SECONDS: u64 = 60;
+/// Moves leave one part in this many of a volume free.
+const RESERVE_SHARE: u64 = 5;
+
+/// The assignment of all partitions.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ObservedPlacement {
+    /// Number of running reassignments. The other fields are only read if there are none.
+    pub reassignments: usize,
+    /// Total and free bytes of each live broker's volume.
+    pub volumes: BTreeMap<BrokerId, (u64, u64)>,
+    /// Partitions with a leader.
+    pub partitions: Vec<PartitionPlacement>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionPlacement {
+    pub topic: String,
+    pub index: PartitionIndex,
+    pub replicas: Vec<BrokerId>,
+    pub bytes: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BalanceStep {
+    /// Sets or removes the default `follower.replication.throttled.rate`.
+    SetRate(Option<i64>),
+    /// Sets or removes `follower.replication.throttled.replicas`.
+    Throttle {
+        topic: String,
+        replicas: Option<String>,
+    },
+    Move {
+        topic: String,
+        targets: BTreeMap<PartitionIndex, Vec<BrokerId>>,
+    },
+}
+
+/// A partition and its new replicas.
+type Move<'a> = (&'a PartitionPlacement, Vec<BrokerId>);
+
+#[must_use]
+pub fn needs_placement(cluster: &ValidatedCluster, observed: &Observed) -> bool {
+    mode(cluster) != BalanceMode::Off
+        || !removal::leaving(cluster, observed).is_empty()
+        || has_throttles(observed)
+}
+
+/// Returns true if moves of the operator may be running.
+pub(super) fn has_throttles(observed: &Observed) -> bool {
+    previous(observed).is_some_and(|status| !status.throttled_topics.is_empty())
+}
+
+pub(super) fn previous(observed: &Observed) -> Option<&BalanceStatus> {
+    observed.cluster.status.as_ref()?.balance.as_ref()
+}
+
+fn mode(cluster: &ValidatedCluster) -> BalanceMode {
+    cluster.accepted.spec.balance.as_ref().and_then(|balance| balance.mode).unwrap_or(BalanceMode::Off)
+}
+
+/// Returns the steps and the new status.
+pub(super) fn phase(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    is_rolling: bool,
+) -> (Phase, Option<BalanceStatus>) {
+    let mut phase = Phase::default();
+    if !needs_placement(cluster, observed) {
+        return (phase, None);
+    }
+    let mut status = previous(observed).cloned().unwrap_or_default();
+    let rate = cluster.accepted.spec.balance.as_ref().and_then(|balance| balance.bytes_per_second);
+    let rate = rate.unwrap_or(DEFAULT_BYTES_PER_SECOND);
+    let is_draining = !removal::leaving(cluster, observed).is_empty();
+    let may_move = is_draining || mode(cluster) == BalanceMode::Auto;
+    let steps = match &observed.placement {
+        Some(placement) if placement.reassignments == 0 => {
+            let moves = if is_rolling { vec![] } else { moves(cluster, observed, placement) };
+            status.partitions = i32::try_from(moves.len()).unwrap_or(i32::MAX);
+            status.moves = moves.iter().take(BATCH_MOVES_MAX).map(describe).collect();
+            next_steps(if may_move { batch(&moves, rate) } else { &[] }, rate, &mut status)
+        }
+        Some(placement) => {
+            if may_move {
+                phase.wait_for(format!("{} partitions to move", placement.reassignments));
+            }
+            let is_changed = has_throttles(observed) && status.bytes_per_second.replace(rate) != Some(rate);
+            Vec::from_iter(is_changed.then_some(BalanceStep::SetRate(Some(rate))))
+        }
+        None => {
+            if mode(cluster) == BalanceMode::Auto && are_all_ready(cluster, observed) {
+                phase.wait_for("the brokers to report their partitions".to_owned());
+            }
+            vec![]
+        }
+    };
+    if !status.throttled_topics.is_empty() {
+        phase.wait_for(format!("{} partitions to move", status.partitions));
+    }
+    phase.steps.extend(steps.into_iter().map(Step::Balance));
+    (phase, Some(status).filter(|status| *status != BalanceStatus::default()))
+}
+
+/// Returns no moves while a remaining broker is down.
+fn moves<'a>(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    placement: &'a ObservedPlacement,
+) -> Vec<Move<'a>> {
+    let leaving = removal::leaving(cluster, observed);
+    let broker = |(_, id)| {
+        let rack = observed.pods.get(&id).and_then(|pod| pod.rack.clone());
+        if leaving.contains(&id) {
+            return Some(Broker { id, rack, free_bytes: 0, is_leaving: true });
+        }
+        let (total, free) = placement.volumes.get(&id).filter(|_| is_ready(observed, id))?;
+        Some(Broker { id, rack, free_bytes: free.saturating_sub(total / RESERVE_SHARE), is_leaving: false })
+    };
+    let Some(brokers) = cluster.brokers().map(broker).collect::<Option<Vec<_>>>() else { return vec![] };
+    let partition =
+        |one: &PartitionPlacement| Partition { replicas: one.replicas.clone(), bytes: round_up(one.bytes) };
+    let partitions: Vec<_> = placement.partitions.iter().map(partition).collect();
+    let goal =
+        if leaving.is_empty() && mode(cluster) != BalanceMode::Off { Goal::Balance } else { Goal::Drain };
+    let moves = solve(&brokers, &partitions, goal).into_iter();
+    moves.map(|one| (&placement.partitions[one.partition], one.replicas)).collect()
+}
+
+/// Adds at most an eighth, so that the moves and the status do not change with each record.
+fn round_up(bytes: u64) -> u64 {
+    bytes.next_multiple_of((bytes.next_power_of_two() / 16).max(1))
+}
+
+/// A batch has at least two moves, because an exchange of replicas has two.
+fn batch<'a, 'b>(moves: &'a [Move<'b>], rate: i64) -> &'a [Move<'b>] {
+    let mut bytes = 0;
+    let fits = |one: &&Move<'_>| {
+        bytes += one.0.bytes * added(one).count() as u64;
+        bytes / BATCH_SECONDS <= rate.unsigned_abs()
+    };
+    let count = moves.iter().take(BATCH_MOVES_MAX).take_while(fits).count();
+    &moves[..count.max(2).min(moves.len())]
+}
+
+fn added<'a>((partition, target): &'a Move<'_>) -> impl Iterator<Item = &'a BrokerId> {
+    target.iter().filter(|id| !partition.replicas.contains(id))
+}
+
+/// Removes the throttles of the last batch, and starts `batch` if the status has listed its topics before.
+fn next_steps(batch: &[Move<'_>], rate: i64, status: &mut BalanceStatus) -> Vec<BalanceStep> {
+    let topics: BTreeSet<String> = batch.iter().map(|(partition, _)| partition.topic.clone()).collect();
+    let listed = BTreeSet::from_iter(std::mem::replace(
+        &mut status.throttled_topics,
+        topics.iter().cloned().collect(),
+    ));
+    let finished = listed
+        .difference(&topics)
+        .map(|topic| BalanceStep::Throttle { topic: topic.clone(), replicas: None });
+    let mut steps: Vec<_> = finished.collect();
+    if !listed.is_empty() && topics.is_subset(&listed) {
+        status.bytes_per_second = (!batch.is_empty()).then_some(rate);
+        steps.push(BalanceStep::SetRate(status.bytes_per_second));
+        steps.extend(topics.into_iter().flat_map(|topic| start(topic, batch)));
+    }
+    steps
+}
+
+fn start(topic: String, batch: &[Move<'_>]) -> [BalanceStep; 2] {
+    let moves = || batch.iter().filter(|(partition, _)| partition.topic == topic);
+    let new: Vec<_> =
+        moves().flat_map(|one| added(one).map(|id| format!("{}:{id}", one.0.index.0))).collect();
+    let targets = moves().map(|(partition, target)| (partition.index, target.clone())).collect();
+    [
+        BalanceStep::Throttle { topic: topic.clone(), replicas: Some(new.join(",")) },
+        BalanceStep::Move { topic, targets },
+    ]
+}
+
+fn describe((partition, target): &Move<'_>) -> String {
+    let list = |ids: &[BrokerId]| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    format!("{}-{}: {} -> {}", partition.topic, partition.index.0, list(&partition.replicas), list(target))
+}
