@@ -1,6 +1,6 @@
 //! Kafka's `ssl.*` settings of one listener.
 
-use klamm_metadata::config::Layers;
+use klamm_metadata::config::{Layers, broker_def, elements};
 use klamm_types::Str;
 use std::collections::BTreeMap;
 
@@ -40,7 +40,10 @@ impl SslSettings {
     #[must_use]
     pub fn of(layers: Layers<'_>, listener: &str) -> Self {
         let value = |name: &'static str| Some((name, layers.listener_value(listener, name)?));
-        let values = SOURCES.into_iter().chain(OTHERS).filter_map(value).collect();
+        let mut values: BTreeMap<_, _> = SOURCES.into_iter().chain(OTHERS).filter_map(value).collect();
+        if ignores_client_auth(layers, listener) {
+            values.remove("ssl.client.auth");
+        }
         Self { listener: Str::from(listener), values }
     }
 
@@ -60,5 +63,38 @@ impl SslSettings {
     #[must_use]
     pub fn flag(&self, name: &str) -> bool {
         self.get(name) == Some("true")
+    }
+}
+
+/// A listener with SASL_SSL requests client certificates only with a setting of its own (KIP-684).
+fn ignores_client_auth(layers: Layers<'_>, listener: &str) -> bool {
+    let protocols =
+        broker_def("listener.security.protocol.map").ok().and_then(|one| layers.broker_value(one));
+    let own = format!("listener.name.{}.ssl.client.auth", listener.to_lowercase());
+    elements(&protocols.unwrap_or_default()).any(|pair| pair.split_once(':') == Some((listener, "SASL_SSL")))
+        && [layers.broker, layers.all_brokers, layers.file]
+            .iter()
+            .all(|values| !values.contains_key(own.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_metadata::config::Values;
+
+    #[test]
+    fn listeners_with_sasl_need_their_own_client_auth() {
+        let file = [
+            ("listener.security.protocol.map", "A:SSL,B:SASL_SSL,C:SASL_SSL"),
+            ("ssl.client.auth", "required"),
+            ("listener.name.c.ssl.client.auth", "requested"),
+        ];
+        let (file, none) =
+            (Values::from_iter(file.map(|(name, value)| (name.into(), value.into()))), Values::new());
+        for (listener, expected) in [("A", Some("required")), ("B", None), ("C", Some("requested"))] {
+            let settings =
+                SslSettings::of(Layers { broker: &none, all_brokers: &none, file: &file }, listener);
+            assert_eq!(settings.get("ssl.client.auth"), expected, "{listener}");
+        }
     }
 }
