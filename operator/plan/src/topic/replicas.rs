@@ -50,7 +50,7 @@ pub(super) fn usable_brokers(observed: &Observed, brokers: i32) -> i32 {
     brokers - i32::try_from(avoided_brokers(observed).len()).unwrap_or(brokers)
 }
 
-/// Plans a reassignment of the partitions that have too many or too few replicas, or replicas on brokers that leave. A partition that needs
+/// Plans a reassignment of the partitions that have too many or too few replicas. It avoids brokers that leave. A partition that needs
 /// more live brokers than there are stays unchanged.
 pub(super) fn reassign(
     observed: &Observed,
@@ -67,10 +67,10 @@ pub(super) fn reassign(
     for (index, replicas) in &actual.partitions {
         let target = replicas.target();
         let changed = match target.len() {
+            now if now == count => None, // the Cluster moves it off leaving brokers, with a throttle
             _ if target.iter().any(|id| avoided.contains(id)) => load.move_replicas(&target, &avoided, count),
             now if now < count => load.add_replicas(&target, count),
-            now if now > count => Some(load.remove_replicas(&target, count)),
-            _ => None,
+            _ => Some(load.remove_replicas(&target, count)),
         };
         targets.extend(changed.map(|changed| (*index, changed)));
     }

@@ -427,8 +427,9 @@ fn shrinking(spec: Value, count: i32, staying: i32) -> Observed {
 }
 
 #[test]
-fn default_replicas_leave_brokers_that_are_removed() {
-    for (count, staying) in [(3, 1), (3, 2), (5, 1), (5, 3), (9, 4)] {
+fn the_default_replication_factor_shrinks_with_the_cluster() {
+    assert_eq!(settle(&mut shrinking(json!({"partitions": 9}), 5, 3)), [], "the Cluster moves them");
+    for (count, staying) in [(3, 1), (3, 2), (5, 1), (9, 2)] {
         let mut o = shrinking(json!({"partitions": 9}), count, staying);
         assert_eq!(settle(&mut o).len(), 1);
         for replicas in o.actual.as_ref().unwrap().partitions.values() {
