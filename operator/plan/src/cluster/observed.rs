@@ -32,7 +32,7 @@ pub struct Observed {
     /// The record of the quorum's formation. `None` if no quorum was formed.
     pub quorum: Option<QuorumRecord>,
     pub certificates: ObservedCertificates,
-    /// Services of present and former external listeners, by name.
+    /// Services of present and former external listeners and of removed brokers, by name.
     pub external_services: BTreeMap<String, ObservedService>,
     /// StatefulSets by name.
     pub stateful_sets: BTreeMap<String, ObservedStatefulSet>,
