@@ -21,6 +21,7 @@ use klamm_protocol::ErrorCode;
 use klamm_security::acl::Authorizer;
 use klamm_types::{PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
 use std::sync::Arc;
+use tokio::sync::{Notify, watch};
 
 /// The state of a running broker.
 pub struct Broker {
@@ -40,8 +41,10 @@ pub struct Broker {
     pub groups: Groups,
     /// The memory for requests.
     pub budget: Budget,
-    /// The listeners.
+    /// The listeners of the configuration file.
     pub listeners: Vec<Arc<ListenerContext>>,
+    pub(crate) added_listeners: watch::Sender<Vec<Arc<ListenerContext>>>,
+    pub(crate) listener_settings_changed: Notify,
     pub(crate) certificates: ListenerCertificates,
     pub(crate) fetches: FetchContext,
     pub(crate) throttles: Throttles,
@@ -86,6 +89,8 @@ impl Broker {
             channel: ControllerChannel::new(world.clone(), settings, controller.clone(), node.peers.clone()),
             groups: Groups::new(world.clone(), settings, node.metrics.groups()),
             certificates: listeners::certificates(settings, &listeners, &node.peers),
+            added_listeners: watch::Sender::default(),
+            listener_settings_changed: Notify::new(),
             fetches: FetchContext::new(settings),
             throttles: Throttles::new(node.now(), settings),
             unreachable_leaders: UnreachableLeaders::default(),

@@ -1,6 +1,6 @@
 //! Certificates that change while the broker runs.
 
-use crate::{broker::Broker, process_status::ProcessStatus};
+use crate::{broker::Broker, dynamic_listeners, process_status::ProcessStatus};
 use klamm_metadata::{
     config::{Layers, Settings},
     decide::Refused,
@@ -78,9 +78,9 @@ async fn update(broker: &Arc<Broker>) {
 /// A change without a value removes the setting.
 ///
 /// # Errors
-/// `INVALID_REQUEST` if a listener could not use its new certificates.
+/// `INVALID_REQUEST` if a listener could not use its new certificates, or if a listener of the file would change.
 pub async fn check_changes(broker: &Arc<Broker>, changes: Vec<(Str, Option<Str>)>) -> Result<(), Refused> {
-    if !changes.iter().any(|(name, _)| name.contains(".ssl.")) {
+    if !changes.iter().any(|(name, _)| dynamic_listeners::is_listener_setting(name)) {
         return Ok(());
     }
     let shared = Arc::clone(broker);
@@ -95,8 +95,10 @@ pub async fn check_changes(broker: &Arc<Broker>, changes: Vec<(Str, Option<Str>)
                 None => values.remove(&name),
             };
         }
-        shared.certificates.check(node.world.disk.as_ref(), Layers { broker: &values, ..present })
+        let layers = Layers { broker: &values, ..present };
+        shared.certificates.check(node.world.disk.as_ref(), layers).map_err(|error| error.to_string())?;
+        dynamic_listeners::effective_settings(&node.settings, layers).map(drop)
     };
     let checked = broker.node.world.blocking(checking).await;
-    checked.map_err(|error| Refused::new(ErrorCode::InvalidRequest, error.to_string()))
+    checked.map_err(|error| Refused::new(ErrorCode::InvalidRequest, error))
 }

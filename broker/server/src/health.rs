@@ -46,7 +46,8 @@ impl BrokerHealth {
         let counters = |listener: &Arc<klamm_net::ListenerContext>| {
             (listener.name.clone(), Arc::clone(&listener.counters))
         };
-        snapshot.listeners = broker.listeners.iter().map(counters).collect();
+        snapshot.listeners =
+            broker.listeners.iter().chain(&*broker.added_listeners.borrow()).map(counters).collect();
         snapshot.groups = broker.groups.group_stats().await;
         snapshot
     }

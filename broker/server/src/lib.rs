@@ -19,6 +19,7 @@ mod connection_limits;
 pub mod controller;
 mod directories;
 mod directory_reports;
+mod dynamic_listeners;
 pub mod fetch;
 pub mod group;
 mod health;

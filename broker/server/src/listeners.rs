@@ -74,6 +74,18 @@ pub async fn bind(
     host_info: &HostInfo,
     shutdown: &ShutdownSignal,
 ) -> Result<Vec<BoundListener>, ListenError> {
+    bind_selected(world, settings, budget, host_info, shutdown, None).await
+}
+
+/// Binds the listener of this name, or all listeners.
+pub(crate) async fn bind_selected(
+    world: &World,
+    settings: &Settings,
+    budget: &Budget,
+    host_info: &HostInfo,
+    shutdown: &ShutdownSignal,
+    name: Option<&str>,
+) -> Result<Vec<BoundListener>, ListenError> {
     let text = settings.get("listeners").unwrap_or_default();
     let advertised = settings.get("advertised.listeners").unwrap_or_default();
     let advertised = parse_listeners(&advertised).unwrap_or_default();
@@ -85,7 +97,7 @@ pub async fn bind(
     let internal_budget = Budget::new((budget.total_bytes() / INTERNAL_SHARE).min(INTERNAL_BYTES_MAX));
     let [for_clients, for_nodes] =
         [budget, &internal_budget].map(|budget| limits(settings, budget, host_info));
-    for listener in listeners {
+    for listener in listeners.into_iter().filter(|listener| name.is_none_or(|name| name == listener.name)) {
         let internal = is_internal(settings, &names, listener.name);
         let protocol = protocol(settings, listener.name);
         let own_tls = own_tls(world, settings, listener.name)?;

@@ -89,6 +89,7 @@ impl Publisher {
         broker.metadata.set_image(image);
         if is_broker_changed {
             broker.certificates.notify();
+            broker.listener_settings_changed.notify_one();
         }
         self.fetch_assignments.apply(fetches.into_iter());
     }

@@ -6,7 +6,7 @@ use crate::{
     broker::Broker,
     certificates, compaction,
     controller::{self, Controller, ControllerChannel, leader_balancing},
-    directories,
+    directories, dynamic_listeners,
     health::BrokerHealth,
     host_info::HostInfo,
     http,
@@ -115,8 +115,16 @@ pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Re
     compaction::start(&broker, &shutdown);
     certificates::start(&broker, &shutdown).await;
     serve_listeners(&broker, for_clients, members);
+    start_dynamic_listeners(&broker, host_info, &shutdown);
     status.set_stage(Stage::Serving);
     Ok(Running { broker, addresses, failed, shutdown, admin_shutdown, status, registration })
+}
+
+fn start_dynamic_listeners(broker: &Arc<Broker>, host_info: &HostInfo, shutdown: &ShutdownSignal) {
+    let shared = Arc::clone(broker);
+    let serve = move |listener| serve_listeners(&shared, vec![listener], None);
+    let running = dynamic_listeners::run(Arc::clone(broker), host_info.clone(), shutdown.clone(), serve);
+    broker.node.world.spawn.spawn("dynamic listeners", Box::pin(running));
 }
 
 /// Starts the task that sends the ISR changes of this broker's leaders to the active controller.

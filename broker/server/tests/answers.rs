@@ -278,3 +278,32 @@ async fn host_names_of_listeners_are_resolved() {
     assert_eq!(broker.address.ip().to_string(), "127.0.0.1");
     broker.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn listeners_are_added_and_removed_while_the_broker_runs() {
+    let broker = Broker::start("dynamic-listeners", &[]).await;
+    let address = std::net::SocketAddr::from(([127, 0, 0, 1], klamm_world::real::unused_port().unwrap()));
+    let (own, more) = ("PLAINTEXT://127.0.0.1:0", format!("MORE://{address}"));
+    let (both, protocols) = (format!("{own},{more}"), "PLAINTEXT:PLAINTEXT,MORE:PLAINTEXT");
+    for (listeners, protocols, error, is_open) in [
+        (both.as_str(), "PLAINTEXT:PLAINTEXT", Some(ErrorCode::InvalidRequest), false),
+        (&both, protocols, None, true),
+        (&more, protocols, Some(ErrorCode::InvalidRequest), true),
+        (&both, "PLAINTEXT:SSL,MORE:PLAINTEXT", Some(ErrorCode::InvalidRequest), true),
+        (own, protocols, None, false),
+    ] {
+        let changes = [("listeners", listeners), ("listener.security.protocol.map", protocols)];
+        let changes = changes.map(|(name, value)| (name.to_owned(), Some(value.to_owned()))).into();
+        let outcome = broker.client().alter_broker_defaults(&changes).await;
+        assert_eq!(outcome.map_err(|error| error.code()).err(), error.map(Some), "{changes:?}");
+        let began = std::time::Instant::now();
+        while alone::connect(address).is_ok() != is_open {
+            assert!(began.elapsed() < alone::SOON, "{changes:?}");
+            tokio::task::yield_now().await;
+        }
+        if is_open {
+            alone::client(&klamm_world::real::world(), address).metadata(None).await.unwrap();
+        }
+    }
+    broker.stop().await;
+}

@@ -36,15 +36,15 @@ pub(super) const NETWORK: &[ConfigDef] = &[
     text(
         "listener.security.protocol.map",
         "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
-        Normal(normal_protocols, "comma-separated NAME:PROTOCOL pairs, PROTOCOL being PLAINTEXT or SSL"),
-        "Security protocol of each listener: PLAINTEXT or SSL.",
-    ),
+        Normal(normal_protocols, "comma-separated NAME:PROTOCOL pairs, PROTOCOL being PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"),
+        "Security protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.",
+    ).cluster_wide(),
     list(
         "listeners",
         "PLAINTEXT://:9092",
         Normal(normal_listeners, LISTENERS),
-        "Addresses on which the broker listens, as NAME://host:port. A host name is resolved when the broker starts. Without a host it listens on all IPv4 addresses.",
-    ),
+        "Addresses on which the broker listens, as NAME://host:port. A host name is resolved when the broker starts. Without a host it listens on all IPv4 addresses. A dynamic value can add listeners to those of the file; as in Kafka, they are not advertised.",
+    ).cluster_wide(),
     unset(
         "klamm.control.listener",
         Kind::String,
