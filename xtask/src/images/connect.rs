@@ -45,13 +45,13 @@ fn copy_jars(folder: &Path) -> Result<()> {
     let sources = shell::root().join(SOURCES);
     fs::create_dir_all(folder.join("libs"))?;
     fs::copy(sources.join("jmx.yaml"), folder.join("jmx.yaml"))?;
-    for line in fs::read_to_string(sources.join("jars.txt"))?.lines() {
-        let [path, sha256, _] = line.split(' ').collect::<Vec<_>>()[..] else {
-            bail!("jars.txt: cannot read {line}")
-        };
+    let list = fs::read_to_string(sources.join("jars.txt"))?;
+    let jars: Option<Vec<_>> = list.lines().map(|line| line.rsplit_once(' ')?.0.split_once(' ')).collect();
+    let Some(jars) = jars else { bail!("each line of jars.txt needs a path, a SHA-256 and a size") };
+    for ((path, _), file) in jars.iter().zip(maven::files(&jars)?) {
         let name = path.rsplit('/').next().unwrap_or(path);
         let copy = if name.contains("javaagent") { "metrics.jar".to_owned() } else { format!("libs/{name}") };
-        fs::copy(maven::file(path, sha256)?, folder.join(copy))?;
+        fs::copy(file, folder.join(copy))?;
     }
     Ok(())
 }

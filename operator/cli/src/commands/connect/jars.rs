@@ -1,20 +1,24 @@
 //! The jars of Apache Kafka's Connect: those of an installed Kafka, or else those in `jars.txt`, which are downloaded once.
 
-use super::{VERSION, http::Http};
+use super::{VERSION, http::Http, maven};
 use crate::output;
-use anyhow::{Context, bail};
+use anyhow::{Context, ensure};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use sha2::{Digest, Sha256};
 use std::{
     io::IsTerminal,
     path::{Path, PathBuf},
+    process::Stdio,
+};
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    process::Command,
 };
 
 /// Path in the repository, SHA-256 and size of each jar.
 const LIST: &str = include_str!("jars.txt");
 /// Jar of `LIST` that serves the metrics of a worker over HTTP. Kafka does not contain it.
 const AGENT: &str = "jmx_prometheus_javaagent";
-const CENTRAL: &str = "https://maven.example/maven2";
 const PARALLEL_DOWNLOADS: usize = 6;
 
 /// The files that Java needs for a worker.
@@ -39,6 +43,15 @@ impl Jar {
         LIST.lines().filter_map(jar).collect()
     }
 
+    /// Moves the downloaded file into `folder` if it has the expected content.
+    fn install(&self, partial: &Path, folder: &Path) -> anyhow::Result<()> {
+        let file = partial.join(self.name());
+        let hash: String =
+            Sha256::digest(std::fs::read(&file)?).iter().map(|byte| format!("{byte:02x}")).collect();
+        ensure!(hash == self.sha256, "{} has other content than expected", self.path);
+        Ok(std::fs::rename(file, folder.join(self.name()))?)
+    }
+
     fn name(&self) -> &'static str {
         self.path.rsplit('/').next().unwrap_or(self.path)
     }
@@ -55,8 +68,8 @@ pub async fn find(cache: &Path) -> anyhow::Result<Jars> {
         None => {
             let all = own.into_iter().chain(agent).collect();
             download(all, &folder).await.context(
-                "cannot download Kafka's jars; KAFKA_HOME can name the folder of an installed Kafka, and KLAMM_MAVEN the \
-                 address of another repository",
+                "cannot download Kafka's jars; install Maven, or set KAFKA_HOME to an installed Kafka, or KLAMM_MAVEN to the \
+                 address of a Maven repository",
             )?;
             return Ok(Jars { class_path: folder.join("*").display().to_string(), agent: agent_file });
         }
@@ -95,27 +108,55 @@ async fn download(jars: Vec<Jar>, folder: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     std::fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-    let repository = std::env::var("KLAMM_MAVEN").unwrap_or_else(|_| CENTRAL.to_owned());
-    let (http, mut progress) = (Http::new(), Progress::new(missing.iter().map(|jar| jar.size).sum()));
-    let fetch = |jar: Jar| {
-        let (http, url) = (&http, format!("{}/{}", repository.trim_end_matches('/'), jar.path));
-        async move {
-            let content = http.get(&url).or_else(|_| http.get(&url)).or_else(|_| http.get(&url)).await?;
-            let hash: String = Sha256::digest(&content).iter().map(|byte| format!("{byte:02x}")).collect();
-            if hash != jar.sha256 {
-                bail!("{url} has other content than expected");
-            }
-            // Another worker may download the same jar.
-            let partial = folder.join(format!("{}.{}", jar.name(), std::process::id()));
-            std::fs::write(&partial, content)?;
-            std::fs::rename(&partial, folder.join(jar.name()))?;
-            Ok(jar.size)
-        }
+    let progress = Progress::new(missing.iter().map(|jar| jar.size).sum());
+    // Another worker may download the same jars.
+    let partial = folder.join(format!("partial-{}", std::process::id()));
+    let fetched = match std::env::var("KLAMM_MAVEN") {
+        Ok(repository) => fetch_from(&repository, &missing, &partial, progress).await,
+        Err(_) => fetch_with_maven(&missing, &partial, progress).await,
     };
-    let mut fetched = stream::iter(missing).map(fetch).buffer_unordered(PARALLEL_DOWNLOADS);
+    let outcome = fetched.and_then(|()| missing.iter().try_for_each(|jar| jar.install(&partial, folder)));
+    let _ = std::fs::remove_dir_all(partial); // Java ignores a folder that remains
+    outcome
+}
+
+async fn fetch_from(
+    repository: &str,
+    jars: &[Jar],
+    folder: &Path,
+    mut progress: Progress,
+) -> anyhow::Result<()> {
+    std::fs::create_dir_all(folder)?;
+    let http = &Http::new();
+    let downloads = jars.iter().map(|jar| async move {
+        let url = format!("{}/{}", repository.trim_end_matches('/'), jar.path);
+        let content = http.get(&url).or_else(|_| http.get(&url)).or_else(|_| http.get(&url)).await?;
+        std::fs::write(folder.join(jar.name()), content)?;
+        anyhow::Ok(jar.size)
+    });
+    let mut fetched = stream::iter(downloads).buffer_unordered(PARALLEL_DOWNLOADS);
     while let Some(size) = fetched.try_next().await? {
         progress.add(size);
     }
+    Ok(())
+}
+
+async fn fetch_with_maven(jars: &[Jar], folder: &Path, mut progress: Progress) -> anyhow::Result<()> {
+    let mut command = Command::from(maven::copy_command(jars.iter().map(|jar| jar.path), folder)?);
+    let mut maven = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().context("cannot start mvn")?;
+    let mut lines = BufReader::new(maven.stdout.take().expect("it is a pipe")).lines();
+    let (mut sizes, mut error) = (jars.iter().map(|jar| jar.size), None);
+    while let Some(line) = lines.next_line().await? {
+        if line.contains("Configured Artifact")
+            && let Some(size) = sizes.next()
+        {
+            progress.add(size);
+        } else if line.starts_with("[ERROR]") {
+            error.get_or_insert(line);
+        }
+    }
+    ensure!(maven.wait().await?.success(), "mvn failed: {}", error.unwrap_or_default());
+    sizes.for_each(|size| progress.add(size));
     Ok(())
 }
 

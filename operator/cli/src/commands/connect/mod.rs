@@ -3,6 +3,7 @@
 mod http;
 mod jars;
 mod java;
+mod maven;
 mod settings;
 mod status;
 mod tasks;
