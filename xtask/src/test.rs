@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow};
 
-use crate::{e2e, shell};
+use crate::{clients, e2e, shell};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -19,7 +19,7 @@ pub struct Args {
     /// Parts to leave out
     #[arg(long, value_name = "PART")]
     without: Vec<Part>,
-    /// Also run the long tests: seeded bugs, more seeds, random requests beside Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, cargo install
+    /// Also run the long tests: more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, cargo install
     #[arg(long)]
     long: bool,
 }
@@ -99,16 +99,17 @@ impl Part {
             }
             Part::Clients => {
                 vec![
-                    keep_temporary_files_in_memory(xtask(&["clients", "librdkafka", "beside", "debezium"])?),
+                    keep_temporary_files_in_memory(xtask(&[&["clients"][..], &clients::LONG].concat())?),
                     keep_temporary_files_in_memory(xtask(&["gssapi", "test"])?),
+                    xtask(&["package", "--check-install"])?,
                 ]
             }
             Part::E2e => {
                 let mut kind = xtask(&["e2e", "--on", "kind", "--as-built"])?;
                 kind.env_remove("KUBECONFIG"); // it names the cluster of the whole suite
-                let mut debezium = xtask(&["e2e", "--as-built", "debezium"])?;
-                debezium.env_remove("KUBECONFIG");
-                vec![kind, debezium]
+                let mut long = xtask(&[&["e2e", "--as-built"][..], &e2e::LONG].concat())?;
+                long.env_remove("KUBECONFIG");
+                vec![kind, long]
             }
             _ => Vec::new(),
         })

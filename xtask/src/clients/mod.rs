@@ -43,7 +43,7 @@ pub struct Args {
     /// Install the clients and run nothing
     #[arg(long, conflicts_with_all = ["bootstrap", "suites"])]
     install: bool,
-    /// Also run (or install) the long suites: librdkafka, beside, mirror and debezium
+    /// Also run (or install) the long suites that e2e/clients/README.md lists
     #[arg(long)]
     long: bool,
     /// Suites by name; by default all but the long ones
@@ -51,7 +51,7 @@ pub struct Args {
 }
 
 /// Suites that take minutes.
-const LONG: [&str; 4] = ["librdkafka", "beside", "mirror", "debezium"];
+pub const LONG: [&str; 5] = ["security-switch-checks", "librdkafka", "beside", "mirror", "debezium"];
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
 enum Target {
@@ -71,7 +71,7 @@ impl Args {
 enum Suite {
     /// One of our programs, which prints TAP.
     Program,
-    /// One of our programs that starts brokers of the kind under test.
+    /// A program in e2e/clients that starts secured brokers itself: those of Klamm or, with `--broker kafka`, of Kafka.
     Secured,
     /// Tests of librdkafka's own suite.
     Librdkafka,

@@ -55,7 +55,10 @@ enum On {
 /// The tests that run on kind.
 const SMOKE: &[&str] = &["quickstart", "stock_clients", "topic_life_cycle", "applying_twice", "deletion"];
 
-/// A long test that runs only if it is named. It needs a plug-in's image, and a containerd with image volumes.
+/// Long tests, which run only if they are named.
+pub const LONG: [&str; 3] = ["balancing", "security_switched_on", DEBEZIUM];
+
+/// This test needs a plug-in's image, and a containerd with image volumes.
 const DEBEZIUM: &str = "debezium";
 
 impl Args {
@@ -165,8 +168,8 @@ fn test(args: &Args, cluster: Option<&Cluster>, harness: &Path) -> Result<()> {
     if args.tests.is_empty() && args.on == On::Kind {
         cargo.args(SMOKE);
     }
-    if !args.wants_debezium() {
-        cargo.args(["--skip", DEBEZIUM]);
+    for long in LONG.into_iter().filter(|long| !args.tests.iter().any(|test| test.contains(long))) {
+        cargo.args(["--skip", long]);
     }
     // Two cores are too slow for two Clusters at a time.
     cargo.args(["--test-threads=1", "--show-output"]).env("RUST_LIB_BACKTRACE", "0"); // tests print measured times
