@@ -334,8 +334,8 @@ spec:
                 type: object
               restarts:
                 description: >-
-                  Automatic restarts. A changed spec and 10 minutes without a failure remove the
-                  field.
+                  Automatic restarts. The field is removed after a change of the spec, or after
+                  10 minutes without a failure.
                 nullable: true
                 properties:
                   attempts:

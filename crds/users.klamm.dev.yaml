@@ -126,7 +126,7 @@ spec:
                       minItems: 1
                       type: array
                     pattern:
-                      description: "Meaning of the name in an ACL. Default: literal."
+                      description: "Matches the whole name of a resource (literal), or its beginning (prefix). Default: literal."
                       enum:
                       - literal
                       - prefix

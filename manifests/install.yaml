@@ -1584,8 +1584,8 @@ spec:
                 type: object
               restarts:
                 description: >-
-                  Automatic restarts. A changed spec and 10 minutes without a failure remove the
-                  field.
+                  Automatic restarts. The field is removed after a change of the spec, or after
+                  10 minutes without a failure.
                 nullable: true
                 properties:
                   attempts:
@@ -2003,7 +2003,7 @@ spec:
                       minItems: 1
                       type: array
                     pattern:
-                      description: "Meaning of the name in an ACL. Default: literal."
+                      description: "Matches the whole name of a resource (literal), or its beginning (prefix). Default: literal."
                       enum:
                       - literal
                       - prefix

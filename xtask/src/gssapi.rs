@@ -48,7 +48,7 @@ pub fn run(args: &Args) -> Result<()> {
     }
 }
 
-/// Returns the folder of the programs. After the other tests, only the server and the command line are compiled again.
+/// Returns the folder of the programs. The build reuses the compiled dependencies of the unit tests.
 fn build(debug: bool) -> Result<PathBuf> {
     let mut arguments = vec!["--features=klamm/gssapi", "--profile", if debug { "dev" } else { "release" }];
     arguments.extend(PROGRAMS.iter().flat_map(|program| ["--bin", program]));

@@ -177,7 +177,7 @@ pub struct ConnectorStatus {
     /// State of each task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks: Option<Vec<TaskStatus>>,
-    /// Automatic restarts. A changed spec and 10 minutes without a failure remove the field.
+    /// Automatic restarts. The field is removed after a change of the spec, or after 10 minutes without a failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restarts: Option<Restarts>,
     /// Last value of the annotation klamm.dev/restart that the operator has handled.

@@ -38,7 +38,7 @@ pub struct AclRule {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub name: Option<String>,
-    /// Meaning of the name. Default: literal.
+    /// Matches the whole name of a resource, or its beginning. Default: literal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pattern: Option<AclPattern>,
     /// Kafka's operations.
@@ -72,7 +72,7 @@ pub enum AclResource {
     DelegationToken,
 }
 
-/// Meaning of the name in an ACL. Default: literal.
+/// Matches the whole name of a resource (literal), or its beginning (prefix). Default: literal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AclPattern {

@@ -13,7 +13,7 @@ pub struct Local {
 }
 
 impl Local {
-    /// Starts a cluster, or reuses one that an earlier run kept. A new cluster prefers the `programs` of this folder to the machine's.
+    /// Starts a cluster, or reuses one that an earlier run kept. `programs` is a folder that comes first in a new cluster's PATH.
     pub fn start(harness: &Path, nodes: usize, programs: Option<PathBuf>) -> Result<Local> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let path = std::env::join_paths(programs.into_iter().chain(std::env::split_paths(&path)))?;

@@ -65,7 +65,7 @@ impl Layout {
         !partition.brokers.contains(&to) && partition.bytes <= self.loads[to].free_bytes
     }
 
-    /// Returns the number of other replicas in the rack of `to`, if the replica on `from` is on `to`.
+    /// Counts the partition's replicas in the rack of broker `to`, except the one on broker `from`.
     pub(crate) fn replicas_in_rack(&self, partition: usize, from: usize, to: usize) -> usize {
         let others = self.partitions[partition].brokers.iter().filter(|other| **other != from);
         others.map(|other| &self.loads[*other]).filter(|other| other.rack == self.loads[to].rack).count()

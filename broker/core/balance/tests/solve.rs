@@ -1,4 +1,4 @@
-//! Small clusters with known answers, and the rules on random clusters.
+//! Solves small clusters with known answers, and checks racks and free space on random clusters.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // clippy's exception for tests does not cover helper functions
 
@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 
 const GIB: u64 = 1 << 30;
 
-/// A broker is its rack (`_` for none), then `!` if it leaves or its free GiB. A partition is its brokers, then `:` and its GiB.
+/// Parses a short notation. The broker `a5` is in rack a and has 5 GiB free; `_!` has no rack and leaves. The partition `01:9` has replicas
+/// of 9 GiB on the brokers 0 and 1.
 fn parse(brokers: &str, partitions: &str) -> (Vec<Broker>, Vec<Partition>) {
     let broker = |(text, id): (&str, i32)| Broker {
         id: BrokerId(id),
@@ -59,7 +60,7 @@ fn settle(brokers: &mut [Broker], partitions: &mut [Partition], goal: Goal, batc
     panic!("the moves do not end");
 }
 
-/// `expected` has the least number of copies, and the resulting GiB of all brokers in ascending order.
+/// `expected` has the smallest possible number of moved replicas, and the used GiB of each broker afterwards, in ascending order.
 #[track_caller]
 fn check(goal: Goal, brokers: &str, partitions: &str, expected: (usize, &[u64])) {
     let (mut brokers, mut partitions) = parse(brokers, partitions);

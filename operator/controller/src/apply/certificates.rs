@@ -96,7 +96,7 @@ impl CertificateWriter<'_> {
             None => {
                 let key = certificates::authority_key()?;
                 let files =
-                    [(KEY.to_owned(), Some(key.clone())), (REQUEST.to_owned(), self.renewal_request())];
+                    [(KEY.to_owned(), Some(key.clone())), (REQUEST.to_owned(), self.renewal_annotation())];
                 self.write(self.metadata(name.clone(), None), files.into()).await?;
                 key
             }
@@ -107,12 +107,12 @@ impl CertificateWriter<'_> {
     async fn renew(&self, authority: Authority, step: RenewalStep) -> Result<(), Error> {
         let (name, observed) = (authority.private(&self.valid.names), self.view.authorities.get(authority));
         let mut keys = observed.keys()?.clone();
-        keys.renew(step, &name, self.renewal_request())?;
+        keys.renew(step, &name, self.renewal_annotation())?;
         let files = keys.into_files().map(|(file, text)| (file.to_owned(), text));
         self.write(self.metadata(name, observed.version.clone()), files.into()).await
     }
 
-    fn renewal_request(&self) -> Option<String> {
+    fn renewal_annotation(&self) -> Option<String> {
         self.view.observed.cluster.annotations().get(annotation::RENEW_CERTIFICATES).cloned()
     }
 

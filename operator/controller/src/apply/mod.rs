@@ -12,5 +12,5 @@ mod topic;
 pub(crate) use cluster::{cluster, dry_run, failure, status};
 pub(crate) use object::record_operator;
 pub(crate) use secret::write_secret;
-pub(crate) use status::{write_status, write_status_as};
+pub(crate) use status::{write_status, write_status_with_manager};
 pub(crate) use topic::{topic, topic_failure};

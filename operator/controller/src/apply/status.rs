@@ -21,11 +21,11 @@ pub(crate) async fn write_status<K>(
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned,
 {
-    write_status_as(context, managers::STATUS, cache, object, status).await
+    write_status_with_manager(context, managers::STATUS, cache, object, status).await
 }
 
 /// Replaces the part of the status that belongs to a field manager.
-pub(crate) async fn write_status_as<K>(
+pub(crate) async fn write_status_with_manager<K>(
     context: &Context,
     manager: &str,
     cache: &Cache<K>,

@@ -149,7 +149,7 @@ async fn format(
     let ip = view.addresses.get(&broker).ok_or_else(gone)?;
     let address = broker_address(valid, broker, ip).ok_or_else(gone)?;
     let (pool, _) = valid.brokers().find(|(_, id)| *id == broker).ok_or_else(gone)?;
-    let operator = view.authorities.operator(&valid.names)?;
+    let operator = view.authorities.operator_certificate(&valid.names)?;
     let ca = view.authorities.trusted()?;
     control::format(&address, &ca, &operator, cluster_id, &valid.names, &pool.name, is_voter).await
 }

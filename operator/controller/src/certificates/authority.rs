@@ -82,7 +82,7 @@ impl Keys {
             stage,
             trusted: self.trusted().filter_map(with_fingerprint).collect(),
             is_published: published == Some(&self.bundle()),
-            renewal_request: self.request.clone(),
+            renewal_annotation: self.request.clone(),
         }
     }
 

@@ -109,5 +109,6 @@ async fn write_status(
         return Ok(());
     }
     let status = ClusterStatus { connect, ..ClusterStatus::default() };
-    apply::write_status_as(context, managers::CONNECT, &context.caches.clusters, cluster, &status).await
+    apply::write_status_with_manager(context, managers::CONNECT, &context.caches.clusters, cluster, &status)
+        .await
 }

@@ -13,7 +13,7 @@ pub(super) async fn identify(
     authorities: &Authorities,
 ) -> Option<(BrokerId, Result<ObservedBroker, String>)> {
     let trusted = authorities.trusted().ok()?;
-    let operator = match authorities.operator(&valid.names) {
+    let operator = match authorities.operator_certificate(&valid.names) {
         Ok(operator) => operator,
         Err(error) => return Some((id, Err(error.to_string()))),
     };

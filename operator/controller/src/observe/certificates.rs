@@ -78,7 +78,7 @@ impl Authorities {
 
     /// Creates a certificate for the operator's requests to this Cluster. It is not stored, because that would protect nothing: whoever can
     /// read Secrets can also read the authority's key.
-    pub(crate) fn operator(&self, names: &Names) -> Result<Pair, Error> {
+    pub(crate) fn operator_certificate(&self, names: &Names) -> Result<Pair, Error> {
         certificates::operator(&self.cluster.keys()?.current, &names.operator_identity())
     }
 }

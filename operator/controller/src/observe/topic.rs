@@ -145,7 +145,7 @@ pub(crate) async fn admin(context: &Context, names: &Names) -> Result<Admin, Err
     if let Some(admin) = context.admins.existing_client(names, &ca).await {
         return Ok(admin);
     }
-    let operator = authorities.operator(names)?;
+    let operator = authorities.operator_certificate(names)?;
     let brokers = cluster.status.as_ref().and_then(|status| status.brokers.as_ref());
     let address = |pod: &str| (names.host(pod), port::BROKERS.unsigned_abs() as u16);
     let bootstrap = brokers.into_iter().flatten().map(|broker| address(&broker.pod)).collect();

@@ -17,13 +17,14 @@ use serde_json::json;
 
 const FILE: &str = "owners.json";
 
-fn map_name(cluster: &Cluster) -> String {
+fn config_map_name(cluster: &Cluster) -> String {
     names(cluster).user_owners(&cluster.uid().unwrap_or_default())
 }
 
 pub(super) fn read(context: &Context, cluster: &Cluster) -> Owners {
     let parse = || {
-        let map = context.caches.objects(Kind::ConfigMap)?.get(&cluster.namespace()?, &map_name(cluster))?;
+        let map =
+            context.caches.objects(Kind::ConfigMap)?.get(&cluster.namespace()?, &config_map_name(cluster))?;
         serde_json::from_str(map.data["data"][FILE].as_str()?).ok()
     };
     parse().unwrap_or_default()
@@ -34,7 +35,7 @@ pub(super) async fn write(context: &Context, cluster: &Cluster, owners: &Owners)
     if read(context, cluster) == *owners {
         return Ok(());
     }
-    let name = map_name(cluster);
+    let name = config_map_name(cluster);
     let map = empty_map(cluster, &name).data(json!({ "data": { FILE: json!(owners).to_string() } }));
     let maps: Api<DynamicObject> = Api::namespaced_with(
         context.client.clone(),

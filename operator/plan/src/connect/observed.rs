@@ -60,7 +60,7 @@ impl Observed {
         self.objects.get(&(kind, name.to_owned()))
     }
 
-    /// The objects of a broker pool named `connect` have the same names and the same owner.
+    /// Returns true if the object belongs to the workers. Only its label distinguishes it from that of a broker pool named `connect`.
     pub(super) fn owns(&self, object: &ObservedObject) -> bool {
         let uid = self.cluster.metadata.uid.as_deref().unwrap_or_default();
         let component = object.metadata.labels.as_ref().and_then(|labels| labels.get(COMPONENT_LABEL));

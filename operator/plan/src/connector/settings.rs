@@ -20,7 +20,7 @@ pub(super) fn desired(observed: &Observed, cluster: &Cluster) -> Result<Settings
     let mut settings = of_spec(observed)?;
     let mut defaults = Settings::new();
     if !is_sink(&settings) {
-        // The brokers of a Cluster create no topics by default. The value -1 selects their default.
+        // A source must create its topics, because auto.create.topics.enable is off. With -1 the brokers choose the numbers.
         let keys = ["partitions", "replication.factor"];
         defaults.extend(keys.map(|key| (format!("topic.creation.default.{key}"), "-1".to_owned())));
     }

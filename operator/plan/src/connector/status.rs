@@ -30,7 +30,7 @@ pub fn report(observed: &Observed, outcome: Option<&Outcome>) -> Report {
     let phase = match (decide(observed), outcome) {
         (Ok(step), Some(outcome)) => {
             if let (Step::Configure { settings, .. }, Outcome::Validation(validation)) = (&step, outcome) {
-                let message = validation.suggestions(settings).join(" ");
+                let message = validation.spelling_hints(settings).join(" ");
                 warning =
                     (!message.is_empty()).then(|| ConditionState::yes(Reason::UnknownSettings, message));
             }
@@ -133,7 +133,7 @@ fn of_outcome(observed: &Observed, step: &Step, outcome: &Outcome) -> Phase {
             let errors = validation.errors().map(|error| redact(observed, &error));
             stalled(
                 Reason::InvalidConfig,
-                errors.chain(validation.suggestions(settings)).collect::<Vec<_>>().join("\n"),
+                errors.chain(validation.spelling_hints(settings)).collect::<Vec<_>>().join("\n"),
             )
         }
         (_, Outcome::UnknownClass(classes)) => {

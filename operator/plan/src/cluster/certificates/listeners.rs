@@ -28,7 +28,7 @@ fn step(
     listener: &ValidatedListener,
 ) -> Option<CertificateStep> {
     let present = observed.certificates.listeners.get(&listener.name);
-    match referenced(observed, listener) {
+    match referenced_secret(observed, listener) {
         Some((secret, Ok(desired))) => present
             .is_none_or(|present| present.fingerprints != desired.certificate.fingerprints)
             .then(|| CertificateStep::CopyForListener {
@@ -55,7 +55,7 @@ fn hosts(cluster: &ValidatedCluster, observed: &Observed, listener: &ValidatedLi
 }
 
 /// Returns the name and the content of the Secret in `certificateRef`.
-fn referenced<'a>(
+fn referenced_secret<'a>(
     observed: &'a Observed,
     listener: &ValidatedListener,
 ) -> Option<(&'a String, Result<&'a ReferencedCertificate, &'a str>)> {
@@ -72,7 +72,7 @@ fn referenced<'a>(
 
 pub(super) fn refusals(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Refusal> {
     let refusal = |listener: &ValidatedListener| {
-        let (secret, content) = referenced(observed, listener)?;
+        let (secret, content) = referenced_secret(observed, listener)?;
         let (name, error) = (&listener.name, content.err()?);
         let message = format!(
             "spec.listeners[{name}].tls.certificateRef: Secret {secret} {error} (the previous certificate stays in use)"
@@ -90,7 +90,7 @@ pub(in crate::cluster) fn trusted_by_clients(
     let certificates = &observed.certificates;
     let is_from_authority =
         certificates.listeners.get(&listener.name).is_none_or(|one| one.is_from_authority);
-    match (referenced(observed, listener), certificates.authorities.get(&Authority::Cluster)) {
+    match (referenced_secret(observed, listener), certificates.authorities.get(&Authority::Cluster)) {
         _ if !listener.tls => None,
         (Some((_, Ok(referenced))), _) => Some(vec![referenced.authority.clone()?]),
         (_, Some(authority)) if is_from_authority => Some(authority.trusted.values().cloned().collect()),

@@ -33,14 +33,14 @@ pub struct ObservedAuthority {
     /// True if the Secret for brokers and clients has exactly the trusted certificates.
     pub is_published: bool,
     /// Value of the annotation `klamm.dev/renew-certificates` at the last renewal.
-    pub renewal_request: Option<String>,
+    pub renewal_annotation: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum RenewalStage {
     #[default]
     Idle,
-    /// The next certificate exists and signs nothing yet.
+    /// The authority's next certificate is being added to the brokers' trust stores. It signs nothing yet.
     Distribution,
     /// The previous certificate is still trusted. It has signed nothing since this Unix time.
     Overlap { since_seconds: i64 },

@@ -47,7 +47,7 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Phase {
 fn next_step(authority: &ObservedAuthority, observed: &Observed) -> Option<RenewalStep> {
     let annotations = observed.cluster.metadata.annotations.as_ref();
     let request = annotations.and_then(|all| all.get(annotation::RENEW_CERTIFICATES));
-    let is_requested = request.is_some() && request != authority.renewal_request.as_ref();
+    let is_requested = request.is_some() && request != authority.renewal_annotation.as_ref();
     let is_needed = is_requested || authority.lifetime.needs_renewal(&observed.now);
     match authority.stage {
         RenewalStage::Idle => is_needed.then_some(RenewalStep::CreateNext),

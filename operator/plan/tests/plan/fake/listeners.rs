@@ -92,7 +92,7 @@ impl FakeCluster {
         authority.stage = match step {
             RenewalStep::CreateNext => {
                 let annotations = self.observed.cluster.metadata.annotations.clone();
-                authority.renewal_request =
+                authority.renewal_annotation =
                     annotations.unwrap_or_default().remove("klamm.dev/renew-certificates");
                 authority.trusted.extend([next]);
                 RenewalStage::Distribution
