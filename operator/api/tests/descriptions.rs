@@ -20,6 +20,11 @@ fn fields_of_unsupported_fields_are_described_as_unsupported() {
         let description = field(path)["description"].as_str().unwrap().to_owned();
         assert_eq!(description.contains("upported"), expected, "{path}: {description}");
     };
+    for path in
+        ["metrics", "metrics.otlp.endpoint", "pools.storage.maxSize", "rollout.soak", "rollout.strategy"]
+    {
+        check(path, true);
+    }
     for path in [
         "authorization",
         "authorization.enabled",
@@ -30,15 +35,12 @@ fn fields_of_unsupported_fields_are_described_as_unsupported() {
         "listeners.authentication.type",
         "listeners.tls.certificateRef.name",
         "listeners.tls.enabled",
-        "metrics",
-        "metrics.otlp.endpoint",
-        "pools.storage.maxSize",
-        "rollout.soak",
-        "rollout.strategy",
+        "listeners.port",
+        "pools.name",
+        "pools.storage.onDelete",
+        "rollout",
+        "rollout.pause",
     ] {
-        check(path, true);
-    }
-    for path in ["listeners.port", "pools.name", "pools.storage.onDelete", "rollout", "rollout.pause"] {
         check(path, false);
     }
 }
