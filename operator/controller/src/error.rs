@@ -68,7 +68,9 @@ pub(crate) fn rejection(error: &kube::Error) -> Option<String> {
     let is_rejected = match status.code {
         400 | 422 => true,
         403 => status.message.contains("denied"),
-        500 => status.message.contains("failed to create typed patch object"),
+        500 => ["failed to create typed patch object", "failed to convert new object"]
+            .iter()
+            .any(|text| status.message.contains(text)),
         _ => false,
     };
     is_rejected.then(|| status.message.clone())
@@ -115,6 +117,7 @@ mod tests {
         check(422, "invalid", true, true);
         check(500, "failed to create typed patch object (shop/a; apps/v1): expected list", true, true);
         check(500, "Internal error occurred: failed calling webhook \"w\": connection refused", false, true);
+        check(500, "failed to convert new object (shop/a; apps/v1) to proper version", true, true);
         check(500, "etcdserver: leader changed", false, false);
         check(409, "the object has been modified", false, false);
         check(429, "the disruption budget a needs 2 healthy pods", false, false);

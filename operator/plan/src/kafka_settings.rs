@@ -10,7 +10,6 @@ const RESERVED: &[&str] = &[
     "advertised.listeners",
     "broker.id",
     "broker.rack",
-    "config.providers",
     "controller.listener.names",
     "controller.quorum.bootstrap.servers",
     "controller.quorum.voters",
@@ -27,7 +26,6 @@ const RESERVED: &[&str] = &[
     "metadata.log.dir",
     "node.id",
     "process.roles",
-    "security.inter.broker.protocol",
 ];
 
 /// Settings that would replace the operator's certificates, also after the prefix of a listener.
@@ -48,7 +46,10 @@ pub(crate) fn broker_settings(
     config: Option<&Config>,
 ) -> Result<BTreeMap<String, String>, Refusal> {
     let settings = to_text(field, config)?;
-    if let Some(key) = settings.keys().find(|key| STORES.iter().any(|store| key.ends_with(store))) {
+    if let Some(key) = settings
+        .keys()
+        .find(|key| !settings[*key].is_empty() && STORES.iter().any(|store| key.ends_with(store)))
+    {
         return Err(invalid(format!("{field}: the operator sets {key}; use spec.listeners[].tls instead")));
     }
     match settings.keys().find(|key| RESERVED.contains(&key.as_str())) {

@@ -3,6 +3,7 @@
 use klamm_balance::{Broker, Goal, Partition, solve};
 use klamm_types::BrokerId;
 
+#[expect(clippy::disallowed_methods, reason = "an example is a program")]
 fn main() {
     let replicas: i32 =
         std::env::args().nth(1).and_then(|text| text.parse().ok()).expect("the number of replicas");
