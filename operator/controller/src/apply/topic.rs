@@ -63,17 +63,7 @@ async fn remove_finalizer(context: &Context, topic: &Topic) -> Result<(), Error>
 }
 
 async fn write_status(context: &Context, topic: &Topic, status: &TopicStatus) -> Result<(), Error> {
-    let name = topic.name_any();
-    let patch = json!({
-        "apiVersion": "klamm.dev/v1alpha1",
-        "kind": "Topic",
-        "metadata": { "name": name, "uid": topic.uid() },
-        "status": status,
-    });
-    let params = managers::applies(managers::STATUS);
-    let result = api(context, topic).patch_status(&name, &params, &Patch::Apply(&patch)).await;
-    context.caches.topics.add(result.during(|| format!("write the status of Topic {name}"))?);
-    Ok(())
+    super::write_status(context, &context.caches.topics, topic, status).await
 }
 
 fn api(context: &Context, topic: &Topic) -> Api<Topic> {
