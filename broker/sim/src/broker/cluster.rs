@@ -153,6 +153,9 @@ pub(super) struct NodeState {
     pub older: AtomicBool,
     /// The broker reported a clean shutdown when it ended.
     pub clean: AtomicBool,
+    /// The running broker, for checks of state that no request returns.
+    #[cfg(test)]
+    pub broker: std::sync::Mutex<std::sync::Weak<klamm_server::broker::Broker>>,
 }
 
 #[derive(Clone, Debug)]
@@ -171,6 +174,11 @@ impl Node {
     /// Returns whether the last shutdown was clean, with everything synced to disk.
     pub fn is_clean(&self) -> bool {
         self.state.clean.load(Ordering::Relaxed)
+    }
+
+    #[cfg(test)]
+    pub(super) fn broker(&self) -> Option<Arc<klamm_server::broker::Broker>> {
+        self.state.broker.lock().unwrap().upgrade()
     }
 
     /// Selects the release for the next start.

@@ -18,7 +18,7 @@ const FETCH_VERSION: i16 = 7;
 const REQUESTS: u32 = 3_000;
 
 /// Connects to the coordinator of a group, once it has loaded its groups.
-async fn coordinator(world: &World, brokers: &[String], group: &str) -> Client {
+pub(super) async fn coordinator(world: &World, brokers: &[String], group: &str) -> Client {
     loop {
         if let Ok(client) = try_coordinator(world, brokers, group).await {
             return client;
@@ -38,7 +38,7 @@ async fn try_coordinator(world: &World, brokers: &[String], group: &str) -> Resu
     }
 }
 
-async fn fetch_offsets(client: &mut Client, group: &str) -> Result<ErrorCode, ClientError> {
+pub(super) async fn fetch_offsets(client: &mut Client, group: &str) -> Result<ErrorCode, ClientError> {
     let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
     let response = client.call(FETCH_VERSION, &request).await?;
     Ok(ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError))

@@ -23,6 +23,8 @@ mod producer;
 mod recreated_topic;
 mod release;
 mod scenarios;
+#[cfg(test)]
+mod scripted;
 mod shared_state;
 #[cfg(test)]
 mod tests;

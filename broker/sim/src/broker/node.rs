@@ -104,6 +104,8 @@ pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeSt
     let host_info = HostInfo { memory_bytes: 512 << 20, hostname: name(id), files_max: 20_000 };
     match start(world, settings, &host_info).await {
         Ok(mut running) => {
+            #[cfg(test)]
+            state.broker.lock().unwrap().clone_from(&Arc::downgrade(&running.broker));
             tokio::select! {
                 biased;
                 Some(reason) = running.failed.recv() => tracing::error!(%reason, "the broker has failed"),

@@ -140,7 +140,7 @@ fn seeds_that_found_a_bug_pass() {
     }
 }
 
-/// Seeded bugs, each with the scenario that must find it and the range of seeds. Tests of other crates find the remaining mutants.
+/// Seeded bugs, each with the scenario that must find it and the range of seeds. `scripted.rs` and tests of other crates find the remaining mutants.
 #[cfg(feature = "mutants")]
 const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::AcknowledgeBeforeAppend, "lossless", 0..20),
@@ -166,7 +166,6 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::RetryFirstAddressOnly, "replicated", 0..250),
     (Mutant::ServeUncommittedFromFollower, "racks", 0..10),
     (Mutant::IgnoreFinalizedLevels, "mixed", 0..10),
-    (Mutant::IgnoreControlOnlyProgress, "mixed", 900_055..900_056),
     (Mutant::TruncateToLeaderEpochEnd, "cascades", 10..20),
     (Mutant::KeepCleanShutdownMarker, "fsync", 60..80),
     (Mutant::IgnoreLeaderLogStart, "moves", 48..49),
@@ -174,13 +173,11 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::ExpireProducersByWallClock, "moves", 49..50),
     (Mutant::StopDuringFlush, "replicated", 50..100),
     (Mutant::OpenOlderOfTwoLogs, "moves", 0..10),
-    (Mutant::KeepIncomparableLog, "moves", 1_000_401..1_000_402),
     (Mutant::ServeGroupsWhenDeposed, "deposed", 0..10),
     (Mutant::UnfenceUnawareBroker, "deposed", 0..50),
     (Mutant::AnswerHeartbeatsWhenDeposed, "deposed", 50..100),
     (Mutant::CompactUncommitted, "compacted", 0..50),
     (Mutant::RemoveTombstonesAtOnce, "compacted", 0..50),
-    (Mutant::ServeGroupsDuringHandOver, "deposed", 72..73),
 ];
 
 #[cfg(feature = "mutants")]

@@ -52,7 +52,7 @@ async fn step(world: &World, cluster: &Cluster, expected: &[(i32, Uuid)]) -> Res
     Ok(false)
 }
 
-fn question() -> DescribeQuorumRequest {
+pub(super) fn question() -> DescribeQuorumRequest {
     let partition = describe_quorum_request::PartitionData { partition_index: 0 };
     let topic = describe_quorum_request::TopicData {
         topic_name: "__cluster_metadata".into(),

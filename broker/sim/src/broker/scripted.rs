@@ -1,0 +1,183 @@
+//! Fixed sequences of faults for bugs that few random seeds reach. Such seeds stop finding their bugs after most changes of the broker.
+
+use super::{
+    client::Client,
+    cluster::{Cluster, Durability, Layout, Node},
+    faults::LOG_DIRECTORY,
+    idle::{coordinator, fetch_offsets},
+    voters,
+    workload::TOPIC,
+};
+use crate::{Simulation, Violation, run_once};
+use klamm_protocol::{
+    CreateTopicsRequest, DeleteRecordsRequest, ErrorCode, FindCoordinatorRequest, ProduceRequest,
+    RemoveRaftVoterRequest, Request,
+    create_topics_request::CreatableTopic,
+    delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
+    produce_request::{PartitionProduceData, TopicProduceData},
+};
+use klamm_records::{BatchBuilder, Compression};
+use klamm_types::{Mutant, Offset};
+use klamm_world::World;
+use std::{path::Path, time::Duration};
+
+/// Enough simulated time for a start, an election or a follower that catches up.
+const SETTLE: Duration = Duration::from_secs(20);
+
+/// Three running brokers and a host for clients.
+struct Setup {
+    cluster: Cluster,
+    world: World,
+}
+
+impl Setup {
+    async fn start(simulation: &Simulation) -> Self {
+        let cluster =
+            Cluster::start(simulation, Layout { brokers: 3, ..Layout::single(Durability::Replicated) });
+        simulation.sleep(SETTLE).await;
+        Self { cluster, world: simulation.host("clients").boot() }
+    }
+
+    async fn call<R: Request>(&self, node: &Node, version: i16, request: &R) -> R::Response {
+        Client::connect(&self.world, node.host.name()).await.unwrap().call(version, request).await.unwrap()
+    }
+
+    fn node(&self, id: i32) -> &Node {
+        &self.cluster.nodes[id as usize - 1]
+    }
+
+    fn others(&self, node: &Node) -> Vec<&Node> {
+        self.cluster.nodes.iter().filter(|other| other.id != node.id).collect()
+    }
+
+    /// Returns the active controller and the high watermark of the metadata log.
+    async fn quorum(&self) -> (&Node, i64) {
+        let partition =
+            self.call(self.node(1), 2, &voters::question()).await.topics.remove(0).partitions.remove(0);
+        (self.node(partition.leader_id), partition.high_watermark)
+    }
+
+    /// Returns the leader of the topic's partition according to `node`.
+    async fn leader(&self, node: &Node) -> &Node {
+        let metadata =
+            Client::connect(&self.world, node.host.name()).await.unwrap().metadata().await.unwrap();
+        self.node(metadata.topics[0].partitions[0].leader_id)
+    }
+
+    async fn produce(&self, leader: &Node, value: &str, acks: i16) {
+        let mut batch = BatchBuilder::new(Offset(0), Compression::None);
+        batch.push(self.world.clock.now().wall, None, Some(value.as_bytes()), &[]);
+        let partition_data =
+            vec![PartitionProduceData { index: 0, records: Some(batch.build().bytes().clone().into()) }];
+        let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
+        let request = ProduceRequest { transactional_id: None, acks, timeout_ms: 10_000, topic_data };
+        assert_eq!(self.call(leader, 9, &request).await.responses[0].partition_responses[0].error_code, 0);
+    }
+}
+
+fn require(condition: bool, violation: &str) -> Result<(), Violation> {
+    if condition { Ok(()) } else { Err(Violation(violation.to_owned())) }
+}
+
+/// The removal of a voter writes only a control record. The controller compares applied offsets before it unfences a broker.
+async fn voter_is_removed(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let (leader, _) = setup.quorum().await;
+    let voter = setup.others(leader)[0];
+    let request = RemoveRaftVoterRequest {
+        cluster_id: None,
+        voter_id: voter.id,
+        voter_directory_id: voter.directory().unwrap(),
+    };
+    assert_eq!(setup.call(leader, 0, &request).await.error_code, 0);
+    let (_, committed) = setup.quorum().await;
+    simulation.sleep(SETTLE).await;
+    let has_applied = |node: &Node| node.broker().unwrap().metadata.image().position.end.0 >= committed;
+    require(setup.cluster.nodes.iter().all(has_applied), "a broker reports an old metadata offset")
+}
+
+/// A leader dies with a record that nobody else has. The next leader writes another one at its offset, and deletes all records.
+async fn diverged_offset_is_deleted(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let topic =
+        CreatableTopic { name: TOPIC.into(), num_partitions: 1, replication_factor: 3, ..Default::default() };
+    setup
+        .call(
+            setup.node(1),
+            5,
+            &CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false },
+        )
+        .await;
+    simulation.sleep(SETTLE).await;
+    let old = setup.leader(setup.node(1)).await;
+    setup.produce(old, "first", -1).await;
+    setup.others(old).iter().for_each(|other| simulation.cut(&old.host, &other.host));
+    setup.produce(old, "diverged", 1).await;
+    old.host.kill();
+    simulation.sleep(SETTLE).await;
+    let new = setup.leader(setup.others(old)[0]).await;
+    setup.produce(new, "second", -1).await;
+    let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: 2 }];
+    let request = DeleteRecordsRequest {
+        topics: vec![DeleteRecordsTopic { name: TOPIC.into(), partitions }],
+        timeout_ms: 10_000,
+    };
+    assert_eq!(setup.call(new, 2, &request).await.topics[0].partitions[0].low_watermark, 2);
+    let segment = Path::new(LOG_DIRECTORY).join(format!("{TOPIC}-0/{:020}.log", 0));
+    let has_record =
+        || String::from_utf8_lossy(&old.host.read_file(&segment).unwrap_or_default()).contains("diverged");
+    assert!(has_record());
+    simulation.heal();
+    old.host.restart();
+    simulation.sleep(SETTLE).await;
+    require(!has_record(), "a follower keeps a record that was never committed")
+}
+
+/// A coordinator stops, and does not learn that another broker has replaced it.
+async fn coordinator_misses_its_hand_over(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    coordinator(&setup.world, &setup.cluster.names(), "a").await;
+    simulation.sleep(SETTLE).await;
+    let (controller, _) = setup.quorum().await;
+    let find = |group: &str| FindCoordinatorRequest { key: group.into(), ..Default::default() };
+    // The two groups have different coordinators.
+    let group = if setup.call(controller, 3, &find("a")).await.node_id == controller.id { "b" } else { "a" };
+    let old = setup.node(setup.call(controller, 3, &find(group)).await.node_id);
+    let mut client = coordinator(&setup.world, &setup.cluster.names(), group).await;
+    simulation.cut(&controller.host, &old.host);
+    old.stop();
+    while setup.call(controller, 3, &find(group)).await.node_id == old.id {
+        simulation.sleep(Duration::from_millis(5)).await;
+    }
+    let is_answered = matches!(fetch_offsets(&mut client, group).await, Ok(ErrorCode::None));
+    require(!is_answered, "a replaced coordinator returns offsets")
+}
+
+/// The script must pass with each seed, and report the seeded bug with one of them.
+fn check<F>(script: fn(Simulation) -> F, mutant: Mutant)
+where
+    F: Future<Output = Result<(), Violation>> + Send + 'static,
+{
+    let mut seeds = 0..6;
+    for seed in seeds.clone() {
+        assert_eq!(run_once(seed, script, false).result, Ok(()), "seed {seed}");
+    }
+    let is_found =
+        |seed| crate::run_mutant(seed, script, mutant).is_err_and(|violation| violation.0 != "panic");
+    assert!(seeds.any(is_found), "{mutant:?} is not found");
+}
+
+#[test]
+fn control_records_advance_the_applied_offset() {
+    check(voter_is_removed, Mutant::IgnoreControlOnlyProgress);
+}
+
+#[test]
+fn a_follower_drops_records_that_its_leader_cannot_compare() {
+    check(diverged_offset_is_deleted, Mutant::KeepIncomparableLog);
+}
+
+#[test]
+fn a_coordinator_returns_no_offsets_during_its_hand_over() {
+    check(coordinator_misses_its_hand_over, Mutant::ServeGroupsDuringHandOver);
+}
