@@ -70,13 +70,18 @@ impl Call {
         A: TryFrom<klamm_group::Response, Error = klamm_group::Response>,
     {
         let (broker, context) = (&self.broker, self.group_context());
-        let index = Groups::partition_of(&broker.metadata.image(), group);
+        let not_coordinator = || {
+            let refusal = request.error_response(&context, ErrorCode::NotCoordinator);
+            A::try_from(refusal).expect("each kind of request has its own kind of answer")
+        };
+        let Some(index) = Groups::partition_of(&broker.metadata.image(), group) else {
+            return not_coordinator();
+        };
         if matches!(request, klamm_group::Request::FetchOffsets { .. })
             && let Some(log) = broker.groups.log(index)
             && !confirm_leadership(broker, &log).await
         {
-            let refusal = request.error_response(&context, ErrorCode::NotCoordinator);
-            return A::try_from(refusal).expect("each kind of request has its own kind of answer");
+            return not_coordinator();
         }
         broker.groups.ask_partition(index, context, request).await
     }

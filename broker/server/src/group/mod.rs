@@ -103,11 +103,12 @@ impl Groups {
         self.send(index, Mail::Reload);
     }
 
-    /// The partition of `__consumer_offsets` to which a group belongs.
+    /// The partition of `__consumer_offsets` to which a group belongs. `None` if the image lacks the topic: its coordinators start before the
+    /// image is published.
     #[must_use]
-    pub fn partition_of(image: &Image, group: &str) -> PartitionIndex {
-        let partitions = image.topic(CONSUMER_OFFSETS).map_or(0, |topic| topic.partitions.len());
-        partition_for(group, i32::try_from(partitions).unwrap_or(0))
+    pub fn partition_of(image: &Image, group: &str) -> Option<PartitionIndex> {
+        let partitions = image.topic(CONSUMER_OFFSETS)?.partitions.len();
+        Some(partition_for(group, i32::try_from(partitions).ok()?))
     }
 
     /// The log of a coordinator. `None` if this broker does not coordinate the partition.
@@ -188,5 +189,15 @@ fn config(settings: &Settings) -> GroupConfig {
             default.offsets_retention_check_interval,
         ),
         commit_timeout: millis("offsets.commit.timeout.ms", default.commit_timeout),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_has_no_partition_before_the_topic_is_published() {
+        assert_eq!(Groups::partition_of(&Image::default(), "group"), None);
     }
 }
