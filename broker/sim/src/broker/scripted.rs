@@ -12,7 +12,7 @@ use crate::{Simulation, Violation, run_once};
 use klamm_protocol::{
     CreateTopicsRequest, DeleteRecordsRequest, ErrorCode, FindCoordinatorRequest, ProduceRequest,
     RemoveRaftVoterRequest, Request,
-    create_topics_request::CreatableTopic,
+    create_topics_request::{CreatableTopic, CreatableTopicConfig},
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
     produce_request::{PartitionProduceData, TopicProduceData},
 };
@@ -32,8 +32,10 @@ struct Setup {
 
 impl Setup {
     async fn start(simulation: &Simulation) -> Self {
-        let cluster =
-            Cluster::start(simulation, Layout { brokers: 3, ..Layout::single(Durability::Replicated) });
+        let cluster = Cluster::start(
+            simulation,
+            Layout { brokers: 3, compacts: true, ..Layout::single(Durability::Replicated) },
+        );
         simulation.sleep(SETTLE).await;
         Self { cluster, world: simulation.host("clients").boot() }
     }
@@ -64,15 +66,42 @@ impl Setup {
         self.node(metadata.topics[0].partitions[0].leader_id)
     }
 
+    /// Returns the leader of the new topic's only partition.
+    async fn create_topic(&self, policy: &str) -> &Node {
+        let configs =
+            vec![CreatableTopicConfig { name: "cleanup.policy".into(), value: Some(policy.into()) }];
+        let topic = CreatableTopic {
+            name: TOPIC.into(),
+            num_partitions: 1,
+            replication_factor: 3,
+            configs,
+            ..Default::default()
+        };
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false };
+        self.call(self.node(1), 5, &request).await;
+        self.world.sleep(SETTLE).await;
+        self.leader(self.node(1)).await
+    }
+
+    /// All records have the same key.
     async fn produce(&self, leader: &Node, value: &str, acks: i16) {
         let mut batch = BatchBuilder::new(Offset(0), Compression::None);
-        batch.push(self.world.clock.now().wall, None, Some(value.as_bytes()), &[]);
+        batch.push(self.world.clock.now().wall, Some(b"key"), Some(value.as_bytes()), &[]);
         let partition_data =
             vec![PartitionProduceData { index: 0, records: Some(batch.build().bytes().clone().into()) }];
         let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
         let request = ProduceRequest { transactional_id: None, acks, timeout_ms: 10_000, topic_data };
         assert_eq!(self.call(leader, 9, &request).await.responses[0].partition_responses[0].error_code, 0);
     }
+}
+
+fn has_record(node: &Node, value: &str) -> bool {
+    let folder = Path::new(LOG_DIRECTORY).join(format!("{TOPIC}-0"));
+    let mut segments =
+        node.host.list_directory(&folder).unwrap().into_iter().filter(|name| name.ends_with(".log"));
+    segments.any(|name| {
+        String::from_utf8_lossy(&node.host.read_file(&folder.join(name)).unwrap()).contains(value)
+    })
 }
 
 fn require(condition: bool, violation: &str) -> Result<(), Violation> {
@@ -99,17 +128,7 @@ async fn voter_is_removed(simulation: Simulation) -> Result<(), Violation> {
 /// A leader dies with a record that nobody else has. The next leader writes another one at its offset, and deletes all records.
 async fn diverged_offset_is_deleted(simulation: Simulation) -> Result<(), Violation> {
     let setup = Setup::start(&simulation).await;
-    let topic =
-        CreatableTopic { name: TOPIC.into(), num_partitions: 1, replication_factor: 3, ..Default::default() };
-    setup
-        .call(
-            setup.node(1),
-            5,
-            &CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false },
-        )
-        .await;
-    simulation.sleep(SETTLE).await;
-    let old = setup.leader(setup.node(1)).await;
+    let old = setup.create_topic("delete").await;
     setup.produce(old, "first", -1).await;
     setup.others(old).iter().for_each(|other| simulation.cut(&old.host, &other.host));
     setup.produce(old, "diverged", 1).await;
@@ -123,14 +142,27 @@ async fn diverged_offset_is_deleted(simulation: Simulation) -> Result<(), Violat
         timeout_ms: 10_000,
     };
     assert_eq!(setup.call(new, 2, &request).await.topics[0].partitions[0].low_watermark, 2);
-    let segment = Path::new(LOG_DIRECTORY).join(format!("{TOPIC}-0/{:020}.log", 0));
-    let has_record =
-        || String::from_utf8_lossy(&old.host.read_file(&segment).unwrap_or_default()).contains("diverged");
-    assert!(has_record());
+    assert!(has_record(old, "diverged"));
     simulation.heal();
     old.host.restart();
     simulation.sleep(SETTLE).await;
-    require(!has_record(), "a follower keeps a record that was never committed")
+    require(!has_record(old, "diverged"), "a follower keeps a record that was never committed")
+}
+
+/// A leader without followers fills segments with newer values of a key. Its cleaner runs, and later the leader truncates these values.
+async fn cleaner_runs_before_a_truncation(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let old = setup.create_topic("compact").await;
+    setup.produce(old, "committed", -1).await;
+    setup.others(old).iter().for_each(|other| simulation.cut(&old.host, &other.host));
+    for _ in 0..20 {
+        setup.produce(old, &"diverged".repeat(2000), 1).await;
+    }
+    simulation.sleep(SETTLE).await;
+    simulation.heal();
+    simulation.sleep(SETTLE).await;
+    let is_intact = |node| has_record(node, "committed") && !has_record(node, "diverged");
+    require(setup.cluster.nodes.iter().all(is_intact), "a replica lacks the last committed value of a key")
 }
 
 /// A coordinator stops, and does not learn that another broker has replaced it.
@@ -180,4 +212,9 @@ fn a_follower_drops_records_that_its_leader_cannot_compare() {
 #[test]
 fn a_coordinator_returns_no_offsets_during_its_hand_over() {
     check(coordinator_misses_its_hand_over, Mutant::ServeGroupsDuringHandOver);
+}
+
+#[test]
+fn uncommitted_records_do_not_replace_committed_ones() {
+    check(cleaner_runs_before_a_truncation, Mutant::CompactUncommitted);
 }

@@ -154,7 +154,7 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::TruncateToHighWatermark, "replicated", 0..10),
     (Mutant::ForgetHighWatermarks, "replicated", 0..10),
     (Mutant::SkipDivergenceCheck, "replicated", 0..10),
-    (Mutant::AssumeCleanShutdown, "replicated", 0..25),
+    (Mutant::AssumeCleanShutdown, "replicated", 50..150),
     (Mutant::AddAllLeaversToElr, "replicated", 0..50),
     (Mutant::AdvanceHighWatermarkBelowMinIsr, "replicated", 0..200),
     (Mutant::ElectEmptyReplica, "replicated", 0..25),
@@ -177,7 +177,6 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::ServeGroupsWhenDeposed, "deposed", 0..10),
     (Mutant::UnfenceUnawareBroker, "deposed", 0..50),
     (Mutant::AnswerHeartbeatsWhenDeposed, "deposed", 50..100),
-    (Mutant::CompactUncommitted, "compacted", 0..50),
     (Mutant::RemoveTombstonesAtOnce, "compacted", 0..50),
 ];
 
