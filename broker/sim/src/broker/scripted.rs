@@ -165,6 +165,22 @@ async fn cleaner_runs_before_a_truncation(simulation: Simulation) -> Result<(), 
     require(setup.cluster.nodes.iter().all(is_intact), "a replica lacks the last committed value of a key")
 }
 
+/// A broker stops while a stalled disk delays a flush, and loses its power afterwards.
+async fn shutdown_begins_during_a_flush(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let leader = setup.create_topic("delete").await;
+    leader.host.stall_disk(Duration::from_secs(10));
+    setup.produce(leader, &"filler".repeat(40_000), 1).await; // more than klamm.unflushed.bytes
+    simulation.sleep(Duration::from_millis(400)).await;
+    leader.host.stall_disk(Duration::ZERO); // only the running flush stays delayed
+    let last = "last".repeat(10_000);
+    setup.produce(leader, &last, 1).await;
+    leader.stop();
+    leader.host.ended().await;
+    leader.host.power_off();
+    require(leader.is_clean() && has_record(leader, &last), "the shutdown has not flushed all records")
+}
+
 /// A coordinator stops, and does not learn that another broker has replaced it.
 async fn coordinator_misses_its_hand_over(simulation: Simulation) -> Result<(), Violation> {
     let setup = Setup::start(&simulation).await;
@@ -217,4 +233,9 @@ fn a_coordinator_returns_no_offsets_during_its_hand_over() {
 #[test]
 fn uncommitted_records_do_not_replace_committed_ones() {
     check(cleaner_runs_before_a_truncation, Mutant::CompactUncommitted);
+}
+
+#[test]
+fn a_clean_shutdown_flushes_all_records() {
+    check(shutdown_begins_during_a_flush, Mutant::StopDuringFlush);
 }

@@ -172,7 +172,6 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::IgnoreLeaderLogStart, "moves", 48..49),
     (Mutant::RefuseStartWithinBatch, "moves", 0..20),
     (Mutant::ExpireProducersByWallClock, "moves", 49..50),
-    (Mutant::StopDuringFlush, "replicated", 50..100),
     (Mutant::OpenOlderOfTwoLogs, "moves", 0..10),
     (Mutant::ServeGroupsWhenDeposed, "deposed", 0..10),
     (Mutant::UnfenceUnawareBroker, "deposed", 0..50),
