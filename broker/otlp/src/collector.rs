@@ -7,11 +7,10 @@ use crate::{
 use bytes::Bytes;
 use hyper::{
     HeaderMap, Request,
-    header::{CONTENT_TYPE, HOST, HeaderName, HeaderValue, TE, USER_AGENT},
+    header::{CONTENT_TYPE, HOST, TE, USER_AGENT},
 };
 use klamm_net::tls::TlsConnector;
 use klamm_world::World;
-use percent_encoding::percent_decode_str;
 use prost::Message;
 use std::time::Duration;
 
@@ -115,34 +114,5 @@ impl Collector {
         let mut head = head.header(USER_AGENT, concat!("klamm/", env!("CARGO_PKG_VERSION"))).body(())?;
         head.headers_mut().extend(self.headers.clone());
         Ok(head)
-    }
-}
-
-/// Parses `NAME=VALUE,…` with percent-encoded values, the form of `OTEL_EXPORTER_OTLP_HEADERS`.
-#[must_use]
-pub fn parse_headers(text: &str) -> Option<HeaderMap> {
-    let mut headers = HeaderMap::new();
-    for pair in text.split(',').filter(|pair| !pair.trim().is_empty()) {
-        let (name, value) = pair.split_once('=')?;
-        let mut value =
-            HeaderValue::from_bytes(&percent_decode_str(value.trim()).collect::<Vec<_>>()).ok()?;
-        value.set_sensitive(true);
-        headers.try_append(name.trim().parse::<HeaderName>().ok()?, value).ok()?;
-    }
-    Some(headers)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn headers_are_decoded_and_hidden() {
-        let headers = parse_headers("Authorization=Basic%20YQ==, tenant = a,").unwrap();
-        assert_eq!([&headers["authorization"], &headers["tenant"]], ["Basic YQ==", "a"]);
-        assert!(!format!("{headers:?}").contains("YQ"));
-        for text in ["a", "=b", "a b=c", "a=b%0Ac"] {
-            assert_eq!(parse_headers(text), None, "{text}");
-        }
     }
 }

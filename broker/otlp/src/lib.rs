@@ -10,7 +10,7 @@ mod queue;
 mod trace_parent;
 mod transport;
 
-pub use collector::{Collector, Protocol, Signal, parse_headers};
+pub use collector::{Collector, Protocol, Signal};
 pub use exporter::{Counts, Exporter};
 pub use messages::{AnyValue, KeyValue, LogRecord, Span, Status};
 pub use trace_parent::TraceParent;

@@ -3,8 +3,8 @@
 use crate::client_tls;
 use anyhow::{Context, anyhow, ensure};
 use klamm_client::TlsConnector;
-use klamm_metadata::config::{OtlpEndpoint, Settings, elements};
-use klamm_otlp::{Collector, KeyValue, Protocol, Signal, parse_headers};
+use klamm_metadata::config::{OtlpEndpoint, Settings, elements, otlp_headers};
+use klamm_otlp::{Collector, KeyValue, Protocol, Signal};
 use klamm_world::Disk;
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,8 +17,8 @@ pub fn collector(settings: &Settings, disk: &dyn Disk) -> anyhow::Result<Option<
         .with_context(|| format!("klamm.otlp.endpoint: expected {}", OtlpEndpoint::FORMS))?;
     let is_grpc = settings.get("klamm.otlp.protocol").map_or(port == GRPC_PORT, |name| name == "grpc");
     let protocol = if is_grpc { Protocol::Grpc } else { Protocol::Http };
-    let headers = parse_headers(&settings.get("klamm.otlp.headers").unwrap_or_default())
-        .context("klamm.otlp.headers: expected comma-separated NAME=VALUE pairs that are valid in HTTP")?;
+    let headers =
+        otlp_headers(&settings.get("klamm.otlp.headers").unwrap_or_default()).map_err(anyhow::Error::msg)?;
     let trust = settings.get("klamm.otlp.trust.file");
     ensure!(tls || trust.is_none(), "klamm.otlp.trust.file needs https:// in klamm.otlp.endpoint");
     let tls = tls.then(|| connector(trust.as_deref(), protocol, disk)).transpose()?;

@@ -2,7 +2,7 @@
 
 use super::Names;
 use crate::{Reason, Refusal};
-use klamm_metadata::config::{OtlpEndpoint, elements};
+use klamm_metadata::config::{OtlpEndpoint, otlp_headers};
 use klamm_operator_api::ClusterSpec;
 use std::collections::BTreeMap;
 
@@ -40,11 +40,9 @@ pub(super) fn add(
 
 /// Finds the common mistakes with which a broker would not start.
 fn start_error(config: &BTreeMap<String, String>, has_tls: bool) -> Option<&'static str> {
-    let is_header =
-        |pair: &str| pair.split_once('=').is_some_and(|(name, _)| !name.trim().contains([':', ' ']));
     let headers = config.get("klamm.otlp.headers").filter(|text| !text.contains("${")); // only the broker can ask a config provider
-    if headers.is_some_and(|headers| !elements(headers).all(is_header)) {
-        return Some("klamm.otlp.headers: expected comma-separated NAME=VALUE pairs");
+    if let Some(Err(message)) = headers.map(|text| otlp_headers(text)) {
+        return Some(message);
     }
     let has_trust = config.get("klamm.otlp.trust.file").is_some_and(|file| !file.is_empty());
     (has_trust && !has_tls).then_some("klamm.otlp.trust.file needs https:// in spec.metrics.otlp.endpoint")

@@ -198,6 +198,7 @@ fn otlp_settings_that_stop_a_broker_are_refused() {
     for (name, value, expected) in [
         ("klamm.otlp.headers", "Authorization: Basic YQ==", "NAME=VALUE"),
         ("klamm.otlp.headers", "Authorization=Basic%20YQ==", "No error"),
+        ("klamm.otlp.headers", "tenant=a%0Ab", "NAME=VALUE"),
         ("klamm.otlp.trust.file", "/ca.pem", "needs https://"),
     ] {
         let mut fake = FakeCluster::ready(QUICKSTART);

@@ -15,7 +15,8 @@ mod topic_settings;
 mod value;
 
 pub use broker::{
-    ListenerAddress, OtlpEndpoint, definitions as broker_definitions, parse_address_limits, parse_listeners,
+    ListenerAddress, OtlpEndpoint, definitions as broker_definitions, otlp_headers, parse_address_limits,
+    parse_listeners,
 };
 pub use check::{ConfigError, ConfigErrors, broker_def, topic_def};
 pub use definition::{ConfigDef, Kind, Scope, Support, Synonym, ValidValues};

@@ -12,7 +12,7 @@ mod unused_security;
 
 use super::{ConfigDef, topic::NOT_TIERED};
 pub use network::{ListenerAddress, parse_address_limits, parse_listeners};
-pub use otlp::OtlpEndpoint;
+pub use otlp::{OtlpEndpoint, otlp_headers};
 
 /// Definitions of all broker settings.
 pub fn definitions() -> impl Iterator<Item = &'static ConfigDef> + Clone {

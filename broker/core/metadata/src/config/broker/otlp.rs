@@ -6,6 +6,8 @@ use super::super::{
     definition::{int, list, text, unset},
     elements,
 };
+use http::{HeaderMap, HeaderName, HeaderValue};
+use percent_encoding::percent_decode_str;
 use std::net::Ipv6Addr;
 
 pub(super) const OTLP: &[ConfigDef] = &[
@@ -93,9 +95,40 @@ impl<'a> OtlpEndpoint<'a> {
     }
 }
 
+/// Parses `NAME=VALUE,…` with percent-encoded values, the form of `OTEL_EXPORTER_OTLP_HEADERS`.
+///
+/// # Errors
+/// The message does not contain the text, which may be secret.
+pub fn otlp_headers(text: &str) -> Result<HeaderMap, &'static str> {
+    parse_headers(text)
+        .ok_or("klamm.otlp.headers: expected comma-separated NAME=VALUE pairs that are valid in HTTP")
+}
+
+fn parse_headers(text: &str) -> Option<HeaderMap> {
+    let mut headers = HeaderMap::new();
+    for pair in text.split(',').filter(|pair| !pair.trim().is_empty()) {
+        let (name, value) = pair.split_once('=')?;
+        let mut value =
+            HeaderValue::from_bytes(&percent_decode_str(value.trim()).collect::<Vec<_>>()).ok()?;
+        value.set_sensitive(true);
+        headers.try_append(name.trim().parse::<HeaderName>().ok()?, value).ok()?;
+    }
+    Some(headers)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn headers_are_decoded_and_hidden() {
+        let headers = parse_headers("Authorization=Basic%20YQ==, tenant = a,").unwrap();
+        assert_eq!([&headers["authorization"], &headers["tenant"]], ["Basic YQ==", "a"]);
+        assert!(!format!("{headers:?}").contains("YQ"));
+        for text in ["a", "=b", "a b=c", "a=b%0Ac"] {
+            assert_eq!(parse_headers(text), None, "{text}");
+        }
+    }
 
     #[test]
     fn endpoints_are_urls_or_addresses() {
