@@ -107,10 +107,13 @@ impl Device {
     pub fn write_back(&self, ranges: Vec<DirtyRange>) {
         ranges.into_iter().for_each(DirtyRange::start_write_back);
         // The fsync of any file flushes that cache. The empty lock file has no page that an append could wait for.
-        let lock = self.lock.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some(Err(error)) = lock.map(|lock| lock.sync()) {
+        if let Some(Err(error)) = self.lock_file().map(|lock| lock.sync()) {
             self.fail(format!("flush of the device: {error}"));
         }
+    }
+
+    fn lock_file(&self) -> Option<Arc<dyn File>> {
+        self.lock.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Reason why the directory is offline.
@@ -152,7 +155,7 @@ impl Device {
 
     /// Syncs the whole file system. Returns false if that is not supported.
     pub(crate) fn sync_all(&self) -> bool {
-        let Some(lock) = self.lock.lock().unwrap_or_else(PoisonError::into_inner).clone() else {
+        let Some(lock) = self.lock_file() else {
             return true;
         };
         match lock.sync_file_system() {
