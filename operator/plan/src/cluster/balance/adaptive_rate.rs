@@ -1,6 +1,9 @@
 //! The default rate of moves. It starts low and rises while the producers' p99 stays near its value before the moves.
 
-use crate::cluster::{Observed, problem::answers};
+use crate::cluster::{
+    Observed,
+    problem::{age_millis, answers},
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::AdaptiveRate;
 use std::time::Duration;
@@ -9,7 +12,7 @@ const MIN_BYTES_PER_SECOND: i64 = 4_000_000;
 pub(super) const MAX_BYTES_PER_SECOND: i64 = 50_000_000;
 
 /// Two measuring windows of a broker, so that its last complete window began after the last change.
-const CHECK_SECONDS: i64 = 10;
+const CHECK_MILLIS: u64 = 10_000;
 
 const OVERDUE_SECONDS_MAX: u64 = 300;
 
@@ -23,7 +26,7 @@ pub(super) fn next(previous: Option<AdaptiveRate>, observed: &Observed) -> Adapt
         let bytes_per_second = if p99.is_some() { MIN_BYTES_PER_SECOND } else { MAX_BYTES_PER_SECOND };
         return AdaptiveRate { bytes_per_second, baseline_micros: p99, checked_at: now, overdue_at: None };
     };
-    if now.0.duration_since(previous.checked_at.0).as_secs() < CHECK_SECONDS {
+    if age_millis(observed, &previous.checked_at) < CHECK_MILLIS {
         return previous;
     }
     let is_overdue = previous.overdue_at.as_ref().is_none_or(|time| *time <= now);
