@@ -9,6 +9,7 @@ mod brokers_on_different_nodes;
 mod connector_life_cycle;
 mod debezium;
 mod deletion_follows_on_delete;
+mod drain_of_two_brokers;
 mod drift;
 mod gitops;
 mod helm;

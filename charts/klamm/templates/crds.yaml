@@ -649,6 +649,14 @@ spec:
                           - Delete
                           nullable: true
                           type: string
+                        replaceOnDrainAfter:
+                          description: |-
+                            Time after which the operator replaces a local volume that blocks the drain of its node, or Never. It does so only if two other
+                            brokers have all records of each partition on the volume. Default: 5m.
+                          maxLength: 16
+                          nullable: true
+                          pattern: ^(Never|([0-9]+(ms|s|m|h))+)$
+                          type: string
                         size:
                           description: "Size of the volume. A larger size expands existing volumes, and a smaller one applies only to new volumes. Default: 10Gi."
                           maxLength: 20

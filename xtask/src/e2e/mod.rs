@@ -56,10 +56,11 @@ enum On {
 const SMOKE: &[&str] = &["quickstart", "stock_clients", "topic_life_cycle", "applying_twice", "deletion"];
 
 /// Long tests, which run only if they are named.
-pub const LONG: [&str; 12] = [
+pub const LONG: [&str; 13] = [
     "application_life",
     "autoscaling",
     "balancing",
+    "drain_of_two_brokers",
     "hundred_brokers",
     "lost_quorum",
     "measured_upgrade",

@@ -83,7 +83,8 @@ pub(super) async fn carry_out(
         Step::DeletePod { broker, pod, uid, resource_version, evict, reason, impact } => {
             let impact = impact.as_ref().map(|impact| format!("; {impact}")).unwrap_or_default();
             let note = format!("Restarting broker {broker}: {reason}{impact}");
-            publish_event(context, view, pod_reference(&valid.names, pod, uid), note).await?;
+            publish_event(context, view, pod_reference(&valid.names, pod, uid), "RestartingBroker", note)
+                .await?;
             match evict {
                 true => evict_pod(context, valid, pod, uid).await?,
                 false => delete_pod(context, valid, pod, uid, resource_version).await?,
@@ -98,11 +99,15 @@ pub(super) async fn carry_out(
             delete::<StatefulSet>(context, valid, name, uid, None, orphan).await?;
         }
         Step::DeleteClaim { name, uid, resource_version } => {
-            let version = Some(resource_version.clone());
-            let params = DeleteParams::default();
-            let ending = delete::<PersistentVolumeClaim>(context, valid, name, uid, version, params).await?;
-            // The next reconciliation would delete the changed claim again if the watch has not reported it yet.
-            ending.into_iter().for_each(|claim| context.caches.claims.add(claim));
+            delete_claim(context, valid, name, uid, Some(resource_version.clone())).await?;
+        }
+        Step::ReplaceVolume { broker, node, claim, claim_uid, pod, pod_uid } => {
+            let note = format!("Replacing the volume of broker {broker}: it blocks the drain of node {node}");
+            publish_event(context, view, pod_reference(&valid.names, pod, pod_uid), "ReplacingVolume", note)
+                .await?;
+            delete_claim(context, valid, claim, claim_uid, None).await?;
+            // The pod must end even if it has got a node by now, because it cannot mount a deleted claim.
+            delete::<Pod>(context, valid, pod, pod_uid, None, DeleteParams::default()).await?;
         }
     }
     info!(namespace = valid.names.namespace, cluster, "{}", describe(step));
@@ -130,7 +135,9 @@ fn describe(step: &Step) -> String {
         Step::DeleteStatefulSet { name, .. } => {
             format!("deleted StatefulSet {name} without its pods")
         }
-        Step::DeleteClaim { name, .. } => format!("deleted volume claim {name}"),
+        Step::DeleteClaim { name, .. } | Step::ReplaceVolume { claim: name, .. } => {
+            format!("deleted volume claim {name}")
+        }
     }
 }
 
@@ -192,11 +199,12 @@ async fn publish_event(
     context: &Context,
     view: &ClusterView,
     pod: ObjectReference,
+    reason: &str,
     note: String,
 ) -> Result<(), Error> {
     let event = Event {
         type_: EventType::Normal,
-        reason: "RestartingBroker".to_owned(),
+        reason: reason.to_owned(),
         note: Some(note),
         action: "DeletePod".to_owned(),
         secondary: Some(pod),
@@ -255,6 +263,20 @@ async fn delete_pod(
 ) -> Result<(), Error> {
     let version = Some(resource_version.to_owned());
     delete::<Pod>(context, valid, name, uid, version, DeleteParams::default()).await.map(drop)
+}
+
+async fn delete_claim(
+    context: &Context,
+    valid: &ValidatedCluster,
+    name: &str,
+    uid: &str,
+    version: Option<String>,
+) -> Result<(), Error> {
+    let ending =
+        delete::<PersistentVolumeClaim>(context, valid, name, uid, version, DeleteParams::default()).await?;
+    // The next reconciliation would delete the changed claim again if the watch has not reported it yet.
+    ending.into_iter().for_each(|claim| context.caches.claims.add(claim));
+    Ok(())
 }
 
 /// Deletes an object if it still has this uid and, if it is set, this version. Returns the object if Kubernetes deletes it later.

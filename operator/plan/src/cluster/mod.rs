@@ -9,6 +9,7 @@ mod certificates;
 mod conflict;
 mod disks;
 mod disruption;
+mod drain;
 mod expansion;
 mod formation;
 mod impact;
@@ -59,6 +60,7 @@ pub(crate) use broker_config::BOOTSTRAP_SERVERS;
 pub(crate) use validated::merge;
 use validated::{Served, pools_or_default, same_size, serve, size_bytes};
 pub(crate) use volumes::is_replacing_stateful_set;
+pub(crate) use voters::has_spare_voter;
 
 use crate::{Kind, Reason, Refusal, Resource, resources};
 use formation::Formation;
@@ -216,6 +218,7 @@ fn plan_spec(mut valid: ValidatedCluster, observed: &Observed, mut refusals: Vec
         }
     }
     plan.steps.extend(steps);
+    plan.steps.extend(drain::blocker(valid, observed).and_then(|broker| broker.replacement()));
     // Restarts do not wait for the formation: a broker may need its new template to start at all.
     plan.steps.extend(restart.into_iter().filter(|_| are_addresses_known && are_sets_current));
     for (reason, phase) in [

@@ -60,23 +60,3 @@ pub(super) fn condition(valid: &ValidatedCluster, observed: &Observed) -> Option
         false => ConditionState::no(Reason::SharedNode, impacts.join(". ")),
     })
 }
-
-/// Returns the remedy if a broker's volume is on a node that accepts no pods, for example because it is being drained.
-pub(super) fn remedy(broker: BrokerId, trouble: &str, observed: &Observed) -> Option<String> {
-    let is_volume_elsewhere =
-        trouble.contains("volume node affinity") || trouble.contains("PersistentVolume's node affinity");
-    let node = observed.claims.get(&broker)?.node.as_ref().filter(|_| is_volume_elsewhere)?;
-    let is_neighbour = |(_, pod): &(&BrokerId, &ObservedPod)| pod.node.as_ref() == Some(node);
-    let neighbours: Vec<BrokerId> = observed.pods.iter().filter(is_neighbour).map(|(id, _)| *id).collect();
-    let drain = match neighbours.as_slice() {
-        [] => String::new(),
-        _ => format!(
-            "; until then, kubectl drain {node} does not end, because it must not stop broker {} too",
-            list(&neighbours)
-        ),
-    };
-    Some(format!(
-        "The volume of broker {broker} is on node {node}. Let the node accept pods again (kubectl uncordon {node}), or delete the broker's \
-         volume claim and pod while all other brokers are in sync: it then replicates its partitions to a new volume{drain}"
-    ))
-}

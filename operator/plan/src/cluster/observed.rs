@@ -39,7 +39,7 @@ pub struct Observed {
     pub stateful_sets: BTreeMap<String, ObservedStatefulSet>,
     /// Voters and observers, as the quorum leader reports them. Only read for Clusters with several brokers.
     pub quorum_members: Option<ObservedQuorum>,
-    /// All partitions. Only read during a rolling restart of a Cluster with several brokers.
+    /// All partitions. Only read for a Cluster with several brokers, if [`super::needs_partitions`].
     pub partitions: Option<Vec<ObservedPartition>>,
     /// Only read if [`super::needs_placement`].
     pub placement: Option<ObservedPlacement>,

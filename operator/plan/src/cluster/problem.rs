@@ -1,6 +1,6 @@
 //! Reasons why brokers do not serve clients.
 
-use super::{Observed, ObservedBroker, ObservedPod, ValidatedCluster, ValidatedPool, nodes};
+use super::{Observed, ObservedBroker, ObservedPod, ValidatedCluster, ValidatedPool, drain::PendingBroker};
 use crate::{Reason, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_types::BrokerId;
@@ -67,7 +67,7 @@ fn pod_problems<'a>(valid: &ValidatedCluster, observed: &'a Observed) -> Vec<Pod
             return None; // it ends because it is replaced
         }
         if let Some((pod, trouble)) = pod.and_then(|pod| Some((pod, pod.trouble.as_ref()?))) {
-            return Some(stopped(broker, pod, trouble, observed));
+            return Some(stopped(broker, pod, trouble, valid, observed));
         }
         let (reason, state) = match pod {
             Some(_) => (Reason::PodPending, ["does not start", "do not start"]),
@@ -86,10 +86,16 @@ fn pod_problems<'a>(valid: &ValidatedCluster, observed: &'a Observed) -> Vec<Pod
     valid.brokers().filter_map(of_broker).collect()
 }
 
-fn stopped<'a>(broker: BrokerId, pod: &'a ObservedPod, trouble: &str, observed: &Observed) -> PodProblem<'a> {
+fn stopped<'a>(
+    broker: BrokerId,
+    pod: &'a ObservedPod,
+    trouble: &str,
+    valid: &ValidatedCluster,
+    observed: &Observed,
+) -> PodProblem<'a> {
     let reason = if pod.crashed { Reason::BrokerFailed } else { Reason::PodPending };
     let warning = observed.warnings.get(&broker).map(|warning| format!(" ({})", warning.message));
-    let remedy = nodes::remedy(broker, trouble, observed).map(|remedy| format!(". {remedy}"));
+    let remedy = PendingBroker::find(valid, observed, broker).map(|broker| format!(". {}", broker.remedy()));
     let cause = format!("{trouble}{}{}", warning.unwrap_or_default(), remedy.unwrap_or_default());
     let since = pod.unready_since.as_ref();
     PodProblem { broker, reason, state: ["does not run", "do not run"], cause, since }

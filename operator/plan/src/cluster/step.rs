@@ -73,6 +73,15 @@ pub enum Step {
         /// Impact on clients until the broker is back, for the Event.
         impact: Option<String>,
     },
+    /// Deletes the volume claim and the pod of a broker that blocks the drain of `node`.
+    ReplaceVolume {
+        broker: BrokerId,
+        node: String,
+        claim: String,
+        claim_uid: String,
+        pod: String,
+        pod_uid: String,
+    },
     /// Deletes a StatefulSet and keeps its pods.
     DeleteStatefulSet {
         name: String,

@@ -99,6 +99,8 @@ pub struct ValidatedStorage {
     /// StorageClass. `None` is the default class of the Kubernetes cluster.
     pub class: Option<String>,
     pub on_delete: OnDelete,
+    /// `None` stands for `Never`.
+    pub replace_on_drain_millis: Option<u64>,
 }
 
 /// The operator's values for fields that a spec leaves out, and its limits.
@@ -236,19 +238,24 @@ fn validated_pool(
     Ok(ValidatedPool {
         name: pool.name.clone(),
         brokers,
-        storage: validated_storage(pool.storage.as_ref()),
+        storage: validated_storage(&field, pool.storage.as_ref())?,
         resources: resources::check(&field, pool.resources.as_ref())?,
         template: template::check(&field, pool.template.as_ref().map(|template| &template.0))?,
         settings,
     })
 }
 
-fn validated_storage(storage: Option<&Storage>) -> ValidatedStorage {
+fn validated_storage(pool_field: &str, storage: Option<&Storage>) -> Result<ValidatedStorage, Refusal> {
     let storage = storage.cloned().unwrap_or_default();
-    ValidatedStorage {
+    let replace_on_drain_millis = match storage.replace_on_drain_after.as_deref().unwrap_or("5m") {
+        "Never" => None,
+        text => Some(duration::millis(&format!("{pool_field}.storage.replaceOnDrainAfter"), text)?),
+    };
+    Ok(ValidatedStorage {
         size: storage.size.unwrap_or_else(|| limits::DEFAULT_SIZE.to_owned()),
         max_size: storage.max_size,
         class: storage.class,
         on_delete: storage.on_delete.unwrap_or(OnDelete::Retain),
-    }
+        replace_on_drain_millis,
+    })
 }

@@ -1,6 +1,8 @@
 //! Chooses the voters of the metadata quorum and changes them one at a time (KIP-853).
 
-use super::{Observed, ObservedMember, ObservedQuorum, Step, ValidatedCluster, removal, status};
+use super::{
+    Observed, ObservedMember, ObservedQuorum, Step, ValidatedCluster, removal, rollout::is_ready, status,
+};
 use klamm_types::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -123,6 +125,19 @@ fn is_lost(observed: &Observed, voter: &ObservedMember) -> bool {
     let broker = observed.broker(voter.broker);
     let directory = broker.and_then(|broker| broker.directory_id.as_ref());
     directory.is_some_and(|directory| *directory != voter.directory)
+}
+
+/// Returns true if the quorum tolerates an eviction at a time when all pods are ready. A broker with a new volume becomes ready before it
+/// has its vote again. A single voter never has a substitute, so it may stop.
+pub(crate) fn has_spare_voter(observed: &Observed, quorum: &ObservedQuorum) -> bool {
+    let votes_when_ready = |voter: &&ObservedMember| {
+        let has_log = observed
+            .broker(voter.broker)
+            .is_none_or(|broker| broker.directory_id.as_ref() == Some(&voter.directory));
+        has_log && (is_live(voter) || !is_ready(observed, voter.broker))
+    };
+    let all = quorum.voters.len();
+    all == 1 || quorum.voters.iter().filter(votes_when_ready).count() > all / 2 + 1
 }
 
 pub(super) fn is_live(member: &ObservedMember) -> bool {

@@ -246,7 +246,7 @@ impl FakeCluster {
         (found.status.clone(), found.reason.clone(), found.message.clone())
     }
 
-    fn apply(&mut self, resource: &Resource) {
+    pub(crate) fn apply(&mut self, resource: &Resource) {
         let seen =
             ObservedObject { ours: true, hash: Some(resource.hash.clone()), ..ObservedObject::default() };
         self.observed.objects.insert((resource.kind, resource.name.clone()), seen);
@@ -327,6 +327,7 @@ impl FakeCluster {
                     self.delete_pod(*broker);
                 }
             }
+            Step::ReplaceVolume { broker, .. } => self.lose_volume(*broker),
             Step::DeleteStatefulSet { name, .. } => {
                 self.sets.remove(name).unwrap();
                 self.observed.stateful_sets.remove(name);

@@ -13,6 +13,7 @@ mod connect;
 mod connector;
 mod disks;
 mod disruption;
+mod drain;
 mod edits;
 mod fake;
 mod formation;

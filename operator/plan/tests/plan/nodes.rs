@@ -7,11 +7,6 @@ use crate::{
 use klamm_types::BrokerId;
 use serde_json::json;
 
-fn pass_seconds(fake: &mut FakeCluster, seconds: i64) {
-    let now = &mut fake.observed.now.0;
-    *now = now.checked_add(k8s_openapi::jiff::SignedDuration::from_secs(seconds)).unwrap();
-}
-
 #[test]
 fn each_broker_has_its_own_node() {
     let mut fake = FakeCluster::ready(THREE);
@@ -36,7 +31,7 @@ fn brokers_share_a_node_if_there_is_no_other_way() {
         fake.condition("Ready").2
     );
     let running = fake.observed.pods[&BrokerId(0)].uid.clone();
-    pass_seconds(&mut fake, 11);
+    fake.pass_seconds(11);
     let steps = steps(&mut fake, |_, _| {});
     let restarts: Vec<_> = steps.iter().filter(|step| step.starts_with("restart")).collect();
     assert_eq!(restarts, ["restart 2"], "only the pod without a node is replaced");
@@ -55,22 +50,4 @@ fn an_upgrade_of_the_operator_does_not_spread_an_existing_cluster() {
     assert!(fake.observed.stateful_sets.values().all(|set| !set.spread));
     fake.change_spec(json!({"config": {"log.retention.ms": 1000}}));
     assert_eq!(steps(&mut fake, |_, _| {}), ["restart 1", "restart 2", "restart 0"]);
-}
-
-#[test]
-fn a_drain_that_cannot_end_is_explained() {
-    let mut fake = FakeCluster::ready(THREE);
-    let trouble =
-        "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) had volume node affinity conflict.";
-    fake.observed.claims.get_mut(&BrokerId(2)).unwrap().node = Some("n0".into());
-    let pod = fake.observed.pods.get_mut(&BrokerId(2)).unwrap();
-    (pod.node, pod.trouble, pod.ready) = (None, Some(trouble.into()), false);
-    fake.observed.brokers.remove(&BrokerId(2));
-    fake.observed.cluster.status = fake.plan().status;
-    let message = fake.condition("Degraded").2;
-    for text in
-        ["kubectl uncordon n0", "kubectl drain n0 does not end, because it must not stop broker 0 too"]
-    {
-        assert!(message.contains(text), "{message}");
-    }
 }

@@ -62,6 +62,7 @@ fn three_brokers_become_three_voters() {
 #[test]
 fn unknown_voters_neither_end_nor_begin_a_change() {
     let is_reconciling = |fake: &mut FakeCluster| {
+        fake.plan().apply.iter().for_each(|budget| fake.apply(budget));
         let plan = fake.plan();
         fake.observed.cluster.status = plan.status.or(fake.observed.cluster.status.take());
         let is_true = fake.condition("Reconciling").0 == "True";

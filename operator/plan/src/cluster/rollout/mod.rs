@@ -10,7 +10,7 @@ mod ticket;
 pub(super) use ticket::returning_broker;
 
 use super::{
-    Observed, Step, ValidatedCluster, ValidatedPool, balance, impact, removal, retirement, safe,
+    Observed, Step, ValidatedCluster, ValidatedPool, balance, drain, impact, removal, retirement, safe,
     status::was_ready,
     voters::{self, VoterChange},
 };
@@ -29,10 +29,11 @@ pub(super) struct Rollout {
     pub(super) status: Option<RolloutStatus>,
 }
 
-/// Returns true if the plan depends on the partitions: pods are replaced, or brokers may be removed.
+/// Returns true if the plan depends on the partitions: pods or volumes are replaced, or brokers may be removed.
 #[must_use]
 pub fn needs_partitions(cluster: &ValidatedCluster, observed: &Observed) -> bool {
     is_rolling(cluster, observed)
+        || drain::blocker(cluster, observed).is_some()
         || !removal::leaving(cluster, observed).is_empty()
         || retirement::claims(cluster, observed).next().is_some()
 }
