@@ -54,8 +54,7 @@ impl Clients {
 
     /// Reads all records of a topic.
     pub async fn consume(&self, topic: &str) -> Result<Vec<String>> {
-        let mut kcat = self.kcat(&["-C", "-t", topic, "-m", "30", "-o", "beginning", "-e", "-q", "-E"]);
-        self.lines(kcat.args(["-b", &self.bootstrap])).await
+        Ok(self.dump(topic, "%s\n").await?.lines().map(str::to_owned).collect())
     }
 
     /// Reads all records of a topic that the group has not committed yet, and commits them.
@@ -66,12 +65,24 @@ impl Clients {
 
     /// Returns the number of partitions of a topic, or `None` if the topic does not exist.
     pub async fn partitions(&self, topic: &str) -> Result<Option<usize>> {
+        Ok(self.describe_partitions(topic).await?.as_ref().map(Vec::len))
+    }
+
+    /// Returns the broker of each replica of a topic.
+    pub async fn replicas(&self, topic: &str) -> Result<Vec<i64>> {
+        let partitions =
+            self.describe_partitions(topic).await?.with_context(|| format!("no topic {topic}"))?;
+        let replicas = partitions.iter().filter_map(|partition| partition["replicas"].as_array()).flatten();
+        Ok(replicas.filter_map(|replica| replica["id"].as_i64()).collect())
+    }
+
+    async fn describe_partitions(&self, topic: &str) -> Result<Option<Vec<Value>>> {
         let listed =
             inside::output(self.kcat(&["-L", "-J", "-m", "30"]).args(["-b", &self.bootstrap])).await?;
         let listed: Value = serde_json::from_str(&listed).context("kcat -J prints JSON")?;
         let topics = listed["topics"].as_array().context("kcat lists topics")?;
         let topic = topics.iter().find(|found| found["topic"] == topic);
-        Ok(topic.and_then(|topic| topic["partitions"].as_array()).map(Vec::len))
+        Ok(topic.and_then(|topic| topic["partitions"].as_array()).cloned())
     }
 
     /// Waits until a topic has this number of partitions. `None` waits until it does not exist.

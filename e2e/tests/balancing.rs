@@ -1,4 +1,4 @@
-//! A Cluster grows from one broker to three and five and shrinks again, under load. Partitions follow, and the clients get no error.
+//! Partitions move under load when brokers join or leave, and when one broker gets most of the traffic. The clients get no error.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -9,6 +9,9 @@ use klamm_e2e::{Cluster, cluster, operator, scenario};
 
 /// Time for which the latency without a change is measured.
 const BASELINE: Duration = Duration::from_secs(10);
+
+/// Brokers report traffic after five minutes.
+const TRAFFIC_BALANCED_WITHIN: Duration = Duration::from_secs(480);
 
 #[test]
 fn partitions_follow_the_brokers_under_load() -> Result<()> {
@@ -53,5 +56,43 @@ fn partitions_follow_the_brokers_under_load() -> Result<()> {
             ensure!(!topics.contains("throttled"), "{topics}");
         }
         load.finish().await
+    })
+}
+
+/// Each broker has two partitions and little data, so only the traffic can cause a move.
+#[test]
+fn busy_partitions_get_different_brokers() -> Result<()> {
+    scenario("traffic", async |space| {
+        operator::install().await?;
+        let yaml = cluster::yaml_of(3, "Delete")
+            .replace("config: {", "config: {log.retention.check.interval.ms: 5000, ");
+        let cluster = Cluster::apply(space, &yaml).await?;
+        let clients = cluster.clients().await?;
+        cluster.wait_in_sync().await?;
+        for (topic, brokers) in [("clicks", "0"), ("views", "0"), ("idle", "1,1,2,2")] {
+            let create = ["--create", "--topic", topic, "--replica-assignment", brokers];
+            let config = [
+                "--config=min.insync.replicas=1",
+                "--config=segment.bytes=8000000",
+                "--config=retention.bytes=8000000",
+            ];
+            clients.tool("kafka-topics", &[&create[..], &config].concat()).await?;
+        }
+        space.apply(&format!("{yaml}  balance: {{mode: Auto}}\n")).await?;
+        let (records, began) = (vec!["x".repeat(1000); 1500], Instant::now());
+        let mut seconds = tokio::time::interval(Duration::from_secs(1));
+        while clients.replicas("clicks").await?.first() == clients.replicas("views").await?.first() {
+            ensure!(began.elapsed() < TRAFFIC_BALANCED_WITHIN, "the busy partitions still share a broker");
+            seconds.tick().await;
+            tokio::try_join!(clients.produce("clicks", &records), clients.produce("views", &records))?;
+        }
+        println!("the move began after {:.0?}", began.elapsed());
+        cluster.wait_status("moved", |status| status["balance"].is_null()).await?;
+        let (clicks, views) = (clients.replicas("clicks").await?, clients.replicas("views").await?);
+        ensure!(clicks != views, "both partitions are on {clicks:?}");
+        let mut all = [clicks, views, clients.replicas("idle").await?].concat();
+        all.sort_unstable();
+        ensure!(all == [0, 0, 1, 1, 2, 2], "the replicas are on {all:?}");
+        Ok(())
     })
 }
