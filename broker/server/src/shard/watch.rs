@@ -6,6 +6,7 @@
 
 use klamm_types::{PartitionIndex, Str, TopicId};
 use std::{
+    cmp,
     future::poll_fn,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError, Weak,
@@ -15,7 +16,7 @@ use std::{
 };
 
 /// A partition as a request names it: by topic id, or by topic name in older versions. The other field is empty.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionKey {
     /// The topic's id, or zero.
     pub id: TopicId,
@@ -23,6 +24,25 @@ pub struct PartitionKey {
     pub name: Str,
     /// The partition.
     pub partition: PartitionIndex,
+}
+
+impl PartitionKey {
+    /// Leaves out an empty name. Its pointer dangles, and `memcmp` with AVX-512 is very slow for such a pointer, even for zero bytes.
+    fn sort_key(&self) -> (TopicId, Option<&Str>, PartitionIndex) {
+        (self.id, (!self.name.bytes().is_empty()).then_some(&self.name), self.partition)
+    }
+}
+
+impl Ord for PartitionKey {
+    fn cmp(&self, other: &Self) -> cmp::Ordering {
+        self.sort_key().cmp(&other.sort_key())
+    }
+}
+
+impl PartialOrd for PartitionKey {
+    fn partial_cmp(&self, other: &Self) -> Option<cmp::Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 /// The marked partitions of one session or fetch.
