@@ -114,7 +114,7 @@ impl Node {
             interest: None,
             waits: true,
         };
-        let room = ResponseRoom::new(&item.client, 1, 1 << 20);
+        let room = ResponseRoom::new(1 << 20);
         let read = leader.shard.read_all(vec![(0, item)], room).remove(0).1.expect("in range");
         let records = match read.records.first() {
             Some(Chunk::File(slice)) => klamm_storage::read_slice(slice).expect("it can be read"),
@@ -158,7 +158,7 @@ impl Node {
             interest: None,
             waits: true,
         };
-        let room = ResponseRoom::new(&item.client, 1, 1 << 20);
+        let room = ResponseRoom::new(1 << 20);
         let read = self.shard.read_all(vec![(0, item)], room).remove(0).1?;
         Ok((read.preferred, read.bytes() > 0, read.high_watermark.0))
     }

@@ -218,7 +218,7 @@ async fn read_enough(
     let deadline = call.arrived.plus(wait);
     let min_bytes = u32::try_from(request.min_bytes).unwrap_or(0).min(bytes_max);
     let (limit, client) = (limit_of(call, request), client_of(call, request));
-    let room = ResponseRoom::new(&client, min_bytes, bytes_max);
+    let room = ResponseRoom::new(bytes_max);
     let reader = reader_of(call, request);
     let SessionFetch { session, mut due, watch, incremental } = fetch;
     let closes_session = !incremental && due.is_empty(); // a request without partitions only closes its session
