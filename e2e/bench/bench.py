@@ -17,7 +17,7 @@ import cluster_phases
 import floor
 import phases
 from cluster import IDS, Cluster
-from machine import Broker
+from machine import Broker, congestion_control
 from tls_phase import tls
 
 SCRIPTS = {"Kafka": "kafka.sh", "Klamm": "klamm.sh"}
@@ -186,7 +186,7 @@ def main():
         for broker in brokers + clusters:
             broker.kill()
         shutil.rmtree(folder, ignore_errors=True)
-    print(f"\n{' and '.join(broker.version() for broker in brokers)}, {os.cpu_count()} cores shared with the clients, {'quick, ' if options.quick else ''}{options.runs} run(s)\n")
+    print(f"\n{' and '.join(broker.version() for broker in brokers)}, {os.cpu_count()} cores shared with the clients, TCP {congestion_control()}, {'quick, ' if options.quick else ''}{options.runs} run(s)\n")
     sys.exit(not show(results, [broker.name for broker in brokers]))
 
 

@@ -71,6 +71,11 @@ def wait_until_quiet(limit_s):
     print("   other processes use the CPU: the results are less exact", file=sys.stderr)
 
 
+def congestion_control():
+    with open("/proc/sys/net/ipv4/tcp_congestion_control") as file:
+        return file.read().strip()
+
+
 class Broker:
     """A broker in its own folder, controlled by a script in brokers/. `port` is the client port of the first node in its cluster."""
 
