@@ -112,11 +112,17 @@ fn build_programs(images: &[&Image]) -> Result<PathBuf> {
     }
     for program in images.iter().flat_map(|i| i.programs) {
         let built = target.join(target_triple()).join("release").join(program);
-        let copy = programs.join(program);
-        std::fs::copy(&built, &copy).with_context(|| format!("cannot copy {}", built.display()))?;
-        shell::run(shell::command("strip").arg(&copy))?; // symbols are a fifth of a program
+        strip_into(&built, &programs.join(program))?;
     }
     Ok(programs)
+}
+
+/// Copies a program without its symbols, which are a fifth of it. The copy appears at once, because `cargo xtask test` runs several
+/// builds that write and read it at the same time.
+fn strip_into(built: &Path, copy: &Path) -> Result<()> {
+    let unfinished = copy.with_extension(std::process::id().to_string());
+    shell::run(shell::command("strip").arg("-o").arg(&unfinished).arg(built))?;
+    std::fs::rename(&unfinished, copy).with_context(|| format!("cannot write {}", copy.display()))
 }
 
 /// Packed relocations save a twentieth of a program. A static program unpacks them itself, which glibc can do from version 2.36 on.
