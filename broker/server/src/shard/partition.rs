@@ -346,6 +346,9 @@ impl Partition {
 
     fn finish_append(&mut self, now: Now, queued: &QueuedBatch, result: Result<LogAppendInfo, AppendError>) {
         queued.pending.trace(queued.slot, Milestone::WriteEnd);
+        if matches!(result, Err(AppendError::Producer(_))) {
+            self.gap.record_refusal(now.mono, self.log.end());
+        }
         let appended = match result {
             Ok(appended) => appended,
             Err(AppendError::Producer(_))
@@ -355,7 +358,7 @@ impl Partition {
             }
             Err(error) => return queued.pending.complete(queued.slot, Err(self.produce_error(&error))),
         };
-        self.gap.record_append(now.mono);
+        self.gap.record_leader_append(now.mono, self.log.end());
         self.traffic.window.produced += queued.batch.batch().bytes().len() as u64;
         let produced = AppendInfo {
             base_offset: appended.base_offset,
