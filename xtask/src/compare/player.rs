@@ -22,6 +22,8 @@ const CHANGES: [&str; 8] = [
 /// A topic whose settings change after each change of a sequence. Its name is that of another sequence, so answers leave it out.
 const BARRIER: &str = "c0-barrier";
 
+const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+
 const PATIENCE: Duration = Duration::from_secs(20);
 
 pub struct Player {
@@ -63,10 +65,32 @@ impl Player {
                 // Clients repeat it until a new topic is there. Klamm's first answer waits for that.
                 answer = self.peer.call(&request.api, request.version, &names.resolve(&request.body))?;
             }
+            if request.api == "Produce" {
+                self.retry_refused_batches(request.version, &names.resolve(&request.body), &mut answer)?;
+            }
             answers.push(names.normalise(at + 1, answer));
         }
         self.clean_up(&mut names)?;
         Ok(answers)
+    }
+
+    /// Retries each batch once after NOT_LEADER_OR_FOLLOWER, as producers do. Klamm refuses an unexpected sequence number with it (ADR 28).
+    fn retry_refused_batches(&mut self, version: i16, request: &Value, answer: &mut Value) -> Result<()> {
+        let topics = answer.get_mut("Responses").and_then(Value::as_array_mut).into_iter().flatten();
+        for (topic, sent) in topics.zip(request["TopicData"].as_array().into_iter().flatten()) {
+            let results = topic["PartitionResponses"].as_array_mut().into_iter().flatten();
+            for (result, batch) in results.zip(sent["PartitionData"].as_array().into_iter().flatten()) {
+                if result["ErrorCode"] == NOT_LEADER_OR_FOLLOWER {
+                    let mut retry = request.clone();
+                    retry["TopicData"] = json!([sent]);
+                    retry["TopicData"][0]["PartitionData"] = json!([batch]);
+                    *result =
+                        self.peer.call("Produce", version, &retry)?["Responses"][0]["PartitionResponses"][0]
+                            .take();
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Waits until the broker has applied all earlier changes of the metadata. It shows a change before it has applied all of its

@@ -14,6 +14,7 @@ mod producer;
 mod producer_snapshot;
 mod retention;
 mod roll;
+mod sequence_refusals;
 
 pub use checkpoint::{BadCheckpoint, format_offsets, parse_offsets};
 pub use compaction::{
@@ -32,3 +33,4 @@ pub use producer::{BatchTrace, ProducerCheck, ProducerEntry, ProducerError, Prod
 pub use producer_snapshot::{BadSnapshot, decode_snapshot, encode_snapshot};
 pub use retention::{SegmentFacts, segments_to_delete};
 pub use roll::{RollFacts, RollReason, should_roll};
+pub use sequence_refusals::SequenceRefusals;

@@ -101,7 +101,7 @@ impl ProducerState {
             return Ok(Verdict::New);
         }
         let Some(entry) = self.producers.get(&header.producer_id) else {
-            // unknown, perhaps expired or deleted with its records: every sequence number is valid
+            // The state may have expired. The leader has refused an unexpected sequence number once before (ADR 28).
             return Ok(Verdict::New);
         };
         let (id, sequence) = (header.producer_id, header.base_sequence);

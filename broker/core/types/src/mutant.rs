@@ -122,6 +122,10 @@ mutants! {
     GrantUnsafeTicket,
     /// A node that was made the only voter does not write this to its metadata log.
     ForceQuorumInMemory,
+    /// A leader appends the second batch of a new producer although it has not got the first one (KAFKA-15591).
+    AcceptAnyFirstSequence,
+    /// A leader returns OUT_OF_ORDER_SEQUENCE_NUMBER for a batch that has only overtaken another one.
+    FailOvertakingBatch,
 }
 
 thread_local! {

@@ -2,20 +2,21 @@
 
 use super::{
     AppendInfo, Outbox, PendingProduce, ProduceError,
-    produce_errors::{error_after_append, error_before_append},
+    produce_errors::{error_after_append, error_before_append, error_of_unexpected_sequence},
     produce_gap::GapTimer,
     traffic::TrafficMeter,
     watch::{Interest, PartitionEvent, Watchers},
 };
 use crate::trace::{Milestone, UncommittedBatches};
 use klamm_group::AppendTimes;
+use klamm_log::{ProducerError, SequenceRefusals};
 use klamm_metadata::decide::is_internal;
 use klamm_net::Reservation;
 use klamm_protocol::ErrorCode;
-use klamm_records::ValidatedBatch;
+use klamm_records::{BatchHeader, ValidatedBatch};
 use klamm_replication::{Acks, Durability, Effect, Event, Leadership, Refusal, Replica, ReplicaSettings};
 use klamm_storage::{AppendError, Limit, Log, LogAppendInfo, Origin, ReadError, Removal};
-use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset, TopicIdPartition, Wall};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset, Sequence, TopicIdPartition, Wall};
 use klamm_world::Mutant;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::oneshot;
@@ -35,6 +36,12 @@ pub(super) struct QueuedBatch {
     pub cut_off: bool,
     pub pending: PendingProduce,
     pub _reservation: Option<Arc<Reservation>>,
+}
+
+impl QueuedBatch {
+    fn header(&self) -> &BatchHeader {
+        self.batch.batch().header()
+    }
 }
 
 /// The acknowledgement of a batch that is not committed yet.
@@ -72,6 +79,7 @@ pub struct Partition {
     queued: Vec<QueuedBatch>,
     /// Batches that arrive during a hand-over.
     held: Vec<QueuedBatch>,
+    sequence_refusals: SequenceRefusals,
     effects: Vec<Effect<PendingAck>>,
     pub(super) watchers: Watchers,
     /// The DeleteRecords requests that wait for followers.
@@ -94,6 +102,7 @@ impl Partition {
             traffic: TrafficMeter::default(),
             queued: Vec::new(),
             held: Vec::new(),
+            sequence_refusals: SequenceRefusals::default(),
             effects: Vec::new(),
             watchers: Watchers::default(),
             deleters: Watchers::default(),
@@ -162,6 +171,7 @@ impl Partition {
 
     fn reject_waiting(&mut self) {
         self.traced = UncommittedBatches::default();
+        self.sequence_refusals.clear();
         let queued = std::mem::take(&mut self.queued).into_iter().chain(std::mem::take(&mut self.held));
         for queued in queued {
             queued.pending.complete(queued.slot, Err(ErrorCode::NotLeaderOrFollower.into()));
@@ -287,7 +297,12 @@ impl Partition {
                 self.held.push(queued); // rejected when the next leader is known, so that the response can name it
                 return false;
             }
+            self.sequence_refusals.clear();
             queued.pending.complete(queued.slot, Err(error_before_append(refusal)));
+            return false;
+        }
+        if self.is_unexpected_first_batch(&queued) && self.sequence_refusals.insert(queued.header()) {
+            queued.pending.complete(queued.slot, Err(error_of_unexpected_sequence(queued.header())));
             return false;
         }
         if Mutant::AcknowledgeBeforeAppend.active() && self.queued.is_empty() {
@@ -297,6 +312,17 @@ impl Partition {
         }
         self.queued.push(queued);
         self.queued.len() == 1
+    }
+
+    /// Returns true if an unknown idempotent producer does not begin with sequence number 0. Such producers use `acks=all`.
+    fn is_unexpected_first_batch(&self, queued: &QueuedBatch) -> bool {
+        let BatchHeader { producer_id, base_sequence, .. } = *queued.header();
+        queued.wait_for_all
+            && queued.header().has_producer()
+            && base_sequence > Sequence(0)
+            && self.log.producer(producer_id).is_none()
+            && self.queued.iter().all(|other| other.header().producer_id != producer_id)
+            && !Mutant::AcceptAnyFirstSequence.active()
     }
 
     /// Appends the queued batches. Batches with acks=1 are acknowledged at once.
@@ -351,13 +377,11 @@ impl Partition {
         }
         let appended = match result {
             Ok(appended) => appended,
-            Err(AppendError::Producer(_))
-                if queued.wait_for_all && self.may_be_deposed(now, queued.cut_off) =>
-            {
-                return queued.pending.complete(queued.slot, Err(ErrorCode::NotLeaderOrFollower.into()));
+            Err(error) => {
+                return queued.pending.complete(queued.slot, Err(self.produce_error(now, queued, &error)));
             }
-            Err(error) => return queued.pending.complete(queued.slot, Err(self.produce_error(&error))),
         };
+        self.sequence_refusals.remove(queued.header().producer_id);
         self.gap.record_leader_append(now.mono, self.log.end());
         self.traffic.window.produced += queued.batch.batch().bytes().len() as u64;
         let produced = AppendInfo {
@@ -380,9 +404,22 @@ impl Partition {
         }
     }
 
-    fn produce_error(&self, error: &AppendError) -> ProduceError {
+    fn produce_error(&mut self, now: Now, queued: &QueuedBatch, error: &AppendError) -> ProduceError {
+        if let AppendError::Producer(error) = error
+            && queued.wait_for_all
+        {
+            if self.may_be_deposed(now, queued.cut_off) {
+                return ErrorCode::NotLeaderOrFollower.into();
+            }
+            let is_out_of_order =
+                matches!(error, ProducerError::OutOfOrder { .. }) && !Mutant::FailOvertakingBatch.active();
+            if is_out_of_order && self.sequence_refusals.insert(queued.header()) {
+                return error_of_unexpected_sequence(queued.header());
+            }
+        }
         let refusal = ProduceError::from(error);
         if refusal.code == ErrorCode::KafkaStorageError {
+            self.sequence_refusals.clear();
             tracing::warn!(partition = %self.log.name(), %error, "a batch cannot be appended");
         }
         refusal

@@ -3,7 +3,7 @@
 use super::ProduceError;
 use klamm_log::ProducerError;
 use klamm_protocol::ErrorCode;
-use klamm_records::InvalidBatch;
+use klamm_records::{BatchHeader, InvalidBatch};
 use klamm_replication::Refusal;
 use klamm_storage::AppendError;
 
@@ -28,6 +28,13 @@ pub(super) fn error_after_append(refusal: Refusal) -> ProduceError {
         code => code,
     };
     ProduceError { code, ..error }
+}
+
+/// The error of a batch that may have overtaken an earlier one. All producers retry in order after this code (ADR 28).
+pub(super) fn error_of_unexpected_sequence(header: &BatchHeader) -> ProduceError {
+    let (id, sequence) = (header.producer_id, header.base_sequence);
+    let message = format!("the leader lacks the batch of producer {id} before sequence number {sequence}");
+    ProduceError { code: ErrorCode::NotLeaderOrFollower, message: Some(message), records: Vec::new() }
 }
 
 impl From<&AppendError> for ProduceError {

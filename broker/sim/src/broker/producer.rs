@@ -27,9 +27,6 @@ struct Session {
     id: i64,
     epoch: i16,
     next: i32,
-    /// The first batch is in the log. Until then only one batch is in flight: a broker that does not know a producer accepts any first
-    /// sequence number (KIP-360). If it rejected the first batch and accepted the second, the first could never be sent again.
-    begun: bool,
 }
 
 /// A batch without a response.
@@ -103,7 +100,6 @@ impl Producer {
         }
         let depth = 1 + (self.world.random_u64() as usize) % IN_FLIGHT_MAX;
         while !self.shared.stopping() {
-            let depth = if self.session.is_some_and(|session| session.begun) { depth } else { 1 };
             while self.in_flight.len() < depth {
                 let batch = self.next_batch();
                 self.in_flight.push_back(batch.clone());
@@ -132,7 +128,7 @@ impl Producer {
             return Err(ProduceError::Retry);
         }
         self.shared.add_producer_id(response.producer_id);
-        Ok(Session { id: response.producer_id, epoch: response.producer_epoch, next: 0, begun: false })
+        Ok(Session { id: response.producer_id, epoch: response.producer_epoch, next: 0 })
     }
 
     fn next_batch(&mut self) -> InFlightBatch {
@@ -190,9 +186,6 @@ impl Producer {
         match code {
             ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
                 let Some(batch) = self.in_flight.pop_front() else { return Err(ProduceError::Retry) };
-                if let Some(session) = &mut self.session {
-                    session.begun = true;
-                }
                 let base = Some(partition.base_offset).filter(|base| *base >= 0);
                 self.shared.acknowledge(self.partition, base, &batch.values, era);
                 Ok(())

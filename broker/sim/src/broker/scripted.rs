@@ -1,6 +1,7 @@
 //! Fixed sequences of faults for bugs that few random seeds reach. Such seeds stop finding their bugs after most changes of the broker.
 
 mod operations;
+mod producers;
 
 use super::{
     client::Client,
@@ -89,11 +90,18 @@ impl Setup {
     async fn produce(&self, leader: &Node, value: &str, acks: i16) {
         let mut batch = BatchBuilder::new(Offset(0), Compression::None);
         batch.push(self.world.clock.now().wall, Some(b"key"), Some(value.as_bytes()), &[]);
+        assert_eq!(self.send_batch(leader, batch, acks).await, ErrorCode::None);
+    }
+
+    async fn send_batch(&self, node: &Node, batch: BatchBuilder, acks: i16) -> ErrorCode {
         let partition_data =
             vec![PartitionProduceData { index: 0, records: Some(batch.build().bytes().clone().into()) }];
         let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
         let request = ProduceRequest { transactional_id: None, acks, timeout_ms: 10_000, topic_data };
-        assert_eq!(self.call(leader, 9, &request).await.responses[0].partition_responses[0].error_code, 0);
+        ErrorCode::from_code(
+            self.call(node, 9, &request).await.responses[0].partition_responses[0].error_code,
+        )
+        .unwrap()
     }
 }
 

@@ -1,0 +1,58 @@
+//! Idempotent producers whose batches overtake each other.
+
+use super::{Node, SETTLE, Setup, check, has_record, require};
+use crate::{Simulation, Violation};
+use klamm_protocol::ErrorCode;
+use klamm_records::{BatchBuilder, Compression, Producer};
+use klamm_types::{Mutant, Offset, ProducerEpoch, ProducerId, Sequence};
+
+async fn send(setup: &Setup, node: &Node, producer: i64, sequence: i32) -> ErrorCode {
+    let mut batch = BatchBuilder::new(Offset(0), Compression::None).producer(Producer {
+        id: ProducerId(producer),
+        epoch: ProducerEpoch(0),
+        base_sequence: Sequence(sequence),
+        transactional: false,
+    });
+    batch.push(setup.world.clock.now().wall, None, Some(value(producer, sequence).as_bytes()), &[]);
+    setup.send_batch(node, batch, -1).await
+}
+
+fn value(producer: i64, sequence: i32) -> String {
+    format!("<producer {producer}, sequence {sequence}>")
+}
+
+/// One batch of each producer fails before a leader change, and the next one reaches the new leader first. The leader knows only the last
+/// producer. The second one continues a sequence whose state has expired.
+async fn batches_overtake_each_other(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let old = setup.create_topic("delete").await;
+    assert_eq!(send(&setup, old, 3, 0).await, ErrorCode::None);
+    let (follower, producers) = (setup.others(old)[0], [(1, 0), (2, 100), (3, 1)]);
+    for (producer, first) in producers {
+        assert_eq!(send(&setup, follower, producer, first).await, ErrorCode::NotLeaderOrFollower);
+    }
+    old.host.kill();
+    simulation.sleep(SETTLE).await;
+    let new = setup.leader(follower).await;
+    for (producer, first) in producers {
+        let mut codes = Vec::new();
+        for sequence in [first + 1, first, first + 1, first, first + 1] {
+            codes.push(send(&setup, new, producer, sequence).await);
+        }
+        let is_stored =
+            [first, first + 1].iter().all(|sequence| has_record(new, &value(producer, *sequence)));
+        require(is_stored, "a batch is lost after a later one has overtaken it")?;
+        require(!codes.contains(&ErrorCode::OutOfOrderSequenceNumber), "a producer gets a fatal error")?;
+    }
+    let gap = [send(&setup, new, 3, 50).await, send(&setup, new, 3, 50).await];
+    require(
+        gap[1] == ErrorCode::OutOfOrderSequenceNumber,
+        "the leader hides a real gap in the sequence numbers",
+    )
+}
+
+#[test]
+fn overtaken_batches_are_appended_in_order() {
+    check(batches_overtake_each_other, Mutant::AcceptAnyFirstSequence);
+    check(batches_overtake_each_other, Mutant::FailOvertakingBatch);
+}
