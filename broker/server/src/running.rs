@@ -6,8 +6,9 @@ use crate::{
     process_status::{ProcessStatus, Stage},
     registration::{RegistrationHandle, others_are_active},
 };
+use klamm_metadata::decide::RestartTicket;
 use klamm_net::ShutdownSignal;
-use klamm_types::Str;
+use klamm_types::{Mutant, Str};
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -28,6 +29,11 @@ const CLOSE_MAX: Duration = Duration::from_secs(2);
 
 /// The interval between two looks at the open connections.
 const CLOSE_CHECK: Duration = Duration::from_millis(5);
+
+/// The time for which a broker with the restart ticket outlives its connections. Clients then refresh their metadata, and may connect to
+/// this broker for that. Its pod refuses such a connection at once. A deleted pod does not answer, so that the attempt would last for ten
+/// seconds and block the client when the leaderships return.
+const LINGER: Duration = Duration::from_millis(300);
 
 /// The longest wait for the last flush. A recovery at the next start takes less time than a longer wait.
 const FLUSH_MAX: Duration = Duration::from_secs(60);
@@ -62,6 +68,7 @@ impl Running {
         self.shutdown.close();
         broker.groups.stop();
         wait_for_connections(broker).await;
+        let closed = node.now();
         let flush = async {
             broker.controller.stop().await;
             background::shut_down(broker).await
@@ -70,6 +77,11 @@ impl Running {
             tracing::error!("the logs were not flushed within {FLUSH_MAX:?}: the shutdown is not clean");
             false
         });
+        if RestartTicket::of(&broker.metadata.image()).contains(node.id)
+            && !Mutant::ExitWithConnections.active()
+        {
+            node.world.sleep(LINGER.saturating_sub(node.now().since(closed))).await;
+        }
         self.admin_shutdown.close();
         clean
     }

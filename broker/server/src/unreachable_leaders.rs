@@ -7,7 +7,6 @@
 //!
 //! Metadata responses also contain a lost broker for a while after it is fenced. librdkafka removes a broker that the response does
 //! not contain, and with it the leaders of the partitions that are just moving away from it, until the same timer fires again.
-//! (Measured before both: gaps of 0.8 to 1.9 s after 11 of 26 kills.)
 
 use crate::metadata_view::MetadataView;
 use klamm_metadata::Image;

@@ -126,6 +126,8 @@ mutants! {
     AcceptAnyFirstSequence,
     /// A leader returns OUT_OF_ORDER_SEQUENCE_NUMBER for a batch that has only overtaken another one.
     FailOvertakingBatch,
+    /// A restarting broker exits as soon as its connections are closed, so that its pod vanishes while clients reconnect.
+    ExitWithConnections,
 }
 
 thread_local! {

@@ -1,9 +1,10 @@
 //! The operator's requests to the controller.
 
-use super::{Node, SETTLE, Setup, check, has_record, require};
+use super::{Client, Node, SETTLE, Setup, check, has_record, require};
 use crate::{Simulation, Violation};
 use klamm_metadata::decide::RestartTicket;
 use klamm_types::{BrokerId, Mutant};
+use std::time::Duration;
 
 /// Runs the request in the process of the active controller. Returns true if the controller accepts it.
 async fn acquire_ticket(setup: &Setup, node: &Node) -> bool {
@@ -39,6 +40,20 @@ async fn two_operators_restart_brokers(simulation: Simulation) -> Result<(), Vio
     require(!acquire_ticket(&setup, controller).await, "two of three brokers may stop")
 }
 
+/// A client needs 100 ms (`retry.backoff.ms`) and a round trip to learn that a broker has left.
+async fn restarting_broker_closes_a_connection(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let node = setup.create_topic("delete").await;
+    assert!(acquire_ticket(&setup, node).await && acquire_ticket(&setup, node).await);
+    let mut client = Client::connect(&setup.world, node.host.name()).await.unwrap();
+    node.stop();
+    while client.metadata().await.is_ok() {}
+    let closed = setup.world.clock.now().mono;
+    node.host.ended().await;
+    let remaining = setup.world.clock.now().mono.since(closed);
+    require(remaining >= Duration::from_millis(200), "the pod vanishes before its clients have new metadata")
+}
+
 /// Two of three voters are lost. The third continues alone, also after a restart.
 async fn majority_is_lost(simulation: Simulation) -> Result<(), Violation> {
     let setup = Setup::start(&simulation).await;
@@ -62,6 +77,11 @@ async fn majority_is_lost(simulation: Simulation) -> Result<(), Violation> {
 #[test]
 fn only_one_restart_ticket_exists() {
     check(two_operators_restart_brokers, Mutant::GrantUnsafeTicket);
+}
+
+#[test]
+fn a_restarting_broker_outlives_its_connections() {
+    check(restarting_broker_closes_a_connection, Mutant::ExitWithConnections);
 }
 
 #[test]
