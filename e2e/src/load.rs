@@ -57,9 +57,7 @@ impl Load {
     pub fn start(clients: &Clients, topic: &str) -> Result<Load> {
         let read = std::env::temp_dir().join(format!("klamm-load-{}-{topic}", std::process::id()));
         let timeout = format!("message.timeout.ms={}", WITHIN.as_millis());
-        // With more requests in flight, librdkafka may duplicate records after an error (issue 4953 of librdkafka).
-        let one = "max.in.flight.requests.per.connection=1";
-        let idempotent = ["-X", "enable.idempotence=true", "-X", "acks=all", "-X", one, "-X", &timeout];
+        let idempotent = ["-X", "enable.idempotence=true", "-X", "acks=all", "-X", &timeout];
         let mut producer = clients.kcat_command(&["-P", "-E", "-t", topic, "-X", SOCKET_TIMEOUT]);
         let mut producer = producer.args(idempotent).stdin(Stdio::piped()).spawn()?;
         let mut reader = clients.kcat_command(&["-u", "-E", "-q", "-f", FORMAT, "-X", SOCKET_TIMEOUT]);
@@ -163,7 +161,6 @@ async fn read_topic(
         if all.len() >= written as usize || tokio::time::Instant::now() > deadline {
             return Ok(all);
         }
-        println!("the topic shows {} of {written} records", all.len());
     }
 }
 

@@ -75,10 +75,7 @@ def in_sync(client):
 
 
 def produce():
-    # One request in flight. With more, librdkafka may duplicate records: after a batch is rejected, the later batches fail with
-    # OUT_OF_ORDER_SEQUENCE_NUMBER. It then starts a new producer epoch and sends records again that brokers have accepted (its issue 4953).
     producer = Producer(BASE | {"enable.idempotence": True, "acks": "all", "linger.ms": 5, "error_cb": fatal,
-                                "max.in.flight.requests.per.connection": 1,
                                 "message.timeout.ms": DELIVERY_S * 1000})
     first, every = int(NAME.split("/")[1]) * 10**9, 1e9 / int(NUMBER)
 

@@ -169,13 +169,13 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::IgnoreFinalizedLevels, "mixed", 0..10),
     (Mutant::TruncateToLeaderEpochEnd, "cascades", 10..20),
     (Mutant::KeepCleanShutdownMarker, "fsync", 60..80),
-    (Mutant::IgnoreLeaderLogStart, "moves", 48..49),
+    (Mutant::IgnoreLeaderLogStart, "moves", 0..50),
     (Mutant::RefuseStartWithinBatch, "moves", 0..20),
-    (Mutant::ExpireProducersByWallClock, "moves", 49..50),
+    (Mutant::ExpireProducersByWallClock, "moves", 49..100),
     (Mutant::OpenOlderOfTwoLogs, "moves", 0..10),
     (Mutant::ServeGroupsWhenDeposed, "deposed", 0..10),
-    (Mutant::UnfenceUnawareBroker, "deposed", 0..50),
-    (Mutant::AnswerHeartbeatsWhenDeposed, "deposed", 50..100),
+    (Mutant::UnfenceUnawareBroker, "deposed", 120..200),
+    (Mutant::AnswerHeartbeatsWhenDeposed, "deposed", 10..100),
     (Mutant::RemoveTombstonesAtOnce, "compacted", 0..50),
 ];
 
