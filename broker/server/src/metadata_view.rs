@@ -1,7 +1,7 @@
 //! The committed metadata as this broker has applied it.
 
 use klamm_metadata::Image;
-use klamm_types::{BrokerId, LeaderEpoch, Mono, PartitionIndex, Str, TopicId, Uuid};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, Mutant, PartitionIndex, Str, TopicId, Uuid};
 use klamm_world::World;
 use std::sync::{Arc, PoisonError, RwLock};
 use tokio::sync::{Notify, futures::Notified};
@@ -10,6 +10,8 @@ use tokio::sync::{Notify, futures::Notified};
 pub struct MetadataView {
     world: World,
     image: RwLock<Arc<Image>>,
+    /// The image that the log threads are applying, or else the same as `image`.
+    next_image: RwLock<Arc<Image>>,
     changed: Notify,
 }
 
@@ -30,13 +32,19 @@ impl MetadataView {
     /// Creates a view with an empty image.
     #[must_use]
     pub fn new(world: World) -> Self {
-        Self { world, image: RwLock::default(), changed: Notify::new() }
+        Self { world, image: RwLock::default(), next_image: RwLock::default(), changed: Notify::new() }
     }
 
     /// The newest image.
     #[must_use]
     pub fn image(&self) -> Arc<Image> {
         Arc::clone(&self.image.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Announces the image that the log threads get next. They refuse waiting requests while they apply it, and these responses must name
+    /// its leaders.
+    pub fn set_next_image(&self, image: Arc<Image>) {
+        *self.next_image.write().unwrap_or_else(PoisonError::into_inner) = image;
     }
 
     /// Replaces the image. The log threads must have applied it before: requests may name its partitions at once.
@@ -70,7 +78,7 @@ impl MetadataView {
         self.world.deadline(deadline, waiting).await.is_ok()
     }
 
-    /// The leader of a partition and its epoch. The topic is found by id, or by name if the id is zero.
+    /// The newest known leader of a partition and its epoch (KIP-951). The topic is found by id, or by name if the id is zero.
     #[must_use]
     pub fn leader_of(
         &self,
@@ -78,7 +86,8 @@ impl MetadataView {
         name: &str,
         partition: PartitionIndex,
     ) -> Option<(BrokerId, LeaderEpoch)> {
-        let image = self.image();
+        let image = if Mutant::NameFormerLeader.active() { &self.image } else { &self.next_image };
+        let image = image.read().unwrap_or_else(PoisonError::into_inner);
         let topic = if id.is_zero() { image.topic(name) } else { image.topic_by_id(TopicId(id)) };
         let partition = topic?.partition(partition)?;
         Some((partition.leader, partition.leader_epoch))

@@ -65,6 +65,7 @@ impl Publisher {
             fetches.push((replica.id, FetchAssignment::of(&replica)));
             updates.entry(shards.index_of(replica.id)).or_default().updated.push(replica);
         }
+        broker.metadata.set_next_image(Arc::clone(&image));
         // a topic that was deleted and created again has the same directory names, on other log threads: the old one goes first
         self.apply_to_shards(deletions).await;
         self.apply_to_shards(updates).await;

@@ -128,6 +128,8 @@ mutants! {
     FailOvertakingBatch,
     /// A restarting broker exits as soon as its connections are closed, so that its pod vanishes while clients reconnect.
     ExitWithConnections,
+    /// A broker that has just handed a partition over names itself as the leader (KIP-951).
+    NameFormerLeader,
 }
 
 thread_local! {

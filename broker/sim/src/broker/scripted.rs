@@ -94,15 +94,16 @@ impl Setup {
     }
 
     async fn send_batch(&self, node: &Node, batch: BatchBuilder, acks: i16) -> ErrorCode {
-        let partition_data =
-            vec![PartitionProduceData { index: 0, records: Some(batch.build().bytes().clone().into()) }];
-        let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
-        let request = ProduceRequest { transactional_id: None, acks, timeout_ms: 10_000, topic_data };
-        ErrorCode::from_code(
-            self.call(node, 9, &request).await.responses[0].partition_responses[0].error_code,
-        )
-        .unwrap()
+        let response = self.call(node, 9, &produce_request(batch, acks)).await;
+        ErrorCode::from_code(response.responses[0].partition_responses[0].error_code).unwrap()
     }
+}
+
+fn produce_request(batch: BatchBuilder, acks: i16) -> ProduceRequest {
+    let partition_data =
+        vec![PartitionProduceData { index: 0, records: Some(batch.build().bytes().clone().into()) }];
+    let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
+    ProduceRequest { transactional_id: None, acks, timeout_ms: 10_000, topic_data }
 }
 
 fn has_record(node: &Node, value: &str) -> bool {

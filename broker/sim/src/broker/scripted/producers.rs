@@ -1,6 +1,6 @@
-//! Idempotent producers whose batches overtake each other.
+//! Producers during a leader change.
 
-use super::{Node, SETTLE, Setup, check, has_record, require};
+use super::{Client, Node, SETTLE, Setup, check, has_record, produce_request, require};
 use crate::{Simulation, Violation};
 use klamm_protocol::ErrorCode;
 use klamm_records::{BatchBuilder, Compression, Producer};
@@ -49,6 +49,32 @@ async fn batches_overtake_each_other(simulation: Simulation) -> Result<(), Viola
         gap[1] == ErrorCode::OutOfOrderSequenceNumber,
         "the leader hides a real gap in the sequence numbers",
     )
+}
+
+/// A leader stops while a producer writes. A producer that does not get the new leader from the response waits for `retry.backoff.ms`.
+async fn leader_hands_over(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let old = setup.create_topic("delete").await;
+    let mut client = Client::connect(&setup.world, old.host.name()).await.unwrap();
+    old.stop();
+    loop {
+        let mut batch = BatchBuilder::new(Offset(0), Compression::None);
+        batch.push(setup.world.clock.now().wall, None, Some(b"value"), &[]);
+        let response = client.call(10, &produce_request(batch, -1)).await.unwrap();
+        let result = &response.responses[0].partition_responses[0];
+        if result.error_code != 0 {
+            let leader = result.current_leader.leader_id;
+            return require(
+                setup.others(old).iter().any(|node| node.id == leader),
+                "the response lacks the new leader",
+            );
+        }
+    }
+}
+
+#[test]
+fn a_former_leader_names_its_successor() {
+    check(leader_hands_over, Mutant::NameFormerLeader);
 }
 
 #[test]
