@@ -76,6 +76,7 @@ impl Player {
 
     /// Retries each batch once after NOT_LEADER_OR_FOLLOWER, as producers do. Klamm refuses an unexpected sequence number with it (ADR 28).
     fn retry_refused_batches(&mut self, version: i16, request: &Value, answer: &mut Value) -> Result<()> {
+        let mut names_leader = None; // in the answers to the retries, if there are any
         let topics = answer.get_mut("Responses").and_then(Value::as_array_mut).into_iter().flatten();
         for (topic, sent) in topics.zip(request["TopicData"].as_array().into_iter().flatten()) {
             let results = topic["PartitionResponses"].as_array_mut().into_iter().flatten();
@@ -84,11 +85,15 @@ impl Player {
                     let mut retry = request.clone();
                     retry["TopicData"] = json!([sent]);
                     retry["TopicData"][0]["PartitionData"] = json!([batch]);
-                    *result =
-                        self.peer.call("Produce", version, &retry)?["Responses"][0]["PartitionResponses"][0]
-                            .take();
+                    let mut second = self.peer.call("Produce", version, &retry)?;
+                    *result = second["Responses"][0]["PartitionResponses"][0].take();
+                    names_leader = Some(names_leader == Some(true) || second.get("NodeEndpoints").is_some());
                 }
             }
+        }
+        // The first answer has the addresses of the brokers only because of the refusals (KIP-951).
+        if let (Some(false), Some(fields)) = (names_leader, answer.as_object_mut()) {
+            fields.remove("NodeEndpoints");
         }
         Ok(())
     }
