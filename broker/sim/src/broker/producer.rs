@@ -11,7 +11,7 @@ use klamm_protocol::{
     produce_request::{PartitionProduceData, TopicProduceData},
 };
 use klamm_records::{BatchBuilder, Compression, Producer as Sender};
-use klamm_types::{Bytes, Offset, ProducerEpoch, ProducerId, Sequence};
+use klamm_types::{Offset, ProducerEpoch, ProducerId, Sequence};
 use klamm_world::World;
 use std::{collections::VecDeque, time::Duration};
 
@@ -20,6 +20,14 @@ const INIT_VERSION: i16 = 4;
 /// As in Kafka's clients. The broker remembers the last five batches of a producer.
 const IN_FLIGHT_MAX: usize = 5;
 const RETRY: Duration = Duration::from_millis(100);
+
+/// Returns a request with one batch for a partition of [`TOPIC`].
+pub(super) fn produce_request(index: i32, batch: BatchBuilder, acks: i16) -> ProduceRequest {
+    let partition_data =
+        vec![PartitionProduceData { index, records: Some(batch.build().bytes().clone().into()) }];
+    let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
+    ProduceRequest { transactional_id: None, acks, timeout_ms: 10_000, topic_data }
+}
 
 /// A producer id with its next sequence number.
 #[derive(Clone, Copy, Debug)]
@@ -158,19 +166,7 @@ impl Producer {
                 (true, true) => records.push(now, Some(&[value.key()]), None, &[("value", Some(&bytes))]),
             }
         }
-        let records: Bytes = records.build().bytes().clone();
-        let partition = PartitionProduceData { index: self.partition, records: Some(records.into()) };
-        let request = ProduceRequest {
-            transactional_id: None,
-            acks: -1,
-            timeout_ms: 10_000,
-            topic_data: vec![TopicProduceData {
-                name: TOPIC.into(),
-                partition_data: vec![partition],
-                ..TopicProduceData::default()
-            }],
-        };
-        Ok(client.send(PRODUCE_VERSION, &request).await?)
+        Ok(client.send(PRODUCE_VERSION, &produce_request(self.partition, records, -1)).await?)
     }
 
     /// Receives the response to the oldest batch in flight.

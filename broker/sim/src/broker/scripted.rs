@@ -8,16 +8,16 @@ use super::{
     cluster::{Cluster, Durability, Layout, Node},
     faults::LOG_DIRECTORY,
     idle::{coordinator, fetch_offsets},
+    producer::produce_request,
     voters,
     workload::TOPIC,
 };
 use crate::{Simulation, Violation, run_once};
 use klamm_protocol::{
-    CreateTopicsRequest, DeleteRecordsRequest, ErrorCode, FindCoordinatorRequest, ProduceRequest,
-    RemoveRaftVoterRequest, Request,
+    CreateTopicsRequest, DeleteRecordsRequest, ErrorCode, FindCoordinatorRequest, RemoveRaftVoterRequest,
+    Request,
     create_topics_request::{CreatableTopic, CreatableTopicConfig},
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
-    produce_request::{PartitionProduceData, TopicProduceData},
 };
 use klamm_records::{BatchBuilder, Compression};
 use klamm_types::{Mutant, Offset};
@@ -94,16 +94,9 @@ impl Setup {
     }
 
     async fn send_batch(&self, node: &Node, batch: BatchBuilder, acks: i16) -> ErrorCode {
-        let response = self.call(node, 9, &produce_request(batch, acks)).await;
+        let response = self.call(node, 9, &produce_request(0, batch, acks)).await;
         ErrorCode::from_code(response.responses[0].partition_responses[0].error_code).unwrap()
     }
-}
-
-fn produce_request(batch: BatchBuilder, acks: i16) -> ProduceRequest {
-    let partition_data =
-        vec![PartitionProduceData { index: 0, records: Some(batch.build().bytes().clone().into()) }];
-    let topic_data = vec![TopicProduceData { name: TOPIC.into(), partition_data, ..Default::default() }];
-    ProduceRequest { transactional_id: None, acks, timeout_ms: 10_000, topic_data }
 }
 
 fn has_record(node: &Node, value: &str) -> bool {

@@ -60,7 +60,7 @@ async fn leader_hands_over(simulation: Simulation) -> Result<(), Violation> {
     loop {
         let mut batch = BatchBuilder::new(Offset(0), Compression::None);
         batch.push(setup.world.clock.now().wall, None, Some(b"value"), &[]);
-        let response = client.call(10, &produce_request(batch, -1)).await.unwrap();
+        let response = client.call(10, &produce_request(0, batch, -1)).await.unwrap();
         let result = &response.responses[0].partition_responses[0];
         if result.error_code != 0 {
             let leader = result.current_leader.leader_id;
