@@ -22,6 +22,8 @@ mod operator_killed_during_creation;
 mod pods_are_restricted;
 mod pools;
 mod quickstart;
+mod real_argo_cd;
+mod real_keda;
 mod reasons_of_kubernetes;
 mod recreated_cluster_keeps_its_data;
 mod refused_fields_keep_their_values;

@@ -19,7 +19,7 @@ pub struct Args {
     /// Parts to leave out
     #[arg(long, value_name = "PART")]
     without: Vec<Part>,
-    /// Also run the long tests: more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, cargo install
+    /// Also run the long tests: more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, Argo CD, KEDA, cargo install
     #[arg(long)]
     long: bool,
 }

@@ -4,6 +4,8 @@ mod go;
 mod kind;
 mod kubectl;
 mod local;
+mod other_projects;
+mod selection;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,6 +15,8 @@ use anyhow::Result;
 use crate::{clients, shell};
 use kind::Kind;
 use local::Local;
+use other_projects::OtherProjects;
+pub use selection::LONG;
 
 /// The registry in the operator's manifest. The images are loaded into the nodes, not pulled.
 const REGISTRY: &str = "ghcr.io/klamm";
@@ -52,35 +56,6 @@ enum On {
     Kind,
 }
 
-/// The tests that run on kind.
-const SMOKE: &[&str] = &["quickstart", "stock_clients", "topic_life_cycle", "applying_twice", "deletion"];
-
-/// Long tests, which run only if they are named.
-pub const LONG: [&str; 13] = [
-    "application_life",
-    "autoscaling",
-    "balancing",
-    "drain_of_two_brokers",
-    "hundred_brokers",
-    "lost_quorum",
-    "measured_upgrade",
-    "pools",
-    "rollouts::interrupted",
-    "volume_growth",
-    "security_switched_on",
-    "ten_thousand",
-    DEBEZIUM,
-];
-
-/// This test needs a plug-in's image, and a containerd with image volumes.
-const DEBEZIUM: &str = "debezium";
-
-impl Args {
-    fn wants_debezium(&self) -> bool {
-        self.tests.iter().any(|test| test.contains(DEBEZIUM))
-    }
-}
-
 pub fn run(args: &Args) -> Result<()> {
     let harness = build()?;
     if args.down {
@@ -93,8 +68,9 @@ pub fn run(args: &Args) -> Result<()> {
         go::tool(HELM)?;
         return shell::run(shell::command(std::env::current_exe()?).args(["images", "--programs"]));
     }
+    selection::check(&args.tests, &shell::read(cargo_test().args(["--list", "--format=terse"]))?)?;
     if given() {
-        return test(args, None, &harness);
+        return test(args, None, &harness, &OtherProjects::prepare(&args.tests)?);
     }
     if args.on == On::Local && args.tests.is_empty() {
         shell::run(shell::cargo().args(["test", "--workspace", "--test", "machine"]))?;
@@ -103,11 +79,10 @@ pub fn run(args: &Args) -> Result<()> {
         shell::read(Command::new(&harness).arg("program"))?; // installs buildah, which builds the images
     }
     let mut archives = images(args.as_built)?;
-    if args.wants_debezium() {
-        archives.push(crate::images::from_tar(&crate::maven::debezium()?, DEBEZIUM)?);
-    }
+    let others = OtherProjects::prepare(&args.tests)?;
+    archives.extend_from_slice(&others.images);
     let cluster = Cluster::start(args, &harness)?;
-    let outcome = cluster.load(&archives).and_then(|()| test(args, Some(&cluster), &harness));
+    let outcome = cluster.load(&archives).and_then(|()| test(args, Some(&cluster), &harness, &others));
     if args.keep {
         println!("it runs on: {} sh", cluster.enter());
         return outcome;
@@ -125,7 +100,8 @@ impl Cluster {
     fn start(args: &Args, harness: &Path) -> Result<Cluster> {
         Ok(match args.on {
             On::Local => {
-                let containerd = args.wants_debezium().then(go::containerd).transpose()?;
+                let needs_image_volumes = selection::is_named(&args.tests, selection::DEBEZIUM);
+                let containerd = needs_image_volumes.then(go::containerd).transpose()?;
                 Cluster::Local(Local::start(harness, args.nodes, containerd)?)
             }
             On::Kind => Cluster::Kind(Kind::start(harness)?),
@@ -175,23 +151,30 @@ fn images(as_built: bool) -> Result<Vec<PathBuf>> {
         .collect())
 }
 
-/// Runs the tests, inside the cluster's network if this command started the cluster.
-fn test(args: &Args, cluster: Option<&Cluster>, harness: &Path) -> Result<()> {
+/// Returns the command for the tests. Further arguments go to the test program.
+fn cargo_test() -> Command {
     let mut cargo = shell::cargo();
-    cargo.args(["test", "--workspace", "--test", "e2e", "--"]).args(&args.tests);
+    cargo.args(["test", "--workspace", "--test", "e2e", "--"]);
+    cargo
+}
+
+/// Runs the tests, inside the cluster's network if this command started the cluster.
+fn test(args: &Args, cluster: Option<&Cluster>, harness: &Path, others: &OtherProjects) -> Result<()> {
+    let mut cargo = cargo_test();
+    cargo.args(&args.tests);
     if args.tests.is_empty() && args.on == On::Kind {
-        cargo.args(SMOKE);
+        cargo.args(selection::SMOKE);
     }
-    for long in LONG.into_iter().filter(|long| !args.tests.iter().any(|test| test.contains(long))) {
+    for long in selection::skipped(&args.tests) {
         cargo.args(["--skip", long]);
     }
     // Two cores are too slow for two Clusters at a time.
     cargo.args(["--test-threads=1", "--show-output"]).env("RUST_LIB_BACKTRACE", "0"); // tests print measured times
-    let tools = std::iter::once(clients::tools()?).chain(go::tool(HELM)?);
+    let tools = std::iter::once(clients::tools()?).chain(go::tool(HELM)?).chain(others.programs.clone());
     let path = std::env::var_os("PATH").unwrap_or_default();
     // kubectl's folder has more programs, so it comes after the machine's own path.
     let path = tools.chain(std::env::split_paths(&path)).chain(kubectl::folder(harness)?);
-    cargo.env("PATH", std::env::join_paths(path)?);
+    cargo.env("PATH", std::env::join_paths(path)?).envs(others.sources.clone());
     if let Some(cluster) = cluster {
         let triple = format!("{}_UNKNOWN_LINUX_GNU", std::env::consts::ARCH.to_uppercase());
         cargo.env(format!("CARGO_TARGET_{triple}_RUNNER"), cluster.enter());

@@ -1,0 +1,108 @@
+//! KEDA scales the consumers of the example with the ScaledObject of the manual, between zero and four.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use k8s_openapi::api::apps::v1::Deployment;
+use klamm_e2e::clients::records;
+use klamm_e2e::space::title;
+use klamm_e2e::user::UserSecret;
+use klamm_e2e::{Cluster, Space, documents, inside, operator, scenario};
+use kube::ResourceExt;
+use kube::api::DynamicObject;
+use serde_json::json;
+use tokio::process::Command;
+
+const WITHIN: Duration = Duration::from_secs(180);
+
+#[test]
+fn consumers_follow_the_lag() -> Result<()> {
+    scenario("keda", async |space| {
+        operator::install().await?;
+        let keda = Space::existing("keda").await?;
+        let manifests = manifests(&keda).await?;
+        kubectl(&["apply", "--server-side"], &manifests).await?;
+        let outcome = scale(space, &keda).await;
+        // A ScaledObject has a finalizer of KEDA, and the other tests need the APIService.
+        space.kubectl("delete scaledobjects --all", "").await?;
+        kubectl(&["delete"], &manifests).await?;
+        outcome
+    })
+}
+
+async fn scale(space: &Space, keda: &Space) -> Result<()> {
+    // Debian's kcat is too old for SCRAM, so the User gets a certificate.
+    let secure = documents::file("manifests/examples/secure.yaml")?.replace("scram-sha-512", "mtls");
+    Cluster::apply(space, secure.split("---").next().context("no Cluster")?).await?.wait_ready().await?;
+    let example = documents::file("manifests/examples/autoscaling.yaml")?;
+    let mut example =
+        documents::parse(&example.replace("  access:", "  authentication: {type: mtls}\n  access:"))?;
+    example.retain(|object| title(object) != "HorizontalPodAutoscaler/workers");
+    space.kubectl("apply -f -", &list(&example)).await?;
+    keda.kubectl("wait --for=condition=Available --timeout=110s deployments --all", "").await?;
+    let clients =
+        UserSecret::read(space, "workers").await?.clients().with("sticky.partitioning.linger.ms", "0");
+    clients.wait_until_reachable().await?;
+
+    space.apply(&scaled_object("external")?).await?;
+    wait_for_consumers(space, 0).await?;
+    clients.produce("jobs", &records(0..3000)).await?;
+    wait_for_consumers(space, 4).await?;
+    wait_for_consumers(space, 0).await?;
+    for (number, trigger) in (3000..).zip(["external", "external-push"]) {
+        space.apply(&scaled_object(trigger)?).await?;
+        clients.produce("jobs", &records(number..number + 1)).await?;
+        wait_for_consumers(space, 1).await?;
+        wait_for_consumers(space, 0).await?;
+    }
+    let unread = clients.consume_as("workers", "jobs").await?;
+    ensure!(unread.is_empty(), "KEDA has stopped the consumers before {} records", unread.len());
+    Ok(())
+}
+
+/// Returns KEDA's own manifests with the image that `cargo xtask e2e` has built. It has no admission webhooks.
+async fn manifests(keda: &Space) -> Result<String> {
+    let source = std::env::var("KLAMM_E2E_KEDA").context("run `cargo xtask e2e real_keda`")?;
+    let mut objects =
+        documents::parse(&keda.kubectl(&format!("kustomize {source}/config/default"), "").await?)?;
+    objects.retain(|object| !object.name_any().starts_with("keda-admission"));
+    for deployment in objects.iter_mut().filter(|object| title(object).starts_with("Deployment/")) {
+        let container = &mut deployment.data["spec"]["template"]["spec"]["containers"][0];
+        container["image"] = json!("localhost/keda:1");
+        container["imagePullPolicy"] = json!("Never");
+        container["securityContext"]["runAsUser"] = json!(65532);
+    }
+    Ok(list(&objects))
+}
+
+/// Returns the ScaledObject of the manual with short periods.
+fn scaled_object(trigger: &str) -> Result<String> {
+    let manual = documents::file("docs/autoscaling.md")?;
+    let yaml = manual.split("```").find_map(|block| block.strip_prefix("yaml")).context("no example")?;
+    let mut object = documents::parse(yaml)?.remove(0);
+    let spec = &mut object.data["spec"];
+    spec["pollingInterval"] = json!(2);
+    spec["cooldownPeriod"] = json!(5);
+    spec["triggers"][0]["type"] = json!(trigger);
+    spec["triggers"][0]["metadata"]["targetLagSeconds"] = json!("10");
+    Ok(serde_json::to_string(&object)?)
+}
+
+async fn wait_for_consumers(space: &Space, count: i32) -> Result<()> {
+    let began = Instant::now();
+    let is_scaled = |workers: Option<&Deployment>| {
+        workers.and_then(|workers| workers.spec.as_ref()?.replicas) == Some(count)
+    };
+    space.wait(&space.api(), "workers", &format!("scaled to {count}"), WITHIN, is_scaled).await?;
+    println!("{count} consumers after {:.0?}", began.elapsed());
+    Ok(())
+}
+
+/// Runs kubectl on objects of several namespaces.
+async fn kubectl(arguments: &[&str], objects: &str) -> Result<String> {
+    inside::output_with_input(Command::new("kubectl").args(arguments).args(["-f", "-"]), objects).await
+}
+
+fn list(objects: &[DynamicObject]) -> String {
+    json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string()
+}

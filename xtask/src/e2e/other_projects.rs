@@ -1,0 +1,40 @@
+//! Prepares the programs and images of other projects for the long tests that use them.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+
+use super::go;
+use super::selection::{ARGO_CD, DEBEZIUM, KEDA, is_named};
+use crate::{images, maven, shell};
+
+#[derive(Default)]
+pub struct OtherProjects {
+    /// Image archives for the nodes.
+    pub images: Vec<PathBuf>,
+    /// Folders for the tests' PATH.
+    pub programs: Vec<PathBuf>,
+    /// Environment variables that name the source folders with the projects' manifests.
+    pub sources: Vec<(&'static str, PathBuf)>,
+}
+
+impl OtherProjects {
+    pub fn prepare(tests: &[String]) -> Result<Self> {
+        let mut others = Self::default();
+        if is_named(tests, DEBEZIUM) {
+            others.images.push(images::from_tar(&maven::debezium()?, DEBEZIUM)?);
+        }
+        if is_named(tests, ARGO_CD) {
+            let argo_cd = go::argo_cd()?;
+            others.programs.extend([argo_cd.programs, go::kustomize()?.programs]);
+            others.sources.push(("KLAMM_E2E_ARGO_CD", argo_cd.source));
+        }
+        if is_named(tests, KEDA) {
+            let (keda, content) = (go::keda()?, shell::cache().join("keda.tar"));
+            shell::run(shell::command("tar").arg("-cf").arg(&content).arg("-C").arg(keda.programs).arg("."))?;
+            others.images.push(images::from_tar(&content, "keda")?);
+            others.sources.push(("KLAMM_E2E_KEDA", keda.source));
+        }
+        Ok(others)
+    }
+}
