@@ -7,3 +7,7 @@ patches:
 - target: {kind: CustomResourceDefinition}
   patch: |
     - {op: add, path: /metadata/annotations/argocd.argoproj.io~1sync-options, value: "Prune=false,Delete=false"}
+# Argo CD 3.2 reports a new definition as Degraded, and corrects that only at its next comparison, after up to three minutes.
+- target: {kind: CustomResourceDefinition}
+  patch: |
+    - {op: add, path: /metadata/annotations/argocd.argoproj.io~1ignore-healthcheck, value: "true"}
