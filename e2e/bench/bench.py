@@ -155,7 +155,7 @@ def show(results, names):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--quick", action="store_true", help="take a few minutes instead of half an hour; the results are less exact")
+    parser.add_argument("--quick", action="store_true", help="use less data and shorter runs; the results are less exact")
     parser.add_argument("--runs", type=int, default=1, help="number of runs; the table has the median, the minimum and the maximum")
     parser.add_argument("--only", choices=["kafka", "klamm"], help="measure one broker")
     parser.add_argument("--out", default="bench.jsonl", help="file for all results")

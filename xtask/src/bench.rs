@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Rough figures in a few minutes, not half an hour
+    /// Use less data and shorter runs; the figures are less exact
     #[arg(long)]
     quick: bool,
     /// Number of runs; the table has the median, the minimum and the maximum
