@@ -1,8 +1,8 @@
 //! The Connectors and workers of the Cluster `orders`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::{DynamicObject, Patch, PatchParams};
@@ -80,14 +80,4 @@ fn has_reason(object: &DynamicObject, status: &Value, reason: &str) -> bool {
             && one["reason"] == reason
             && one["observedGeneration"].as_i64() == object.metadata.generation
     })
-}
-
-/// Polls a condition that Kubernetes cannot watch.
-pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    let began = Instant::now();
-    while !condition().await? {
-        ensure!(began.elapsed() < WITHIN, "not true after {} s: {what}", WITHIN.as_secs());
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
-    Ok(())
 }

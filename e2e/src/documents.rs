@@ -20,6 +20,11 @@ pub fn parse(text: &str) -> Result<Vec<DynamicObject>> {
         .collect()
 }
 
+/// Joins objects into one document for kubectl.
+pub fn list(objects: &[DynamicObject]) -> String {
+    serde_json::json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::parse;

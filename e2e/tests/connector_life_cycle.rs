@@ -3,7 +3,8 @@
 use anyhow::{Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use klamm_e2e::clients::records;
-use klamm_e2e::connect::{Connect, until};
+use klamm_e2e::connect::Connect;
+use klamm_e2e::poll::until;
 use klamm_e2e::space::title;
 use klamm_e2e::{Clients, Cluster, Space, documents, operator, scenario};
 use kube::api::{DeleteParams, LogParams};

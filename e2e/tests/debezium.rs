@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::{Namespace, Pod};
-use klamm_e2e::connect::{Connect, until};
+use klamm_e2e::connect::Connect;
 use klamm_e2e::kubernetes::CONTROL_PLANE;
+use klamm_e2e::poll::until;
 use klamm_e2e::{Cluster, Space, faults, inside, operator, scenario};
 use kube::Api;
 use serde_json::json;

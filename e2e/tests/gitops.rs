@@ -3,8 +3,8 @@
 use anyhow::{Context, Result, ensure};
 use klamm_e2e::argocd::{Application, Commit, WAVE, render};
 use klamm_e2e::clients::records;
-use klamm_e2e::user::UserSecret;
-use klamm_e2e::{Clients, Space, operator, scenario};
+use klamm_e2e::shop::{check_records, clients};
+use klamm_e2e::{Space, documents, operator, scenario};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -17,8 +17,7 @@ fn syncs_and_reverts() -> Result<()> {
     scenario("gitops", async |space| {
         let operators = operator::install().await?;
         let objects = Vec::from_iter(render(space, "klamm-operator").await?.into_values());
-        let list = json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string();
-        operators.kubectl("apply --server-side --dry-run=server -f -", &list).await?;
+        operators.kubectl("apply --server-side --dry-run=server -f -", &documents::list(&objects)).await?;
 
         let (mut application, good) = (Application::new(space), render(space, "shop-staging").await?);
         application.sync(&good).await?;
@@ -144,18 +143,4 @@ async fn versions(space: &Space) -> Result<String> {
     let generations = space.kubectl(&format!("get kcl,sts,pods {columns}.generation"), "").await?;
     Ok(generations
         + &space.kubectl(&format!("get ktp,kus,secrets,services {columns}.resourceVersion"), "").await?)
-}
-
-async fn clients(space: &Space) -> Result<Clients> {
-    let clients = UserSecret::read(space, "staging-checkout").await?.clients();
-    clients.wait_until_reachable().await?;
-    Ok(clients)
-}
-
-async fn check_records(space: &Space, count: u32) -> Result<()> {
-    let (mut read, mut expected) = (clients(space).await?.consume("payments").await?, records(0..count));
-    read.sort();
-    expected.sort();
-    ensure!(read == expected, "the topic has the records {read:?}");
-    Ok(())
 }

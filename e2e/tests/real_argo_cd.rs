@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Namespace;
 use klamm_e2e::clients::records;
-use klamm_e2e::connect::until;
-use klamm_e2e::user::UserSecret;
-use klamm_e2e::{Clients, Space, documents, inside, scenario};
+use klamm_e2e::poll::until;
+use klamm_e2e::shop::{check_records, clients};
+use klamm_e2e::{Space, documents, inside, scenario};
 use kube::Api;
 use kube::api::DynamicObject;
 use serde_json::Value;
@@ -43,13 +43,10 @@ fn applications_sync_revert_and_end() -> Result<()> {
         argo_cd.create_applications().await?;
         argo_cd.wait_healthy(SHOP).await?;
 
-        let clients = clients(space).await?;
         argo_cd.delete(OPERATOR).await?;
         let namespaces: Api<Namespace> = Api::all(space.client().clone());
         space.wait(&namespaces, "klamm-system", "gone", WITHIN, |one| one.is_none()).await?;
-        let mut read = clients.consume("payments").await?;
-        read.sort();
-        ensure!(read == records(0..count), "the topic has the records {read:?}");
+        check_records(space, count).await?;
 
         argo_cd.delete(SHOP).await?;
         Ok(fs::remove_dir_all(&argo_cd.folder)?)
@@ -91,12 +88,6 @@ async fn reverts(space: &Space, argo_cd: &ArgoCd) -> Result<u32> {
         clients(space).await?.produce("payments", &records(number..number + 1)).await?;
     }
     Ok(commits.len() as u32 + 1)
-}
-
-async fn clients(space: &Space) -> Result<Clients> {
-    let clients = UserSecret::read(space, "staging-checkout").await?.clients();
-    clients.wait_until_reachable().await?;
-    Ok(clients)
 }
 
 /// Argo CD's controller, repository server and Redis as processes beside the test.

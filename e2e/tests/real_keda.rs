@@ -9,7 +9,6 @@ use klamm_e2e::space::title;
 use klamm_e2e::user::UserSecret;
 use klamm_e2e::{Cluster, Space, documents, inside, operator, scenario};
 use kube::ResourceExt;
-use kube::api::DynamicObject;
 use serde_json::json;
 use tokio::process::Command;
 
@@ -38,23 +37,29 @@ async fn scale(space: &Space, keda: &Space) -> Result<()> {
     let mut example =
         documents::parse(&example.replace("  access:", "  authentication: {type: mtls}\n  access:"))?;
     example.retain(|object| title(object) != "HorizontalPodAutoscaler/workers");
-    space.kubectl("apply -f -", &list(&example)).await?;
+    space.kubectl("apply -f -", &documents::list(&example)).await?;
     keda.kubectl("wait --for=condition=Available --timeout=110s deployments --all", "").await?;
     let clients =
         UserSecret::read(space, "workers").await?.clients().with("sticky.partitioning.linger.ms", "0");
     clients.wait_until_reachable().await?;
 
-    space.apply(&scaled_object("external")?).await?;
+    space.apply(&scaled_object("external", 2)?).await?;
     wait_for_consumers(space, 0).await?;
     clients.produce("jobs", &records(0..3000)).await?;
     wait_for_consumers(space, 4).await?;
     wait_for_consumers(space, 0).await?;
-    for (number, trigger) in (3000..).zip(["external", "external-push"]) {
-        space.apply(&scaled_object(trigger)?).await?;
-        clients.produce("jobs", &records(number..number + 1)).await?;
-        wait_for_consumers(space, 1).await?;
-        wait_for_consumers(space, 0).await?;
-    }
+    clients.produce("jobs", &records(3000..3001)).await?;
+    wait_for_consumers(space, 1).await?;
+    wait_for_consumers(space, 0).await?;
+
+    // Only a push can start a consumer after KEDA's first poll.
+    space.kubectl("delete scaledobjects --all", "").await?;
+    space.apply(&scaled_object("external-push", 3600)?).await?;
+    space.kubectl("wait --for=condition=Active=False --timeout=60s scaledobjects --all", "").await?;
+    clients.produce("jobs", &records(3001..3002)).await?;
+    wait_for_consumers(space, 1).await?;
+    space.apply(&scaled_object("external-push", 2)?).await?;
+    wait_for_consumers(space, 0).await?;
     let unread = clients.consume_as("workers", "jobs").await?;
     ensure!(unread.is_empty(), "KEDA has stopped the consumers before {} records", unread.len());
     Ok(())
@@ -72,16 +77,16 @@ async fn manifests(keda: &Space) -> Result<String> {
         container["imagePullPolicy"] = json!("Never");
         container["securityContext"]["runAsUser"] = json!(65532);
     }
-    Ok(list(&objects))
+    Ok(documents::list(&objects))
 }
 
 /// Returns the ScaledObject of the manual with short periods.
-fn scaled_object(trigger: &str) -> Result<String> {
+fn scaled_object(trigger: &str, polling_seconds: u32) -> Result<String> {
     let manual = documents::file("docs/autoscaling.md")?;
     let yaml = manual.split("```").find_map(|block| block.strip_prefix("yaml")).context("no example")?;
     let mut object = documents::parse(yaml)?.remove(0);
     let spec = &mut object.data["spec"];
-    spec["pollingInterval"] = json!(2);
+    spec["pollingInterval"] = json!(polling_seconds);
     spec["cooldownPeriod"] = json!(5);
     spec["triggers"][0]["type"] = json!(trigger);
     spec["triggers"][0]["metadata"]["targetLagSeconds"] = json!("10");
@@ -101,8 +106,4 @@ async fn wait_for_consumers(space: &Space, count: i32) -> Result<()> {
 /// Runs kubectl on objects of several namespaces.
 async fn kubectl(arguments: &[&str], objects: &str) -> Result<String> {
     inside::output_with_input(Command::new("kubectl").args(arguments).args(["-f", "-"]), objects).await
-}
-
-fn list(objects: &[DynamicObject]) -> String {
-    json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string()
 }

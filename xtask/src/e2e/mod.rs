@@ -68,7 +68,9 @@ pub fn run(args: &Args) -> Result<()> {
         go::tool(HELM)?;
         return shell::run(shell::command(std::env::current_exe()?).args(["images", "--programs"]));
     }
-    selection::check(&args.tests, &shell::read(cargo_test().args(["--list", "--format=terse"]))?)?;
+    if !args.tests.is_empty() {
+        selection::check(&args.tests, &shell::read(cargo_test().args(["--list", "--format=terse"]))?)?;
+    }
     if given() {
         return test(args, None, &harness, &OtherProjects::prepare(&args.tests)?);
     }
