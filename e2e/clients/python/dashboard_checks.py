@@ -1,11 +1,11 @@
-"""Checks the alerts and the queries of the dashboards with Prometheus' promtool."""
+"""Checks the alerts and the queries of the dashboards with Prometheus' promtool, and the dashboards with Grafana's schema."""
 import json
 import re
 import shutil
 from pathlib import Path
 
 from tap import check, run_all
-from two_nodes import FOLDER, run, write
+from two_nodes import FOLDER, contains, run, write
 
 DASHBOARDS = Path(__file__).resolve().parents[3] / "manifests/dashboards"
 
@@ -79,6 +79,14 @@ def _():
                 scenarios.append(scenario(series, f"count({query})", ["{}"]))
     assert scenarios
     evaluate(scenarios)
+
+
+@check("the dashboards follow Grafana's schema")
+def _():
+    read = f"go run -C '{Path(__file__).resolve().parents[1] / 'grafana'}' ."
+    run(f"{read} '{DASHBOARDS}'/*.json")
+    misspelt = write("misspelt.json", (DASHBOARDS / "broker.json").read_text().replace('"legendFormat"', '"legend"'))
+    contains(run(f"{read} {misspelt}", succeeds=False), "unexpected field 'legend'")
 
 
 run_all()

@@ -20,6 +20,7 @@ pub fn dashboard(program: Program, all: &[Metric]) -> Value {
         "graphTooltip": 1,
         "refresh": "30s",
         "time": { "from": "now-1h", "to": "now" },
+        "annotations": { "list": [] },
         "templating": { "list": variables(program) },
         "panels": panels(&metrics),
     })
@@ -71,7 +72,14 @@ fn panels(metrics: &[&Metric]) -> Vec<Value> {
     let (mut panels, mut top, width) = (Vec::new(), 0, GRID_WIDTH / COLUMNS);
     for (title, members) in rows(metrics) {
         let position = json!({ "x": 0, "y": top, "w": GRID_WIDTH, "h": 1 });
-        panels.push(json!({ "id": panel_id(title), "type": "row", "title": title, "gridPos": position }));
+        panels.push(json!({
+            "id": panel_id(title),
+            "type": "row",
+            "title": title,
+            "gridPos": position,
+            "collapsed": false,
+            "panels": [], // only a collapsed row contains its panels
+        }));
         top += 1;
         for line in members.chunks(COLUMNS) {
             let position =
@@ -97,7 +105,12 @@ fn panel(metric: &Metric, position: &Value) -> Value {
         "datasource": datasource(),
         "gridPos": position,
         "fieldConfig": { "defaults": { "unit": queries::unit(metric), "min": 0 }, "overrides": [] },
-        "targets": [{ "refId": "A", "expr": queries::query(metric), "legendFormat": queries::legend(metric) }],
+        "targets": [{
+            "refId": "A",
+            "datasource": datasource(),
+            "expr": queries::query(metric),
+            "legendFormat": queries::legend(metric),
+        }],
     })
 }
 
