@@ -32,8 +32,8 @@ const CLOSE_CHECK: Duration = Duration::from_millis(5);
 
 /// The time for which a broker with the restart ticket outlives its connections. Clients then refresh their metadata, and may connect to
 /// this broker for that. Its pod refuses such a connection at once. A deleted pod does not answer, so that the attempt would last for ten
-/// seconds and block the client when the leaderships return.
-const LINGER: Duration = Duration::from_millis(300);
+/// seconds and block the client when the leaderships return. The Java client delays a refresh by up to `retry.backoff.max.ms`, one second.
+const LINGER: Duration = Duration::from_millis(1100);
 
 /// The longest wait for the last flush. A recovery at the next start takes less time than a longer wait.
 const FLUSH_MAX: Duration = Duration::from_secs(60);

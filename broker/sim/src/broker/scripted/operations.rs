@@ -51,7 +51,7 @@ async fn restarting_broker_closes_a_connection(simulation: Simulation) -> Result
     let closed = setup.world.clock.now().mono;
     node.host.ended().await;
     let remaining = setup.world.clock.now().mono.since(closed);
-    require(remaining >= Duration::from_millis(200), "the pod vanishes before its clients have new metadata")
+    require(remaining >= Duration::from_secs(1), "the pod vanishes before its clients have new metadata")
 }
 
 /// Two of three voters are lost. The third continues alone, also after a restart.
