@@ -15,6 +15,9 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+/// The time at which a Service first led to a new pod, by the pod's uid.
+pub(crate) type Routes = HashMap<String, Mono>;
+
 pub(crate) struct Context {
     pub(crate) client: Client,
     /// Publishes Events.
@@ -31,6 +34,8 @@ pub(crate) struct Context {
     applied: Mutex<Applied>,
     /// Other operators, by namespace and name of the Cluster.
     tenures: Mutex<HashMap<(String, String), Tenure>>,
+    /// By namespace and name of the Cluster.
+    routes: Mutex<HashMap<(String, String), Routes>>,
 }
 
 impl Context {
@@ -59,6 +64,7 @@ impl Context {
             retries: Mutex::default(),
             applied: Mutex::default(),
             tenures: Mutex::default(),
+            routes: Mutex::default(),
         }
     }
 
@@ -78,8 +84,12 @@ impl Context {
 
     /// Calls `decide` with what is known about other operators of the Cluster.
     pub(crate) fn tenure<T>(&self, names: &Names, decide: impl FnOnce(&mut Tenure) -> T) -> T {
-        let key = (names.namespace.clone(), names.cluster.clone());
-        decide(lock(&self.tenures).entry(key).or_default())
+        decide(lock(&self.tenures).entry(key(names)).or_default())
+    }
+
+    /// Returns the previous routes.
+    pub(crate) fn replace_routes(&self, names: &Names, routes: Routes) -> Routes {
+        lock(&self.routes).insert(key(names), routes).unwrap_or_default()
     }
 
     /// Forgets a deleted Cluster.
@@ -87,8 +97,13 @@ impl Context {
         self.admins.forget(names).await;
         self.applied().forget(names);
         self.metrics.rollouts.set(names, None);
-        lock(&self.tenures).remove(&(names.namespace.clone(), names.cluster.clone()));
+        lock(&self.tenures).remove(&key(names));
+        lock(&self.routes).remove(&key(names));
     }
+}
+
+fn key(names: &Names) -> (String, String) {
+    (names.namespace.clone(), names.cluster.clone())
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

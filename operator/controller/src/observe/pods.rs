@@ -53,7 +53,7 @@ fn view(pod: &Pod, rack_key: &str) -> PodView {
         template_hash: annotation_of(TEMPLATE_ANNOTATION),
         restart: pod.annotations().get(annotation::RESTART).cloned(),
         restarted_at: pod.annotations().get(RESTARTED_AT_ANNOTATION).cloned(),
-        lacks_route: false,
+        route_age_millis: None,
         ready_since: ready.and_then(|condition| condition.last_transition_time.clone()),
         trouble: broker.and_then(stopped).or_else(|| unschedulable(&status)),
         unready_since: unready_since(pod, &status),

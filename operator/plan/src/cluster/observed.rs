@@ -206,8 +206,8 @@ pub struct ObservedPod {
     /// Time since which the pod is not ready.
     pub unready_since: Option<Time>,
     pub ready_since: Option<Time>,
-    /// True if the broker's Service does not lead to this pod yet. Only tried for the new pods of a restart ticket.
-    pub lacks_route: bool,
+    /// Time since the operator first reached this pod through the broker's Service. Only tried for the new pods of a restart ticket.
+    pub route_age_millis: Option<u64>,
     /// Name of the node. `None` if the pod is not scheduled.
     pub node: Option<String>,
     pub node_ip: Option<String>,

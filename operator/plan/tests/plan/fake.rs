@@ -475,6 +475,7 @@ impl FakeCluster {
                     .filter(|_| !is_alone),
                 node_ip: Some(format!("192.0.2.{id}")),
                 trouble: is_alone.then(|| NO_NODE.to_owned()),
+                route_age_millis: Some(u64::MAX),
                 unready_since: is_alone.then(|| self.observed.now.clone()),
                 ..ObservedPod::default()
             };

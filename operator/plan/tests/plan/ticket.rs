@@ -93,12 +93,9 @@ fn leaderships_return_when_clients_can_reach_the_new_pod() {
     let mut fake = rolling(THREE);
     fake.run_until(|fake| !fake.is_idle());
     fake.run_until(FakeCluster::is_idle);
-    let ready_since = Some(fake.observed.now.clone());
-    for (lacks_route, restarts) in [(false, 0), (true, 0), (false, 2)] {
+    for (route_age_millis, restarts) in [(None, 0), (Some(0), 0), (Some(999), 0), (Some(1000), 2)] {
         assert_eq!(ticket(&fake), [1]);
-        fake.pass_seconds(1);
-        let pod = fake.observed.pods.get_mut(&BrokerId(1)).unwrap();
-        (pod.ready_since, pod.lacks_route) = (ready_since.clone(), lacks_route);
+        fake.observed.pods.get_mut(&BrokerId(1)).unwrap().route_age_millis = route_age_millis;
         assert_eq!(steps(&mut fake, |_, _| {}).len(), restarts);
     }
 }

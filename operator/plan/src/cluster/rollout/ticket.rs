@@ -1,12 +1,12 @@
 //! The restart ticket (ADR 21): the active controller permits a restart, and moves the leaderships away before it and back afterwards.
 
 use super::{is_ready, outdated::OutdatedPod};
-use crate::cluster::{Observed, Operation, RestartTicket, Step, ValidatedCluster, problem::age_millis, safe};
+use crate::cluster::{Observed, Operation, RestartTicket, Step, ValidatedCluster, safe};
 use klamm_operator_api::RolloutStrategy;
 use klamm_types::BrokerId;
 
-/// kube-proxy updates its routes at most once a second, and the time of a pod's condition is rounded down to a second.
-const ROUTES_MILLIS: u64 = 2_000;
+/// kube-proxy updates its routes at most once a second, so other nodes may be this far behind the operator's node.
+const ROUTES_MILLIS: u64 = 1_000;
 
 /// Returns the next pod, and with the strategy Parallel all further ones of its rack that can stop at the same time.
 pub(super) fn safe_set<'a>(
@@ -66,19 +66,21 @@ pub(super) fn release(cluster: &ValidatedCluster, observed: &Observed) -> Vec<St
     let Some((controller, metadata)) = observed.metadata().filter(|_| holder(observed).is_some()) else {
         return vec![];
     };
-    let are_ready =
-        cluster.brokers().all(|(_, id)| !metadata.ticket.contains(id) || is_reachable(observed, id));
+    let are_ready = cluster
+        .brokers()
+        .all(|(_, id)| metadata.ticket.0.get(&id).is_none_or(|old| is_reachable(observed, id, old)));
     Vec::from_iter(
         are_ready.then(|| Step::Operate(controller, Operation::ReleaseTicket(metadata.ticket.clone()))),
     )
 }
 
 /// A client that connects before its node routes to the new pod waits for seconds. The operator can only test the route of its own node.
-fn is_reachable(observed: &Observed, id: BrokerId) -> bool {
-    observed.pods.get(&id).filter(|_| is_ready(observed, id)).is_some_and(|pod| {
-        !pod.lacks_route
-            && pod.ready_since.as_ref().is_none_or(|since| age_millis(observed, since) >= ROUTES_MILLIS)
-    })
+fn is_reachable(observed: &Observed, id: BrokerId, old_uid: &str) -> bool {
+    observed
+        .pods
+        .get(&id)
+        .filter(|_| is_ready(observed, id))
+        .is_some_and(|pod| pod.uid == old_uid || pod.route_age_millis.is_some_and(|age| age >= ROUTES_MILLIS))
 }
 
 /// Returns a restarted broker that waits for its leaderships.
