@@ -1149,8 +1149,8 @@ spec:
                         type: integer
                       longestProduceGapMillis:
                         description: >-
-                          Longest time for which a busy partition committed no new records during a
-                          change of its leader.
+                          Longest time for which a busy partition committed no new records. Pauses of its
+                          producers count only at a leader change, or up to 250 ms.
                         format: int64
                         type: integer
                       readings:
@@ -1344,8 +1344,8 @@ spec:
                         type: integer
                       longestProduceGapMillis:
                         description: >-
-                          Longest time for which a busy partition committed no new records during a
-                          change of its leader.
+                          Longest time for which a busy partition committed no new records. Pauses of its
+                          producers count only at a leader change, or up to 250 ms.
                         format: int64
                         type: integer
                       readings:

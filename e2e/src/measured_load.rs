@@ -24,8 +24,6 @@ pub struct Figures {
     pub p99_millis: f64,
     /// Longest time between two acknowledgements of a partition.
     pub gap_millis: f64,
-    /// Longest of these times at a leader change. The others are pauses of the JVM or of the cores that it shares with the cluster.
-    pub leader_change_gap_millis: f64,
     /// Batches that a broker has refused and that the client has sent again.
     #[serde(skip)]
     pub retries: usize,

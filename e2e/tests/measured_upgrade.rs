@@ -53,10 +53,9 @@ fn the_published_disruption_is_that_of_a_client() -> Result<()> {
             let (published, seen) = (&status["lastRollout"]["disruption"], load.figures().await?);
             println!("{name}: {duration:.1?}, {seen:.1?}, {published}");
             ensure!(published["complete"] == true && published["fatalErrors"] == 0);
-            for (field, outside) in [
-                ("longestProduceGapMillis", seen.leader_change_gap_millis),
-                ("retriableErrors", seen.retries as f64),
-            ] {
+            for (field, outside) in
+                [("longestProduceGapMillis", seen.gap_millis), ("retriableErrors", seen.retries as f64)]
+            {
                 ensure!(
                     (published[field].as_f64().context(field)? - outside).abs() <= outside / 5.0,
                     "{field} differs by more than a fifth"

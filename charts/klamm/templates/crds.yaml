@@ -1147,8 +1147,8 @@ spec:
                         type: integer
                       longestProduceGapMillis:
                         description: >-
-                          Longest time for which a busy partition committed no new records during a
-                          change of its leader.
+                          Longest time for which a busy partition committed no new records. Pauses of its
+                          producers count only at a leader change, or up to 250 ms.
                         format: int64
                         type: integer
                       readings:
@@ -1342,8 +1342,8 @@ spec:
                         type: integer
                       longestProduceGapMillis:
                         description: >-
-                          Longest time for which a busy partition committed no new records during a
-                          change of its leader.
+                          Longest time for which a busy partition committed no new records. Pauses of its
+                          producers count only at a leader change, or up to 250 ms.
                         format: int64
                         type: integer
                       readings:

@@ -6,12 +6,10 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
-import org.apache.kafka.common.Node;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
@@ -23,16 +21,11 @@ public class MeasuredLoad {
     static final String TOPIC = "events";
     static final int PARTITIONS = 6, RECORDS_PER_SECOND = 5000, RECORD_BYTES = 1024;
 
-    /** A gap belongs to a leader change if it begins this soon after the first acknowledgement of the new leader: a batch was overtaken. */
-    static final long OVERTAKEN_WITHIN_NANOS = 20_000_000;
-
     static volatile boolean stopping, flushed;
     static volatile long sent;
     static final long[] lastAcknowledgement = new long[PARTITIONS];
-    static final long[] lastLeaderChange = new long[PARTITIONS];
-    static final Node[] leaders = new Node[PARTITIONS];
     static List<Long> latencies = new ArrayList<>();
-    static long longestGap, longestLeaderChangeGap;
+    static long longestGap;
 
     public static void main(String[] args) throws Exception {
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error));
@@ -53,7 +46,7 @@ public class MeasuredLoad {
                 long began = System.nanoTime();
                 producer.send(new ProducerRecord<>(TOPIC, (int) (sent % PARTITIONS), null, value), (result, error) -> {
                     if (error != null) fail(error);
-                    acknowledge(producer, result.partition(), began);
+                    acknowledge(result.partition(), began);
                 });
             }
         }
@@ -75,36 +68,25 @@ public class MeasuredLoad {
         }
     }
 
-    static synchronized void acknowledge(KafkaProducer<?, ?> producer, int partition, long began) {
+    static synchronized void acknowledge(int partition, long began) {
         long now = System.nanoTime(), last = lastAcknowledgement[partition];
-        for (var info : producer.partitionsFor(TOPIC)) {
-            if (info.partition() == partition && !Objects.equals(info.leader(), leaders[partition])) {
-                leaders[partition] = info.leader();
-                lastLeaderChange[partition] = now;
-            }
-        }
-        if (last != 0) {
-            longestGap = Math.max(longestGap, now - last);
-            if (last - lastLeaderChange[partition] <= OVERTAKEN_WITHIN_NANOS) longestLeaderChangeGap = Math.max(longestLeaderChangeGap, now - last);
-        }
+        if (last != 0) longestGap = Math.max(longestGap, now - last);
         lastAcknowledgement[partition] = now;
         latencies.add(now - began);
     }
 
     static void report() {
         List<Long> all;
-        long gap, leaderChangeGap;
+        long gap;
         synchronized (MeasuredLoad.class) {
             all = latencies;
             gap = longestGap;
-            leaderChangeGap = longestLeaderChangeGap;
             latencies = new ArrayList<>();
-            longestGap = longestLeaderChangeGap = 0;
+            longestGap = 0;
         }
         Collections.sort(all);
         double p99 = all.isEmpty() ? 0 : all.get(all.size() * 99 / 100) / 1e6;
-        System.out.println("{\"records\": " + all.size() + ", \"p99_millis\": " + p99 + ", \"gap_millis\": " + gap / 1e6
-            + ", \"leader_change_gap_millis\": " + leaderChangeGap / 1e6 + "}");
+        System.out.println("{\"records\": " + all.size() + ", \"p99_millis\": " + p99 + ", \"gap_millis\": " + gap / 1e6 + "}");
     }
 
     static void fail(Throwable error) {

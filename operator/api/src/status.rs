@@ -177,7 +177,7 @@ pub struct RolloutStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Disruption {
-    /// Longest time for which a busy partition committed no new records during a change of its leader.
+    /// Longest time for which a busy partition committed no new records. Pauses of its producers count only at a leader change, or up to 250 ms.
     pub longest_produce_gap_millis: i64,
     /// Refused batches that clients send again by themselves, usually to the new leader.
     pub retriable_errors: i64,

@@ -240,21 +240,25 @@ impl Shard {
 
     /// Queues batches for the next write.
     fn enqueue(&mut self, work: ProduceWork) {
+        let now = self.world.clock.now();
         for ProduceItem { slot, partition: id, epoch, batch } in work.items {
             let partition = self.partitions.get_mut(&id).filter(|one| one.check_epoch(epoch).is_ok());
             let Some(partition) = partition else {
                 work.pending.complete(slot, Err(ErrorCode::NotLeaderOrFollower.into()));
                 continue;
             };
-            let first = partition.enqueue(QueuedBatch {
-                batch,
-                origin: work.origin,
-                slot,
-                wait_for_all: work.wait_for_all,
-                cut_off: work.cut_off,
-                pending: work.pending.clone(),
-                _reservation: work.reservation.clone(),
-            });
+            let first = partition.enqueue(
+                now,
+                QueuedBatch {
+                    batch,
+                    origin: work.origin,
+                    slot,
+                    wait_for_all: work.wait_for_all,
+                    cut_off: work.cut_off,
+                    pending: work.pending.clone(),
+                    _reservation: work.reservation.clone(),
+                },
+            );
             if first {
                 self.queued.push(id);
             }

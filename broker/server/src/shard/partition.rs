@@ -147,6 +147,7 @@ impl Partition {
         leader: Option<BrokerId>,
         settings: ReplicaSettings,
     ) {
+        self.gap.stop();
         self.configure(now, settings);
         self.apply_event(now, Event::Follow { epoch, leader });
         self.execute_effects(now);
@@ -185,6 +186,7 @@ impl Partition {
     /// replica has all records, or when another broker leads.
     pub(super) fn drain(&mut self, now: Now, until: Mono, drained: oneshot::Sender<()>) {
         self.drained.push(drained);
+        self.gap.record_delay(now.mono, until);
         self.apply_event(now, Event::Drain { until });
         self.execute_effects(now);
     }
@@ -210,7 +212,7 @@ impl Partition {
                     self.log.set_high_watermark(offset);
                     self.traced.remove_committed(offset);
                     self.watchers.notify(PartitionEvent::Committed);
-                    if let Some(gap) = self.gap.finish(now.mono, offset) {
+                    if let Some(gap) = self.gap.record_commit(now.mono, offset, self.log.end()) {
                         self.outbox.produce_gaps.add(gap);
                     }
                 }
@@ -254,7 +256,7 @@ impl Partition {
     fn resume(&mut self, now: Now) {
         self.drained.clear();
         for queued in std::mem::take(&mut self.held) {
-            self.enqueue(queued);
+            self.enqueue(now, queued);
         }
         if !self.queued.is_empty() {
             self.write_queued(now);
@@ -290,7 +292,7 @@ impl Partition {
     }
 
     /// Queues a batch for the next write. Returns true if the queue was empty.
-    pub(super) fn enqueue(&mut self, queued: QueuedBatch) -> bool {
+    pub(super) fn enqueue(&mut self, now: Now, queued: QueuedBatch) -> bool {
         let acks = if queued.wait_for_all { Acks::All } else { Acks::Leader };
         if let Err(refusal) = self.replica.check_append(acks) {
             if refusal == Refusal::Draining {
@@ -298,11 +300,11 @@ impl Partition {
                 return false;
             }
             self.sequence_refusals.clear();
-            queued.pending.complete(queued.slot, Err(error_before_append(refusal)));
+            self.refuse(now, &queued, error_before_append(refusal));
             return false;
         }
         if self.is_unexpected_first_batch(&queued) && self.sequence_refusals.insert(queued.header()) {
-            queued.pending.complete(queued.slot, Err(error_of_unexpected_sequence(queued.header())));
+            self.refuse(now, &queued, error_of_unexpected_sequence(queued.header()));
             return false;
         }
         if Mutant::AcknowledgeBeforeAppend.active() && self.queued.is_empty() {
@@ -312,6 +314,11 @@ impl Partition {
         }
         self.queued.push(queued);
         self.queued.len() == 1
+    }
+
+    fn refuse(&mut self, now: Now, queued: &QueuedBatch, error: ProduceError) {
+        self.gap.record_delay(now.mono, now.mono);
+        queued.pending.complete(queued.slot, Err(error));
     }
 
     /// Returns true if an unknown idempotent producer does not begin with sequence number 0. Such producers use `acks=all`.
@@ -372,17 +379,17 @@ impl Partition {
 
     fn finish_append(&mut self, now: Now, queued: &QueuedBatch, result: Result<LogAppendInfo, AppendError>) {
         queued.pending.trace(queued.slot, Milestone::WriteEnd);
-        if matches!(result, Err(AppendError::Producer(_))) {
-            self.gap.record_refusal(now.mono, self.log.end());
-        }
         let appended = match result {
             Ok(appended) => appended,
             Err(error) => {
-                return queued.pending.complete(queued.slot, Err(self.produce_error(now, queued, &error)));
+                let error = self.produce_error(now, queued, &error);
+                return self.refuse(now, queued, error);
             }
         };
         self.sequence_refusals.remove(queued.header().producer_id);
-        self.gap.record_leader_append(now.mono, self.log.end());
+        if !appended.duplicate {
+            self.gap.record_append(now.mono); // no commit follows a duplicate, so it would hide a pause of its producer
+        }
         self.traffic.window.produced += queued.batch.batch().bytes().len() as u64;
         let produced = AppendInfo {
             base_offset: appended.base_offset,

@@ -1,7 +1,6 @@
-//! The produce gap of a leader change: the time from the last append before it until the new leader commits its first own record.
+//! Produce gaps: the times between two commits of a partition, which a steady producer sees as times without an acknowledgement.
 //!
-//! A second gap follows if batches overtake each other on their way to the new leader. The leader then refuses a sequence number, and the
-//! producer waits for `retry.backoff.ms`.
+//! A new leader does not know the time of the last commit, so its first gap begins at its last append as a follower.
 
 use klamm_types::{Mono, Offset};
 use std::{
@@ -14,11 +13,15 @@ use std::{
 const BUSY_APPENDS: usize = 10;
 const BUSY_WITHIN: Duration = Duration::from_secs(10);
 
-/// A refused sequence number counts as an effect of the leader change for this long.
-const REORDERING_WITHIN: Duration = Duration::from_secs(1);
+/// A longer time without a batch is a pause of the producers, unless they wait for the broker. A shorter one counts, because the
+/// broker or its machine may have stalled.
+const IDLE_MAX: Duration = Duration::from_millis(250);
 
-/// The overtaken batches arrive within this time after the refusal, and the back-off of the refused batch follows them.
-const OVERTAKEN_WITHIN: Duration = Duration::from_millis(100);
+/// A producer sends a refused batch again within this time: the default of `retry.backoff.max.ms`, plus a margin.
+const BACK_OFF_MAX: Duration = Duration::from_millis(1200);
+
+/// Shorter gaps are not reported, so that most commits do not take the lock of [`ProduceGaps`].
+const REPORTED_MIN: Duration = Duration::from_millis(10);
 
 /// Measures the gaps of one partition.
 #[derive(Default)]
@@ -26,51 +29,62 @@ pub(super) struct GapTimer {
     /// A ring with the times of the last appends.
     times: [Mono; BUSY_APPENDS],
     appends: usize,
-    /// The time of the last leader change, if the partition was busy.
-    leader_change: Option<Mono>,
-    /// The time of the last refused sequence number that followed this change.
-    refusal: Option<Mono>,
-    /// The start of each running gap, by the log end at its start.
-    running: BTreeMap<Offset, Mono>,
+    /// The log end when this broker became the leader. `None` if the timer is stopped.
+    first_own_offset: Option<Offset>,
+    /// The start of the running gap. `None` if the partition is not busy.
+    gap_start: Option<Mono>,
+    /// True if this leader has committed own records, and no record waits for its commit.
+    is_idle: bool,
+    /// Producers may wait with a refused or held batch until this time.
+    retries_until: Mono,
 }
 
 impl GapTimer {
+    pub fn start(&mut self, now: Mono, log_end: Offset) {
+        self.first_own_offset = Some(log_end);
+        self.gap_start = self.is_busy(now).then(|| self.times[(self.appends - 1) % BUSY_APPENDS]);
+        self.is_idle = false;
+    }
+
+    pub fn stop(&mut self) {
+        self.first_own_offset = None;
+    }
+
     pub fn record_append(&mut self, now: Mono) {
+        self.skip_pause(now);
+        self.is_idle = false;
         self.times[self.appends % BUSY_APPENDS] = now;
         self.appends += 1;
     }
 
-    pub fn start(&mut self, now: Mono, log_end: Offset) {
-        let is_busy =
-            self.appends >= BUSY_APPENDS && now.since(self.times[self.appends % BUSY_APPENDS]) <= BUSY_WITHIN;
-        self.leader_change = is_busy.then_some(now);
-        self.running.clear();
-        if is_busy {
-            self.start_at_last_append(log_end);
+    /// Records that the leader refuses a batch, or holds batches back until a later time.
+    pub fn record_delay(&mut self, now: Mono, until: Mono) {
+        self.skip_pause(now);
+        self.retries_until = self.retries_until.max(until.plus(BACK_OFF_MAX));
+    }
+
+    /// Returns the gap that this high watermark ends.
+    pub fn record_commit(&mut self, now: Mono, high_watermark: Offset, log_end: Offset) -> Option<Duration> {
+        if high_watermark <= self.first_own_offset? {
+            return None;
         }
+        let gap = self.gap_start.map(|start| now.since(start));
+        self.gap_start = self.is_busy(now).then_some(now);
+        self.is_idle = high_watermark >= log_end;
+        gap.filter(|gap| *gap >= REPORTED_MIN)
     }
 
-    pub fn record_refusal(&mut self, now: Mono, log_end: Offset) {
-        if self.leader_change.is_some_and(|change| now.since(change) <= REORDERING_WITHIN) {
-            self.refusal = Some(now);
-            self.start_at_last_append(log_end);
+    fn is_busy(&self, now: Mono) -> bool {
+        self.appends >= BUSY_APPENDS && now.since(self.times[self.appends % BUSY_APPENDS]) <= BUSY_WITHIN
+    }
+
+    fn skip_pause(&mut self, now: Mono) {
+        if self.is_idle
+            && now > self.retries_until
+            && let Some(start) = self.gap_start.as_mut().filter(|start| now.since(**start) > IDLE_MAX)
+        {
+            *start = now;
         }
-    }
-
-    pub fn record_leader_append(&mut self, now: Mono, log_end: Offset) {
-        self.record_append(now);
-        if self.refusal.is_some_and(|refusal| now.since(refusal) <= OVERTAKEN_WITHIN) {
-            self.start_at_last_append(log_end);
-        }
-    }
-
-    fn start_at_last_append(&mut self, log_end: Offset) {
-        self.running.entry(log_end).or_insert(self.times[(self.appends - 1) % BUSY_APPENDS]);
-    }
-
-    /// Returns the longest gap that this high watermark ends.
-    pub fn finish(&mut self, now: Mono, high_watermark: Offset) -> Option<Duration> {
-        self.running.extract_if(..high_watermark, |_, _| true).map(|(_, start)| now.since(start)).max()
     }
 }
 
@@ -97,48 +111,96 @@ impl ProduceGaps {
 mod tests {
     use super::*;
 
+    fn at(millis: u64) -> Mono {
+        Mono::default().plus(Duration::from_millis(millis))
+    }
+
+    fn commit(timer: &mut GapTimer, millis: u64, high_watermark: i64, log_end: i64) -> Option<u128> {
+        timer.record_commit(at(millis), Offset(high_watermark), Offset(log_end)).map(|gap| gap.as_millis())
+    }
+
+    /// Returns the timer of a busy leader that has committed all records, up to offset 6, at 2,000 ms.
+    fn idle_leader() -> GapTimer {
+        let mut timer = GapTimer::default();
+        timer.start(at(0), Offset(0));
+        (1990..2000).for_each(|millis| timer.record_append(at(millis)));
+        assert_eq!(commit(&mut timer, 2000, 6, 6), None);
+        timer
+    }
+
     #[test]
-    fn only_busy_partitions_have_gaps() {
-        let at = |millis| Mono::default().plus(Duration::from_millis(millis));
+    fn a_leader_change_is_a_gap_of_busy_partitions() {
         for (appends, interval, expected) in
-            [(10, 100, Some(70)), (25, 1000, Some(70)), (9, 100, None), (25, 1200, None)]
+            [(10, 100, Some(770)), (25, 1000, Some(770)), (9, 100, None), (25, 1200, None)]
         {
             let (mut timer, last) = (GapTimer::default(), appends * interval);
             (1..=appends).for_each(|number| timer.record_append(at(number * interval)));
             timer.start(at(last + 20), Offset(5));
-            assert_eq!(timer.finish(at(last + 30), Offset(5)), None, "these records are the old leader's");
-            timer.record_append(at(last + 60));
-            assert_eq!(timer.finish(at(last + 70), Offset(6)), expected.map(Duration::from_millis));
-            assert_eq!(timer.finish(at(last + 80), Offset(7)), None);
+            assert_eq!(commit(&mut timer, last + 30, 5, 5), None, "these records are the old leader's");
+            timer.record_append(at(last + 760));
+            assert_eq!(commit(&mut timer, last + 770, 6, 6), expected);
         }
     }
 
     #[test]
-    fn a_refused_sequence_number_after_the_leader_change_starts_another_gap() {
-        let at = |millis| Mono::default().plus(Duration::from_millis(millis));
-        for (refusal, expected) in [(45, Some(110)), (1025, None)] {
-            let mut timer = GapTimer::default();
-            (1..=10).for_each(|millis| timer.record_append(at(millis)));
-            timer.start(at(20), Offset(5));
-            timer.record_append(at(40));
-            timer.record_refusal(at(refusal), Offset(6));
-            assert_eq!(timer.finish(at(refusal + 5), Offset(6)), Some(Duration::from_millis(refusal - 5)));
-            timer.record_append(at(refusal + 100));
-            assert_eq!(timer.finish(at(refusal + 105), Offset(7)), expected.map(Duration::from_millis));
+    fn a_pause_of_the_producers_is_no_gap() {
+        for (append, end, expected) in
+            [(2005, 2007, None), (2060, 2062, Some(62)), (2251, 2253, None), (3000, 3400, Some(400))]
+        {
+            let mut timer = idle_leader();
+            timer.record_append(at(append));
+            assert_eq!(commit(&mut timer, end, 7, 7), expected, "the append is at {append} ms");
+        }
+    }
+
+    #[test]
+    fn the_wait_for_a_follower_is_a_gap() {
+        let mut timer = idle_leader();
+        [2005, 2006].into_iter().for_each(|millis| timer.record_append(at(millis)));
+        assert_eq!(commit(&mut timer, 2008, 7, 8), None);
+        timer.record_append(at(4000));
+        assert_eq!(commit(&mut timer, 5008, 9, 9), Some(3000));
+    }
+
+    #[test]
+    fn the_back_off_after_a_refusal_is_a_gap() {
+        for (refusals, append, expected) in [
+            (&[2010][..], 2410, Some(415)),
+            (&[2010, 3000, 4000], 5000, Some(3005)),
+            (&[2010], 60_000, None),
+            (&[9000], 9400, Some(405)),
+        ] {
+            let mut timer = idle_leader();
+            refusals.iter().for_each(|millis| timer.record_delay(at(*millis), at(*millis)));
+            timer.record_append(at(append));
+            assert_eq!(commit(&mut timer, append + 5, 7, 7), expected, "the refusals are at {refusals:?} ms");
         }
     }
 
     #[test]
     fn the_back_off_may_follow_an_overtaken_batch() {
-        let at = |millis| Mono::default().plus(Duration::from_millis(millis));
-        let mut timer = GapTimer::default();
-        (1..=10).for_each(|millis| timer.record_append(at(millis)));
-        timer.start(at(20), Offset(5));
-        timer.record_refusal(at(40), Offset(5));
-        for (append, log_end, expected) in [(45, 6, Some(40)), (145, 7, Some(105)), (900, 8, None)] {
-            timer.record_leader_append(at(append), Offset(log_end));
-            assert_eq!(timer.finish(at(append + 5), Offset(log_end)), expected.map(Duration::from_millis));
+        let mut timer = idle_leader();
+        timer.record_delay(at(2002), at(2002));
+        for (append, log_end, expected) in [(2004, 7, None), (2324, 8, Some(320)), (4000, 9, None)] {
+            timer.record_append(at(append));
+            assert_eq!(commit(&mut timer, append + 2, log_end, log_end), expected);
         }
+    }
+
+    #[test]
+    fn a_cancelled_hand_over_is_a_gap() {
+        let mut timer = idle_leader();
+        timer.record_delay(at(2002), at(7000));
+        timer.record_append(at(7001));
+        assert_eq!(commit(&mut timer, 7003, 7, 7), Some(5003));
+    }
+
+    #[test]
+    fn a_follower_has_no_gaps() {
+        let mut timer = idle_leader();
+        timer.stop();
+        timer.record_append(at(2050));
+        assert_eq!(commit(&mut timer, 2500, 7, 7), None);
     }
 
     #[test]

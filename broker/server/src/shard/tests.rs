@@ -175,6 +175,23 @@ fn acknowledged(pending: &PendingProduce) -> bool {
 }
 
 #[tokio::test]
+async fn the_leader_reports_its_wait_for_a_follower_as_a_produce_gap() {
+    let (mut one, mut two) = (Node::new("gap", 1), Node::new("gap", 2));
+    one.lead(0, 0, &[1, 2]);
+    two.follow(0, &one);
+    for delay in [0; 12].into_iter().chain([300]) {
+        let pending = one.produce("a");
+        std::thread::sleep(std::time::Duration::from_millis(delay));
+        two.fetch_from(&mut one);
+        two.fetch_from(&mut one);
+        assert!(acknowledged(&pending));
+    }
+    let longest = |node: &Node| node.shard.outbox.produce_gaps.all().into_values().max();
+    assert!(longest(&one) >= Some(300), "{:?}", longest(&one));
+    assert_eq!(longest(&two), None);
+}
+
+#[tokio::test]
 async fn a_follower_takes_over_and_the_old_leader_truncates() {
     let (mut one, mut two) = (Node::new("takeover", 1), Node::new("takeover", 2));
     one.lead(0, 0, &[1, 2]);

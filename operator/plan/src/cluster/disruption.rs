@@ -5,8 +5,9 @@ use super::{Observed, ObservedProducers, Progress, Step, ValidatedCluster, probl
 use klamm_operator_api::{Disruption, DisruptionReading, RolloutStatus};
 use std::collections::BTreeMap;
 
-/// The measurement ends this long after the rollout, when the producers have reached the last new leaders.
-const LAST_READING_MILLIS: u64 = 3_000;
+/// The measurement ends this long after the rollout, when the producers have reached the last new leaders. A stuck connection
+/// attempt delays the Java client for up to `socket.connection.setup.timeout.ms`.
+const LAST_READING_MILLIS: u64 = 10_000;
 
 pub(super) fn measure(
     cluster: &ValidatedCluster,

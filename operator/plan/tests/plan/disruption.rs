@@ -33,7 +33,7 @@ fn only_gaps_and_errors_of_the_rollout_count() {
         fake.settle();
         for _ in 0..2 {
             producers(&mut fake, 2).fatal_errors += 1; // the second one comes too late
-            fake.pass_seconds(3);
+            fake.pass_seconds(10);
             fake.settle();
         }
         let status = fake.observed.cluster.status.unwrap();
