@@ -27,13 +27,13 @@ pub(super) async fn read(
     let ticket = observed.metadata().map(|(_, metadata)| metadata.ticket.clone()).unwrap_or_default();
     let (previous, mut routes) = (context.replace_routes(&valid.names, Routes::new()), Routes::new());
     for (pool, id) in valid.brokers().filter(|(_, id)| ticket.contains(*id)) {
-        if let Some(pod) = observed.pods.get_mut(&id).filter(|pod| pod.ready && pod.uid != ticket.0[&id]) {
-            if is_reached(context, valid, &valid.names.broker(&pool.name, id), port::BROKERS).await? {
-                let now = context.now();
-                let since = previous.get(&pod.uid).copied().unwrap_or(now);
-                pod.route_age_millis = Some(now.since(since).as_millis() as u64);
-                routes.insert(pod.uid.clone(), since);
-            }
+        if let Some(pod) = observed.pods.get_mut(&id).filter(|pod| pod.ready && pod.uid != ticket.0[&id])
+            && is_reached(context, valid, &valid.names.broker(&pool.name, id), port::BROKERS).await?
+        {
+            let now = context.now();
+            let since = previous.get(&pod.uid).copied().unwrap_or(now);
+            pod.route_age_millis = Some(now.since(since).as_millis() as u64);
+            routes.insert(pod.uid.clone(), since);
         }
     }
     context.replace_routes(&valid.names, routes);
