@@ -54,7 +54,8 @@ impl Display for Operation {
             Action::Send { partition, value, outcome } => {
                 write!(f, "send {value} to partition {partition}: ")?;
                 match outcome {
-                    Outcome::Ok { offset } => write!(f, "acknowledged at offset {offset}"),
+                    Outcome::Ok { offset: Some(offset) } => write!(f, "acknowledged at offset {offset}"),
+                    Outcome::Ok { offset: None } => f.write_str("acknowledged"),
                     Outcome::Fail => f.write_str("failed"),
                     Outcome::Unknown => f.write_str("unknown"),
                 }

@@ -17,7 +17,7 @@ pub fn check(history: &[Operation]) -> Vec<Anomaly<'_>> {
     unexpected_records(&index, &mut found);
     let lost = lost_writes(&index, &mut found);
     unseen_records(history, &index, &lost, &mut found);
-    find_sends_out_of_order(history, &mut found);
+    find_sends_out_of_order(&index, &mut found);
     poll_anomalies(history, &index, &mut found);
     found.sort_by_key(|anomaly| anomaly.kind);
     found
@@ -66,10 +66,12 @@ fn unexpected_records<'h>(index: &RecordIndex<'h>, found: &mut Vec<Anomaly<'h>>)
 /// Finds acknowledged records that no client read although a later record was read. Returns them.
 fn lost_writes<'h>(index: &RecordIndex<'h>, found: &mut Vec<Anomaly<'h>>) -> BTreeSet<u64> {
     let mut lost = BTreeSet::new();
-    for (place, value, sender) in index.acknowledged().filter(|(_, value, _)| !index.is_read(*value)) {
+    for (value, sender) in index.acknowledged().filter(|(value, _)| !index.is_read(*value)) {
+        // `unseen_records` reports the records that are skipped here.
+        let Some((place, _)) = sender.acknowledged() else { continue };
         let Some((behind, reader)) = index.last_read(place.partition).filter(|(last, _)| *last >= place)
         else {
-            continue; // `unseen_records` reports it
+            continue;
         };
         lost.insert(value);
         let what = format!("{value} was acknowledged at {place} and not read, but {behind} was read");
@@ -90,11 +92,11 @@ fn unseen_records<'h>(
         seen.entry(operation.consumer()).or_default().extend(operation.read().map(|(_, value)| value));
     }
     for (consumer, seen) in seen {
-        for (place, value, sender) in index.acknowledged() {
+        for (value, sender) in index.acknowledged() {
             if seen.contains(&value) || lost.contains(&value) {
                 continue;
             }
-            let what = format!("{value} was acknowledged at {place}, but {consumer} did not read it");
+            let what = format!("{value} was acknowledged, but {consumer} did not read it");
             let others = index.read().find(|(read, _)| *read == value).map(|(_, reader)| reader);
             let operations = [sender].into_iter().chain(others).collect();
             found.push(Anomaly { kind: Kind::Unseen, what, operations });
@@ -103,15 +105,15 @@ fn unseen_records<'h>(
 }
 
 /// Finds records of a producer that are not in the order in which it sent them.
-fn find_sends_out_of_order<'h>(history: &'h [Operation], found: &mut Vec<Anomaly<'h>>) {
+fn find_sends_out_of_order<'h>(index: &RecordIndex<'h>, found: &mut Vec<Anomaly<'h>>) {
     let mut sent: BTreeMap<(&str, i32), Vec<(Place, &Operation)>> = BTreeMap::new();
-    for operation in history {
-        if let Some((place, _)) = operation.acknowledged() {
+    for (value, operation) in index.acknowledged() {
+        if let Some(place) = operation.acknowledged().map(|(place, _)| place).or(index.place_of(value)) {
             sent.entry((&operation.process, place.partition)).or_default().push((place, operation));
         }
     }
     for mut sends in sent.into_values() {
-        sends.sort_by_key(|(_, operation)| operation.begin); // the history has them in the order of their ends
+        sends.sort_by_key(|(_, operation)| operation.begin);
         for pair in sends.windows(2) {
             let [(first, earlier), (second, later)] = pair else { continue };
             if second <= first {

@@ -59,8 +59,8 @@ pub enum Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(tag = "outcome", rename_all = "lowercase")]
 pub enum Outcome {
-    /// The record was acknowledged.
-    Ok { offset: i64 },
+    /// The record was acknowledged. librdkafka has no offset if it infers this from the response for a later batch.
+    Ok { offset: Option<i64> },
     /// The client did not send the record. It must not be in the log.
     Fail,
     /// The client got no definite result. The record may be in the log or not.
@@ -96,10 +96,10 @@ impl Operation {
             .map(|(partition, offset, value)| (Place { partition: *partition, offset: *offset }, *value))
     }
 
-    /// Returns the offset and the value of an acknowledged send.
+    /// Returns the offset and the value of a send that was acknowledged with an offset.
     pub fn acknowledged(&self) -> Option<(Place, u64)> {
         match self.action {
-            Action::Send { partition, value, outcome: Outcome::Ok { offset } } => {
+            Action::Send { partition, value, outcome: Outcome::Ok { offset: Some(offset) } } => {
                 Some((Place { partition, offset }, value))
             }
             _ => None,

@@ -67,12 +67,15 @@ impl<'h> RecordIndex<'h> {
         self.sent.get(&value)
     }
 
-    /// Returns the offset, the value and the send operation of all acknowledged records.
-    pub fn acknowledged(&self) -> impl Iterator<Item = (Place, u64, &'h Operation)> {
-        self.sent.values().filter_map(|sent| {
-            let (place, value) = sent.operation.acknowledged()?;
-            Some((place, value, sent.operation))
-        })
+    /// Returns the value and the send operation of all acknowledged records.
+    pub fn acknowledged(&self) -> impl Iterator<Item = (u64, &'h Operation)> {
+        let sends = self.sent.iter().filter(|(_, sent)| matches!(sent.outcome, Outcome::Ok { .. }));
+        sends.map(|(value, sent)| (*value, sent.operation))
+    }
+
+    /// Returns the first offset at which a record was acknowledged or read.
+    pub fn place_of(&self, value: u64) -> Option<Place> {
+        self.by_value.get(&value)?.keys().next().copied()
     }
 
     /// Returns all records that were read, with the first operation that read them.

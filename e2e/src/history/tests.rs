@@ -18,7 +18,7 @@ impl HistoryBuilder {
     }
 
     fn ok(self, process: &str, value: u64, offset: i64) -> HistoryBuilder {
-        self.send(process, value, Outcome::Ok { offset })
+        self.send(process, value, Outcome::Ok { offset: Some(offset) })
     }
 
     fn assign(self, process: &str, next: Option<i64>) -> HistoryBuilder {
@@ -79,6 +79,19 @@ fn lost_write() {
     taken
         .poll("reader", &[(0, 10), (1, 20), (2, 12)])
         .expect(&[(Kind::LostWrite, 2), (Kind::OffsetDivergence, 2)]);
+}
+
+#[test]
+fn an_acknowledgement_without_an_offset_counts() {
+    let line = r#"{"process":"produce/1","begin":1,"end":2,"kind":"send","partition":0,"value":11,"outcome":"ok","offset":null}"#;
+    let send = parse(&format!("{line}\n")).unwrap().remove(0).action;
+    let history = |last| {
+        let sent = HistoryBuilder::default().ok("produce/1", 10, 0).then("produce/1", send.clone());
+        sent.ok("produce/1", 12, last).assign("reader", Some(0))
+    };
+    history(2).poll("reader", ALL).expect(&[]);
+    history(1).poll("reader", &[(0, 10), (1, 12)]).expect(&[(Kind::Unseen, 1)]);
+    history(1).poll("reader", &[(0, 10), (1, 12), (2, 11)]).expect(&[(Kind::SendOutOfOrder, 2)]);
 }
 
 #[test]

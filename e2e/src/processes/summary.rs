@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Formatter};
 
 use super::schedule::Step;
-use crate::history::{Action, Operation};
+use crate::history::{Action, Operation, Outcome};
 
 pub struct Summary {
     faults: BTreeMap<&'static str, usize>,
@@ -41,11 +41,11 @@ impl Summary {
                     values.insert(value);
                 }
             }
-            if let Some((place, _)) = operation.acknowledged() {
+            if let Action::Send { partition, outcome: Outcome::Ok { .. }, .. } = operation.action {
                 summary.acknowledged += 1;
                 summary.slowest = summary.slowest.max(operation.end - operation.begin);
                 ends.entry(None).or_default().push(operation.end);
-                ends.entry(Some(place.partition)).or_default().push(operation.end);
+                ends.entry(Some(partition)).or_default().push(operation.end);
             }
         }
         for (partition, mut ends) in ends {
