@@ -1,4 +1,4 @@
-//! The example of docs/connect.md, all changes of its Connector, and the removal of the workers.
+//! The example of docs/guides/connect.md, all changes of its Connector, and the removal of the workers.
 
 use anyhow::{Result, ensure};
 use k8s_openapi::api::core::v1::Pod;

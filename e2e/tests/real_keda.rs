@@ -82,7 +82,7 @@ async fn manifests(keda: &Space) -> Result<String> {
 
 /// Returns the ScaledObject of the manual with short periods.
 fn scaled_object(trigger: &str, polling_seconds: u32) -> Result<String> {
-    let manual = documents::file("docs/autoscaling.md")?;
+    let manual = documents::file("docs/guides/autoscaling.md")?;
     let yaml = manual.split("```").find_map(|block| block.strip_prefix("yaml")).context("no example")?;
     let mut object = documents::parse(yaml)?.remove(0);
     let spec = &mut object.data["spec"];

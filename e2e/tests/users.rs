@@ -1,4 +1,4 @@
-//! The example of docs/users.md: a pod uses the Secrets of Users, and each User has only its own permissions.
+//! The example of docs/guides/users.md: a pod uses the Secrets of Users, and each User has only its own permissions.
 
 use std::time::{Duration, Instant};
 

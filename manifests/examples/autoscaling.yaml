@@ -1,4 +1,4 @@
-# Consumers that scale from 1 to 4 and back, for the Cluster in secure.yaml. docs/autoscaling.md explains it.
+# Consumers that scale from 1 to 4 and back, for the Cluster in secure.yaml. docs/guides/autoscaling.md explains it.
 apiVersion: klamm.dev/v1alpha1
 kind: Topic
 metadata: {name: jobs}

@@ -1,4 +1,4 @@
-# A Cluster whose clients log in over TLS and need permissions. docs/users.md explains it.
+# A Cluster whose clients log in over TLS and need permissions. docs/guides/users.md explains it.
 apiVersion: klamm.dev/v1alpha1
 kind: Cluster
 metadata: {name: orders}

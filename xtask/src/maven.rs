@@ -1,6 +1,6 @@
 //! Single files from a Maven repository, by their checksums.
 
-#[path = "../../operator/cli/src/commands/connect/maven.rs"]
+#[path = "../../cli/src/commands/connect/maven.rs"]
 mod download;
 
 use std::fs;

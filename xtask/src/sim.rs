@@ -1,4 +1,4 @@
-//! `cargo xtask sim`: runs many seeds of the simulation, or one seed with its trace (docs/simulation.md).
+//! `cargo xtask sim`: runs many seeds of the simulation, or one seed with its trace (docs/internals/simulation.md).
 
 use crate::shell;
 

@@ -1,4 +1,4 @@
-//! Prints the metrics as rows of a Markdown table. `cargo xtask gen metrics` writes them to `docs/metrics.md`.
+//! Prints the metrics as rows of a Markdown table. `cargo xtask gen metrics` writes them to `docs/reference/metrics.md`.
 
 use klamm_server::{api::SERVED, metrics::Metrics};
 

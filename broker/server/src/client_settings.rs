@@ -57,7 +57,7 @@ mod tests {
 
     #[tokio::test]
     async fn files_of_kafkas_clients_are_read() {
-        let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../core/certificates/tests/stores");
+        let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../../common/certificates/tests/stores");
         let scram = "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"ann\" password=\"a b\";";
         check("", Ok((false, None)));
         check("\u{feff}security.protocol=PLAINTEXT\r\nbatch.size=1\r\n", Ok((false, None)));

@@ -248,7 +248,7 @@ async fn repeated_settings_and_those_of_other_brokers_are_refused() {
     broker.stop().await;
 }
 
-/// Kafka differs: docs/beside-kafka.md.
+/// Kafka differs: docs/reference/beside-kafka.md.
 #[tokio::test(flavor = "multi_thread")]
 async fn both_batches_of_a_repeated_partition_are_appended() {
     let broker = Broker::start("produce-twice", &[]).await;

@@ -1,11 +1,7 @@
 //! The table of settings matches the code: a setting is read if and only if the table says that it has an effect.
 
 use klamm_metadata::config::{Support, TOPIC, broker_definitions};
-use std::{
-    collections::BTreeSet,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, fs, path::Path};
 
 /// Prefixes and suffixes of setting names that the code composes.
 const BUILT: &[(&str, &str)] = &[("controller.quorum.", ".ms"), ("controller.quorum.", ".timeout.ms")];
@@ -13,7 +9,8 @@ const BUILT: &[(&str, &str)] = &[("controller.quorum.", ".ms"), ("controller.quo
 /// The source text of the broker, without tests and without the table of settings.
 fn source() -> String {
     let mut text = String::new();
-    let mut folders = vec![PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..")];
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let mut folders = vec![root.join("broker"), root.join("common")];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).expect("the folder exists") {
             let path = entry.expect("the folder is readable").path();

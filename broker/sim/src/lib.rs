@@ -5,7 +5,7 @@
 //! results. The programs are the real code: they see only a [`klamm_world::World`]. Two runs of a seed call the same
 //! functions of these interfaces in the same order, and `run` checks that.
 //!
-//! This crate must not use the clock, the files or the sockets of the operating system. Usage: docs/simulation.md.
+//! This crate must not use the clock, the files or the sockets of the operating system. Usage: docs/internals/simulation.md.
 
 #[cfg(feature = "broker")]
 pub mod broker;

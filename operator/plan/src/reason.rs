@@ -98,8 +98,10 @@ mod tests {
 
     #[test]
     fn the_manual_explains_every_reason() {
-        let page =
-            concat!(include_str!("../../../docs/operate.md"), include_str!("../../../docs/connect.md"));
+        let page = concat!(
+            include_str!("../../../docs/guides/operate.md"),
+            include_str!("../../../docs/guides/connect.md")
+        );
         for reason in Reason::ALL {
             assert!(page.contains(&format!("| `{reason}` |")), "the manual lacks the reason {reason}");
         }

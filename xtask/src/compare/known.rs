@@ -1,4 +1,4 @@
-//! Differences that are intended or known, each with its reason. docs/beside-kafka.md describes those that users notice.
+//! Differences that are intended or known, each with its reason. docs/reference/beside-kafka.md describes those that users notice.
 
 use super::difference::Difference;
 use super::request::Request;

@@ -1,4 +1,4 @@
-//! `docs/custom-resources.md`: the fields of the custom resources, from their definitions in `crds/`.
+//! `docs/reference/custom-resources.md`: the fields of the custom resources, from their definitions in `crds/`.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ pub fn generate() -> Result<Generated> {
         let crd = yaml::read(&yaml).with_context(|| file.display().to_string())?;
         page += &section(&crd).with_context(|| file.display().to_string())?;
     }
-    Ok(Generated { files: vec![(PathBuf::from("docs/custom-resources.md"), page)], folder: None })
+    Ok(Generated { files: vec![(PathBuf::from("docs/reference/custom-resources.md"), page)], folder: None })
 }
 
 fn section(crd: &Value) -> Result<String> {
@@ -73,7 +73,7 @@ fn type_of(name: &str, field: &Value) -> String {
         "resources" => Some(
             "[ResourceRequirements](https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/)",
         ),
-        "conditions" => Some("list of [conditions](operate.md#conditions)"),
+        "conditions" => Some("list of [conditions](../guides/operate.md#conditions)"),
         _ => None,
     };
     if let Some(known) = kubernetes {

@@ -1,4 +1,4 @@
-//! `docs/metrics.md`, from the broker's definitions of its metrics.
+//! `docs/reference/metrics.md`, from the broker's definitions of its metrics.
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ const HEAD: &str = "<!-- Generated from broker/server/src/metrics by `cargo xtas
 
 - Counters start at 0 with each process.
 - The last column names the closest metric of Apache Kafka.
-- [autoscaling.md](autoscaling.md#lag) defines the lag of consumer groups.
+- [autoscaling.md](../guides/autoscaling.md#lag) defines the lag of consumer groups.
 
 | Name | Type | Labels | Meaning | Apache Kafka |
 |---|---|---|---|---|
@@ -22,5 +22,8 @@ const HEAD: &str = "<!-- Generated from broker/server/src/metrics by `cargo xtas
 
 pub fn generate() -> Result<Generated> {
     let rows = shell::run_example("metrics")?;
-    Ok(Generated { files: vec![(PathBuf::from("docs/metrics.md"), format!("{HEAD}{rows}"))], folder: None })
+    Ok(Generated {
+        files: vec![(PathBuf::from("docs/reference/metrics.md"), format!("{HEAD}{rows}"))],
+        folder: None,
+    })
 }

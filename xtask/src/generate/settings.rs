@@ -1,4 +1,4 @@
-//! `docs/settings.md`: the settings of topics and brokers, from their definitions in klamm-metadata.
+//! `docs/reference/settings.md`: the settings of topics and brokers, from their definitions in klamm-metadata.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use crate::shell;
 const HEAD: &str = "<!-- Generated from broker/core/metadata/src/config by `cargo xtask gen settings`. -->
 # Settings
 
-[configure.md](configure.md) describes the configuration file and the order in which values apply. Names and types are Kafka's, and so are most defaults. Settings that begin with `klamm.`
+[configure.md](../guides/configure.md) describes the configuration file and the order in which values apply. Names and types are Kafka's, and so are most defaults. Settings that begin with `klamm.`
 exist only in Klamm.
 
 The column *Klamm* shows the effect of a setting:
@@ -23,5 +23,5 @@ The column *Klamm* shows the effect of a setting:
 
 pub fn generate() -> Result<Generated> {
     let page = format!("{HEAD}{}", shell::run_example("settings")?);
-    Ok(Generated { files: vec![(PathBuf::from("docs/settings.md"), page)], folder: None })
+    Ok(Generated { files: vec![(PathBuf::from("docs/reference/settings.md"), page)], folder: None })
 }

@@ -1,4 +1,4 @@
-//! The programs for users are built without the simulation (docs/simulation.md).
+//! The programs for users are built without the simulation (docs/internals/simulation.md).
 
 use anyhow::{Result, ensure};
 

@@ -1,4 +1,4 @@
-//! Prints the settings of topics and brokers as Markdown tables for `docs/settings.md`.
+//! Prints the settings of topics and brokers as Markdown tables for `docs/reference/settings.md`.
 
 use klamm_metadata::config::{ConfigDef, Kind, Scope, Support, TOPIC, broker_definitions};
 

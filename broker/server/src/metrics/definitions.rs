@@ -1,4 +1,4 @@
-//! The definition of a metric, which serves both the registry and `docs/metrics.md`.
+//! The definition of a metric, which serves both the registry and `docs/reference/metrics.md`.
 
 use prometheus_client::{
     encoding::text::encode,

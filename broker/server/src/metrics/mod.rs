@@ -299,7 +299,7 @@ impl Metrics {
         self.failed_logins.inc();
     }
 
-    /// The definitions of all metrics, for `docs/metrics.md`.
+    /// The definitions of all metrics, for `docs/reference/metrics.md`.
     #[must_use]
     pub fn definitions(&self) -> &[Definition] {
         self.registry.definitions()

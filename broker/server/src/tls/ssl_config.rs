@@ -142,7 +142,7 @@ mod tests {
     use klamm_world::real;
 
     /// The stores that the tests of `klamm-certificates` read, too.
-    const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../core/certificates/tests/stores");
+    const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../common/certificates/tests/stores");
 
     /// Creates both configurations with these settings. `@` stands for the folder of the stores.
     fn check(settings: &[(&str, &str)], expected: &str) {

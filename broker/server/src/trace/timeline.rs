@@ -13,7 +13,7 @@ use std::{
 /// The default of `delivery.timeout.ms`. An older timestamp is the time of some event, and not that of the send.
 const CLIENT_MAX: Duration = Duration::from_secs(120);
 
-/// The stages of a batch, in order. `docs/telemetry.md` defines them.
+/// The stages of a batch, in order. `docs/guides/telemetry.md` defines them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     Client,

@@ -197,9 +197,11 @@ fn key_stores() {
         ("openssl.p12", Some("store-password"), 50),
         ("openssl-legacy.p12", Some("store-password"), 50),
     ] {
-        let valid =
-            std::fs::read(format!("{}/../core/certificates/tests/stores/{name}", env!("CARGO_MANIFEST_DIR")))
-                .unwrap();
+        let valid = std::fs::read(format!(
+            "{}/../../common/certificates/tests/stores/{name}",
+            env!("CARGO_MANIFEST_DIR")
+        ))
+        .unwrap();
         let kind = if name.ends_with(".pem") { StoreType::Pem } else { StoreType::Java };
         for _ in cases(count) {
             let store = mutator.mutate(&valid);

@@ -1,4 +1,4 @@
-//! Follows the manual: writes the configuration of `docs/configure.md`, runs the commands below it, and compares their output.
+//! Follows the manual: writes the configuration of `docs/guides/configure.md`, runs the commands below it, and compares their output.
 
 use super::run_in_shell;
 use crate::clients::Run;
@@ -12,7 +12,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-const PAGE: &str = "docs/configure.md";
+const PAGE: &str = "docs/guides/configure.md";
 
 /// Limit for the start and the stop of the broker.
 const TIMEOUT: Duration = Duration::from_secs(60);

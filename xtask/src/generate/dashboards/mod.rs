@@ -34,7 +34,7 @@ struct Metric {
 }
 
 impl Metric {
-    /// Parses a row in the form of `docs/metrics.md`.
+    /// Parses a row in the form of `docs/reference/metrics.md`.
     fn parse(program: Program, row: &str) -> Option<Self> {
         let row = row.replace('`', "");
         let cells: Vec<_> = row.split('|').map(str::trim).collect();

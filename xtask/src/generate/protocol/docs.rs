@@ -1,11 +1,11 @@
-//! docs/protocol.md: the messages of the schema.
+//! docs/reference/protocol.md: the messages of the schema.
 
 use super::names;
 use klamm_schema::{Kind, Message};
 
 pub fn page(messages: &[Message]) -> String {
     let mut page = String::from(
-        "<!-- Generated from broker/core/protocol/schema by `cargo xtask gen protocol`. -->\n\
+        "<!-- Generated from common/protocol/schema by `cargo xtask gen protocol`. -->\n\
         # Protocol\n\n\
         Kafka's messages that Klamm can encode and decode, with their versions. A broker may serve fewer: its answer to ApiVersions lists\n\
         them (`kafka-broker-api-versions --bootstrap-server localhost:9092`). *Flexible from* is the first version with tagged fields (KIP-482).\n\n\

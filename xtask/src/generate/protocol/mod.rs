@@ -1,4 +1,4 @@
-//! Kafka's messages: from broker/core/protocol/schema to Rust (broker/core/protocol/src/generated) and docs/protocol.md.
+//! Kafka's messages: from common/protocol/schema to Rust (common/protocol/src/generated) and docs/reference/protocol.md.
 //!
 //! klamm-schema reads the schema. `fields`, `structure` and `message` generate Rust for one message, `api` the lists of all messages,
 //! `docs` the page. `definitions` and `bytes` compare the schema with Kafka's own definitions and classes.
@@ -23,8 +23,8 @@ use super::{File, Generated};
 use crate::shell;
 use klamm_schema::Message;
 
-const SCHEMA: &str = "broker/core/protocol/schema";
-const GENERATED: &str = "broker/core/protocol/src/generated";
+const SCHEMA: &str = "common/protocol/schema";
+const GENERATED: &str = "common/protocol/src/generated";
 
 pub fn generate() -> Result<Generated> {
     let messages = read_schema()?;
@@ -38,7 +38,7 @@ pub fn generate() -> Result<Generated> {
         Ok((folder.join(format!("{name}.rs")), rustfmt(&text).with_context(|| name.clone())?))
     };
     let mut files = rust.into_iter().map(formatted).collect::<Result<Vec<_>>>()?;
-    files.push(("docs/protocol.md".into(), docs::page(&messages)));
+    files.push(("docs/reference/protocol.md".into(), docs::page(&messages)));
     Ok(Generated { files, folder: Some(folder.to_owned()) })
 }
 

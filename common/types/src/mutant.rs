@@ -1,0 +1,162 @@
+//! Seeded bugs. They prove that the simulation and the tests of the pure crates find bugs of their kind. Only builds with debug
+//! assertions contain them, and only threads that enable one are affected.
+
+use std::cell::Cell;
+
+/// Defines the mutants, and the list of all of them.
+macro_rules! mutants {
+    ($($(#[$doc:meta])* $name:ident,)*) => {
+        /// A seeded bug, named for the fault that it causes.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Mutant {
+            $($(#[$doc])* $name,)*
+        }
+
+        impl Mutant {
+            /// All mutants.
+            pub const ALL: &[Mutant] = &[$(Mutant::$name,)*];
+        }
+    };
+}
+
+mutants! {
+    /// The leader acknowledges a batch before it has appended it.
+    AcknowledgeBeforeAppend,
+    /// Recovery skips the producer state, so that a retried batch is appended twice.
+    ForgetProducerState,
+    /// Recovery keeps a batch of which only a part was written.
+    KeepTornTail,
+    /// Recovery accepts batches whose checksum is wrong.
+    SkipCrcInRecovery,
+    /// The recovery point moves before the log was synced.
+    RecoveryPointBeforeSync,
+    /// With `klamm.durability=fsync`, records count as replicated before they are synced.
+    CountUnsyncedRecords,
+    /// A log counts as synced as soon as it is opened.
+    AssumeOpenedLogIsSynced,
+    /// A follower truncates to its high watermark in place of the end of the common epoch (KIP-101).
+    TruncateToHighWatermark,
+    /// High watermarks are not read back after a restart, and followers truncate to them (KAFKA-1647).
+    ForgetHighWatermarks,
+    /// The leader does not compare epochs with a follower that fetches (KIP-279, KIP-320).
+    SkipDivergenceCheck,
+    /// The controller takes every shutdown for a clean one, and elects a replica that lost records with its power (KIP-966).
+    AssumeCleanShutdown,
+    /// Replicas enter the ELR although the ISR was still large enough when they left it (KIP-966).
+    AddAllLeaversToElr,
+    /// The high watermark advances with fewer in-sync replicas than `min.insync.replicas` (KIP-966).
+    AdvanceHighWatermarkBelowMinIsr,
+    /// A broker that comes back with an empty volume stays in the ISR and the ELR.
+    ElectEmptyReplica,
+    /// The group coordinator answers before it has loaded its partition.
+    ServeGroupsWhileLoading,
+    /// The leader acknowledges records that only it has.
+    AcknowledgeBeforeReplication,
+    /// A voter grants its vote to a candidate whose log is behind its own.
+    VoteForShorterLog,
+    /// A leader commits records of earlier epochs by counting replicas (Raft, figure 8).
+    CommitOlderEpochByCount,
+    /// A restarted broker leads partitions that were assigned to its previous broker epoch.
+    LeadWithOldBrokerEpoch,
+    /// An observer that looks for the leader retries the first bootstrap address only, which may be its own.
+    RetryFirstAddressOnly,
+    /// A follower serves consumers records that are not committed (KIP-392).
+    ServeUncommittedFromFollower,
+    /// A controller without followers goes on answering heartbeats.
+    AnswerHeartbeatsWhenDeposed,
+    /// Metadata records are written in versions beyond the finalized feature levels.
+    IgnoreFinalizedLevels,
+    /// A follower truncates to the offset in the leader's answer, and keeps an epoch that the leader does not have (KIP-279).
+    TruncateToLeaderEpochEnd,
+    /// The marker of a clean shutdown survives the start, and the recovery point is ignored (KAFKA-10471).
+    KeepCleanShutdownMarker,
+    /// A broker reports a clean shutdown although its last flush has not ended.
+    StopDuringFlush,
+    /// A follower keeps records that its leader has deleted.
+    IgnoreLeaderLogStart,
+    /// A follower cannot begin its log at an offset within a batch.
+    RefuseStartWithinBatch,
+    /// A partition that has a log in two directories opens the older one.
+    OpenOlderOfTwoLogs,
+    /// A jump of the wall clock expires producer ids.
+    ExpireProducersByWallClock,
+    /// The controller unfences a broker that has not yet read that it was fenced.
+    UnfenceUnawareBroker,
+    /// A coordinator that may have been replaced answers from its old log.
+    ServeGroupsWhenDeposed,
+    /// A coordinator answers while it hands its partition over.
+    ServeGroupsDuringHandOver,
+    /// Control records alone do not advance the committed metadata offset, so that a fenced broker stays fenced.
+    IgnoreControlOnlyProgress,
+    /// A follower keeps records below the leader's log start that a former leader had truncated.
+    KeepIncomparableLog,
+    /// The ISR accepts a replica of a previous broker epoch (KIP-841, KIP-903).
+    IgnoreBrokerEpoch,
+    /// A follower joins the ISR before its log reaches the start of the leader's epoch.
+    JoinIsrBeforeEpochStart,
+    /// The high watermark ignores replicas that are being added to the ISR.
+    HighWatermarkOverCommittedIsr,
+    /// A follower that resets its log keeps the synced end of the old one.
+    KeepSyncedEndOnReset,
+    /// A replica joins the ISR while its log still has records that were deleted.
+    JoinIsrWithDeletedRecords,
+    /// A voter forgets its vote and votes twice in an epoch.
+    ForgetVote,
+    /// The leader accepts a change of voters while another is not committed (KIP-853).
+    ConcurrentVoterChanges,
+    /// The recovery point stays beyond the end of a truncated log.
+    KeepRecoveryPointOnTruncate,
+    /// Recovery keeps producer state of records that the log no longer has.
+    KeepTruncatedProducers,
+    /// The group coordinator serves offsets that it has loaded but that are not yet committed.
+    ServeUncommittedGroups,
+    /// Compaction covers records above the high watermark, which may be truncated later.
+    CompactUncommitted,
+    /// Compaction removes records although a power loss may still remove those that replace them.
+    CompactUnflushed,
+    /// Compaction removes batches without records, and with them leader epochs and sequence numbers.
+    RemoveEmptyBatches,
+    /// Compaction ignores `delete.retention.ms`, so that lagging replicas miss tombstones.
+    RemoveTombstonesAtOnce,
+    /// The controller grants a restart ticket although partitions or the quorum need the broker.
+    GrantUnsafeTicket,
+    /// A node that was made the only voter does not write this to its metadata log.
+    ForceQuorumInMemory,
+    /// A leader appends the second batch of a new producer although it has not got the first one (KAFKA-15591).
+    AcceptAnyFirstSequence,
+    /// A leader returns OUT_OF_ORDER_SEQUENCE_NUMBER for a batch that has only overtaken another one.
+    FailOvertakingBatch,
+    /// A restarting broker exits as soon as its connections are closed, so that its pod vanishes while clients reconnect.
+    ExitWithConnections,
+    /// A broker that has just handed a partition over names itself as the leader (KIP-951).
+    NameFormerLeader,
+}
+
+thread_local! {
+    static ENABLED: Cell<Option<Mutant>> = const { Cell::new(None) };
+}
+
+impl Mutant {
+    /// Returns true if this thread runs with the mutant.
+    #[inline]
+    #[must_use]
+    pub fn active(self) -> bool {
+        cfg!(debug_assertions) && ENABLED.get() == Some(self)
+    }
+
+    /// Enables a mutant on this thread, or none.
+    pub fn enable(mutant: Option<Mutant>) {
+        ENABLED.set(mutant);
+    }
+}
+
+impl std::str::FromStr for Mutant {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Mutant, String> {
+        let found = Mutant::ALL.iter().find(|mutant| format!("{mutant:?}").eq_ignore_ascii_case(name));
+        found
+            .copied()
+            .ok_or_else(|| format!("there is no mutant {name}; `Mutant` in common/types lists them"))
+    }
+}
