@@ -28,7 +28,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("klamm-world", &["klamm-types"]),
     ("klamm-storage", ADAPTER),
     ("klamm-net", &["klamm-types", "klamm-security", "klamm-world"]),
-    ("klamm-otlp", &["klamm-world", "klamm-net"]),
+    ("klamm-otlp", &["klamm-types", "klamm-world", "klamm-net"]),
     ("klamm-control", &["klamm-types"]),
     (
         "klamm-client",
