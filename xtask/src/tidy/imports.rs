@@ -1,144 +1,51 @@
 //! Allowed imports between the crates of the workspace (docs/architecture.md), read from `cargo metadata`.
+//! The rules name folders, so a new crate needs no entry.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use anyhow::{Context, Result};
 use serde_json::Value;
 
 use crate::shell;
 
-/// The crates of the workspace that each of them may import. Every crate must be listed.
-const MAY_IMPORT: &[(&str, &[&str])] = &[
-    ("klamm-types", &[]),
-    ("klamm-certificates", &[]),
-    ("klamm-records", &["klamm-types"]),
-    ("klamm-protocol", FORMATS),
-    // Only the generator and tests use the schema's language.
-    ("klamm-schema", &[]),
-    // The state machines never import each other.
-    ("klamm-log", MACHINE),
-    ("klamm-quorum", MACHINE),
-    ("klamm-replication", MACHINE),
-    ("klamm-group", MACHINE),
-    (
-        "klamm-metadata",
-        &["klamm-types", "klamm-records", "klamm-protocol", "klamm-security", "klamm-balance"],
-    ),
-    ("klamm-security", &["klamm-types"]),
-    ("klamm-world", &["klamm-types"]),
-    ("klamm-storage", ADAPTER),
-    ("klamm-net", &["klamm-types", "klamm-security", "klamm-world"]),
-    ("klamm-otlp", &["klamm-types", "klamm-world", "klamm-net"]),
-    ("klamm-control", &["klamm-types"]),
-    (
-        "klamm-client",
-        &["klamm-types", "klamm-records", "klamm-protocol", "klamm-security", "klamm-world", "klamm-net"],
-    ),
-    ("klamm-server", BELOW_SERVER),
-    ("klamm-sim", ANY_OF_THE_BROKER),
-    ("klamm-balance", &["klamm-types"]),
-    // The operator never imports storage, net or server.
-    ("klamm-operator-api", &[]),
-    // The plan checks a Cluster's settings with the brokers' own definitions.
-    (
-        "klamm-plan",
-        &["klamm-operator-api", "klamm-types", "klamm-metadata", "klamm-security", "klamm-balance"],
-    ),
-    ("klamm-controller", OPERATOR),
-    ("klamm", CLI),
-    // The end-to-end tests know the wire and the resources.
-    ("klamm-e2e", &["klamm-operator-api", "klamm-types", "klamm-records", "klamm-protocol", "klamm-client"]),
-    (
-        "xtask",
-        &[
-            "klamm-operator-api",
-            "klamm-schema",
-            "klamm-protocol",
-            "klamm-types",
-            "klamm-plan",
-            "klamm-controller",
-            "klamm-world",
-        ],
-    ),
+/// For the crates of a folder, the folders whose crates they may import. Other folders may import anything.
+const LAYERS: &[(&str, &[&str])] = &[
+    ("common/", &["common/"]),
+    ("broker/", &["common/", "broker/"]),
+    ("operator/", &["common/", "operator/", "broker/core/", "broker/control/"]),
 ];
 
-const FORMATS: &[&str] = &["klamm-types", "klamm-records"];
-const MACHINE: &[&str] = &["klamm-types", "klamm-records", "klamm-protocol"];
-const ADAPTER: &[&str] = &["klamm-types", "klamm-records", "klamm-protocol", "klamm-log", "klamm-world"];
-const OPERATOR: &[&str] = &[
-    "klamm-operator-api",
-    "klamm-plan",
-    "klamm-types",
-    "klamm-records",
-    "klamm-protocol",
-    "klamm-world",
-    "klamm-client",
-    "klamm-control",
-];
-const CLI: &[&str] = &[
-    "klamm-operator-api",
-    "klamm-plan",
-    "klamm-types",
-    "klamm-records",
-    "klamm-protocol",
-    "klamm-world",
-    "klamm-client",
-    "klamm-security",
-    // The package has the program klamm-broker too.
-    "klamm-server",
-];
-const BELOW_SERVER: &[&str] = &[
-    "klamm-types",
-    "klamm-certificates",
-    "klamm-records",
-    "klamm-protocol",
-    "klamm-log",
-    "klamm-quorum",
-    "klamm-replication",
-    "klamm-group",
-    "klamm-metadata",
-    "klamm-security",
-    "klamm-world",
-    "klamm-storage",
-    "klamm-net",
-    "klamm-otlp",
-    "klamm-control",
-    "klamm-client",
-];
-const ANY_OF_THE_BROKER: &[&str] = &[
-    "klamm-types",
-    "klamm-certificates",
-    "klamm-records",
-    "klamm-protocol",
-    "klamm-log",
-    "klamm-quorum",
-    "klamm-replication",
-    "klamm-group",
-    "klamm-metadata",
-    "klamm-security",
-    "klamm-world",
-    "klamm-storage",
-    "klamm-net",
-    "klamm-control",
-    "klamm-client",
-    "klamm-server",
-];
+/// Folders of pure crates. A crate in common/ is pure if it has the clippy.toml that forbids clocks and I/O.
+const PURE: &[&str] = &["broker/core/", "operator/plan/", "operator/api/"];
 
-/// Folders of the pure crates.
-const PURE: &[&str] = &["broker/core/", "operator/plan/"];
+/// The state machines, which never import each other.
+const MACHINES: &[&str] =
+    &["broker/core/log/", "broker/core/quorum/", "broker/core/replication/", "broker/core/group/"];
 
 /// Crates with a clock, I/O or threads: no pure crate may import them.
 const IMPURE: &[&str] =
     &["tokio", "rustix", "socket2", "rand", "getrandom", "tracing", "tonic", "rustls", "futures"];
 
-/// Crates that no crate of the broker may import.
-const KUBERNETES: &[&str] = &["kube", "k8s-openapi", "klamm-operator-api", "klamm-plan", "klamm-controller"];
+/// Folders that know nothing of Kubernetes.
+const WITHOUT_KUBERNETES: &[&str] = &["broker/", "common/"];
 
 struct Package {
     name: String,
+    /// Relative to the root, with a slash at the end.
     folder: String,
+    has_own_lints: bool,
     /// Normal and build dependencies; tests may import anything.
     imports: BTreeSet<String>,
+}
+
+impl Package {
+    fn is_in(&self, folders: &[&str]) -> bool {
+        folders.iter().any(|folder| self.folder.starts_with(folder))
+    }
+
+    fn is_pure(&self) -> bool {
+        self.is_in(PURE) || (self.is_in(&["common/"]) && self.has_own_lints)
+    }
 }
 
 pub fn check() -> Result<Vec<String>> {
@@ -146,30 +53,42 @@ pub fn check() -> Result<Vec<String>> {
 }
 
 fn complaints(packages: &[Package]) -> Vec<String> {
-    let ours: BTreeSet<_> = packages.iter().map(|p| p.name.as_str()).collect();
-    let allowed: BTreeMap<_, _> = MAY_IMPORT.iter().copied().collect();
     let mut complaints = Vec::new();
     for package in packages {
-        let name = &package.name;
-        let Some(may) = allowed.get(name.as_str()) else {
-            complaints
-                .push(format!("{name} has no rule: add its allowed imports to xtask/src/tidy/imports.rs"));
-            continue;
-        };
         for import in &package.imports {
-            let import = import.as_str();
-            if ours.contains(import) && !may.contains(&import) {
-                complaints.push(format!("{name} must not import {import}"));
-            }
-            if PURE.iter().any(|folder| package.folder.starts_with(folder)) && IMPURE.contains(&import) {
-                complaints.push(format!("{name} is pure and must not import {import}"));
-            }
-            if package.folder.starts_with("broker/") && KUBERNETES.contains(&import) {
-                complaints.push(format!("{name} belongs to the broker and must not import {import}"));
-            }
+            let broken = match packages.iter().find(|ours| ours.name == *import) {
+                Some(ours) => rule_against_ours(package, ours),
+                None => rule_against_foreign(package, import),
+            };
+            complaints
+                .extend(broken.map(|rule| format!("{} must not import {import}: {rule}", package.name)));
         }
     }
     complaints
+}
+
+fn rule_against_ours(package: &Package, import: &Package) -> Option<String> {
+    let layer = LAYERS.iter().find(|(folder, _)| package.is_in(&[folder]));
+    if let Some((folder, allowed)) = layer.filter(|(_, allowed)| !import.is_in(allowed)) {
+        Some(format!("{folder} imports only {}", allowed.join(", ")))
+    } else if package.is_pure() && !import.is_pure() {
+        Some("it is pure".to_owned())
+    } else if package.is_in(MACHINES) && import.is_in(MACHINES) {
+        Some("both are state machines".to_owned())
+    } else {
+        None
+    }
+}
+
+fn rule_against_foreign(package: &Package, import: &str) -> Option<String> {
+    let of_kubernetes = import == "kube" || import.starts_with("kube-") || import.starts_with("k8s-");
+    if package.is_pure() && IMPURE.contains(&import) {
+        Some("it is pure".to_owned())
+    } else if of_kubernetes && package.is_in(WITHOUT_KUBERNETES) {
+        Some("it runs without Kubernetes".to_owned())
+    } else {
+        None
+    }
 }
 
 fn packages() -> Result<Vec<Package>> {
@@ -184,9 +103,11 @@ fn package(value: &Value) -> Result<Package> {
     let root = format!("{}/", shell::root().display());
     let imports =
         value["dependencies"].as_array().context("cargo metadata lists no dependencies of a package")?;
+    let folder = text(&value["manifest_path"])?.trim_start_matches(&root).replace("Cargo.toml", "");
     Ok(Package {
         name: text(&value["name"])?,
-        folder: text(&value["manifest_path"])?.trim_start_matches(&root).to_owned(),
+        has_own_lints: shell::root().join(&folder).join("clippy.toml").exists(),
+        folder,
         imports: imports
             .iter()
             .filter(|d| d["kind"] != "dev")
@@ -199,36 +120,51 @@ fn package(value: &Value) -> Result<Package> {
 mod tests {
     use super::*;
 
-    fn check(name: &str, folder: &str, imports: &[&str], complaint: Option<&str>) {
-        let package = |name: &str, folder: &str, imports: &[&str]| Package {
-            name: name.into(),
+    /// `import` is the folder of one of our crates, or the name of a foreign one.
+    fn check(folder: &str, import: &str, rule: Option<&str>) {
+        let package = |folder: &str, imports: &[&str]| Package {
+            name: folder.into(),
             folder: folder.into(),
-            imports: imports.iter().map(|i| (*i).into()).collect(),
+            has_own_lints: folder == "common/types/",
+            imports: imports.iter().map(|import| (*import).into()).collect(),
         };
-        let mut all = vec![package(name, folder, imports)];
-        all.extend(imports.iter().filter(|i| i.starts_with("klamm-")).map(|i| package(i, "elsewhere/", &[])));
-        let found = complaints(&all);
-        assert_eq!(found.first().map(String::as_str), complaint, "{found:?}");
+        let mut all = vec![package(folder, &[import])];
+        all.extend(import.ends_with('/').then(|| package(import, &[])));
+        let expected = rule.map(|rule| format!("{folder} must not import {import}: {rule}"));
+        assert_eq!(complaints(&all), Vec::from_iter(expected));
     }
 
     #[test]
-    fn imports_follow_the_layers() {
-        check("klamm-log", "broker/core/log/", &["klamm-records", "bytes"], None);
-        check(
-            "klamm-log",
-            "broker/core/log/",
-            &["klamm-quorum"],
-            Some("klamm-log must not import klamm-quorum"),
-        );
-        check(
-            "klamm-log",
-            "broker/core/log/",
-            &["tokio"],
-            Some("klamm-log is pure and must not import tokio"),
-        );
-        let kube = Some("klamm-server belongs to the broker and must not import kube");
-        check("klamm-server", "broker/server/", &["kube"], kube);
-        let storage = Some("klamm-controller must not import klamm-storage");
-        check("klamm-controller", "operator/controller/", &["klamm-storage", "kube"], storage);
+    fn folders_import_only_their_layers() {
+        check("broker/new/", "common/net/", None);
+        check("cli/", "broker/server/", None);
+        check("operator/controller/", "broker/control/", None);
+        check("common/net/", "broker/core/log/", Some("common/ imports only common/"));
+        check("broker/server/", "operator/api/", Some("broker/ imports only common/, broker/"));
+        let operator = "operator/ imports only common/, operator/, broker/core/, broker/control/";
+        check("operator/controller/", "broker/controller/", Some(operator));
+    }
+
+    #[test]
+    fn pure_crates_import_only_pure_ones() {
+        check("broker/core/log/", "common/types/", None);
+        check("broker/core/log/", "bytes", None);
+        check("common/net/", "tokio", None);
+        check("broker/core/log/", "common/net/", Some("it is pure"));
+        check("operator/plan/", "broker/control/", Some("it is pure"));
+        check("common/types/", "tokio", Some("it is pure"));
+    }
+
+    #[test]
+    fn state_machines_do_not_import_each_other() {
+        check("broker/core/group/", "broker/core/coordinator/", None);
+        check("broker/core/log/", "broker/core/quorum/", Some("both are state machines"));
+    }
+
+    #[test]
+    fn the_broker_imports_nothing_of_kubernetes() {
+        check("operator/plan/", "k8s-openapi", None);
+        check("broker/server/", "kube", Some("it runs without Kubernetes"));
+        check("common/net/", "k8s-openapi", Some("it runs without Kubernetes"));
     }
 }
