@@ -5,6 +5,7 @@
 mod chunk;
 mod encoding;
 mod ids;
+mod invariant;
 mod mutant;
 mod security_protocol;
 mod shared_map;
@@ -19,6 +20,7 @@ pub use ids::{
     BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
     TopicIdPartition, TopicPartition,
 };
+pub use invariant::invariant;
 pub use mutant::Mutant;
 pub use security_protocol::SecurityProtocol;
 pub use shared_map::SharedMap;
