@@ -24,7 +24,7 @@ pub(super) async fn read(
         observed.bootstrap_reached =
             is_reached(context, valid, &valid.names.bootstrap(), listener.port).await?;
     }
-    let ticket = observed.metadata().map(|(_, metadata)| metadata.ticket.clone()).unwrap_or_default();
+    let ticket = observed.metadata().map(|active| active.metadata.ticket.clone()).unwrap_or_default();
     let (previous, mut routes) = (context.replace_routes(&valid.names, Routes::new()), Routes::new());
     for (pool, id) in valid.brokers().filter(|(_, id)| ticket.contains(*id)) {
         if let Some(pod) = observed.pods.get_mut(&id).filter(|pod| pod.ready && pod.uid != ticket.0[&id])

@@ -4,7 +4,7 @@
 //! restarts it when an address has changed.
 
 use super::{
-    Observed, Phase, Step, ValidatedCluster, ValidatedListener, ValidatedPool, conflict, port,
+    Observed, Outcome, Step, ValidatedCluster, ValidatedListener, ValidatedPool, Wait, conflict, port,
     problem::age_millis,
 };
 use crate::{Kind, Reason, Refusal, resources};
@@ -171,8 +171,8 @@ pub(super) fn bootstrap_servers(
 }
 
 /// Waits for the addresses of new Services, and deletes the Services that no broker advertises any more.
-pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling: bool) -> Phase {
-    let mut phase = Phase::default();
+pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling: bool) -> Outcome {
+    let mut outcome = Outcome::default();
     let mut unused = observed.external_services.clone();
     let mut overdue = vec![];
     for (listener, broker) in resources::external_services(cluster) {
@@ -184,7 +184,7 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling:
             Some(service) if age_millis(observed, &service.created) >= PENDING_MAX_MILLIS => {
                 overdue.push(name)
             }
-            _ => phase.wait_for(format!("the address of the Service {name}")),
+            _ => outcome.wait_for(Wait::ServiceAddress { service: name }),
         }
     }
     if !overdue.is_empty() {
@@ -193,11 +193,11 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling:
              type nodeport needs no load balancer",
             overdue.join(", ")
         );
-        phase.refusals.push(Refusal::new(Reason::AddressPending, message));
+        outcome.refusals.push(Refusal::new(Reason::AddressPending, message));
     }
     if !is_rolling {
         let unused = unused.into_iter().filter(|(_, service)| !service.terminating);
-        phase.steps.extend(unused.map(|(name, service)| Step::DeleteService { name, uid: service.uid }));
+        outcome.steps.extend(unused.map(|(name, service)| Step::DeleteService { name, uid: service.uid }));
     }
-    phase
+    outcome
 }

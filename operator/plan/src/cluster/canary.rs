@@ -89,11 +89,11 @@ pub(super) fn spec_in_effect(cluster: &Cluster, accepted: Option<&Accepted>) -> 
     }
 }
 
-pub(super) fn refusal(cluster: &ValidatedCluster) -> Option<Refusal> {
+pub(super) fn refusal(state: &CanaryState) -> Option<Refusal> {
     let message = format!(
         "{}. The brokers keep their previous version, settings and pod template. Revert or correct the change, or try it again with a new \
          value of the annotation klamm.dev/restart",
-        cluster.accepted.canary.canary_failure.as_ref()?.message
+        state.canary_failure.as_ref()?.message
     );
     Some(Refusal::new(Reason::CanaryFailed, message))
 }
@@ -102,8 +102,13 @@ pub(super) fn is_needed(before: &ValidatedCluster, after: &ValidatedCluster) -> 
     after.strategy.map_or(before.image != after.image, |strategy| strategy == RolloutStrategy::Canary)
 }
 
-/// Records the baseline of a new change and the failure of its canary. Returns the canary while other brokers have to wait for it.
-pub(super) fn check(cluster: &mut ValidatedCluster, observed: &Observed) -> Option<BrokerId> {
+/// Records in `state` the baseline of a new change and the failure of its canary. Returns the canary while other
+/// brokers have to wait for it.
+pub(super) fn check(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    state: &mut CanaryState,
+) -> Option<BrokerId> {
     let accepted = observed.accepted.as_ref().filter(|_| was_ready(observed))?;
     let baseline = accepted.canary.baseline.clone().unwrap_or_else(|| Baseline {
         spec: accepted.spec.clone(),
@@ -116,7 +121,7 @@ pub(super) fn check(cluster: &mut ValidatedCluster, observed: &Observed) -> Opti
     let spec = &cluster.accepted.spec;
     let restored =
         Some(with_pods_of(spec, &baseline.spec)).filter(|restored| *restored != with_pods_of(spec, spec))?;
-    cluster.accepted.canary.baseline = Some(baseline.clone());
+    state.baseline = Some(baseline.clone());
     let before =
         ValidatedCluster::new(&observed.cluster, &restored, Some(&cluster.accepted), &observed.defaults)
             .ok()?;
@@ -132,7 +137,7 @@ pub(super) fn check(cluster: &mut ValidatedCluster, observed: &Observed) -> Opti
         return None;
     }
     let failure = failures.into_iter().flatten().next().or_else(|| refused_pod(cluster, observed));
-    cluster.accepted.canary.canary_failure =
+    state.canary_failure =
         failure.map(|message| Failure { attempt: attempt_hash(&observed.cluster), message });
     canaries.first().map(|(id, _)| *id)
 }

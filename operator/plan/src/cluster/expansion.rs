@@ -1,6 +1,8 @@
 //! Growth of volumes, to `storage.size` and automatically up to `storage.maxSize`. Volumes never shrink.
 
-use super::{Observed, ObservedClaim, ObservedDisk, Phase, ValidatedCluster, ValidatedPool, size_bytes};
+use super::{
+    Observed, ObservedClaim, ObservedDisk, Outcome, ValidatedCluster, ValidatedPool, Wait, size_bytes,
+};
 use klamm_types::BrokerId;
 
 const MIB: u64 = 1 << 20;
@@ -53,12 +55,9 @@ fn is_growing(claim: &ObservedClaim) -> bool {
 }
 
 /// Waits for the storage driver.
-pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Phase {
+pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Outcome {
     let growing = cluster.brokers().find(|(_, id)| observed.claims.get(id).is_some_and(is_growing));
     let claim = growing.map(|(pool, id)| cluster.names.claim(&pool.name, id));
     let claim = claim.or_else(|| Some(all(cluster, observed).into_iter().next()?.claim));
-    Phase {
-        waiting_on: claim.map(|claim| format!("the volume of the claim {claim} to grow")),
-        ..Phase::default()
-    }
+    Outcome { waiting_on: claim.map(|claim| Wait::Growth { claim }), ..Outcome::default() }
 }

@@ -4,7 +4,7 @@
 //! can only be created once, and then formats the volume of the broker that the record names as the first voter. When this quorum has a
 //! leader, the other brokers are formatted as observers. Each step follows from the observed state, so the operator can stop at any time.
 
-use super::{Observed, QuorumRecord, Step, ValidatedCluster, conflict, problem::list};
+use super::{Observed, QuorumRecord, Step, ValidatedCluster, Wait, conflict};
 use crate::{Kind, Reason, Refusal};
 use klamm_operator_api::{BrokerStatus, ControllerRole};
 use klamm_types::BrokerId;
@@ -15,22 +15,18 @@ pub(super) enum Formation {
     /// The steps to carry out now.
     Act(Vec<Step>),
     /// The event to wait for.
-    Wait(String),
+    Wait(Wait),
     /// The quorum has a leader and all volumes are formatted.
     Formed,
 }
 
-/// Describes the event that follows from the steps of the formation.
-pub(super) fn describe(steps: &[Step]) -> String {
+/// Returns the event that follows from the steps of the formation.
+pub(super) fn awaited(steps: &[Step]) -> Wait {
     let formatted = steps.iter().filter_map(|step| match step {
         Step::Format { broker, .. } => Some(*broker),
         _ => None,
     });
-    match formatted.collect::<Vec<_>>().as_slice() {
-        [] => "brokers to join the metadata quorum".to_owned(),
-        [broker] => format!("broker {broker} to join the metadata quorum"),
-        brokers => format!("brokers {} to join the metadata quorum", list(brokers)),
-    }
+    Wait::Join(formatted.collect())
 }
 
 /// The volume of a broker.
@@ -42,7 +38,7 @@ struct Volume<'a> {
     marked_id: Option<&'a str>,
     /// Cluster id with which the volume is formatted according to the broker, `None` for an empty volume. The error is the event to wait for if the
     /// broker does not answer.
-    content: Result<Option<&'a str>, String>,
+    content: Result<Option<&'a str>, Wait>,
     /// Id of the log directory. `None` if the volume is empty or the broker does not answer.
     directory: Option<&'a str>,
 }
@@ -66,8 +62,8 @@ fn volumes<'a>(cluster: &ValidatedCluster, observed: &'a Observed) -> Vec<Volume
             marked_id: claim.and_then(|claim| claim.cluster_id.as_deref()),
             content: match observed.brokers.get(&broker) {
                 Some(Ok(seen)) => Ok(seen.cluster_id.as_deref()),
-                Some(Err(error)) => Err(format!("broker {broker} to answer ({error})")),
-                None => Err(format!("broker {broker} to start")),
+                Some(Err(error)) => Err(Wait::Answer { broker, error: error.clone() }),
+                None => Err(Wait::Start(broker)),
             },
             directory: observed
                 .brokers
@@ -85,7 +81,7 @@ pub(super) fn next(cluster: &ValidatedCluster, observed: &Observed) -> Result<Fo
     let record = cluster.names.quorum();
     match &observed.quorum {
         None if conflict::is_foreign(observed, Kind::ConfigMap, &record) => {
-            Ok(Formation::Wait(format!("the ConfigMap {record}, which has another owner, to be deleted")))
+            Ok(Formation::Wait(Wait::ForeignRecordDeleted { config_map: record }))
         }
         None => record_quorum(&volumes, observed),
         Some(record) => {
@@ -115,10 +111,10 @@ fn record_quorum(volumes: &[Volume<'_>], observed: &Observed) -> Result<Formatio
         };
     }
     let Some(first) = formatted.or(volumes.first()) else {
-        return Ok(Formation::Wait("a broker".to_owned()));
+        return Ok(Formation::Wait(Wait::AnyBroker));
     };
     let Some(uid) = first.uid else {
-        return Ok(Formation::Wait(format!("the volume claim of broker {}", first.broker)));
+        return Ok(Formation::Wait(Wait::Claim(first.broker)));
     };
     if let Err(event) = &first.content {
         return Ok(Formation::Wait(event.clone()));
@@ -140,7 +136,7 @@ fn format_first_voter(volumes: &[Volume<'_>], record: &QuorumRecord) -> Result<F
         return Err(lost_first_voter(record));
     };
     let Some(uid) = first.uid else {
-        return Ok(Formation::Wait(format!("the volume of broker {broker}")));
+        return Ok(Formation::Wait(Wait::Volume(broker)));
     };
     // A marked volume may contain the cluster. If the claim of the first voter was replaced, for example by a restored backup, any volume
     // may.
@@ -186,8 +182,8 @@ fn format_observers(
     }
     check_majority(volumes, observed)?;
     let unknown = volumes.iter().find_map(|volume| volume.content.as_ref().err());
-    let leader = "the metadata quorum to elect a leader".to_owned();
-    Ok(Formation::Wait(unknown.cloned().unwrap_or(leader)))
+
+    Ok(Formation::Wait(unknown.cloned().unwrap_or(Wait::QuorumLeader)))
 }
 
 /// Checks, for a quorum without a leader, that a majority of the voters still have their volumes. The last status contains the voters and

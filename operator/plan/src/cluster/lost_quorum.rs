@@ -3,7 +3,7 @@
 //! One broker with its old volume becomes the only voter. Replicas on old volumes then get the partitions without a leader. The empty
 //! volumes are formatted last, so that an empty replica never wins against one with records.
 
-use super::{Formation, Observed, Operation, Step, ValidatedCluster, problem::answers};
+use super::{Observed, Operation, Step, ValidatedCluster, Wait, formation::Formation, problem::answers};
 use crate::{Reason, Refusal};
 use klamm_operator_api::annotation::ACCEPT_DATA_LOSS;
 use klamm_types::BrokerId;
@@ -35,7 +35,7 @@ pub(super) fn recover(
     formation: Result<Formation, Refusal>,
 ) -> Result<Formation, Refusal> {
     let Some(cluster_id) = confirmed_cluster_id(observed) else { return formation };
-    match (formation, observed.metadata()) {
+    match (formation, observed.metadata().map(|active| active.id)) {
         (Err(refusal), _) if refusal.reason == Reason::QuorumLost => {
             Ok(choose_voter(cluster, observed, cluster_id))
         }
@@ -43,8 +43,8 @@ pub(super) fn recover(
             if matches!(steps.first(), Some(Step::Format { is_voter: false, .. })) =>
         {
             let all_serve = answers(observed).all(|broker| broker.serving || broker.cluster_id.is_none());
-            let Some((controller, _)) = controller.filter(|_| all_serve) else {
-                return Ok(Formation::Wait("the brokers with their old volumes to serve clients".to_owned()));
+            let Some(controller) = controller.filter(|_| all_serve) else {
+                return Ok(Formation::Wait(Wait::SurvivorsServing));
             };
             steps.insert(
                 0,
@@ -77,7 +77,7 @@ fn choose_voter(cluster: &ValidatedCluster, observed: &Observed, cluster_id: &st
         let Some((broker, metadata)) =
             observed.broker(id).and_then(|broker| Some((broker, broker.metadata.as_ref()?)))
         else {
-            return Formation::Wait(format!("broker {id} to report the end of its metadata log"));
+            return Formation::Wait(Wait::MetadataLogEnd(id));
         };
         let mut previous = observed.cluster.status.iter().flat_map(|status| status.brokers.iter().flatten());
         let is_voter = previous.any(|one| one.id == id.0 && one.directory_id == broker.directory_id);

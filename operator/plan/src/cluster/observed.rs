@@ -84,9 +84,15 @@ impl Observed {
 
     /// Returns the active controller and its metadata. Returns `None` if its version does not support [`super::Operation`].
     #[must_use]
-    pub fn metadata(&self) -> Option<(BrokerId, &ObservedMetadata)> {
-        self.quorum_leader().zip(self.controller()?.metadata.as_ref())
+    pub fn metadata(&self) -> Option<ActiveController<'_>> {
+        Some(ActiveController { id: self.quorum_leader()?, metadata: self.controller()?.metadata.as_ref()? })
     }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct ActiveController<'a> {
+    pub id: BrokerId,
+    pub metadata: &'a ObservedMetadata,
 }
 
 /// An existing object with a name that the Cluster uses.

@@ -2,9 +2,7 @@
 //! quorum, for example after `replicas` was raised for a moment. Until then it keeps running.
 
 use super::{
-    Accepted, Observed, ValidatedCluster, pools_or_default,
-    problem::list,
-    retirement,
+    Accepted, Observed, ValidatedCluster, Wait, pools_or_default, retirement,
     validated::{broker_ids, names},
 };
 use crate::{Reason, Refusal};
@@ -139,10 +137,10 @@ pub(super) fn release_brokers(accepted: &Accepted, observed: &Observed) -> Accep
 }
 
 /// Returns the event to wait for while brokers are removed. Brokers that cannot be removed need a person instead.
-pub(super) fn event(cluster: &ValidatedCluster, observed: &Observed) -> Option<String> {
+pub(super) fn event(cluster: &ValidatedCluster, observed: &Observed) -> Option<Wait> {
     let leaving: Vec<BrokerId> = leaving(cluster, observed).into_iter().collect();
     let is_removed = !leaving.is_empty() && refusal(cluster, observed).is_none();
-    is_removed.then(|| format!("the removal of these brokers: {}", list(&leaving)))
+    is_removed.then_some(Wait::Removal(leaving))
 }
 
 /// Returns an error that says why brokers cannot be removed yet. Brokers that only leave the voters need no help.

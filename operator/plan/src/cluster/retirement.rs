@@ -1,7 +1,7 @@
 //! The last steps for a removed broker. It is unregistered after its pod has ended, because a running broker would register again. Then its
 //! volume claim is retired or deleted.
 
-use super::{BrokerClaim, Observed, Operation, Phase, Step, ValidatedCluster, volumes::delete_claim};
+use super::{BrokerClaim, Observed, Operation, Outcome, Step, ValidatedCluster, Wait, volumes::delete_claim};
 use klamm_operator_api::OnDelete;
 
 /// Returns the claims to retire. There are none while the brokers' version cannot unregister a node.
@@ -17,11 +17,11 @@ pub(super) fn claims<'a>(
     })
 }
 
-pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Phase {
-    let mut phase = Phase::default();
-    let Some((controller, _)) = observed.metadata() else { return phase };
+pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Outcome {
+    let mut outcome = Outcome::default();
+    let Some(controller) = observed.metadata().map(|active| active.id) else { return outcome };
     for BrokerClaim { pool, broker, claim, has_pod } in claims(cluster, observed) {
-        phase.wait_for(format!("the removal of broker {broker}"));
+        outcome.wait_for(Wait::Retirement(*broker));
         let is_id_reused = cluster.brokers().any(|(_, id)| id == *broker);
         let is_empty = observed
             .partitions
@@ -30,17 +30,17 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Phase {
         if *has_pod || !(is_empty || is_id_reused) {
             continue;
         }
-        phase
+        outcome
             .steps
             .extend((!is_id_reused).then_some(Step::Operate(controller, Operation::Unregister(*broker))));
         let name = cluster.names.claim(pool, *broker);
         let deletes =
             cluster.pools.iter().any(|one| one.name == *pool && one.storage.on_delete == OnDelete::Delete);
-        phase.steps.push(if deletes {
+        outcome.steps.push(if deletes {
             delete_claim(name, claim)
         } else {
             Step::RetireClaim { name, uid: claim.uid.clone() }
         });
     }
-    phase
+    outcome
 }

@@ -1,19 +1,37 @@
 //! The status of a Cluster.
 
 use super::{
-    Observed, Progress, ValidatedCluster, addresses, certificates, disks, disruption, nodes,
+    Observed, ValidatedCluster, Wait, addresses, certificates, disks, disruption, nodes,
     problem::{Problem, answers, no_quorum_leader, of_pods, offline_partitions, problem, unready_pod},
     version::Version,
 };
 use crate::{ConditionState, Conditions, Reason, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::{
-    AuthenticationType, BrokerStatus, Cluster, ClusterStatus, ClusterSummary, ControllerRole, ListenerStatus,
+    AuthenticationType, BalanceStatus, BrokerStatus, Cluster, ClusterStatus, ClusterSummary, ControllerRole,
+    ListenerStatus, RolloutStatus,
 };
 use klamm_types::BrokerId;
 
 /// Condition that is true from the first time on that the Cluster was ready. See [`was_ready`].
 const ESTABLISHED: &str = "Established";
+
+/// Changes in progress.
+#[derive(Default)]
+pub(super) struct Progress {
+    pub(super) formation_waits_for: Option<Wait>,
+    pub(super) voters_wait_for: Option<Wait>,
+    /// The address or certificate that the listeners wait for.
+    pub(super) listeners_wait_for: Option<Wait>,
+    /// The first event that balancing, volumes or an upgrade wait for.
+    pub(super) maintenance_waits_for: Option<(Reason, Wait)>,
+    pub(super) balance: Option<BalanceStatus>,
+    pub(super) rollout: Option<RolloutStatus>,
+    /// `None` keeps the previous value.
+    pub(super) last_rollout: Option<RolloutStatus>,
+    /// True if the quorum is formed and all volumes are formatted.
+    pub(super) formed: bool,
+}
 
 /// Result of the validation.
 #[derive(Clone, Copy)]

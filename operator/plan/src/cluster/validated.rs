@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::ResourceRequirements;
 use klamm_operator_api::{Cluster, ClusterSpec, OnDelete, Pool, RolloutStrategy, Storage, annotation};
 use klamm_types::BrokerId;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 mod changes;
 mod duration;
@@ -43,8 +43,7 @@ pub struct ValidatedCluster {
     pub pools: Vec<ValidatedPool>,
     /// Listeners for Kafka clients.
     pub listeners: Vec<ValidatedListener>,
-    /// Ports of removed listeners that some brokers still use because they have not been restarted.
-    pub former_ports: BTreeSet<i32>,
+
     /// Value of `spec.rollout.pause`.
     pub rollout_paused: bool,
     pub strategy: Option<RolloutStrategy>,
@@ -55,7 +54,7 @@ pub struct ValidatedCluster {
     pub operator_namespace: String,
     /// Pod label that contains a broker's rack.
     pub rack_key: String,
-    /// The part that the operator stores in an annotation.
+    /// The spec and the stored state with which the reconciliation begins. The plan stores a changed copy.
     pub accepted: Accepted,
 }
 
@@ -171,7 +170,6 @@ impl ValidatedCluster {
             names,
             version,
             listeners,
-            former_ports: BTreeSet::new(),
         })
     }
 

@@ -1,7 +1,8 @@
 //! Chooses the voters of the metadata quorum and changes them one at a time (KIP-853).
 
 use super::{
-    Observed, ObservedMember, ObservedQuorum, Step, ValidatedCluster, removal, rollout::is_ready, status,
+    Observed, ObservedMember, ObservedQuorum, Step, ValidatedCluster, Wait, removal, rollout::is_ready,
+    status,
 };
 use klamm_types::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +53,7 @@ pub(super) enum VoterChange {
     /// The step to carry out now.
     Act(Step),
     /// The event to wait for.
-    Wait(String),
+    Wait(Wait),
     /// The voters are the desired ones.
     Done,
 }
@@ -61,7 +62,7 @@ pub(super) fn next_change(cluster: &ValidatedCluster, observed: &Observed) -> Vo
     let Some(quorum) = &observed.quorum_members else {
         // A failed request must neither end a change in the status nor begin one.
         return if cluster.brokers().count() > 1 && status::was_reconciling(observed) {
-            VoterChange::Wait("the active controller to report the voters".to_owned())
+            VoterChange::Wait(Wait::VotersReported)
         } else {
             VoterChange::Done
         };
@@ -82,7 +83,7 @@ pub(super) fn next_change(cluster: &ValidatedCluster, observed: &Observed) -> Vo
     match (removed, down) {
         (None, _) => VoterChange::Done,
         (Some(voter), Some(down)) => {
-            wait_for(down, &format!("broker {} is removed from the voters", voter.broker))
+            VoterChange::Wait(Wait::VoterBeforeRemoval { voter: down.broker, removed: voter.broker })
         }
         (Some(voter), None) => {
             VoterChange::Act(Step::RemoveVoter { broker: voter.broker, directory: voter.directory.clone() })
@@ -100,7 +101,7 @@ fn add_voter(
     down: Option<&ObservedMember>,
 ) -> VoterChange {
     if let Some(down) = down {
-        return wait_for(down, &format!("broker {first} becomes a voter"));
+        return VoterChange::Wait(Wait::VoterBeforeAddition { voter: down.broker, added: first });
     }
     let directory = |id: &BrokerId| caught_up_directory(observed, quorum, *id);
     let (ready, late): (Vec<BrokerId>, Vec<BrokerId>) =
@@ -111,13 +112,9 @@ fn add_voter(
         Some((broker, directory)) => VoterChange::Act(Step::AddVoter { broker, directory }),
         None => {
             let late = late.first().unwrap_or(&first);
-            VoterChange::Wait(format!("broker {late} to catch up with the metadata log"))
+            VoterChange::Wait(Wait::ObserverCaughtUp(*late))
         }
     }
-}
-
-fn wait_for(down: &ObservedMember, change: &str) -> VoterChange {
-    VoterChange::Wait(format!("voter {} to catch up with the metadata log before {change}", down.broker))
 }
 
 /// Returns true if the voter's broker has another log directory now. Such a voter never comes back.

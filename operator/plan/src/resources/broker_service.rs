@@ -4,19 +4,24 @@
 use super::{metadata, ports};
 use crate::{
     Kind, Resource,
-    cluster::{ValidatedCluster, ValidatedPool, port},
+    cluster::{Observed, ValidatedCluster, ValidatedPool, port},
 };
 use klamm_types::BrokerId;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-pub(super) fn build(cluster: &ValidatedCluster, pool: &ValidatedPool, id: BrokerId) -> Resource {
+pub(super) fn build(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    pool: &ValidatedPool,
+    id: BrokerId,
+) -> Resource {
     let name = cluster.names.broker(&pool.name, id);
     let spec = json!({
         "type": "ClusterIP",
         "publishNotReadyAddresses": true,
         "selector": selector(cluster, pool, id),
-        "ports": ports(cluster, &[("controller", port::CONTROLLER), ("brokers", port::BROKERS)]),
+        "ports": ports(cluster, observed, &[("controller", port::CONTROLLER), ("brokers", port::BROKERS)]),
     });
     let metadata = metadata(cluster, &name, &cluster.names.pool_labels(&pool.name));
     Resource::new(Kind::Service, name, json!({ "metadata": metadata, "spec": spec }))

@@ -3,14 +3,14 @@
 use super::metadata;
 use crate::{
     Kind, Resource,
-    cluster::{BrokerAddresses, OPERATOR_ANNOTATION, Observed, ValidatedCluster, yaml},
+    cluster::{Accepted, BrokerAddresses, OPERATOR_ANNOTATION, Observed, ValidatedCluster, yaml},
 };
 use serde_json::{Value, json};
 
-/// Annotation with the last [accepted spec](crate::cluster::Accepted). The StatefulSets have it too, in case the ConfigMap is deleted.
+/// Annotation with the last [accepted spec](Accepted). The StatefulSets have it too, in case the ConfigMap is deleted.
 pub const ACCEPTED_ANNOTATION: &str = "klamm.dev/accepted";
 
-pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed) -> Resource {
+pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed, accepted: &Accepted) -> Resource {
     let name = cluster.names.config();
     let files = cluster
         .brokers()
@@ -18,12 +18,12 @@ pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed) -> Resource
     let data: serde_json::Map<String, Value> =
         files.map(|(id, settings)| (format!("broker-{}.yaml", id.0), yaml(&settings).into())).collect();
     let mut metadata = metadata(cluster, &name, &cluster.names.labels());
-    metadata["annotations"][ACCEPTED_ANNOTATION] = accepted(cluster);
+    metadata["annotations"][ACCEPTED_ANNOTATION] = annotation(accepted);
     metadata["annotations"][OPERATOR_ANNOTATION] = json!(cluster.operator_namespace);
     Resource::new(Kind::ConfigMap, name, json!({ "metadata": metadata, "data": data }))
 }
 
 /// Returns the value of [`ACCEPTED_ANNOTATION`].
-pub(super) fn accepted(cluster: &ValidatedCluster) -> Value {
-    json!(json!(cluster.accepted).to_string())
+pub(super) fn annotation(accepted: &Accepted) -> Value {
+    json!(json!(accepted).to_string())
 }

@@ -3,11 +3,11 @@
 use super::{metadata, ports};
 use crate::{
     Kind, Resource,
-    cluster::{ValidatedCluster, port},
+    cluster::{Observed, ValidatedCluster, port},
 };
 use serde_json::json;
 
-pub(super) fn build(cluster: &ValidatedCluster) -> Resource {
+pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed) -> Resource {
     let name = cluster.names.headless();
     let own = [("controller", port::CONTROLLER), ("brokers", port::BROKERS), ("control", port::CONTROL)];
     let spec = json!({
@@ -15,7 +15,7 @@ pub(super) fn build(cluster: &ValidatedCluster) -> Resource {
         // Brokers must reach each other before they are ready. Readiness only controls evictions.
         "publishNotReadyAddresses": true,
         "selector": cluster.names.selector(),
-        "ports": ports(cluster, &own),
+        "ports": ports(cluster, observed, &own),
     });
     let metadata = metadata(cluster, &name, &cluster.names.labels());
     Resource::new(Kind::Service, name, json!({ "metadata": metadata, "spec": spec }))

@@ -21,25 +21,30 @@ pub use quorum::quorum_record;
 
 use crate::{
     Kind, Resource,
-    cluster::{Authority, Observed, ValidatedCluster},
+    cluster::{Accepted, Authority, Observed, ValidatedCluster, port},
 };
 use klamm_operator_api::annotation::RESTART;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns all objects of the Cluster in the order in which they are applied. `replacing` has an entry per pool: true while the operator
-/// replaces the pool's pods.
+/// Returns all objects of the Cluster in the order in which they are applied. They store `accepted`. `replacing` has an
+/// entry per pool: true while the operator replaces the pool's pods.
 #[must_use]
-pub fn all(cluster: &ValidatedCluster, observed: &Observed, replacing: &[bool]) -> Vec<Resource> {
+pub fn all(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    accepted: &Accepted,
+    replacing: &[bool],
+) -> Vec<Resource> {
     let mut all = vec![
-        config_map::build(cluster, observed),
-        headless_service::build(cluster),
-        bootstrap_service::build(cluster),
+        config_map::build(cluster, observed, accepted),
+        headless_service::build(cluster, observed),
+        bootstrap_service::build(cluster, observed),
         budget::build(cluster, observed),
-        network_policy::build(cluster),
+        network_policy::build(cluster, observed),
     ];
     all.extend(observed.pod_monitors.then(|| pod_monitor::build(cluster)));
-    all.extend(cluster.brokers().map(|(pool, id)| broker_service::build(cluster, pool, id)));
+    all.extend(cluster.brokers().map(|(pool, id)| broker_service::build(cluster, observed, pool, id)));
     all.extend(external_services(cluster).map(|target| external_service::build(cluster, target)));
     let sets = cluster.pools.iter().zip(replacing).map(|(pool, replacing)| {
         let seen = observed.stateful_sets.get(&cluster.names.stateful_set(&pool.name));
@@ -56,7 +61,7 @@ pub fn all(cluster: &ValidatedCluster, observed: &Observed, replacing: &[bool]) 
             (RESTART, cluster.restart.as_ref().or(restart.as_ref())),
             (RESTARTED_AT_ANNOTATION, restarted_at.as_ref()),
         ];
-        stateful_set::build(cluster, pool, *replacing, &requests)
+        stateful_set::build(cluster, pool, accepted, *replacing, &requests)
     });
     all.extend(sets);
     all
@@ -117,10 +122,18 @@ fn service_port((name, port): (&str, i32)) -> Value {
     json!({ "name": name, "port": port, "targetPort": port, "protocol": "TCP", "appProtocol": "kafka" })
 }
 
-fn ports(cluster: &ValidatedCluster, own: &[(&str, i32)]) -> Vec<Value> {
+/// Returns the ports of removed listeners that some brokers still use because they have not been restarted.
+fn former_ports(cluster: &ValidatedCluster, observed: &Observed) -> BTreeSet<i32> {
+    let current: Vec<i32> = cluster.listeners.iter().map(|listener| listener.port).chain(port::OWN).collect();
+    let ports = observed.pods.values().flat_map(|pod| &pod.ports);
+    ports.copied().filter(|port| !current.contains(port)).collect()
+}
+
+fn ports(cluster: &ValidatedCluster, observed: &Observed, own: &[(&str, i32)]) -> Vec<Value> {
     let listeners = cluster.listeners.iter().map(|listener| (listener.name.as_str(), listener.port));
-    let former =
-        cluster.former_ports.iter().map(|number| service_port((&format!("former-{number}"), *number)));
+    let former = former_ports(cluster, observed)
+        .into_iter()
+        .map(|number| service_port((&format!("former-{number}"), number)));
     listeners
         .map(service_port)
         .chain(former)

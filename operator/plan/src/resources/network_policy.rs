@@ -4,11 +4,11 @@
 use super::metadata;
 use crate::{
     Kind, Resource,
-    cluster::{ValidatedCluster, port},
+    cluster::{Observed, ValidatedCluster, port},
 };
 use serde_json::{Value, json};
 
-pub(super) fn build(cluster: &ValidatedCluster) -> Resource {
+pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed) -> Resource {
     let name = cluster.names.cluster.clone();
     let brokers = json!({ "podSelector": { "matchLabels": cluster.names.selector() } });
     let operator = json!({
@@ -17,7 +17,7 @@ pub(super) fn build(cluster: &ValidatedCluster) -> Resource {
     });
     let listeners = cluster.listeners.iter().map(|listener| listener.port);
     let public: Vec<i32> =
-        listeners.chain(cluster.former_ports.iter().copied()).chain([port::HTTP]).collect();
+        listeners.chain(super::former_ports(cluster, observed)).chain([port::HTTP]).collect();
     let spec = json!({
         "podSelector": { "matchLabels": cluster.names.selector() },
         "policyTypes": ["Ingress"],

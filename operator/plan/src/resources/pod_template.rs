@@ -35,12 +35,13 @@ pub fn template_hash(cluster: &ValidatedCluster, pool: &ValidatedPool) -> String
 pub(super) fn build(
     cluster: &ValidatedCluster,
     pool: &ValidatedPool,
+    spread: bool,
     restart_requests: &[(&str, Option<&String>)],
 ) -> Value {
     let mut template = plain(cluster, pool);
     let hash = crate::hash(&template.to_string());
     template["metadata"]["annotations"][TEMPLATE_ANNOTATION] = json!(hash);
-    if cluster.accepted.spread && pool.template["spec"].get("topologySpreadConstraints").is_none() {
+    if spread && pool.template["spec"].get("topologySpreadConstraints").is_none() {
         let by_node = &mut template["spec"]["topologySpreadConstraints"][1];
         by_node["whenUnsatisfiable"] = json!("DoNotSchedule");
         by_node["nodeTaintsPolicy"] = json!("Honor"); // nodes that accept no pods do not count as empty

@@ -1,12 +1,12 @@
 //! The StatefulSet of a pool. The ordinals of its pods start at `firstId` and are the broker ids.
 
 use super::{
-    config_map::{ACCEPTED_ANNOTATION, accepted},
+    config_map::{ACCEPTED_ANNOTATION, annotation},
     metadata, pod_template,
 };
 use crate::{
     Kind, Resource,
-    cluster::{ValidatedCluster, ValidatedPool},
+    cluster::{Accepted, ValidatedCluster, ValidatedPool},
 };
 use klamm_operator_api::OnDelete;
 use serde_json::{Value, json};
@@ -18,6 +18,7 @@ const NO_POD: i32 = 10_000;
 pub(super) fn build(
     cluster: &ValidatedCluster,
     pool: &ValidatedPool,
+    accepted: &Accepted,
     replacing: bool,
     restart_requests: &[(&str, Option<&String>)],
 ) -> Resource {
@@ -41,11 +42,11 @@ pub(super) fn build(
         "updateStrategy": update,
         "persistentVolumeClaimRetentionPolicy": { "whenDeleted": volumes, "whenScaled": "Retain" },
         "selector": { "matchLabels": selector },
-        "template": pod_template::build(cluster, pool, restart_requests),
+        "template": pod_template::build(cluster, pool, accepted.spread, restart_requests),
         "volumeClaimTemplates": [claim(cluster, pool)],
     });
     let mut metadata = metadata(cluster, &name, &labels);
-    metadata["annotations"][ACCEPTED_ANNOTATION] = accepted(cluster);
+    metadata["annotations"][ACCEPTED_ANNOTATION] = annotation(accepted);
     Resource::new(Kind::StatefulSet, name, json!({ "metadata": metadata, "spec": spec }))
 }
 

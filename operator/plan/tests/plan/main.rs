@@ -17,6 +17,7 @@ mod drain;
 mod edits;
 mod fake;
 mod formation;
+mod invariants;
 mod manual;
 mod nodes;
 mod preview;

@@ -11,7 +11,7 @@ pub use moves::{ObservedPlacement, PartitionPlacement};
 pub use request::RebalanceRequest;
 
 use super::{
-    Observed, Phase, Step, ValidatedCluster, removal,
+    Observed, Outcome, Step, ValidatedCluster, Wait, removal,
     rollout::{are_all_ready, is_ready},
 };
 use klamm_balance::{Broker, Goal};
@@ -71,13 +71,14 @@ pub(super) fn mode(cluster: &ValidatedCluster) -> BalanceMode {
 
 /// Returns the steps and the new status, and closes a request that is fulfilled.
 pub(super) fn phase(
-    cluster: &mut ValidatedCluster,
+    cluster: &ValidatedCluster,
     observed: &Observed,
     is_rolling: bool,
-) -> (Phase, Option<BalanceStatus>) {
-    let mut phase = Phase::default();
+    request: &mut RebalanceRequest,
+) -> (Outcome, Option<BalanceStatus>) {
+    let mut outcome = Outcome::default();
     if !needs_placement(cluster, observed) {
-        return (phase, None);
+        return (outcome, None);
     }
     let mut status = previous(observed).cloned().unwrap_or_default();
     let mut adaptive = adaptive_rate::next(status.adaptive_rate.take(), observed);
@@ -87,10 +88,9 @@ pub(super) fn phase(
     let steps = match &observed.placement {
         Some(placement) if placement.reassignments == 0 => {
             let moves = if is_rolling { None } else { next_moves(cluster, observed, placement) };
-            cluster.accepted.rebalance.is_open &=
-                is_draining || moves.as_ref().is_none_or(|moves| !moves.is_empty());
-            if moves.is_none() && (is_draining || cluster.accepted.rebalance.is_open) {
-                phase.wait_for("the remaining brokers to be ready, before partitions move".to_owned());
+            request.is_open &= is_draining || moves.as_ref().is_none_or(|moves| !moves.is_empty());
+            if moves.is_none() && (is_draining || request.is_open) {
+                outcome.wait_for(Wait::ReadyBeforeMoves);
             }
             let moves = moves.unwrap_or_default();
             status.partitions = i32::try_from(moves.len()).unwrap_or(i32::MAX);
@@ -102,24 +102,24 @@ pub(super) fn phase(
         }
         Some(placement) => {
             if may_move {
-                phase.wait_for(format!("{} partitions to move", placement.reassignments));
+                outcome.wait_for(Wait::Moves { partitions: placement.reassignments });
             }
             let is_changed = has_throttles(observed) && status.bytes_per_second.replace(rate) != Some(rate);
             Vec::from_iter(is_changed.then_some(BalanceStep::SetRate(Some(rate))))
         }
         None => {
             if is_draining || (may_move && are_all_ready(cluster, observed)) {
-                phase.wait_for("the brokers to report their partitions".to_owned());
+                outcome.wait_for(Wait::PlacementReported);
             }
             vec![]
         }
     };
     if !status.throttled_topics.is_empty() {
-        phase.wait_for(format!("{} partitions to move", status.partitions));
+        outcome.wait_for(Wait::Moves { partitions: usize::try_from(status.partitions).unwrap_or_default() });
         status.adaptive_rate = fixed_rate(cluster).is_none().then_some(adaptive);
     }
-    phase.steps.extend(steps.into_iter().map(Step::Balance));
-    (phase, Some(status).filter(|status| *status != BalanceStatus::default()))
+    outcome.steps.extend(steps.into_iter().map(Step::Balance));
+    (outcome, Some(status).filter(|status| *status != BalanceStatus::default()))
 }
 
 /// Returns `None` while a remaining broker is down.

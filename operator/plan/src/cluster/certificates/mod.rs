@@ -7,7 +7,7 @@ mod renewal;
 pub(super) use listeners::trusted_by_clients;
 pub use observed::*;
 
-use super::{Authority, Names, Observed, Phase, Step, ValidatedCluster, conflict};
+use super::{Authority, Names, Observed, Outcome, Step, ValidatedCluster, Wait, conflict};
 use crate::{Kind, Reason, Refusal, resources};
 use klamm_types::BrokerId;
 use std::collections::BTreeSet;
@@ -91,11 +91,11 @@ pub fn requests_hash(requests: &[CertificateRequest]) -> String {
     crate::hash(&format!("{requests:?}"))
 }
 
-pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling: bool) -> Phase {
-    let mut phase = Phase::default();
+pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling: bool) -> Outcome {
+    let mut outcome = Outcome::default();
     let mut secrets = resources::created(cluster).into_iter().filter(|(kind, _)| *kind == Kind::Secret);
     if secrets.any(|(kind, name)| conflict::is_foreign(observed, kind, &name)) {
-        return phase; // All certificates are needed, and one of the Secrets cannot be written.
+        return outcome; // All certificates are needed, and one of the Secrets cannot be written.
     }
     let certificates = &observed.certificates;
     let of_authority = |authority| match certificates.authorities.get(&authority) {
@@ -110,13 +110,13 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling:
     }
     steps.extend(listeners::steps(cluster, observed, is_rolling));
     if steps.is_empty() && !is_rolling {
-        phase = renewal::phase(cluster, observed);
+        outcome = renewal::phase(cluster, observed);
     } else if !steps.is_empty() {
-        phase.wait_for("new certificates".to_owned());
+        outcome.wait_for(Wait::NewCertificates);
     }
-    phase.steps.extend(steps.into_iter().map(Step::Certificate));
-    phase.refusals = listeners::refusals(cluster, observed);
-    phase
+    outcome.steps.extend(steps.into_iter().map(Step::Certificate));
+    outcome.refusals = listeners::refusals(cluster, observed);
+    outcome
 }
 
 /// Returns the error for a CA whose key is missing although the CA is in use. The operator does not create a new key, because neither

@@ -1,47 +1,45 @@
 //! Renews the certificate authorities with an overlap. Each stage begins when all brokers use the certificates of the stage before.
 
 use super::{CertificateStep, ObservedAuthority, RenewalStage, RenewalStep};
-use crate::cluster::{Authority, Observed, Phase, Step, ValidatedCluster};
+use crate::cluster::{Authority, Observed, Outcome, Step, ValidatedCluster, Wait};
 use klamm_operator_api::{AuthenticationType, annotation};
 use klamm_types::BrokerId;
 
 /// Time for which the previous authority stays trusted, so that running clients can keep their certificates.
 const OVERLAP_SECONDS: i64 = 90 * 24 * 3600;
 
-pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Phase {
+pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Outcome {
     let authorities = observed.certificates.authorities.iter();
     let renewals: Vec<_> = authorities
         .filter_map(|(kind, state)| Some(CertificateStep::Renew(*kind, next_step(state, observed)?)))
         .collect();
-    let mut phase = Phase::default();
+    let mut outcome = Outcome::default();
     for (pool, id) in cluster.brokers() {
         let broker = observed.brokers.get(&id).and_then(|one| one.as_ref().ok()).filter(|one| one.serving);
         let desired = desired_fingerprints(cluster, observed, id);
         match broker.map(|broker| &broker.certificates) {
             Some(loaded) if loaded.is_empty() && renewals.is_empty() => {}
             Some(loaded) if loaded.is_empty() => {
-                phase
-                    .wait_for(format!("an upgrade of broker {id}, whose version cannot reload certificates"));
+                outcome.wait_for(Wait::UpgradeForCertificates(id));
             }
             Some(loaded) if desired.iter().all(|one| loaded.contains(*one)) => {}
             Some(_) => {
-                phase.wait_for(format!("broker {id} to load its new certificates"));
+                outcome.wait_for(Wait::CertificatesLoaded(id));
                 let (pod, annotation) =
                     (cluster.names.broker(&pool.name, id), crate::hash(&desired.concat()));
                 if observed.pods.get(&id).is_some_and(|pod| pod.certificates_hash != annotation) {
-                    phase.steps.push(Step::Certificate(CertificateStep::RefreshPod { pod, annotation }));
+                    outcome.steps.push(Step::Certificate(CertificateStep::RefreshPod { pod, annotation }));
                 }
             }
             None if renewals.is_empty() => {}
-            None => phase
-                .wait_for(format!("broker {id} to serve, before the certificate authorities are renewed")),
+            None => outcome.wait_for(Wait::ServingBeforeRenewal(id)),
         }
     }
-    if phase.waiting_on.is_none() && !renewals.is_empty() {
-        phase.wait_for("the renewal of the certificate authorities".to_owned());
-        phase.steps.extend(renewals.into_iter().map(Step::Certificate));
+    if outcome.waiting_on.is_none() && !renewals.is_empty() {
+        outcome.wait_for(Wait::Renewal);
+        outcome.steps.extend(renewals.into_iter().map(Step::Certificate));
     }
-    phase
+    outcome
 }
 
 fn next_step(authority: &ObservedAuthority, observed: &Observed) -> Option<RenewalStep> {

@@ -48,7 +48,7 @@ pub fn preview(
     let Served { cluster: after, refusals } = serve(desired, &spec, accepted, defaults, None)?;
     let mut effects: Vec<_> = refusals
         .into_iter()
-        .chain(canary::refusal(&after))
+        .chain(canary::refusal(&after.accepted.canary))
         .map(|one| effect("refuse", one.message, 0))
         .collect();
     let Some((current, accepted)) = current else {

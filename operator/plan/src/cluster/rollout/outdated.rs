@@ -17,6 +17,14 @@ pub(super) struct OutdatedPod<'a> {
     pub(super) is_restart_enough: bool,
 }
 
+impl OutdatedPod<'_> {
+    /// Returns true if the StatefulSet controller, which creates the next pod, knows the new template.
+    pub(super) fn is_successor_known(&self) -> bool {
+        let will_differ = self.pod.revision != self.set.update_revision || self.is_restart_enough;
+        self.set.replacing && self.set.settled && will_differ
+    }
+}
+
 /// Returns the pods that differ from their templates, in the order of their replacement: pods that are not ready or are ending, then
 /// those of the restart ticket, then brokers that are no voters, then voters, and last the active controller.
 pub(super) fn outdated_pods<'a>(
@@ -44,7 +52,7 @@ pub(super) fn outdated_pods<'a>(
     all.sort_by_key(|one| {
         let is_up = one.pod.ready && !one.pod.terminating;
         let has_ticket =
-            observed.metadata().is_some_and(|(_, metadata)| metadata.ticket.contains(one.broker));
+            observed.metadata().is_some_and(|active| active.metadata.ticket.contains(one.broker));
         (is_up, !has_ticket, Some(one.broker) == leader, voters.contains(&one.broker), one.broker)
     });
     all

@@ -1,19 +1,19 @@
-//! The result of one part of a Cluster's plan.
+//! The result of one phase of a Cluster's plan.
 
-use super::Step;
+use super::{Step, Wait};
 use crate::Refusal;
 
 #[derive(Default)]
-pub(super) struct Phase {
+pub(super) struct Outcome {
     pub(super) steps: Vec<Step>,
     /// The event that must happen before the next steps.
-    pub(super) waiting_on: Option<String>,
+    pub(super) waiting_on: Option<Wait>,
     pub(super) refusals: Vec<Refusal>,
 }
 
-impl Phase {
+impl Outcome {
     /// Records an event unless the phase waits for another one already.
-    pub(super) fn wait_for(&mut self, event: String) {
+    pub(super) fn wait_for(&mut self, event: Wait) {
         self.waiting_on.get_or_insert(event);
     }
 }

@@ -1,0 +1,252 @@
+//! The plan for a valid spec, as an ordered list of phases.
+//!
+//! No phase can change the spec or the observed state. Each adds to a [`Draft`], and reads from it what earlier phases
+//! have decided. The order of the list is also that of the steps, and of the errors in the status.
+
+use super::{
+    Accepted, Observed, Outcome, Plan, Step, ValidatedCluster, Wait, addresses, balance, canary,
+    certificates, conflict, disruption, drain, expansion,
+    formation::{self, Formation},
+    lost_quorum, nodes, problem, removal, requeue, retirement,
+    rollout::{self, Rollout},
+    stalled,
+    status::{self, Progress, Spec},
+    upgrade, volumes,
+    voters::{self, VoterChange},
+};
+use crate::{Kind, Reason, Refusal, Resource, resources};
+
+type Phase = fn(&mut Draft, &ValidatedCluster, &Observed);
+
+const PHASES: [Phase; 11] = [
+    // These decide what the objects contain: the stored state and the update strategy.
+    Draft::decide_spread,
+    Draft::decide_rollout,
+    Draft::decide_upgrade,
+    Draft::decide_moves,
+    // Pods need their addresses and certificates when they start.
+    Draft::prepare_listeners,
+    Draft::apply_objects,
+    Draft::report_errors,
+    // These act on running brokers.
+    Draft::change_quorum,
+    Draft::unblock_drain,
+    Draft::restart_brokers,
+    Draft::maintain,
+];
+
+/// A plan in the making.
+struct Draft {
+    plan: Plan,
+    /// The spec and the state that the objects store for the next reconciliation.
+    accepted: Accepted,
+    progress: Progress,
+    refusals: Vec<Refusal>,
+    rollout: Rollout,
+    upgrade: Outcome,
+    moves: Outcome,
+    /// Adoptions and changes of Services and certificates. New pods and the quorum wait for them.
+    preparations: Vec<Step>,
+    /// A broker that starts before its address is known needs another restart.
+    are_addresses_known: bool,
+    /// True if no StatefulSet has to change, so that a new pod gets the right template.
+    are_sets_current: bool,
+}
+
+/// `refusals` are the errors of fields that keep their previous values.
+pub(super) fn plan(cluster: &ValidatedCluster, observed: &Observed, mut refusals: Vec<Refusal>) -> Plan {
+    if let (Some(conflict), None) = (conflict::of(cluster, observed), &observed.accepted) {
+        return stalled(Spec::Invalid(&conflict), observed); // a new Cluster: nothing has been created yet
+    }
+    if let Some(missing_key) = certificates::missing_key(cluster, observed) {
+        refusals.insert(0, missing_key);
+        return stalled(Spec::Valid(cluster, Refusal::join(refusals).as_ref()), observed);
+    }
+    let mut draft = Draft::new(cluster, refusals);
+    for phase in PHASES {
+        phase(&mut draft, cluster, observed);
+    }
+    let plan = draft.finish(cluster, observed);
+    debug_assert_eq!(rollout::check_invariants(cluster, observed, &plan), Ok(()), "{:?}", plan.steps);
+    plan
+}
+
+impl Draft {
+    fn new(cluster: &ValidatedCluster, refusals: Vec<Refusal>) -> Self {
+        Self {
+            plan: Plan::default(),
+            accepted: cluster.accepted.clone(),
+            progress: Progress::default(),
+            refusals,
+            rollout: Rollout::default(),
+            upgrade: Outcome::default(),
+            moves: Outcome::default(),
+            preparations: vec![],
+            are_addresses_known: false,
+            are_sets_current: false,
+        }
+    }
+
+    fn is_rolling(&self) -> bool {
+        self.rollout.status.is_some()
+    }
+
+    fn decide_spread(&mut self, _: &ValidatedCluster, observed: &Observed) {
+        self.accepted.spread &= !nodes::is_spread_impossible(observed);
+    }
+
+    fn decide_rollout(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        let canary = canary::check(cluster, observed, &mut self.accepted.canary);
+        self.rollout = rollout::next(cluster, observed, canary);
+        self.progress.rollout.clone_from(&self.rollout.status);
+    }
+
+    fn decide_upgrade(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        if !self.is_rolling() {
+            self.upgrade = upgrade::finish(cluster, observed, &mut self.accepted);
+        }
+    }
+
+    fn decide_moves(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        let is_restarting = self.is_rolling() && !cluster.rollout_paused;
+        (self.moves, self.progress.balance) =
+            balance::phase(cluster, observed, is_restarting, &mut self.accepted.rebalance);
+    }
+
+    fn prepare_listeners(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        self.preparations = conflict::adoptions(cluster, observed);
+        let addresses = addresses::phase(cluster, observed, self.is_rolling());
+        self.are_addresses_known = addresses.waiting_on.is_none();
+        for outcome in [addresses, certificates::phase(cluster, observed, self.is_rolling())] {
+            self.preparations.extend(outcome.steps);
+            self.refusals.extend(outcome.refusals);
+            self.progress.listeners_wait_for = self.progress.listeners_wait_for.take().or(outcome.waiting_on);
+        }
+    }
+
+    fn apply_objects(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        let withheld = volumes::withheld_sets(cluster, observed);
+        let changed = resources::all(cluster, observed, &self.accepted, &self.rollout.replacing)
+            .into_iter()
+            .filter(|resource| !conflict::is_foreign(observed, resource.kind, &resource.name))
+            .filter(|resource| resource.kind != Kind::StatefulSet || !withheld.contains_key(&resource.name))
+            .filter(|resource| is_changed(resource, observed));
+        let (mut sets, others): (Vec<_>, Vec<_>) = changed.partition(|one| one.kind == Kind::StatefulSet);
+        self.plan.apply = others;
+        self.plan.steps.extend(withheld.into_values().flatten());
+        self.are_sets_current = sets.is_empty() && self.plan.steps.is_empty();
+        // A pod that starts before its certificates exist waits longer than their creation takes.
+        if self.preparations.is_empty() && self.are_addresses_known {
+            self.plan.apply.extend(sets.iter().cloned());
+        }
+        sets.retain(|set| is_new(set, observed)); // Kubernetes has accepted the others before
+        self.plan.dry_run = sets;
+        self.plan.expansions = expansion::all(cluster, observed);
+        self.plan.steps.extend(self.preparations.iter().cloned());
+    }
+
+    fn report_errors(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        let is_idle = self.moves.waiting_on.is_none() && !self.is_rolling();
+        let errors = [
+            conflict::of(cluster, observed),
+            observed.failed.clone(),
+            canary::refusal(&self.accepted.canary),
+            removal::refusal(cluster, observed).filter(|_| is_idle),
+            problem::overdue(cluster, observed),
+        ];
+        self.refusals.extend(errors.into_iter().flatten());
+    }
+
+    /// Forms the metadata quorum, or makes the next change of its voters.
+    fn change_quorum(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        if !self.preparations.is_empty() {
+            return;
+        }
+        match lost_quorum::recover(cluster, observed, formation::next(cluster, observed)) {
+            Err(refusal) => self.refusals.insert(0, refusal),
+            Ok(Formation::Wait(event)) => self.progress.formation_waits_for = Some(event),
+            Ok(Formation::Act(steps)) => {
+                self.progress.formation_waits_for = Some(formation::awaited(&steps));
+                self.plan.steps.extend(steps);
+            }
+            Ok(Formation::Formed) => {
+                self.progress.formed = true;
+                self.change_voters(cluster, observed);
+            }
+        }
+    }
+
+    fn change_voters(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        self.progress.voters_wait_for = match voters::next_change(cluster, observed) {
+            // Voters only change while all of them are ready, because a restarting voter may still count as live.
+            VoterChange::Act(step) if !self.is_rolling() || rollout::are_voters_ready(observed) => {
+                self.plan.steps.push(step);
+                Some(Wait::VoterChange)
+            }
+            VoterChange::Wait(event) => Some(event),
+            VoterChange::Act(_) | VoterChange::Done => removal::event(cluster, observed),
+        };
+    }
+
+    fn unblock_drain(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        self.plan.steps.extend(drain::blocker(cluster, observed).and_then(|broker| broker.replacement()));
+    }
+
+    /// Restarts do not wait for the formation: a broker may need its new template to start at all.
+    fn restart_brokers(&mut self, _: &ValidatedCluster, _: &Observed) {
+        if self.are_addresses_known && self.are_sets_current {
+            self.plan.steps.append(&mut self.rollout.steps);
+        }
+    }
+
+    fn maintain(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        for (reason, outcome) in [
+            (Reason::Reassigning, std::mem::take(&mut self.moves)),
+            (Reason::Forming, retirement::phase(cluster, observed)),
+            (Reason::Resizing, expansion::phase(cluster, observed)),
+            (Reason::RollingOut, std::mem::take(&mut self.upgrade)),
+        ] {
+            self.plan.steps.extend(outcome.steps);
+            let event = outcome.waiting_on.map(|event| (reason, event));
+            self.progress.maintenance_waits_for = self.progress.maintenance_waits_for.take().or(event);
+        }
+    }
+
+    /// Adds the status and the requeue time.
+    fn finish(mut self, cluster: &ValidatedCluster, observed: &Observed) -> Plan {
+        disruption::measure(cluster, observed, &self.plan.steps, &mut self.progress);
+        let requeue_millis = self.requeue_millis(cluster, observed);
+        self.refusals.extend(lost_quorum::needless_annotation(observed, self.progress.formed));
+        self.refusals.extend(conflict::with_operator(observed));
+        let refusal = Refusal::join(self.refusals);
+        let status = status::of(Spec::Valid(cluster, refusal.as_ref()), observed, &self.progress);
+        Plan { status, requeue_millis, ..self.plan }
+    }
+
+    fn requeue_millis(&self, cluster: &ValidatedCluster, observed: &Observed) -> u64 {
+        let is_starting =
+            requeue::is_any_starting(observed) || status::is_bootstrap_awaited(cluster, observed);
+        if !self.plan.apply.is_empty() || !self.plan.steps.is_empty() {
+            requeue::EFFECT_MILLIS
+        } else if self.refusals.is_empty() && is_starting {
+            requeue::back_off(observed, requeue::STARTING_MILLIS)
+        } else if self.refusals.iter().any(|one| one.reason == Reason::NameConflict) && !self.is_rolling() {
+            requeue::back_off(observed, requeue::STALLED_MILLIS)
+        } else if !status::is_settled(cluster, observed, &self.progress) {
+            requeue::back_off(observed, requeue::BUSY_MILLIS)
+        } else {
+            requeue::REST_MILLIS
+        }
+    }
+}
+
+fn is_changed(resource: &Resource, observed: &Observed) -> bool {
+    let seen = observed.objects.get(&(resource.kind, resource.name.clone()));
+    is_new(resource, observed) || seen.is_some_and(|seen| seen.edited || seen.orphan.is_some())
+}
+
+/// Returns true if this manifest was not applied before.
+fn is_new(resource: &Resource, observed: &Observed) -> bool {
+    let seen = observed.objects.get(&(resource.kind, resource.name.clone()));
+    seen.and_then(|seen| seen.hash.as_ref()) != Some(&resource.hash)
+}

@@ -1,0 +1,32 @@
+//! The time until the next reconciliation of a Cluster, if no watched object changes.
+
+use super::{Observed, rollout};
+
+/// After a change, to observe its effect.
+pub(super) const EFFECT_MILLIS: u64 = 20;
+/// While a broker is starting. Only a request to the broker shows that it serves clients.
+pub(super) const STARTING_MILLIS: u64 = 200;
+/// During other changes.
+pub(super) const BUSY_MILLIS: u64 = 500;
+/// After an error that a user has to resolve. The operator does not watch objects of other owners.
+pub(super) const STALLED_MILLIS: u64 = 2_000;
+/// When the Cluster matches the spec, and the maximum of all requeue times.
+pub(super) const REST_MILLIS: u64 = 15_000;
+/// While the status stays the same, the requeue time grows to the age of the status divided by this number.
+const BACKOFF_DIVISOR: u64 = 20;
+
+/// Returns the requeue time, which grows from `millis` while the status stays the same: a pod that cannot be scheduled, a lost node or a
+/// paused rollout may take days.
+pub(super) fn back_off(observed: &Observed, millis: u64) -> u64 {
+    let fields = observed.cluster.metadata.managed_fields.iter().flatten();
+    let of_status = fields.filter(|fields| fields.subresource.as_deref() == Some("status"));
+    let changed = of_status.filter_map(|fields| fields.time.as_ref()).max();
+    let age_millis = changed.map_or(0, |time| observed.now.0.duration_since(time.0).as_millis());
+    (u64::try_from(age_millis).unwrap_or_default() / BACKOFF_DIVISOR).clamp(millis, REST_MILLIS)
+}
+
+/// Returns true if a broker answers but does not serve clients yet, and is not busy with a log recovery, which may take long.
+pub(super) fn is_any_starting(observed: &Observed) -> bool {
+    observed.brokers.values().flatten().any(|broker| !broker.serving && broker.recovery.is_none())
+        || rollout::returning_broker(observed).is_some()
+}

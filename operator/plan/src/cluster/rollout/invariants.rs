@@ -1,0 +1,132 @@
+//! The invariants of a rollout. `docs/internals/rollouts.md` says why they hold.
+//!
+//! The checks read the finished plan and the observed state, not the rollout's own state, so that a wrong state cannot
+//! hide its wrong steps.
+
+use super::{are_all_ready, ticket};
+use crate::{
+    Kind,
+    cluster::{
+        Observed, ObservedPod, Operation, Plan, RestartTicket, Step, ValidatedCluster, safe,
+        status::was_ready,
+    },
+};
+use klamm_operator_api::RolloutStrategy;
+use klamm_types::BrokerId;
+
+/// An invariant that a plan violates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Invariant {
+    /// A paused rollout deletes no pod and requests no ticket.
+    Pause,
+    /// A deletion names the observed pod, and Kubernetes will create its successor from the current template.
+    Successor,
+    /// No pod is deleted while its volume claim is being deleted.
+    Volume,
+    /// Partitions and quorum stay available.
+    Availability,
+    /// Ready pods are deleted under a ticket for exactly these pods, and no second ticket is requested.
+    Ticket,
+    /// A plan deletes one pod, or with the strategy Parallel pods of one rack. The first ready one is evicted.
+    Batch,
+}
+
+struct Deletion<'a> {
+    broker: BrokerId,
+    pod: &'a ObservedPod,
+    evict: bool,
+}
+
+/// Checks the restarts of a plan. [`plan`](crate::cluster::plan) calls it in debug builds.
+///
+/// # Errors
+/// Returns the first invariant that the plan violates.
+pub fn check_invariants(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    plan: &Plan,
+) -> Result<(), Invariant> {
+    let require = |holds: bool, invariant| if holds { Ok(()) } else { Err(invariant) };
+    let deletions = deletions(observed, plan).ok_or(Invariant::Successor)?;
+    let requested = requested_ticket(plan);
+    require(!cluster.rollout_paused || (deletions.is_empty() && requested.is_none()), Invariant::Pause)?;
+    require(
+        deletions.iter().all(|one| has_successor(one.broker, cluster, observed, plan)),
+        Invariant::Successor,
+    )?;
+    let keeps_volume =
+        |one: &Deletion<'_>| observed.claims.get(&one.broker).is_none_or(|claim| !claim.terminating);
+    require(deletions.iter().all(keeps_volume), Invariant::Volume)?;
+    require(is_one_batch(&deletions, cluster), Invariant::Batch)?;
+    require(stays_available(&deletions, cluster, observed), Invariant::Availability)?;
+    require(follows_ticket(&deletions, requested, cluster, observed), Invariant::Ticket)
+}
+
+/// Returns `None` if a deletion names another pod than the observed one.
+fn deletions<'a>(observed: &'a Observed, plan: &Plan) -> Option<Vec<Deletion<'a>>> {
+    let mut all = vec![];
+    for step in &plan.steps {
+        if let Step::DeletePod { broker, uid, evict, .. } = step {
+            let pod = observed.pods.get(broker).filter(|pod| pod.uid == *uid && !pod.terminating)?;
+            all.push(Deletion { broker: *broker, pod, evict: *evict });
+        }
+    }
+    Some(all)
+}
+
+/// Returns the ticket that the plan requests before its first deletion.
+fn requested_ticket(plan: &Plan) -> Option<&RestartTicket> {
+    plan.steps.iter().take_while(|step| !matches!(step, Step::DeletePod { .. })).find_map(|step| match step {
+        Step::Operate(_, Operation::AcquireTicket(ticket)) => Some(ticket),
+        _ => None,
+    })
+}
+
+fn has_successor(broker: BrokerId, cluster: &ValidatedCluster, observed: &Observed, plan: &Plan) -> bool {
+    let pool = cluster.brokers().find(|(_, id)| *id == broker);
+    let set = pool.and_then(|(pool, _)| observed.stateful_sets.get(&cluster.names.stateful_set(&pool.name)));
+    set.is_some_and(|set| set.replacing && set.settled)
+        && plan.apply.iter().all(|resource| resource.kind != Kind::StatefulSet)
+        && !plan.steps.iter().any(|step| matches!(step, Step::DeleteStatefulSet { .. }))
+}
+
+fn is_one_batch(deletions: &[Deletion<'_>], cluster: &ValidatedCluster) -> bool {
+    let Some((first, others)) = deletions.split_first() else { return true };
+    let is_parallel = cluster.strategy == Some(RolloutStrategy::Parallel) && first.evict;
+    first.evict == first.pod.ready
+        && others.iter().all(|one| is_parallel && !one.evict && one.pod.rack == first.pod.rack)
+}
+
+fn stays_available(deletions: &[Deletion<'_>], cluster: &ValidatedCluster, observed: &Observed) -> bool {
+    let running = || deletions.iter().filter(|one| one.pod.trouble.is_none());
+    let is_any_ready = running().any(|one| one.pod.ready);
+    let may_serve = is_any_ready || (was_ready(observed) && running().next().is_some());
+    if cluster.brokers().count() == 1 || !may_serve {
+        return true;
+    }
+    let (Some(partitions), Some(quorum)) = (&observed.partitions, &observed.quorum_members) else {
+        return false;
+    };
+    let stopped = deletions.iter().map(|one| one.broker).collect();
+    (!is_any_ready || are_all_ready(cluster, observed))
+        && safe::blockers(&stopped, partitions, quorum).is_empty()
+}
+
+fn follows_ticket(
+    deletions: &[Deletion<'_>],
+    requested: Option<&RestartTicket>,
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+) -> bool {
+    let Some(metadata) = observed.metadata().map(|active| active.metadata) else {
+        return requested.is_none();
+    };
+    if ticket::holder(observed).is_some() && requested.is_some_and(|ticket| *ticket != metadata.ticket) {
+        return false;
+    }
+    if cluster.brokers().count() == 1 || deletions.iter().all(|one| !one.pod.ready) {
+        return true;
+    }
+    let needed = RestartTicket(deletions.iter().map(|one| (one.broker, one.pod.uid.clone())).collect());
+    metadata.ticket == needed && metadata.has_handed_over && requested == Some(&needed)
+}
