@@ -1,5 +1,6 @@
 //! Cache of the objects that a watch reports. Reconciliations read from it, so that they need no requests while nothing changes.
 
+use crate::pauses::Pauses;
 use futures::{Stream, StreamExt};
 use kube::{
     Resource, ResourceExt,
@@ -8,19 +9,14 @@ use kube::{
         watcher::{self, Event},
     },
 };
-use std::{
-    fmt::Debug,
-    hash::Hash,
-    pin::pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{fmt::Debug, hash::Hash, pin::pin, sync::Arc, time::Duration};
 use tokio::{sync::watch, time::sleep};
 use tracing::warn;
 
 /// Pause after the first error of a watch. It doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(32);
+
 /// Pause before an optional kind is watched again that Kubernetes did not know.
 const UNKNOWN_KIND_PAUSE: Duration = Duration::from_secs(300);
 
@@ -145,7 +141,7 @@ where
     }
 
     fn writer(&self) -> MutexGuard<'_, VersionedWriter<K>> {
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writer.lock()
     }
 }
 
@@ -176,11 +172,11 @@ impl WatchState {
         events: impl Stream<Item = watcher::Result<Event<K>>>,
         record: impl Fn(Event<K>),
     ) {
-        let (mut events, mut pause) = (pin!(events), PAUSE_MIN);
+        let (mut events, mut pauses) = (pin!(events), Pauses::starting_at(PAUSE_MIN));
         while let Some(event) = events.next().await {
             match event {
                 Ok(event) => {
-                    pause = PAUSE_MIN;
+                    pauses = Pauses::starting_at(PAUSE_MIN);
                     record(event);
                 }
                 Err(error) if self.is_optional && is_unknown_kind(&error) => {
@@ -188,9 +184,9 @@ impl WatchState {
                     sleep(UNKNOWN_KIND_PAUSE).await;
                 }
                 Err(error) => {
+                    let pause = pauses.next_pause();
                     warn!(kind = %self.plural, %error, ?pause, "watch failed");
                     sleep(pause).await;
-                    pause = PAUSE_MAX.min(pause * 2);
                 }
             }
         }

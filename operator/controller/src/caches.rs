@@ -12,9 +12,10 @@ use kube::{
     api::{ApiResource, DynamicObject},
     core::PartialObjectMeta,
 };
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, HashMap},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 pub(crate) struct Caches {
@@ -120,7 +121,7 @@ impl Caches {
     }
 
     fn contents(&self) -> MutexGuard<'_, HashMap<(String, String), Arc<Secret>>> {
-        self.contents.lock().unwrap_or_else(PoisonError::into_inner)
+        self.contents.lock()
     }
 }
 

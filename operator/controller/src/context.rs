@@ -10,10 +10,8 @@ use kube::{
     Client,
     runtime::events::{Recorder, Reporter},
 };
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{collections::HashMap, sync::Arc};
 
 /// The time at which a Service first led to a new pod, by the pod's uid.
 pub(crate) type Routes = HashMap<String, Mono>;
@@ -74,22 +72,22 @@ impl Context {
 
     /// Returns the failures of previous reconciliations.
     pub(crate) fn retries(&self) -> MutexGuard<'_, Retries> {
-        lock(&self.retries)
+        self.retries.lock()
     }
 
     /// Returns the objects that were applied last.
     pub(crate) fn applied(&self) -> MutexGuard<'_, Applied> {
-        lock(&self.applied)
+        self.applied.lock()
     }
 
     /// Calls `decide` with what is known about other operators of the Cluster.
     pub(crate) fn tenure<T>(&self, names: &Names, decide: impl FnOnce(&mut Tenure) -> T) -> T {
-        decide(lock(&self.tenures).entry(key(names)).or_default())
+        decide(self.tenures.lock().entry(key(names)).or_default())
     }
 
     /// Returns the previous routes.
     pub(crate) fn replace_routes(&self, names: &Names, routes: Routes) -> Routes {
-        lock(&self.routes).insert(key(names), routes).unwrap_or_default()
+        self.routes.lock().insert(key(names), routes).unwrap_or_default()
     }
 
     /// Forgets a deleted Cluster.
@@ -97,15 +95,11 @@ impl Context {
         self.admins.forget(names).await;
         self.applied().forget(names);
         self.metrics.rollouts.set(names, None);
-        lock(&self.tenures).remove(&key(names));
-        lock(&self.routes).remove(&key(names));
+        self.tenures.lock().remove(&key(names));
+        self.routes.lock().remove(&key(names));
     }
 }
 
 fn key(names: &Names) -> (String, String) {
     (names.namespace.clone(), names.cluster.clone())
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,12 +3,9 @@
 use http_body_util::{BodyExt, Full};
 use hyper::{Method, Request, Response, body::Bytes};
 use kube::{Client, client::Body};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
-use std::{
-    collections::BTreeMap,
-    convert::Infallible,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
 #[derive(Clone, Default)]
 pub(crate) struct FakeApi(Arc<Mutex<Objects>>);
@@ -77,7 +74,7 @@ impl FakeApi {
     }
 
     fn objects(&self) -> MutexGuard<'_, Objects> {
-        self.0.lock().unwrap()
+        self.0.lock()
     }
 }
 

@@ -21,6 +21,7 @@ mod metric_registry;
 mod metrics;
 mod observe;
 mod options;
+mod pauses;
 mod reconcile;
 mod rollout_metrics;
 mod run;

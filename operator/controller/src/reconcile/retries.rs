@@ -1,13 +1,12 @@
 //! Pauses before failed reconciliations are repeated. They grow, so that an error that concerns thousands of objects does not overload the
 //! API server. A change of the object triggers a reconciliation at once. The code reads no clock.
 
+use crate::pauses::Pauses;
 use klamm_types::Mono;
 use std::{collections::HashMap, time::Duration};
 
 /// Pause after the first failure. It doubles with each further one.
 const FIRST: Duration = Duration::from_secs(2);
-/// Maximum pause. It limits the delay after events that no watch reports, for example when a broker becomes reachable.
-const MAX: Duration = Duration::from_secs(32);
 /// Time without a failure after which an object counts as new.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
@@ -24,16 +23,20 @@ pub(crate) struct Retries(HashMap<Key, Failures>);
 struct Failures {
     count: u32,
     last: Mono,
+    pauses: Pauses,
 }
 
 impl Retries {
     /// Records a failure and returns the pause before the next attempt.
     pub(crate) fn failed(&mut self, key: Key, now: Mono) -> Duration {
         self.0.retain(|_, failures| now.since(failures.last) < FORGOTTEN_AFTER);
-        let failures = self.0.entry(key).or_insert(Failures { count: 0, last: now });
-        let doubled = FIRST.saturating_mul(1 << failures.count.min(16));
-        *failures = Failures { count: failures.count.saturating_add(1), last: now };
-        doubled.min(MAX)
+        let failures = self.0.entry(key).or_insert_with(|| Failures {
+            count: 0,
+            last: now,
+            pauses: Pauses::starting_at(FIRST),
+        });
+        (failures.count, failures.last) = (failures.count.saturating_add(1), now);
+        failures.pauses.next_pause()
     }
 
     /// Returns true if the last reconciliations of this object have failed.

@@ -27,11 +27,9 @@ use kube::{
         reflector::ObjectRef,
     },
 };
+use parking_lot::Mutex;
 use serde_json::json;
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 use tokio::sync::watch;
 
 #[derive(Clone)]
@@ -78,8 +76,7 @@ impl Queues {
     pub(super) fn connector_changed<'a>(&self, caches: &'a Caches) -> impl Fn(&Connector) + use<'a> {
         let (queues, inputs) = (self.clone(), Mutex::new(HashMap::new()));
         move |connector| {
-            let (mut inputs, key) =
-                (inputs.lock().unwrap_or_else(PoisonError::into_inner), ObjectRef::from_obj(connector));
+            let (mut inputs, key) = (inputs.lock(), ObjectRef::from_obj(connector));
             let input = hash(
                 &json!([connector.uid(), connector.metadata.generation, connector.annotations()]).to_string(),
             );

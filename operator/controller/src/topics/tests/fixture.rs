@@ -18,11 +18,12 @@ use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, Mono, Now, PartitionIndex, Wall};
 use klamm_world::{BoxFuture, Clock};
 use kube::runtime::watcher::Event;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
@@ -61,12 +62,12 @@ fn error(code: ErrorCode) -> ClientError {
 
 impl Kafka for Mutex<FakeKafka> {
     async fn metadata_offset(&self) -> Result<i64, Error> {
-        let kafka = self.lock().unwrap();
+        let kafka = self.lock();
         if kafka.is_down { Err(error(ErrorCode::RequestTimedOut).into()) } else { Ok(kafka.offset) }
     }
 
     async fn read(&self, query: &Query) -> Result<Snapshot, Error> {
-        let mut kafka = self.lock().unwrap();
+        let mut kafka = self.lock();
         kafka.reads += 1;
         let found = query.iter().filter_map(|(name, keys)| {
             let mut topic = kafka.topics.get(name)?.clone();
@@ -77,7 +78,7 @@ impl Kafka for Mutex<FakeKafka> {
     }
 
     async fn change(&self, steps: &BTreeMap<TopicName, Step>) -> Result<TopicErrors, Error> {
-        let (mut kafka, mut errors) = (self.lock().unwrap(), TopicErrors::new());
+        let (mut kafka, mut errors) = (self.lock(), TopicErrors::new());
         kafka.changes.push(steps.len());
         kafka.offset += 1;
         for (name, step) in steps.clone() {
@@ -101,7 +102,7 @@ impl Kafka for Mutex<FakeKafka> {
     }
 
     async fn delete(&self, ids: &[String]) -> Result<Vec<ClientError>, Error> {
-        let mut kafka = self.lock().unwrap();
+        let mut kafka = self.lock();
         kafka.changes.push(ids.len());
         kafka.offset += 1;
         kafka.topics.retain(|_, topic| !ids.contains(&topic.id));
@@ -153,7 +154,7 @@ impl Fixture {
     }
 
     pub(super) fn kafka(&self) -> MutexGuard<'_, FakeKafka> {
-        self.kafka.lock().unwrap()
+        self.kafka.lock()
     }
 
     /// Changes a topic like another client of Kafka.
