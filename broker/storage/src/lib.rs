@@ -6,6 +6,8 @@
 //! [`LogDir`] is a log directory with the state that its logs share.
 //!
 //! This crate does not decide when records are acknowledged, and does not depend on the messages of the protocol.
+//!
+//! `docs/internals/log.md` has the invariants of a log and of its compaction, and the argument why they hold.
 
 mod checkpoints;
 mod device;

@@ -170,8 +170,12 @@ impl GroupCoordinator {
     ) -> Option<T> {
         let group = self.groups.get_mut(id)?;
         let before = group.wake;
+        let generation = (self.phase == Phase::Active).then_some(group.generation);
         let mut turn = Turn { now, config: &self.config, in_flight: &mut self.in_flight, out };
         let result = act(group, &mut turn);
+        if cfg!(debug_assertions) {
+            group.check_invariants(generation);
+        }
         let (after, id) = (group.wake, group.id.clone());
         if group.is_unused() {
             self.remove(&id, before);

@@ -3,6 +3,7 @@
 //! [`GroupCoordinator`] is a pure state machine that coordinates the groups of one partition of `__consumer_offsets`. Requests
 //! go in as events, records and responses come out as effects. It shows and answers only what is committed to that partition,
 //! and never reports "no offset" before it has read the whole partition.
+//! `docs/internals/coordinators.md` has its invariants, and the argument why they hold.
 
 mod answers;
 mod append_times;

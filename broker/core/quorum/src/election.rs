@@ -78,6 +78,9 @@ impl Quorum {
     fn request_vote(&mut self, voter: ReplicaKey, pre_vote: bool, out: &mut Vec<Effect>) {
         let (epoch, log) = (self.state.epoch, self.log_end());
         let request = Request::Vote { epoch, candidate: self.me, voter, log, pre_vote };
+        // The state must be on disk because it has this node's own vote, which the campaign already counts. Without it
+        // a restart would free that vote for another candidate of the same epoch. The log must be on disk because the
+        // request names its end: voters then never judge a candidate by records that a power loss can remove.
         let after = After::StateAndLog(epoch, log.end);
         self.send(
             Target::Node(voter.id),
@@ -197,6 +200,9 @@ impl Quorum {
                 self.grant(now, candidate, out);
             }
         }
+        // The answer waits for the state, or a restart could forget the vote and grant a second one. It need not wait
+        // for the log, since it claims nothing about it. The vote was decided by the log in memory, which has all
+        // records that this node has reported to a leader. Further records in it only make a refusal more likely.
         let answer = self.answer(error, Body::Vote { granted });
         out.push(Effect::Answer { call, answer, after: After::State(self.state.epoch) });
     }

@@ -115,6 +115,8 @@ impl Quorum {
                 )
             }
         };
+        // The leader counts the fetch offset as this node's copy of all records before it, and may commit them. So they
+        // must be on disk, and so must the epoch: after a restart this node must not help a leader of an earlier one.
         let id = self.send(to, request, pending, After::StateAndLog(epoch, self.log.end()), out);
         self.fetcher.under_way = Some(id);
     }

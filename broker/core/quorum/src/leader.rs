@@ -125,6 +125,9 @@ impl Leader {
         let mut ends: Vec<Option<Offset>> = self.voters.values().map(|progress| progress.end).collect();
         ends.sort_unstable_by(|a, b| b.cmp(a));
         let of_majority = ends.get(ends.len() / 2).copied().flatten()?.min(durable);
+        // A majority alone does not protect a record of an earlier epoch. A candidate that lacks it wins the votes of
+        // that majority if its last record has a later epoch, and then truncates it. Once the majority also has a
+        // record of this epoch, it refuses all such candidates (Raft, figure 8).
         let own = of_majority > self.epoch_start || Mutant::CommitOlderEpochByCount.active();
         let moved = own && Some(of_majority) > self.high_watermark;
         moved.then(|| {

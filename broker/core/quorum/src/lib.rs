@@ -2,12 +2,14 @@
 //! snapshots.
 //!
 //! [`Quorum`] is a pure state machine. It never looks into the metadata records.
+//! `docs/internals/quorum.md` has its invariants, and the argument why they hold.
 
 mod control;
 mod election;
 mod election_state;
 mod event;
 mod following;
+mod invariants;
 mod leader;
 mod leading;
 mod lost_majority;

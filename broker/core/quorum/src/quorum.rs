@@ -35,14 +35,6 @@ pub struct Start {
 }
 
 /// One node of the metadata quorum.
-///
-/// Invariants:
-/// - The epoch never decreases.
-/// - Nothing is appended or answered in an epoch before `quorum-state` is on disk with that epoch.
-/// - A voter grants at most one vote per epoch.
-/// - The high watermark never decreases, and never exceeds what is on disk here.
-/// - A leader commits by counting replicas only for records of its own epoch.
-/// - At most one change of the voters is uncommitted.
 #[derive(Clone, Debug)]
 pub struct Quorum {
     pub(crate) me: ReplicaKey,
@@ -105,6 +97,15 @@ impl Quorum {
 
     /// Handles one event and adds the resulting effects to `out`.
     pub fn on_event(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) -> Result<(), InvalidEvent> {
+        let (before, first) = (self.before(), out.len());
+        let result = self.handle(now, event, out);
+        if cfg!(debug_assertions) {
+            self.check_invariants(before, &out[first..]);
+        }
+        result
+    }
+
+    fn handle(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) -> Result<(), InvalidEvent> {
         let proposed = matches!(event, Event::Propose { .. });
         match event {
             Event::Tick => {}

@@ -34,6 +34,11 @@ impl<T> AckQueue<T> {
         std::mem::take(&mut self.0).into_iter().map(|(_, token)| token)
     }
 
+    /// The lowest offset that an entry waits for.
+    pub(crate) fn first(&self) -> Option<Offset> {
+        self.0.front().map(|(end, _)| *end)
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.0.len()
     }

@@ -250,6 +250,8 @@ impl InSync {
         self.followers.iter().all(|follower| !self.counts(follower.id) || follower.end >= end)
     }
 
+    /// The replica is in the maximal ISR. The controller may have applied a pending proposal or not, and elects from
+    /// the ISR that it has. So a member of either ISR may be the next leader, and must have all committed records.
     fn counts(&self, id: BrokerId) -> bool {
         let asked = || self.proposed.iter().flatten().any(|candidate| candidate.id == id);
         self.committed.contains(&id) || !Mutant::HighWatermarkOverCommittedIsr.active() && asked()

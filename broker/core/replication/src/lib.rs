@@ -6,6 +6,8 @@
 //!
 //! A producer is answered only after the high watermark has passed its records, in the leader epoch of the append. The high
 //! watermark does not advance while fewer than `min.insync.replicas` are in sync (KIP-966).
+//!
+//! `docs/internals/replication.md` has the invariants, and the argument why they hold.
 
 mod ack_queue;
 mod event;

@@ -1,5 +1,6 @@
 //! The state machine of one replica.
 
+mod invariants;
 mod space;
 
 use crate::{
@@ -16,9 +17,6 @@ use klamm_types::{BrokerId, LeaderEpoch, Mono, Mutant, Now, Offset};
 use std::time::Duration;
 
 /// One replica of a partition on this broker.
-///
-/// Invariants: the high watermark never exceeds the log end, and decreases only when the log is truncated below it. Pending
-/// acknowledgements are for offsets above it, and exist only on a leader.
 #[derive(Clone, Debug)]
 pub struct Replica<T> {
     me: BrokerId,
@@ -77,7 +75,15 @@ impl<T> Replica<T> {
         event: Event<T>,
         out: &mut Vec<Effect<T>>,
     ) -> Result<(), InvalidEvent> {
-        let now = now.mono;
+        let before = self.before(&event);
+        let result = self.handle(now.mono, event, out);
+        if cfg!(debug_assertions) {
+            self.check_invariants(before);
+        }
+        result
+    }
+
+    fn handle(&mut self, now: Mono, event: Event<T>, out: &mut Vec<Effect<T>>) -> Result<(), InvalidEvent> {
         match event {
             Event::Lead(leadership) => self.lead(now, leadership, out)?,
             Event::Follow { epoch, leader } => self.follow(epoch, leader, out)?,
@@ -459,7 +465,9 @@ impl<T> Replica<T> {
         }
     }
 
-    /// Advances the high watermark of a leader.
+    /// Advances the high watermark of a leader. It stands still while the ISR is below `min.insync.replicas`, also for
+    /// records of `acks=1`: the controller may elect a replica that left such an ISR (KIP-966), which is safe only if
+    /// nothing was committed without that replica.
     fn advance(&mut self, now: Mono, out: &mut Vec<Effect<T>>) {
         let Role::Leader(Leader { in_sync, .. }) = &self.role else { return };
         let enough = in_sync.committed().len() >= in_sync.needed(self.settings.min_in_sync);

@@ -1,6 +1,6 @@
 //! Appends. All batches that wait for a partition are written with one `pwritev`.
 
-use super::{Log, place, tail::TailBatch};
+use super::{Change, Log, place, tail::TailBatch};
 use crate::{AppendError, StorageError, segment::Segment};
 use klamm_log::{ProducerCheck, ProducerEntry, RollFacts, Verdict, should_roll};
 use klamm_records::{BatchHeader, Batches, NO_TIMESTAMP, PatchedBatch, TimestampType, ValidatedBatch};
@@ -57,12 +57,15 @@ impl Log {
         origin: Origin,
         batches: &[ValidatedBatch],
     ) -> Vec<Result<LogAppendInfo, AppendError>> {
+        let before = self.before();
         let mut append = Append::new(self, now, batches.len());
         for batch in batches {
             let result = append.add_produced(epoch, origin, batch);
             append.results.push(result);
         }
-        append.finish()
+        let results = append.finish();
+        self.check_invariants(before, Change::Forward);
+        results
     }
 
     /// Appends batches from the leader of `epoch`, with the offsets and epochs that they have. Ignores an incomplete
@@ -76,6 +79,7 @@ impl Log {
         epoch: LeaderEpoch,
         records: &Bytes,
     ) -> Result<Offset, AppendError> {
+        let before = self.before();
         let mut append = Append::new(self, now, 1);
         let mut refused = None;
         for batch in Batches::new(records.clone()) {
@@ -94,6 +98,7 @@ impl Log {
             }
         }
         let failed = append.finish().into_iter().find_map(Result::err);
+        self.check_invariants(before, Change::Forward);
         match failed.or(refused) {
             None => Ok(self.end),
             Some(error) => Err(error),
@@ -106,6 +111,7 @@ impl Log {
         if self.active().size == 0 {
             return Ok(());
         }
+        let before = self.before();
         let (place, end) = (place!(self), self.end);
         let active = self.segments.last_mut().expect("a log has at least one segment");
         let next = active.finish(place).and_then(|()| Segment::create(place, end, now.wall));
@@ -118,6 +124,7 @@ impl Log {
             self.high_watermark = self.mark(end);
         }
         tracing::debug!(log = %self.name, base = %end, "rolled a segment");
+        self.check_invariants(before, Change::Forward);
         self.write_snapshot()
     }
 

@@ -1,6 +1,6 @@
 //! Flushes. The log returns the files to sync, and gets the result later. It never waits for the device.
 
-use super::{EPOCHS_FILE, Log, METADATA_FILE, place};
+use super::{Change, EPOCHS_FILE, Log, METADATA_FILE, place};
 use crate::{FlushDepth, FlushWork, Flushed, StorageError, files, segment::Segment};
 
 impl Log {
@@ -94,14 +94,16 @@ impl Log {
         if flushed.generation != self.generation {
             return Ok(false); // truncated since the flush began
         }
+        let before = self.before();
         self.durable_end = self.durable_end.max(flushed.up_to);
-        if flushed.depth == FlushDepth::Log {
-            return Ok(false);
+        let mut moved = false;
+        if flushed.depth == FlushDepth::RecoveryPoint {
+            self.unflushed_bytes -= flushed.bytes;
+            self.device.sub_unflushed(flushed.bytes);
+            moved = flushed.up_to > self.recovery_point;
+            self.recovery_point = self.recovery_point.max(flushed.up_to);
         }
-        self.unflushed_bytes -= flushed.bytes;
-        self.device.sub_unflushed(flushed.bytes);
-        let moved = flushed.up_to > self.recovery_point;
-        self.recovery_point = self.recovery_point.max(flushed.up_to);
+        self.check_invariants(before, Change::Forward);
         Ok(moved)
     }
 }

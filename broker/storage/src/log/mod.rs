@@ -1,15 +1,12 @@
 //! The log of one partition.
 //!
-//! Invariants:
-//! - There is at least one segment. The last one is active.
-//! - Segments are ordered by base offset.
-//! - `start ≤ high watermark ≤ end`, and `recovery point ≤ end`.
-//! - The file of the active segment ends at the segment's size, unless the log is `torn`. The next append then
-//!   removes the bytes after it first.
+//! There is at least one segment, and the last one is active. Its file ends at the segment's size, unless the log is
+//! `torn`. The next append then removes the bytes after it first. `invariants.rs` has the rules for the offsets.
 
 mod append;
 mod compact;
 mod flush;
+mod invariants;
 mod open;
 mod producers;
 mod read;
@@ -27,6 +24,7 @@ pub use read::{FirstBatch, Limit, LogReadInfo};
 pub use timestamps::TimestampOffset;
 
 use crate::{Device, StorageError, files, flush::Generation, index_file::Place, segment::Segment};
+use invariants::Change;
 use klamm_log::{
     EpochEnd, EpochEntry, LeaderEpochCache, LogConfig, ProducerState, format_partition_metadata,
 };
@@ -167,10 +165,12 @@ impl Log {
 
     /// Moves the high watermark, within the range of the log. Returns its new value.
     pub fn set_high_watermark(&mut self, offset: Offset) -> Offset {
+        let before = self.before();
         let offset = offset.clamp(self.start, self.end);
         if offset != self.high_watermark.offset {
             self.high_watermark = self.mark(offset);
         }
+        self.check_invariants(before, Change::Forward);
         offset
     }
 
@@ -217,7 +217,9 @@ impl Log {
     /// Starts a leader epoch at the log end, because this broker is the leader. The next flush round writes the file.
     /// Recovery reads epochs that were not flushed from the batches.
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) {
+        let before = self.before();
         self.assign_epoch_at(epoch, self.end);
+        self.check_invariants(before, Change::Forward);
     }
 
     fn assign_epoch_at(&mut self, epoch: LeaderEpoch, start: Offset) {

@@ -3,7 +3,7 @@
 //! state.
 
 use super::{
-    EPOCHS_FILE, Log,
+    Change, EPOCHS_FILE, Log,
     compact::recover_replacement,
     tail::{Mark, Tail},
 };
@@ -65,6 +65,7 @@ impl Log {
         let mut log = Self::without_segments(parameters);
         log.load(clean_up_to, now).map_err(|error| log.handle_error(&error))?;
         log.lower_checkpoints(log.end)?; // the log may end before its checkpoints
+        log.check_invariants(log.before(), Change::Forward);
         Ok(log)
     }
 

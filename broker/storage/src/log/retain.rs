@@ -1,6 +1,6 @@
 //! Retention: deletes the oldest segments by time, size and log start.
 
-use super::{Log, place};
+use super::{Change, Log, place};
 use crate::{Removal, StorageError, segment::Segment};
 use klamm_log::{SegmentFacts, segments_to_delete};
 use klamm_types::{Now, Wall};
@@ -20,6 +20,7 @@ impl Log {
         if count == 0 {
             return Ok(self.removal());
         }
+        let before = self.before();
         if count == self.segments.len() {
             self.roll(now)?;
         }
@@ -29,6 +30,7 @@ impl Log {
         self.raise_start(start);
         tracing::info!(log = %self.name, segments = count, start = %self.start, "retention deleted segments");
         self.remove_snapshots(|offset| offset < start);
+        self.check_invariants(before, Change::Forward);
         Ok(removal)
     }
 

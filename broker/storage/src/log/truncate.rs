@@ -1,6 +1,6 @@
 //! Truncation: at the end if the leader's log differs, at the start if records are deleted.
 
-use super::{Log, place};
+use super::{Change, Log, place};
 use crate::{Checkpoint, ReadError, Removal, StorageError, files, flush::Generation, segment::Segment};
 use klamm_types::{Mutant, Now, Offset};
 
@@ -17,6 +17,7 @@ impl Log {
         }
         self.device.check()?;
         tracing::info!(log = %self.name, from = %self.end, to = %offset, "truncating the log");
+        let before = self.before();
         self.lower_checkpoints(offset)?;
         let keep = self.segments.partition_point(|segment| segment.base <= offset);
         let dropped: Vec<Segment> = self.segments.drain(keep..).collect();
@@ -33,6 +34,7 @@ impl Log {
         self.cut_end(offset);
         self.epochs_dirty |= self.epochs.truncate_from_end(offset);
         self.load_producers(offset).map_err(|error| self.handle_error(&error))?;
+        self.check_invariants(before, Change::Truncation);
         Ok(removal)
     }
 
@@ -40,6 +42,7 @@ impl Log {
     pub fn truncate_fully(&mut self, offset: Offset, now: Now) -> Result<Removal, StorageError> {
         self.device.check()?;
         tracing::info!(log = %self.name, from = %self.end, to = %offset, "truncating the whole log");
+        let before = self.before();
         self.lower_checkpoints(offset)?;
         let dropped = std::mem::take(&mut self.segments);
         let removal = self.rename_to_deleted(&dropped);
@@ -64,6 +67,7 @@ impl Log {
         self.epochs.clear();
         self.epochs_dirty = true;
         self.write_epochs(files::Sync::Now)?; // otherwise the empty log could load the old epochs
+        self.check_invariants(before, Change::Truncation);
         removal
     }
 
@@ -103,7 +107,9 @@ impl Log {
         if offset > self.high_watermark() || offset.0 < 0 {
             return Err(ReadError::OutOfRange { offset, start: self.start, end: self.high_watermark() });
         }
+        let before = self.before();
         self.raise_start(offset);
+        self.check_invariants(before, Change::Forward);
         Ok(self.start)
     }
 

@@ -64,13 +64,6 @@ impl JoinPhase {
 const SHORTEST_WAIT: Duration = Duration::from_millis(1);
 
 /// A classic group.
-///
-/// Invariants:
-/// - `Empty` and `Dead` groups have no members, all others have some.
-/// - `join_phase` is set in `PreparingRebalance`, and only there.
-/// - The leader, the values of `static_members` and `pending_sync` are members.
-/// - JoinGroup requests wait in `PreparingRebalance`, or for the replacement of a static member.
-/// - SyncGroup requests wait in `CompletingRebalance` only.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) id: Str,

@@ -4,6 +4,7 @@
 
 mod admin;
 mod group;
+mod invariants;
 mod join;
 mod leave;
 mod member;

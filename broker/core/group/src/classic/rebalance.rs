@@ -9,6 +9,10 @@ use klamm_protocol::ErrorCode;
 use klamm_types::{Bytes, Str};
 use std::time::Duration;
 
+pub(super) fn generation_after(generation: i32) -> i32 {
+    if generation == i32::MAX { 1 } else { generation + 1 }
+}
+
 impl Group {
     /// Starts a rebalance, or completes the join phase if all members have joined.
     pub(super) fn rebalance_or_complete(&mut self, turn: &mut Turn<'_>) {
@@ -135,7 +139,7 @@ impl Group {
 
     /// Increments the generation and selects its protocol. An empty group keeps its protocol type, but has no protocol.
     fn next_generation(&mut self) {
-        self.generation = if self.generation == i32::MAX { 1 } else { self.generation + 1 };
+        self.generation = generation_after(self.generation);
         self.protocol = self.select_protocol();
         self.subscribed = self.subscription();
         self.pending_sync.clear();

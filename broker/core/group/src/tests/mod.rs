@@ -3,6 +3,8 @@
 mod admin;
 mod failures;
 mod harness;
+#[cfg(debug_assertions)]
+mod invariants;
 mod log;
 mod membership;
 mod offsets;

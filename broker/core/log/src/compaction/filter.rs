@@ -1,5 +1,7 @@
 //! Determines which batches and records remain.
 
+mod invariants;
+
 use super::{KeyOffsets, TransactionEnds};
 use crate::ProducerEntry;
 use klamm_records::{Batch, BatchBody, BatchHeader, RecordSlice};
@@ -148,6 +150,14 @@ impl BatchFilter {
 
     /// Filters the next batch. The last batch of a new segment must have `ends_segment`.
     pub fn filter(&mut self, batch: &Batch, ends_segment: bool) -> FilteredBatch {
+        let filtered = self.filter_batch(batch, ends_segment);
+        if cfg!(debug_assertions) {
+            self.check_invariants(batch, &filtered, ends_segment);
+        }
+        filtered
+    }
+
+    fn filter_batch(&mut self, batch: &Batch, ends_segment: bool) -> FilteredBatch {
         let header = batch.header();
         let begins_epoch = self.pass_epoch(header);
         let keeps_header = (ends_segment || begins_epoch || self.is_last_of_producer(header))

@@ -13,10 +13,10 @@ pub(super) use names::recover_replacement;
 pub(super) use permission::Permission;
 pub use target::CompactedSegment;
 
-use super::{Log, place};
+use super::{Change, Log, place};
 use crate::{Removal, StorageError, segment::Segment};
 use klamm_log::{CompactionBounds, CompactionSegment, DirtyPart, SegmentSizes, dirty_part};
-use klamm_types::{Mutant, Now, Offset};
+use klamm_types::{Mutant, Now, Offset, invariant};
 
 impl Log {
     /// Returns the part that can be compacted after a flush. Returns `None` if `cleanup.policy` does not contain `compact`, or
@@ -80,6 +80,12 @@ impl Log {
         let durable_end = if ignores_flushes { self.end } else { self.recovery_point };
         let part = self.dirty_part_before(durable_end, now)?;
         let Some(part) = part.filter(|part| part.dirty_bytes > 0) else { return Ok(None) };
+        if cfg!(debug_assertions) {
+            // A record in the dirty part removes the earlier ones of its key. If a truncation or a power loss could
+            // still remove it, the key would be left without any record.
+            let settled = self.last_stable_offset().min(self.recovery_point);
+            invariant("compaction_covers_settled_records", part.end <= settled);
+        }
         let producers = self.producers().map(|(id, entry)| (id, entry.into())).collect();
         let ends = self.segments.iter().skip(1).map(|segment| segment.base).chain([self.end]);
         let sizes = self.segments.iter().zip(ends).map(|(segment, end)| SegmentSizes {
@@ -105,11 +111,13 @@ impl Log {
             let files = names::unfinished_paths(&self.directory, base);
             return Ok(Removal { files, ..self.removal() });
         }
+        let before = self.before();
         segment.created = self.segments[old.start].created;
         segment.last_write = self.segments[old.end - 1].last_write;
         let old: Vec<_> = self.segments.splice(old, [*segment]).collect();
         let removal = self.replace_files(base, &old)?;
         self.high_watermark = self.mark(self.high_watermark.offset); // its file position may belong to an old segment
+        self.check_invariants(before, Change::Compaction);
         Ok(removal)
     }
 
