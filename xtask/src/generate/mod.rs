@@ -1,6 +1,7 @@
 //! `cargo xtask gen`: generated files. Each generator returns paths and contents; this module writes or compares them.
 
 mod chart;
+mod cli;
 mod control;
 mod crds;
 mod custom_resources;
@@ -8,6 +9,7 @@ mod dashboards;
 mod metrics;
 pub mod protocol;
 mod settings;
+mod tutorial;
 mod yaml;
 
 use std::path::PathBuf;
@@ -40,6 +42,7 @@ type Generator = fn() -> Result<Generated>;
 
 const GENERATORS: &[(&str, Generator)] = &[
     ("chart", chart::generate),
+    ("cli", cli::generate),
     ("control", control::generate),
     ("crds", crds::generate),
     ("custom-resources", custom_resources::generate),
@@ -47,6 +50,7 @@ const GENERATORS: &[(&str, Generator)] = &[
     ("metrics", metrics::generate),
     ("protocol", protocol::generate),
     ("settings", settings::generate),
+    ("tutorial", tutorial::generate),
 ];
 
 /// One complaint for each stale file.
