@@ -1,4 +1,4 @@
-//! `docs/reference/metrics.md`, from the broker's definitions of its metrics.
+//! `docs/reference/metrics.md` and `docs/reference/operator-metrics.md`, from the programs' definitions of metrics.
 
 use std::path::PathBuf;
 
@@ -20,10 +20,45 @@ const HEAD: &str = "<!-- Generated from broker/server/src/metrics by `cargo xtas
 |---|---|---|---|---|
 ";
 
+const OPERATOR_HEAD: &str = "<!-- Generated from operator/controller by `cargo xtask gen metrics`. -->
+# Metrics of the operator
+
+`GET /metrics` on port 9644 of the operator's pod returns OpenMetrics text for Prometheus.
+[autoscaling.md](../guides/autoscaling.md#horizontalpodautoscaler) has the metrics that it serves to autoscalers.
+
+- Reconciliations are counted by `kind`, such as `Cluster` or `Topic`, and by `outcome`: `done` or `failed`. A batch of
+  Topics or Users counts once.
+- Requests are counted by `purpose`: `lease`, `watch`, `read` or `write`. An idle operator makes only the first two.
+- The figures of a [rollout](../guides/restarts.md#effect-on-clients) have the labels `cluster_namespace` and
+  `cluster_name`.
+
+| Name | Type | Meaning |
+|---|---|---|
+";
+
 pub fn generate() -> Result<Generated> {
-    let rows = shell::run_example("metrics")?;
-    Ok(Generated {
-        files: vec![(PathBuf::from("docs/reference/metrics.md"), format!("{HEAD}{rows}"))],
-        folder: None,
-    })
+    let broker = shell::run_example("metrics")?;
+    // The operator's column of labels is empty.
+    let operator = shell::run_example("operator_metrics")?.replace("|  |", "|");
+    let files = vec![
+        (PathBuf::from("docs/reference/metrics.md"), format!("{HEAD}{broker}")),
+        (PathBuf::from("docs/reference/operator-metrics.md"), format!("{OPERATOR_HEAD}{operator}")),
+    ];
+    Ok(Generated { files, folder: None })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_manual_has_a_remedy_for_each_alert() {
+        let rules = include_str!("../../../manifests/dashboards/alerts.yaml");
+        let page = include_str!("../../../docs/guides/troubleshooting.md");
+        let alerts: BTreeSet<_> =
+            rules.lines().filter_map(|line| line.strip_prefix("  - alert: Klamm")).collect();
+        let rows = page.lines().filter_map(|line| line.strip_prefix("| `Klamm")?.split('`').next());
+        assert!(!alerts.is_empty());
+        assert_eq!(rows.collect::<BTreeSet<_>>(), alerts);
+    }
 }
