@@ -1,6 +1,6 @@
 //! Single files from a Maven repository, by their checksums.
 
-#[path = "../../cli/src/commands/connect/maven.rs"]
+#[path = "../../cli/commands/src/connect/maven.rs"]
 mod download;
 
 use std::fs;

@@ -2,8 +2,8 @@
 //!
 //! `cargo run --release -p klamm-server --example group_load`
 
+use klamm_broker_controller::{InitialVoters, format};
 use klamm_client::Connection;
-use klamm_metadata::config::Settings;
 use klamm_protocol::{
     ErrorCode, FindCoordinatorRequest, OffsetFetchRequest,
     coordinator::{encode_key, encode_value},
@@ -12,11 +12,8 @@ use klamm_protocol::{
     offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics},
 };
 use klamm_records::{BatchBuilder, Compression};
-use klamm_server::{
-    HostInfo, Running,
-    controller::{InitialVoters, format},
-    start,
-};
+use klamm_server::{HostInfo, Running, start};
+use klamm_settings::Settings;
 use klamm_types::{LeaderEpoch, Offset, Str, Wall};
 use klamm_world::{World, real};
 use std::{

@@ -1,18 +1,17 @@
 //! The controller on a real disk: formatting, decisions, restarts, snapshots.
 
+use klamm_broker_controller::{
+    Controller, ControllerError, Decision, Driver, InitialVoters, Peers, Publish, format,
+};
 use klamm_metadata::{
     Delta, Image, Record,
-    config::{Settings, Values},
     decide::{
         Load, NewTopic, Refused, Registration, Rules, TopicDefaults, create_topic, register_broker,
         unfence_broker,
     },
 };
 use klamm_protocol::{AllocateProducerIdsRequest, BrokerHeartbeatRequest, ErrorCode};
-use klamm_server::{
-    controller::{Controller, ControllerError, Decision, Driver, InitialVoters, Publish, format},
-    peer::Peers,
-};
+use klamm_settings::{Settings, Values};
 use klamm_storage::LogDir;
 use klamm_types::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
 use klamm_world::{BoxFuture, World, real};

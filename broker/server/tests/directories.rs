@@ -1,13 +1,11 @@
 //! A broker with two log directories (KIP-858). The controller knows the directory of each replica. If a directory fails, the broker loses
 //! the leaderships in it. If that of the metadata log fails, the broker stops.
 
+use klamm_broker_controller::{InitialVoters, format};
 use klamm_client::{Client, NewTopic};
-use klamm_metadata::{Image, Partition, config::Settings};
-use klamm_server::{
-    HostInfo,
-    controller::{InitialVoters, format},
-    start,
-};
+use klamm_metadata::{Image, Partition};
+use klamm_server::{HostInfo, start};
+use klamm_settings::Settings;
 use klamm_types::{BrokerId, DirectoryId, Str};
 use klamm_world::real;
 use std::{collections::BTreeMap, time::Duration};

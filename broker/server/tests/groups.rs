@@ -1,8 +1,8 @@
 //! Consumer groups keep their committed offsets after SIGKILL and after a clean stop. While the coordinator loads them, clients get
 //! `COORDINATOR_LOAD_IN_PROGRESS` and never "no offset".
 
+use klamm_broker_controller::{InitialVoters, format};
 use klamm_client::Connection;
-use klamm_metadata::config::Settings;
 use klamm_protocol::{
     CreateTopicsRequest, DeleteTopicsRequest, ErrorCode, FindCoordinatorRequest, OffsetCommitRequest,
     OffsetFetchRequest,
@@ -11,11 +11,8 @@ use klamm_protocol::{
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics},
 };
-use klamm_server::{
-    HostInfo, Running,
-    controller::{InitialVoters, format},
-    start,
-};
+use klamm_server::{HostInfo, Running, start};
+use klamm_settings::Settings;
 use klamm_types::Str;
 use klamm_world::{World, real};
 use std::{

@@ -1,16 +1,13 @@
 //! A topic that is deleted and created again at once has new logs, on whichever log threads they are. The logs of a topic that was deleted
 //! while the broker was down are renamed.
 
+use klamm_broker_controller::{Decision, InitialVoters, format};
 use klamm_metadata::{
     Image,
-    config::Settings,
     decide::{Load, NewTopic, TopicDefaults, create_topic, delete_topic},
 };
-use klamm_server::{
-    HostInfo,
-    controller::{Decision, InitialVoters, format},
-    start,
-};
+use klamm_server::{HostInfo, start};
+use klamm_settings::Settings;
 use klamm_types::TopicId;
 use klamm_world::real;
 
@@ -34,7 +31,7 @@ async fn a_recreated_topic_has_new_logs() {
                 records.push(delete_topic(image, Some("t"), TopicId::default())?.1);
                 without = image.apply(&records, image.position).expect("the topic exists").0;
             }
-            let file = klamm_metadata::config::Values::new();
+            let file = klamm_settings::Values::new();
             let defaults = TopicDefaults::of(image.layers(klamm_types::BrokerId(3), &file));
             let new =
                 NewTopic { name: "t".into(), partitions: 16, replication_factor: 1, ..NewTopic::default() };

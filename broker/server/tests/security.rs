@@ -20,8 +20,8 @@ mod tokens;
 
 use alone::{Home, SOON};
 use clock::AdjustableClock;
+use klamm_auth::{ClientSettings, session::ListenerAuthentication};
 use klamm_client::{Client, ClientError, Connection, Login, Mechanism, NewTopic};
-use klamm_metadata::config::Settings;
 use klamm_protocol::{
     AlterUserScramCredentialsRequest, CreateAclsRequest, ErrorCode, Request, SaslAuthenticateRequest,
     SaslAuthenticateResponse, SaslHandshakeRequest,
@@ -29,7 +29,8 @@ use klamm_protocol::{
     encode_request,
 };
 use klamm_security::scram;
-use klamm_server::{ClientSettings, Running, session::ListenerAuthentication};
+use klamm_server::Running;
+use klamm_settings::Settings;
 use klamm_types::{Bytes, Chunk, SecurityProtocol, Str};
 use klamm_world::{World, real};
 use std::{

@@ -1,6 +1,6 @@
 //! The table of settings matches the code: a setting is read if and only if the table says that it has an effect.
 
-use klamm_metadata::config::{Support, TOPIC, broker_definitions};
+use klamm_settings::{Support, TOPIC, broker_definitions};
 use std::{collections::BTreeSet, fs, path::Path};
 
 /// Prefixes and suffixes of setting names that the code composes.

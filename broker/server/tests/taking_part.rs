@@ -1,7 +1,8 @@
 //! The requests of brokers to the active controller, which is a real broker. The test itself sends the requests of a second broker.
 
+use klamm_broker_controller::{InitialVoters, format};
 use klamm_client::Connection;
-use klamm_metadata::{Image, config::Settings, decide::Registration};
+use klamm_metadata::{Image, decide::Registration};
 use klamm_protocol::{
     AllocateProducerIdsRequest, BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
     CreateTopicsRequest, CreateTopicsResponse, EnvelopeRequest, ErrorCode, FetchRequest, ListOffsetsRequest,
@@ -12,11 +13,8 @@ use klamm_protocol::{
     fetch_request::{FetchPartition, FetchTopic, ReplicaState},
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
-use klamm_server::{
-    HostInfo, Running,
-    controller::{InitialVoters, format},
-    start,
-};
+use klamm_server::{HostInfo, Running, start};
+use klamm_settings::Settings;
 use klamm_types::{BrokerId, Bytes, Chunk, Str, Uuid};
 use klamm_world::{World, real};
 use std::{net::SocketAddr, path::PathBuf, time::Duration};

@@ -4,18 +4,15 @@
 mod alone;
 
 use alone::{Home, SOON, connect};
+use klamm_broker_controller::{InitialVoters, format};
 use klamm_client::{Client, ClientError, NewTopic, Record, TlsConnector};
-use klamm_metadata::config::Settings;
 use klamm_protocol::{
     ErrorCode, IncrementalAlterConfigsRequest, MetadataRequest,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 use klamm_records::Compression;
-use klamm_server::{
-    HostInfo, Running,
-    controller::{InitialVoters, format},
-    start,
-};
+use klamm_server::{HostInfo, Running, start};
+use klamm_settings::Settings;
 use klamm_types::{PartitionIndex, Str, Wall};
 use klamm_world::{World, real};
 use rcgen::{CertificateParams, DnType, KeyPair};

@@ -21,6 +21,7 @@ mod message;
 mod metadata_record;
 mod reader;
 mod records;
+mod refused;
 mod writer;
 
 pub use error::{DecodeError, EncodeError};
@@ -32,4 +33,5 @@ pub use generated::*;
 pub use message::{Coordinator, Message, Metadata, Request, Response};
 pub use reader::Reader;
 pub use records::Records;
+pub use refused::Refused;
 pub use writer::{Size, Writer};

@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::Generated;
 use crate::shell;
 
-const HEAD: &str = "<!-- Generated from broker/core/metadata/src/config by `cargo xtask gen settings`. -->
+const HEAD: &str = "<!-- Generated from common/settings/src by `cargo xtask gen settings`. -->
 # Settings
 
 [configure.md](../guides/configure.md) describes the configuration file and the order in which values apply. Names and types are Kafka's, and so are most defaults. Settings that begin with `klamm.`

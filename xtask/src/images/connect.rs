@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::{maven, shell};
 
-const SOURCES: &str = "cli/src/commands/connect";
+const SOURCES: &str = "cli/commands/src/connect";
 
 /// Plug-ins are unknown here, so the runtime has all standard modules and those of the JDK that drivers commonly use.
 const MODULES: &str = "java.se,jdk.charsets,jdk.crypto.ec,jdk.dynalink,jdk.httpserver,jdk.management,jdk.naming.dns,jdk.net,\

@@ -3,8 +3,9 @@
 //! Such a batch has usually overtaken an earlier one. Producers retry in order, so that the earlier batch arrives first after a refusal.
 //! A refused batch that returns without it shows that the log has really lost records or the producer's state.
 
+use crate::ProducerError;
 use klamm_records::BatchHeader;
-use klamm_types::{ProducerEpoch, ProducerId, Sequence};
+use klamm_types::{Mutant, ProducerEpoch, ProducerId, Sequence};
 use std::collections::BTreeMap;
 
 /// Limits the memory for producers that never retry. A forgotten producer is refused once more.
@@ -26,8 +27,26 @@ struct RefusedRange {
 }
 
 impl SequenceRefusals {
+    /// Returns true if a batch must be refused before its append: its producer is idempotent and unknown, does not begin
+    /// with sequence number 0, and has not retried the batch yet. `is_known` tells whether the log has a batch of the
+    /// producer, or is about to append one.
+    pub fn refuse_first_batch(&mut self, header: &BatchHeader, is_known: impl FnOnce() -> bool) -> bool {
+        header.has_producer()
+            && header.base_sequence > Sequence(0)
+            && !is_known()
+            && !Mutant::AcceptAnyFirstSequence.active()
+            && self.insert(header)
+    }
+
+    /// Returns true if the producer must retry a batch that the log has refused with `error`. Otherwise the error is final.
+    pub fn refuse_overtaking_batch(&mut self, header: &BatchHeader, error: &ProducerError) -> bool {
+        matches!(error, ProducerError::OutOfOrder { .. })
+            && !Mutant::FailOvertakingBatch.active()
+            && self.insert(header)
+    }
+
     /// Records a batch with an unexpected sequence number. Returns true if it is new: the producer must then retry it.
-    pub fn insert(&mut self, header: &BatchHeader) -> bool {
+    fn insert(&mut self, header: &BatchHeader) -> bool {
         let (epoch, sequence) = (header.producer_epoch, header.base_sequence);
         let before = self.0.get(&header.producer_id).filter(|range| range.epoch == epoch);
         let range = match before.map(|range| (range, sequence.0.wrapping_sub(range.first.0) & i32::MAX)) {

@@ -234,6 +234,9 @@ impl<T> Replica<T> {
     /// This is a guess. A wrong one must not cause a loss.
     #[must_use]
     pub fn may_be_deposed(&self, now: Mono, cut_off: bool) -> bool {
+        if klamm_types::Mutant::ServeGroupsWhenDeposed.active() {
+            return false;
+        }
         self.leader().is_some_and(|leader| {
             leader.in_sync.is_left_alone(now, self.silence_max()) || self.may_be_replaced(leader, cut_off)
         })

@@ -1,7 +1,7 @@
 //! Permissions of clients. Each handler checks the resources of its request here, since a request may name allowed and forbidden ones.
 
 use super::{call::Call, cluster_permission};
-use crate::controller::NotController;
+use klamm_broker_controller::NotController;
 use klamm_metadata::decide::Refused;
 use klamm_protocol::{ErrorCode, Request};
 use klamm_security::acl::{

@@ -2,15 +2,15 @@
 
 use super::throttling::Throttling;
 use crate::{
-    broker::Broker,
-    controller::HeartbeatConnection,
     group::{Groups, confirm_leadership},
-    session::Client,
+    state::Broker,
 };
-use klamm_metadata::config::elements;
+use klamm_auth::session::Client;
+use klamm_broker_controller::HeartbeatConnection;
 use klamm_net::{Answer, Peer, PendingAnswer, Reservation};
 use klamm_protocol::{ApiKey, ErrorCode, Request, RequestFrame, encode_response};
 use klamm_security::acl::Operation;
+use klamm_settings::elements;
 use klamm_types::{Mono, Str};
 use std::{
     future::Future,

@@ -8,11 +8,10 @@ use crate::{
         call::{Call, Scope, answer, body},
         controller::envelope::{octets, principal, unframed},
     },
-    broker::Broker,
-    controller::{AttemptError, Leadership, NotController},
-    session::Client,
+    state::Broker,
 };
-use klamm_client::ClientError;
+use klamm_auth::session::Client;
+use klamm_broker_controller::{AttemptError, Leadership, NotController};
 use klamm_metadata::decide::{METADATA_TOPIC, Refused};
 use klamm_net::{Peer, PendingAnswer, Reservation};
 use klamm_protocol::{
@@ -146,21 +145,6 @@ async fn wait_for_metadata(call: &Call) {
     let committed = response.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.high_watermark);
     let committed = committed.max().unwrap_or_default();
     call.broker.metadata.wait_until(until, |image| image.position.end.0 >= committed).await;
-}
-
-impl From<AttemptError> for Refused {
-    /// Errors that a retry may solve become `NOT_CONTROLLER`.
-    fn from(error: AttemptError) -> Self {
-        let code = match &error {
-            AttemptError::Failed(ClientError::NotServed { .. }) => ErrorCode::UnsupportedVersion,
-            AttemptError::Failed(error) => {
-                tracing::error!(%error, "a request cannot be forwarded");
-                ErrorCode::UnknownServerError
-            }
-            _ => ErrorCode::NotController,
-        };
-        Self::new(code, error.to_string())
-    }
 }
 
 /// Forwards a request once, in the newest version that both the client and the active controller support. During an upgrade the active

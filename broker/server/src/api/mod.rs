@@ -20,11 +20,14 @@ mod transactions;
 
 pub use call::Scope;
 
-use crate::{broker::Broker, controller::HeartbeatConnection, session::Session, trace::FirstByte};
+use crate::state::Broker;
 use call::{Call, close, serve, serve_on_cluster};
 use controller::envelope;
+use klamm_auth::session::Session;
+use klamm_broker_controller::HeartbeatConnection;
 use klamm_metadata::Release;
 use klamm_net::{Answer, Peer, PendingAnswer, Reservation, Service};
+use klamm_partition::trace::FirstByte;
 use klamm_protocol::{ApiKey, EnvelopeRequest, EnvelopeResponse, ErrorCode, RequestFrame};
 use klamm_security::acl::Operation;
 use klamm_types::{Bytes, Str};

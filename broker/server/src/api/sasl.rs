@@ -1,7 +1,8 @@
 //! SaslHandshake and SaslAuthenticate. Both change the session of their connection, so they are complete before the next request starts.
 
 use super::call::{Call, answer, body};
-use crate::{broker::Broker, session::Session};
+use crate::state::Broker;
+use klamm_auth::session::Session;
 use klamm_net::Answer;
 use klamm_protocol::{
     RequestFrame, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
@@ -33,7 +34,7 @@ pub async fn authenticate(session: &mut Session, call: Call, frame: RequestFrame
         Ok(request) => request,
         Err(reply) => return reply.await,
     };
-    match session.authenticate(&call.broker, &request.auth_bytes).await {
+    match session.authenticate(call.broker.as_ref(), &request.auth_bytes).await {
         Ok(progress) => {
             let response = SaslAuthenticateResponse {
                 auth_bytes: Bytes::from(progress.message),

@@ -2,7 +2,7 @@
 //! (KIP-219).
 
 use super::call::{Call, Scope};
-use crate::broker::Broker;
+use crate::state::Broker;
 use klamm_metadata::decide::Refused;
 use klamm_net::PendingAnswer;
 use klamm_protocol::{ApiKey, ErrorCode, Response};

@@ -1,12 +1,10 @@
 //! State that a broker keeps between the fetches of a client.
 
-mod aborted;
 mod session;
 
-pub use aborted::find_aborted;
 pub use session::{DuePartition, FetchSessions, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest};
 
-use klamm_metadata::config::Settings;
+use klamm_settings::Settings;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The fetch sessions, and the settings for fetches.

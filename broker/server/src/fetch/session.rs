@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::shard::{Interest, PartitionFetch, PartitionKey, Reader, Watch};
+use klamm_partition::{Interest, PartitionFetch, PartitionKey, Reader, Watch};
 use klamm_protocol::ErrorCode;
 use klamm_storage::Limit;
 use klamm_types::{BrokerId, Mono, Offset};

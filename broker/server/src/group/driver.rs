@@ -4,11 +4,11 @@
 
 use super::load::{GroupLog, LoadError, LoadedRecords, Loader, Loading};
 use crate::metrics::GroupCounters;
-use crate::shard::{PendingProduce, ProduceItem, ProduceWork, Work};
 use klamm_group::{
     AppendId, Caller, Context, Effect, Event, GroupConfig, GroupCoordinator, GroupStats, LogRecord, Request,
     Response, TopicOffsets,
 };
+use klamm_partition::{PendingProduce, ProduceItem, ProduceWork};
 use klamm_protocol::ErrorCode;
 use klamm_records::{BatchBuilder, Compression, ValidatedBatch};
 use klamm_storage::Origin;
@@ -175,7 +175,7 @@ impl Driver {
         }
         let pending = PendingProduce::new(1);
         let batch = ValidatedBatch::own(batch.build());
-        self.log.shard.send(Work::Produce(ProduceWork {
+        self.log.shard.append(ProduceWork {
             // The batch must not be appended in a later leader epoch: the coordinator of that epoch has already read the log.
             items: vec![ProduceItem { slot: 0, partition: self.log.id, epoch: self.log.epoch, batch }],
             origin: Origin::Broker,
@@ -183,7 +183,7 @@ impl Driver {
             cut_off: false,
             pending: pending.clone(),
             reservation: None,
-        }));
+        });
         self.appends.push_back((id, pending));
     }
 }

@@ -6,8 +6,9 @@
 //! is nothing to fetch. So the check never fails there.
 
 use super::GroupLog;
-use crate::{broker::Broker, shard::PartitionKey};
+use crate::state::Broker;
 use futures::future::select;
+use klamm_partition::PartitionKey;
 use klamm_types::{BrokerId, Str};
 use std::{pin::pin, time::Duration};
 

@@ -3,8 +3,8 @@
 //! Records are passed on in log order. Those of a transaction are passed on at its commit. An incomplete load must end with an error.
 
 use super::leadership::Rivals;
-use crate::shard::ShardHandle;
 use klamm_group::LogRecord;
+use klamm_partition::ShardHandle;
 use klamm_protocol::ErrorCode;
 use klamm_records::{Batch, Batches, ControlKind, MalformedBatch, MalformedRecord};
 use klamm_storage::{Limit, ReadError};

@@ -11,11 +11,13 @@ mod load;
 pub use leadership::confirm_leadership;
 pub use load::GroupLog;
 
-use crate::{metrics::GroupCounters, shard::Shards};
+use crate::metrics::GroupCounters;
 use driver::{Driver, Mail};
 use klamm_group::{Context, GroupConfig, GroupStats, Request, Response, TopicOffsets, partition_for};
-use klamm_metadata::{Delta, Image, config::Settings, decide::CONSUMER_OFFSETS};
+use klamm_metadata::{Delta, Image, decide::CONSUMER_OFFSETS};
+use klamm_partition::Shards;
 use klamm_protocol::ErrorCode;
+use klamm_settings::Settings;
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicIdPartition};
 use klamm_world::World;
 use load::Loader;

@@ -1,12 +1,10 @@
 //! Measures backlogs in the partitions that this broker leads. A log is read only if it may have transaction markers, or if the append time
 //! is unknown.
 
-use crate::{
-    broker::Broker,
-    shard::{LocalPartition, Partition, UnreadRange},
-};
+use crate::state::Broker;
 use klamm_client::Backlog;
 use klamm_group::RecordAge;
+use klamm_partition::{LocalPartition, Partition, UnreadRange};
 use klamm_protocol::ErrorCode;
 use klamm_records::BatchHeader;
 use klamm_storage::read_slice;

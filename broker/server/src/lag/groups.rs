@@ -2,8 +2,8 @@
 
 use super::measure_backlogs;
 use crate::{
-    broker::{Broker, RequiredRole},
     metrics::{GroupLags, TopicLag},
+    state::{Broker, RequiredRole},
 };
 use futures::future::join_all;
 use klamm_client::Backlog;

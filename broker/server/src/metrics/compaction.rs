@@ -1,7 +1,7 @@
 //! Metrics of the log cleaner.
 
 use super::definitions::MetricRegistry;
-use crate::shard::CompactedLog;
+use klamm_partition::CompactedLog;
 use klamm_storage::CompactionStats;
 use klamm_types::Wall;
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};

@@ -1,12 +1,13 @@
 //! The messages of the control service for restarts, upgrades, scaling and balancing.
 
-use crate::{broker::Broker, shard::Shard};
+use crate::state::Broker;
 use klamm_control::{
     Disruption, MetadataState, PartitionTraffic, Ticket, TrafficResponse, operate_request::Operation,
 };
 use klamm_metadata::decide::{
     Refused, RestartTicket, elect_surviving_replicas, newer_features, unregister_node, update_features,
 };
+use klamm_partition::Shard;
 use klamm_types::BrokerId;
 
 pub(super) async fn carry_out(broker: &Broker, operation: Operation) -> Result<(), Refused> {

@@ -1,6 +1,6 @@
 //! The assignment of followed partitions to fetchers, by the metadata.
 
-use crate::shard::{ReplicaSpec, Role};
+use klamm_partition::{ReplicaSpec, Role};
 use klamm_replication::Durability;
 use klamm_types::{BrokerId, LeaderEpoch, TopicIdPartition};
 use std::{

@@ -5,11 +5,9 @@ use super::{
     schedule::{BACKOFF_MIN, FetchSchedule},
     session::partition_id,
 };
-use crate::{
-    broker::Broker,
-    shard::{FetchPosition, FetchedPartition},
-};
+use crate::state::Broker;
 use klamm_client::{ClientError, Connection};
+use klamm_partition::{FetchPosition, FetchedPartition};
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse, ListOffsetsRequest,
     fetch_request::ReplicaState,
@@ -238,7 +236,7 @@ impl Fetcher {
         let done = by_shard.into_iter().map(|(shard, fetched)| {
             let truncates = fetched.iter().any(|(_, one)| one.diverging.is_some());
             let bytes = fetched.iter().map(|(_, one)| one.records.len()).sum();
-            let append = move |shard: &mut crate::shard::Shard| shard.append_fetched(fetched);
+            let append = move |shard: &mut klamm_partition::Shard| shard.append_fetched(fetched);
             shards.get(shard).ask_short((!truncates).then_some(bytes), append)
         });
         for (id, position) in futures::future::join_all(done).await.into_iter().flatten().flatten() {

@@ -1,6 +1,7 @@
 //! The hand-over of partitions before another broker leads them.
 
-use crate::{broker::Broker, shard::Shard};
+use crate::state::Broker;
+use klamm_partition::Shard;
 use klamm_types::{Mono, TopicIdPartition};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

@@ -3,9 +3,10 @@
 //! A leader's state machine repeats a request until it has a result.
 
 use super::session::partition_id;
-use crate::{broker::Broker, shard::IsrChange};
+use crate::state::Broker;
 use klamm_metadata::Image;
 use klamm_net::ShutdownSignal;
+use klamm_partition::IsrChange;
 use klamm_protocol::{
     AlterPartitionRequest, AlterPartitionResponse, ErrorCode,
     alter_partition_request::{BrokerState, PartitionData, TopicData},

@@ -3,7 +3,7 @@
 //! Pure: times are arguments.
 
 use super::{awaiting_flush::AwaitingFlush, session::FollowerSession};
-use crate::shard::FetchPosition;
+use klamm_partition::FetchPosition;
 use klamm_types::{BrokerId, LeaderEpoch, Mono, TopicIdPartition};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -2,7 +2,7 @@
 //!
 //! Pure.
 
-use crate::shard::FetchPosition;
+use klamm_partition::FetchPosition;
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse,
     fetch_request::{FetchPartition, FetchTopic, ForgottenTopic},

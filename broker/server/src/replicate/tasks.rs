@@ -1,7 +1,7 @@
 //! The tasks of the fetchers.
 
 use super::{assignment::NewFetchers, fetcher::Fetcher};
-use crate::broker::Broker;
+use crate::state::Broker;
 use klamm_net::ShutdownSignal;
 use std::sync::Arc;
 

@@ -9,28 +9,26 @@ use super::*;
 use crate::{
     HostInfo,
     api::{ClientService, SERVED, Scope},
-    broker::Broker,
-    controller::{self, Controller, InitialVoters, Publish},
     listeners,
-    node::Node as BrokerNode,
-    peer::Peers,
     publish::Publisher,
-    session::{Client, Session},
-    shard::{LogDirs, PendingProduce, ProduceItem, ProduceWork, Shard, Shards, Work},
+    state::{Broker, Node as BrokerNode},
 };
 use futures::FutureExt;
+use klamm_auth::session::{Client, Session};
+use klamm_broker_controller::{self as controller, Controller, InitialVoters, Peers, Publish};
 use klamm_metadata::{
     Image, Position, Record, Resource,
-    config::{Settings, Values},
     decide::{self, Alteration, IsrChange, Operation, Registration, Rules},
 };
 use klamm_net::{Budget, Service, ShutdownSignal, serve};
+use klamm_partition::{LogDirs, PendingProduce, ProduceItem, ProduceWork, Shard, Shards};
 use klamm_protocol::{
     AlterPartitionRequest, AlterPartitionResponse, ErrorCode,
     alter_partition_response::{PartitionData, TopicData},
 };
 use klamm_records::{BatchBuilder, Compression, ValidatedBatch};
 use klamm_security::Principal;
+use klamm_settings::{Settings, Values};
 use klamm_storage::{LogDir, Origin};
 use klamm_types::{
     BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, Str, TopicId, TopicIdPartition, Uuid, Wall,
@@ -250,7 +248,7 @@ impl Cluster {
         batch.push(Wall(0), None, Some(text.as_bytes()), &[]);
         let pending = PendingProduce::new(1);
         let shards = &self.node(id).broker.shards;
-        shards.get(shards.index_of(PARTITION)).send(Work::Produce(ProduceWork {
+        shards.get(shards.index_of(PARTITION)).append(ProduceWork {
             items: vec![ProduceItem {
                 slot: 0,
                 partition: PARTITION,
@@ -262,7 +260,7 @@ impl Cluster {
             cut_off: false,
             pending: pending.clone(),
             reservation: None,
-        }));
+        });
         pending
     }
 

@@ -1,12 +1,9 @@
 //! A cluster of one broker in the process of the test, and a client for its HTTP port.
 
+use klamm_broker_controller::{InitialVoters, format};
 use klamm_client::Client;
-use klamm_metadata::config::Settings;
-use klamm_server::{
-    HostInfo, Running,
-    controller::{InitialVoters, format},
-    start,
-};
+use klamm_server::{HostInfo, Running, start};
+use klamm_settings::Settings;
 use klamm_types::Str;
 use klamm_world::{World, real};
 use std::{

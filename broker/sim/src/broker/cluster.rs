@@ -155,7 +155,7 @@ pub(super) struct NodeState {
     pub clean: AtomicBool,
     /// The running broker, for checks of state that no request returns.
     #[cfg(test)]
-    pub broker: std::sync::Mutex<std::sync::Weak<klamm_server::broker::Broker>>,
+    pub broker: std::sync::Mutex<std::sync::Weak<klamm_server::state::Broker>>,
 }
 
 #[derive(Clone, Debug)]
@@ -177,7 +177,7 @@ impl Node {
     }
 
     #[cfg(test)]
-    pub(super) fn broker(&self) -> Option<Arc<klamm_server::broker::Broker>> {
+    pub(super) fn broker(&self) -> Option<Arc<klamm_server::state::Broker>> {
         self.state.broker.lock().unwrap().upgrade()
     }
 

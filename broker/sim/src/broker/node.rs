@@ -5,12 +5,9 @@ use super::{
     cluster::{Durability, Layout, NodeState},
     release::OLDER,
 };
-use klamm_metadata::config::Settings;
-use klamm_server::{
-    HostInfo,
-    controller::{self, InitialVoters},
-    start,
-};
+use klamm_broker_controller::{self as controller, InitialVoters};
+use klamm_server::{HostInfo, start};
+use klamm_settings::Settings;
 use klamm_types::Uuid;
 use klamm_world::World;
 use std::sync::{Arc, atomic::Ordering};

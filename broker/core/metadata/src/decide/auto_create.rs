@@ -1,7 +1,7 @@
 //! Topics that are created automatically: on first use by a client, and `__consumer_offsets`.
 
 use super::{CONSUMER_OFFSETS, NewTopic, is_internal};
-use crate::config::{Layers, broker_def};
+use klamm_settings::{Layers, broker_def};
 use klamm_types::Str;
 
 /// Partitions, replication factor and settings of a topic that is created automatically. Returns `None` for the topics of coordinators

@@ -7,15 +7,13 @@ use super::{
     restart_ticket::TICKET,
     topic_name::is_legal,
 };
-use crate::{
-    Image, Record, Resource, ResourceKind,
-    config::{
-        ConfigDef, ConfigError, Kind, Layers, Scope, Values, broker_def, check_topic_together, elements,
-        topic_def,
-    },
-};
+use crate::{Image, Record, Resource, ResourceKind};
 use klamm_protocol::{ConfigRecord, ErrorCode};
 use klamm_security::{jaas::LoginModule, plain};
+use klamm_settings::{
+    ConfigDef, ConfigError, Kind, Layers, Scope, Values, broker_def, check_topic_together, elements,
+    topic_def,
+};
 use klamm_types::{BrokerId, Str};
 
 /// Change of a setting (KIP-339). The values are Kafka's.

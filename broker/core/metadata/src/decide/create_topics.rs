@@ -4,12 +4,9 @@ use super::{
     CONSUMER_OFFSETS, Load, Refused, TRANSACTION_STATE, change::directory_of_new, check_name, is_internal,
     missing_replicas::REQUESTED_FACTOR,
 };
-use crate::{
-    Image, Partition, Record, Topic,
-    config::{ConfigError, Layers, Values, broker_def, check_topic},
-    image::partition_record,
-};
+use crate::{Image, Partition, Record, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ErrorCode, TopicRecord};
+use klamm_settings::{Layers, Values, broker_def, check_topic};
 use klamm_types::{BrokerId, LeaderEpoch, PartitionIndex, Str, TopicId};
 use std::collections::BTreeMap;
 
@@ -119,17 +116,6 @@ fn checked_configs(configs: &[(Str, Option<Str>)]) -> Result<Values, Refused> {
     }
     check_topic(&values)?;
     Ok(values)
-}
-
-impl From<ConfigError> for Refused {
-    fn from(error: ConfigError) -> Self {
-        // as in Apache Kafka: a wrong value is an invalid configuration, a change of a read-only setting an invalid request
-        let code = match error {
-            ConfigError::ReadOnly { .. } => ErrorCode::InvalidRequest,
-            _ => ErrorCode::InvalidConfig,
-        };
-        Refused::new(code, error.to_string())
-    }
 }
 
 fn requested_factor(defaults: TopicDefaults, new: &NewTopic) -> i16 {

@@ -1,8 +1,9 @@
 //! Creation, renewal and expiry of delegation tokens (KIP-48, KIP-373). Their responses have error codes without messages.
 
-use crate::{Image, Record, config::Settings};
+use crate::{Image, Record};
 use klamm_protocol::{DelegationTokenRecord, ErrorCode, RemoveDelegationTokenRecord};
 use klamm_security::{Principal, delegation::TokenKey};
+use klamm_settings::Settings;
 use klamm_types::{Str, Wall};
 use std::time::Duration;
 

@@ -8,8 +8,9 @@
 //! dynamically. Otherwise a change of the files would have no effect. A file without the setting changes nothing.
 
 use super::Refused;
-use crate::{ELR_VERSION, Image, Record, Resource, ResourceKind, config::Values};
+use crate::{ELR_VERSION, Image, Record, Resource, ResourceKind};
 use klamm_protocol::{ClearElrRecord, ConfigRecord, ErrorCode, PartitionChangeRecord};
+use klamm_settings::Values;
 use klamm_types::{BrokerId, Str};
 
 pub(super) const MIN_IN_SYNC: &str = "min.insync.replicas";

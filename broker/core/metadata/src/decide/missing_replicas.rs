@@ -1,7 +1,8 @@
 //! Topics that were created with too few brokers get their missing replicas when brokers join.
 
 use super::{CONSUMER_OFFSETS, Change, Load, Rules, TRANSACTION_STATE, minimum::set, reassign::move_to};
-use crate::{Partition, Record, Resource, Topic, config::broker_def};
+use crate::{Partition, Record, Resource, Topic};
+use klamm_settings::broker_def;
 
 /// Marker among a topic's settings, with the replication factor that its creator asked for. It is never shown.
 pub(super) const REQUESTED_FACTOR: &str = "klamm.replication.factor.requested";

@@ -49,6 +49,7 @@ pub use fencing::{
 };
 pub use format::bootstrap_records;
 pub use hand_over::{LedPartition, hand_overs};
+pub use klamm_protocol::Refused;
 pub use minimum::agree_on_minimum;
 pub use operator_requests::{elect_surviving_replicas, newer_features, unregister_node};
 pub use placement::Load;
@@ -68,22 +69,6 @@ use change::{Change, DataLoss, Election};
 
 use crate::{Image, Record};
 use klamm_protocol::ErrorCode;
-use thiserror::Error;
-
-/// A rejected request, as in the response to the client.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[error("{message}")]
-pub struct Refused {
-    pub code: ErrorCode,
-    /// One sentence that names the cause and, if possible, the remedy.
-    pub message: String,
-}
-
-impl Refused {
-    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self { code, message: message.into() }
-    }
-}
 
 /// Applies the records of a decision to the image for the next decision of the same request.
 ///

@@ -1,10 +1,8 @@
 //! Input of decisions about partitions.
 
 use super::minimum::MIN_IN_SYNC;
-use crate::{
-    ELR_VERSION, Image, Resource,
-    config::{Layers, Values, topic_def},
-};
+use crate::{ELR_VERSION, Image, Resource};
+use klamm_settings::{Layers, Values, topic_def};
 use klamm_types::BrokerId;
 
 /// The image, and the settings of the active controller.

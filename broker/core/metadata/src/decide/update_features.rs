@@ -6,9 +6,9 @@ use super::{
 };
 use crate::{
     ELR_VERSION, FeatureRange, Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_4_3, Record,
-    config::Values,
 };
 use klamm_protocol::{ErrorCode, FeatureLevelRecord};
+use klamm_settings::Values;
 use klamm_types::Str;
 
 /// Allowed direction of a level change. The values are Kafka's.

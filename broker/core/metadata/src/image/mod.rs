@@ -14,10 +14,8 @@ mod transaction;
 pub(crate) use security::{acl_record, credential_record, quota_record};
 pub(crate) use snapshot::partition_record;
 
-use crate::{
-    Features, KRAFT_VERSION, Record, SUPPORTED_FEATURES, SharedMap,
-    config::{Layers, Values},
-};
+use crate::{Features, KRAFT_VERSION, Record, SUPPORTED_FEATURES, SharedMap};
+use klamm_settings::{Layers, Values};
 use klamm_types::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, Str, TopicId};
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 

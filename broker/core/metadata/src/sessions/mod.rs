@@ -15,7 +15,8 @@
 mod tests;
 
 use crate::Image;
-use klamm_types::{BrokerEpoch, BrokerId, Mono, Offset};
+use crate::decide::Heartbeat;
+use klamm_types::{BrokerEpoch, BrokerId, Mono, Mutant, Offset};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Ticks per heartbeat interval. They show whether this node itself is delayed.
@@ -173,6 +174,14 @@ impl Sessions {
     #[must_use]
     pub fn knows_its_fence(&self, id: BrokerId, applied: Offset) -> bool {
         self.brokers.get(&id).is_none_or(|one| one.fenced_at.is_none_or(|at| applied >= at))
+    }
+
+    /// The heartbeat that the controller decides on. See [`Self::knows_its_fence`].
+    #[must_use]
+    pub fn effective_heartbeat(&self, request: &Heartbeat) -> Heartbeat {
+        let is_aware =
+            self.knows_its_fence(request.id, request.applied) || Mutant::UnfenceUnawareBroker.active();
+        Heartbeat { want_fence: request.want_fence || !is_aware, ..request.clone() }
     }
 
     /// All other live brokers have applied that this broker leads no partition.

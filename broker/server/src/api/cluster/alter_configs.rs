@@ -1,13 +1,10 @@
 //! AlterConfigs: replaces all settings of a resource. IncrementalAlterConfigs is its successor.
 
 use super::resource;
-use crate::{
-    api::{call::Call, forward},
-    controller::{Decision, NotController},
-};
+use crate::api::{call::Call, forward};
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
-    config::Values,
     decide::{Refused, replace_configs},
 };
 use klamm_protocol::{
@@ -16,6 +13,7 @@ use klamm_protocol::{
     alter_configs_response::AlterConfigsResourceResponse,
 };
 use klamm_security::acl::Operation;
+use klamm_settings::Values;
 use klamm_types::Str;
 use std::sync::Arc;
 

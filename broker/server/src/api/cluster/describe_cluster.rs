@@ -1,9 +1,7 @@
 //! DescribeCluster: the brokers (KIP-700), or on a controller listener the controllers (KIP-919).
 
-use crate::{
-    api::call::{Call, Scope},
-    controller::wire::endpoint_on,
-};
+use crate::api::call::{Call, Scope};
+use klamm_broker_controller::wire::endpoint_on;
 use klamm_protocol::{
     DescribeClusterRequest, DescribeClusterResponse, ErrorCode,
     describe_cluster_response::DescribeClusterBroker,

@@ -1,10 +1,9 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569): the settings of resources, with values, sources and documentation.
 
 use super::{record_traces, resource};
-use crate::{api::call::Call, trace::TraceQuery};
+use crate::api::call::Call;
 use klamm_metadata::{
     Image, ResourceKind,
-    config::{ConfigDescription, Layers, Scope, Source, SynonymValue},
     decide::{Refused, is_legal},
 };
 use klamm_protocol::{
@@ -15,6 +14,8 @@ use klamm_protocol::{
     },
 };
 use klamm_security::acl::Operation;
+use klamm_settings::{ConfigDescription, Layers, Scope, Source, SynonymValue};
+use klamm_trace::TraceQuery;
 use klamm_types::{BrokerId, Str};
 use std::sync::Arc;
 
@@ -123,8 +124,8 @@ fn config_result(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples;
-    use klamm_metadata::config::Values;
+    use crate::state::samples;
+    use klamm_settings::Values;
 
     fn describe_names(kind: i8, name: &str, keys: Option<&[&str]>) -> Result<Vec<String>, ErrorCode> {
         let image = samples::image();

@@ -1,6 +1,7 @@
 //! DescribeLogDirs (KIP-113, KIP-827): the log directories of this broker, with the sizes of their logs.
 
-use crate::{api::call::Call, shard::LogSize};
+use crate::api::call::Call;
+use klamm_partition::LogSize;
 use klamm_protocol::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, ErrorCode,
     describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic},

@@ -1,13 +1,10 @@
 //! IncrementalAlterConfigs (KIP-339): changes single settings of a resource.
 
 use super::resource;
-use crate::{
-    api::{call::Call, forward},
-    controller::{Decision, NotController},
-};
+use crate::api::{call::Call, forward};
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
-    config::Values,
     decide::{Alteration, Operation, Refused, alter_configs},
 };
 use klamm_protocol::{
@@ -16,6 +13,7 @@ use klamm_protocol::{
     incremental_alter_configs_response::AlterConfigsResourceResponse,
 };
 use klamm_security::acl::Operation as AclOperation;
+use klamm_settings::Values;
 use klamm_types::Str;
 use std::sync::Arc;
 

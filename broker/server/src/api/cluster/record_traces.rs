@@ -1,11 +1,12 @@
 //! The resource of DescribeConfigs with which `klamm trace` records the slowest batches (ADR 24).
 
-use crate::{api::call::Call, trace::TraceQuery};
+use crate::api::call::Call;
 use klamm_protocol::{
     DescribeConfigsResponse, ErrorCode,
     describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
 };
 use klamm_security::acl::Operation;
+use klamm_trace::TraceQuery;
 use klamm_types::Str;
 use std::time::Duration;
 

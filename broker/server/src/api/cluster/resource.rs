@@ -1,6 +1,6 @@
 //! The resources in requests about configurations.
 
-use crate::{api::call::Call, certificates};
+use crate::{api::call::Call, background::certificates};
 use klamm_metadata::{Resource, ResourceKind, decide::Refused};
 use klamm_protocol::ErrorCode;
 use klamm_security::acl::Operation;

@@ -1,9 +1,7 @@
 //! UnregisterBroker (KIP-631): removes the registration of a broker that was taken out of service.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::decide::{Refused, unregister_broker};
 use klamm_protocol::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use klamm_types::{BrokerId, Str};

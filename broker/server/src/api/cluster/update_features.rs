@@ -1,9 +1,7 @@
 //! UpdateFeatures (KIP-584): changes finalized feature levels. The updates of a request take effect together or not at all.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::decide::{FeatureChange, FeatureUpdate, Refused, update_features};
 use klamm_protocol::{
     ErrorCode, UpdateFeaturesRequest, UpdateFeaturesResponse, update_features_request::FeatureUpdateKey,

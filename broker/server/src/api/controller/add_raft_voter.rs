@@ -1,14 +1,12 @@
 //! AddRaftVoter (KIP-853): makes an observer of the metadata quorum a voter.
 
 use super::raft;
-use crate::{
-    api::call::Call,
-    broker::Broker,
-    controller::{NotController, wire},
-};
+use crate::{api::call::Call, state::Broker};
+use klamm_broker_controller::{NotController, wire};
 use klamm_client::ClientError;
-use klamm_metadata::{config::elements, decide::Refused};
+use klamm_metadata::decide::Refused;
 use klamm_protocol::{AddRaftVoterRequest, AddRaftVoterResponse, ApiVersionsRequest, ErrorCode};
+use klamm_settings::elements;
 use klamm_types::Str;
 use std::{sync::Arc, time::Duration};
 

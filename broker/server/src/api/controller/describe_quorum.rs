@@ -1,6 +1,7 @@
 //! DescribeQuorum (KIP-595, KIP-836): the progress of the voters and observers of the metadata log.
 
-use crate::{api::call::Call, controller::NotController};
+use crate::api::call::Call;
+use klamm_broker_controller::NotController;
 use klamm_metadata::decide::{METADATA_TOPIC, Refused};
 use klamm_protocol::{
     DescribeQuorumRequest, DescribeQuorumResponse, ErrorCode,

@@ -1,13 +1,11 @@
 //! Envelope (KIP-590): a client's request that a broker forwards to the active controller, with the client's principal and address.
 
-use crate::{
-    api::{
-        authorization::decide_allowed,
-        call::{Call, Scope},
-    },
-    controller::NotController,
-    session::Client,
+use crate::api::{
+    authorization::decide_allowed,
+    call::{Call, Scope},
 };
+use klamm_auth::session::Client;
+use klamm_broker_controller::NotController;
 use klamm_metadata::decide::Refused;
 use klamm_net::Peer;
 use klamm_protocol::{

@@ -1,10 +1,8 @@
 //! Requests between the replicas of the metadata log, served on controller listeners only: Vote, BeginQuorumEpoch, EndQuorumEpoch,
 //! Fetch, FetchSnapshot, UpdateRaftVoter.
 
-use crate::{
-    api::call::Call,
-    controller::{HAND_OVER_MAX, NotController, Reply, wire},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{HAND_OVER_MAX, NotController, Reply, wire};
 use klamm_metadata::{
     Image,
     decide::{METADATA_TOPIC, Refused},

@@ -1,10 +1,8 @@
 //! RemoveRaftVoter (KIP-853): makes a voter of the metadata quorum an observer.
 
 use super::raft;
-use crate::{
-    api::call::Call,
-    controller::{NotController, wire},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{NotController, wire};
 use klamm_metadata::decide::Refused;
 use klamm_protocol::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 use klamm_types::Str;

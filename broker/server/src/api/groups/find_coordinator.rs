@@ -2,7 +2,7 @@
 
 use crate::{
     api::{call::Call, topics::auto_create::create_consumer_offsets},
-    metadata_view::BrokerAddress,
+    state::metadata_view::BrokerAddress,
 };
 use klamm_group::partition_for;
 use klamm_metadata::decide::CONSUMER_OFFSETS;

@@ -1,10 +1,7 @@
 //! DeleteRecords (KIP-107): moves the start of logs, and waits until all live replicas have deleted the records.
 
-use crate::{
-    api::call::Call,
-    broker::RequiredRole,
-    shard::{DeletionProgress, Interest, LocalPartition, PartitionKey, Reader, Shard, Watch},
-};
+use crate::{api::call::Call, state::RequiredRole};
+use klamm_partition::{DeletionProgress, Interest, LocalPartition, PartitionKey, Reader, Shard, Watch};
 use klamm_protocol::{
     DeleteRecordsRequest, DeleteRecordsResponse, ErrorCode,
     delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult},

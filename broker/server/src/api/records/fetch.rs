@@ -1,14 +1,15 @@
 //! Fetch: reads records on the log threads, and waits for more if the client asks for it. Responses contain slices of files, not copies
 //! of the records.
 
+use super::aborted::find_aborted;
 use crate::{
     api::call::Call,
-    broker::RequiredRole,
-    fetch::{DuePartition, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest, find_aborted},
-    shard::{
-        FetchClient, FollowerId, LocalPartition, PartitionFetch, PartitionKey, ReadRequest, ReadResult,
-        Reader, ResponseRoom,
-    },
+    fetch::{DuePartition, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest},
+    state::RequiredRole,
+};
+use klamm_partition::{
+    FetchClient, FollowerId, LocalPartition, PartitionFetch, PartitionKey, ReadRequest, ReadResult, Reader,
+    ResponseRoom,
 };
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse, Records,

@@ -1,12 +1,8 @@
 //! ListOffsets: the offset for a timestamp, or the start or end of the log. It also measures a [`Backlog`].
 
-use crate::{
-    api::call::Call,
-    broker::RequiredRole,
-    lag::measure_backlogs,
-    shard::{Shard, TimestampAndOffset},
-};
+use crate::{api::call::Call, lag::measure_backlogs, state::RequiredRole};
 use klamm_client::Backlog;
+use klamm_partition::{Shard, TimestampAndOffset};
 use klamm_protocol::{
     ErrorCode, ListOffsetsRequest, ListOffsetsResponse,
     list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse},

@@ -1,5 +1,7 @@
 //! Requests that write, read and delete records.
 
+mod aborted;
+
 pub mod delete_records;
 pub mod fetch;
 pub mod list_offsets;

@@ -1,6 +1,7 @@
 //! OffsetForLeaderEpoch (KIP-101, KIP-320): the end offset of a leader epoch. Clients and followers detect a truncated log with it.
 
-use crate::{api::call::Call, broker::RequiredRole, shard::Shard};
+use crate::{api::call::Call, state::RequiredRole};
+use klamm_partition::Shard;
 use klamm_protocol::{
     ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
     offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult},

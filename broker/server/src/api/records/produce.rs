@@ -4,12 +4,12 @@
 use super::produce_trace::ProduceTrace;
 use crate::{
     api::call::{Call, answer, body},
-    broker::RequiredRole,
-    shard::{
-        AppendInfo, LocalPartition, PendingProduce, ProduceError, ProduceItem, ProduceResult, ProduceWork,
-    },
+    state::RequiredRole,
 };
 use klamm_net::{Answer, PendingAnswer, Reservation};
+use klamm_partition::{
+    AppendInfo, LocalPartition, PendingProduce, ProduceError, ProduceItem, ProduceResult, ProduceWork,
+};
 use klamm_protocol::{
     ErrorCode, ProduceRequest, ProduceResponse, RequestFrame,
     produce_request::{PartitionProduceData, TopicProduceData},
@@ -109,7 +109,7 @@ fn submit(
             pending: pending.clone(),
             reservation: Some(Arc::clone(&reservation)),
         };
-        call.broker.shards.get(shard).produce(work, bytes);
+        call.broker.shards.get(shard).append_quick(work, bytes);
     }
     pending
 }
@@ -170,7 +170,7 @@ fn respond(call: &Call, request: &ProduceRequest, outcomes: Vec<ProduceResult>) 
     let responses = request.topic_data.iter().map(&mut topic_response).collect();
     let node_endpoints =
         if names_leader { call.broker.metadata.broker_addresses(&call.peer.listener) } else { Vec::new() };
-    let endpoint = |node: crate::metadata_view::BrokerAddress| NodeEndpoint {
+    let endpoint = |node: crate::state::metadata_view::BrokerAddress| NodeEndpoint {
         node_id: node.id.0,
         host: node.host,
         port: node.port,

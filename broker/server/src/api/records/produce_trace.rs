@@ -1,12 +1,13 @@
 //! The trace of one produce request.
 
-use crate::{
-    api::call::Call,
-    shard::ProduceResult,
-    trace::{BatchTrace, RetainedRequest, Timeline},
+use crate::api::call::Call;
+use klamm_partition::{
+    ProduceResult,
+    trace::{RetainedRequest, Timeline},
 };
 use klamm_protocol::ProduceRequest;
 use klamm_records::{Batch, BatchHeader};
+use klamm_trace::BatchTrace;
 use klamm_types::{Offset, TopicIdPartition};
 use std::sync::Arc;
 use tokio::sync::OwnedSemaphorePermit;

@@ -1,9 +1,7 @@
 //! AlterClientQuotas (KIP-546): sets and removes limits of users, client ids and IP addresses.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, QuotaEntity, Record,
     decide::{Refused, alter_quotas},

@@ -1,9 +1,7 @@
 //! AlterUserScramCredentials (KIP-554): sets and deletes the SCRAM credentials of users.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     ScramUser,
     decide::{CredentialChange, Refused, alter_scram_credentials},

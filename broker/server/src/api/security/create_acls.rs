@@ -1,9 +1,7 @@
 //! CreateAcls: adds permissions and denials.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController, random_id},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::decide::{Refused, create_acls};
 use klamm_protocol::{
     CreateAclsRequest, CreateAclsResponse, ErrorCode, create_acls_request::AclCreation,

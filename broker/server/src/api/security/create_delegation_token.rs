@@ -1,10 +1,8 @@
 //! CreateDelegationToken (KIP-48, KIP-373): a token for the client itself, or for another user.
 
 use super::delegation_tokens::{NO_TIME, check_client, refusal, requester, rules, split};
-use crate::{
-    api::{call::Call, forward::forward_and_wait},
-    controller::{Decision, NotController, random_id},
-};
+use crate::api::{call::Call, forward::forward_and_wait};
+use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::decide::{NewToken, Refused};
 use klamm_protocol::{CreateDelegationTokenRequest, CreateDelegationTokenResponse, ErrorCode};
 use klamm_security::{

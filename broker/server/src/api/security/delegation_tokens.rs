@@ -1,9 +1,7 @@
 //! The steps that the requests about delegation tokens share.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::decide::{Refused, TokenChange, TokenRules};
 use klamm_protocol::{DelegationTokenRecord, ErrorCode};
 use klamm_security::Principal;

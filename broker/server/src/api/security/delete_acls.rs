@@ -1,10 +1,8 @@
 //! DeleteAcls: deletes the ACLs that filters select.
 
 use super::create_acls::no_authorizer;
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::decide::{Refused, delete_acls};
 use klamm_protocol::{
     DeleteAclsRequest, DeleteAclsResponse, ErrorCode,

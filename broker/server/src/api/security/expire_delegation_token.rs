@@ -1,10 +1,8 @@
 //! ExpireDelegationToken (KIP-48): removes a token, or sets its end.
 
 use super::delegation_tokens::{NO_TIME, change, check_client};
-use crate::{
-    api::{call::Call, forward::forward_and_wait},
-    controller::NotController,
-};
+use crate::api::{call::Call, forward::forward_and_wait};
+use klamm_broker_controller::NotController;
 use klamm_metadata::decide::{Refused, TokenChange};
 use klamm_protocol::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
 use std::sync::Arc;

@@ -1,9 +1,7 @@
 //! AlterPartitionReassignments (KIP-455): starts to move partitions to other brokers, or cancels that.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Record,
     decide::{Refused, Rules, apply, reassign_partition},

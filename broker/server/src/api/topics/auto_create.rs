@@ -1,7 +1,7 @@
 //! Automatic creation of topics: the broker asks the active controller in its own name, with its own defaults.
 
 use super::create_topics;
-use crate::{api::forward, broker::Broker};
+use crate::{api::forward, state::Broker};
 use klamm_metadata::decide::{CONSUMER_OFFSETS, auto_topic};
 use klamm_protocol::{
     ApiKey, CreateTopicsRequest, ErrorCode,

@@ -1,9 +1,7 @@
 //! CreatePartitions: adds partitions to topics.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
     decide::{Load, NewPartitions, Refused, apply, create_partitions},

@@ -1,12 +1,9 @@
 //! CreateTopics. The response is sent when all log threads have the topics.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController, random_id},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image, Record,
-    config::{ConfigDescription, Layers},
     decide::{Load, NewTopic, Refused, TopicDefaults, apply, create_topic},
 };
 use klamm_protocol::{
@@ -15,6 +12,7 @@ use klamm_protocol::{
     create_topics_response::{CreatableTopicConfigs, CreatableTopicResult},
 };
 use klamm_security::acl::Operation;
+use klamm_settings::{ConfigDescription, Layers};
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicId};
 use std::sync::Arc;
 
@@ -166,8 +164,8 @@ fn error_result(name: &Str, error: &Refused) -> CreatableTopicResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples;
-    use klamm_metadata::config::Values;
+    use crate::state::samples;
+    use klamm_settings::Values;
     use klamm_types::Uuid;
 
     fn new_topic(name: &str, partitions: i32) -> CreatableTopic {

@@ -1,9 +1,7 @@
 //! DeleteTopics. Version 6 and later name topics by name or id (KIP-516).
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
     decide::{Refused, apply, check_deletion_is_enabled, delete_topic},
@@ -141,7 +139,7 @@ fn error_result(topic: &DeleteTopicState, error: &Refused) -> DeletableTopicResu
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples;
+    use crate::state::samples;
     use klamm_metadata::decide::{Excess, Load, NewTopic, TopicDefaults, create_topic};
     use klamm_types::Uuid;
 

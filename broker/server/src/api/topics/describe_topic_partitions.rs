@@ -143,7 +143,7 @@ fn describe(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples;
+    use crate::state::samples;
     use klamm_metadata::decide::{Excess, Load, NewTopic, TopicDefaults, create_topic};
     use klamm_protocol::describe_topic_partitions_request::{Cursor as RequestCursor, TopicRequest};
     use klamm_types::{TopicId, Uuid};

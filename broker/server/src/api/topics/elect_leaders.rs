@@ -1,9 +1,7 @@
 //! ElectLeaders (KIP-183, KIP-460). The response is sent when the elections are committed.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::decide::{ElectionResult, ElectionType, Refused, elect_leaders};
 use klamm_protocol::{
     ElectLeadersRequest, ElectLeadersResponse, ErrorCode,

@@ -1,9 +1,7 @@
 //! ListPartitionReassignments (KIP-455): the partitions that are being reassigned, as the active controller knows them.
 
-use crate::{
-    api::call::Call,
-    controller::{Decision, NotController},
-};
+use crate::api::call::Call;
+use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image,
     decide::{Refused, list_reassignments},

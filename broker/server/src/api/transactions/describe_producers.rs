@@ -1,8 +1,9 @@
 //! DescribeProducers (KIP-664): the idempotent and transactional producers of partitions. `kafka-transactions` finds hanging transactions with
 //! it.
 
-use crate::{api::call::Call, broker::RequiredRole, shard::Shard};
+use crate::{api::call::Call, state::RequiredRole};
 use klamm_log::ProducerEntry;
+use klamm_partition::Shard;
 use klamm_protocol::{
     DescribeProducersRequest, DescribeProducersResponse, ErrorCode,
     describe_producers_request::TopicRequest,

@@ -3,13 +3,10 @@
 //!
 //! Klamm has no transaction coordinator. A transaction that began while one of Apache Kafka's brokers led the partition ends here.
 
-use crate::{
-    api::call::Call,
-    broker::RequiredRole,
-    shard::{LocalPartition, PendingProduce, ProduceItem, ProduceWork, Shard, Work},
-};
+use crate::{api::call::Call, state::RequiredRole};
 use klamm_log::ProducerEntry;
 use klamm_metadata::decide::CONSUMER_OFFSETS;
+use klamm_partition::{LocalPartition, PendingProduce, ProduceItem, ProduceWork, Shard};
 use klamm_protocol::{
     ErrorCode, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
     write_txn_markers_request::WritableTxnMarker,
@@ -113,14 +110,14 @@ fn append(
     batch: ValidatedBatch,
     (slot, pending): (usize, &PendingProduce),
 ) {
-    call.broker.shards.get(partition.shard).send(Work::Produce(ProduceWork {
+    call.broker.shards.get(partition.shard).append(ProduceWork {
         items: vec![ProduceItem { slot, partition: partition.id, epoch: LeaderEpoch::NONE, batch }],
         origin: Origin::Broker,
         wait_for_all: true,
         cut_off: false,
         pending: pending.clone(),
         reservation: None,
-    }));
+    });
 }
 
 fn batch(call: &Call, marker: &WritableTxnMarker) -> ValidatedBatch {

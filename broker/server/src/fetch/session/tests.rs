@@ -1,8 +1,8 @@
 //! Tests of the fetch sessions.
 
 use super::*;
-use crate::shard::{PartitionEvent, Watchers};
 use futures::FutureExt;
+use klamm_partition::{PartitionEvent, Watchers};
 use klamm_types::{LeaderEpoch, PartitionIndex, Str, TopicId};
 
 fn key(partition: i32) -> PartitionKey {

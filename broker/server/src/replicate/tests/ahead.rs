@@ -34,7 +34,7 @@ async fn a_new_isr_counts_once_the_metadata_contains_it() {
     let alone = cluster.produce(1, "of one");
     until("the ISR without the silent follower", async || {
         for shard in leader.broker.shards.all() {
-            shard.ask(crate::shard::Shard::tick).await;
+            shard.ask(klamm_partition::Shard::tick).await;
         }
         cluster.isr().await == [1]
     })

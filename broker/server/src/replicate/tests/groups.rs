@@ -1,9 +1,9 @@
 //! Group coordinators on replicated partitions.
 
 use super::*;
-use crate::shard::{ReplicaSpec, Role};
 use klamm_group::{Context, Request};
 use klamm_metadata::decide::CONSUMER_OFFSETS;
+use klamm_partition::{ReplicaSpec, Role};
 use klamm_protocol::{
     OffsetCommitRequest, OffsetCommitResponse,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},

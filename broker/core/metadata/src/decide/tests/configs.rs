@@ -3,10 +3,10 @@
 use super::{DEFAULTS, apply_all, brokers, create, refused, wanted};
 use crate::{
     Image, Record, Resource, ResourceKind,
-    config::Values,
     decide::{Alteration, Operation, Refused, alter_configs},
 };
 use klamm_protocol::{ConfigRecord, ErrorCode};
+use klamm_settings::Values;
 use klamm_types::{BrokerId, Str};
 
 fn set(image: &Image, resource: &Resource, name: &str, value: &str) -> Result<Vec<Record>, Refused> {

@@ -1,8 +1,9 @@
 //! The cluster-wide default of `min.insync.replicas`.
 
 use super::*;
-use crate::{ELR_VERSION, config::Source};
+use crate::ELR_VERSION;
 use klamm_protocol::{ConfigRecord, FeatureLevelRecord};
+use klamm_settings::Source;
 
 const NAME: &str = "min.insync.replicas";
 

@@ -7,7 +7,8 @@ mod registration;
 mod security;
 
 use super::*;
-use crate::{Endpoint, Image, Position, Record, Release, Resource, config::Values};
+use crate::{Endpoint, Image, Position, Record, Release, Resource};
+use klamm_settings::Values;
 use klamm_types::{BrokerEpoch, BrokerId, DirectoryId, Offset, PartitionIndex, Str, TopicId, Uuid};
 
 const DEFAULTS: TopicDefaults =

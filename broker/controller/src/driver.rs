@@ -1,0 +1,337 @@
+//! The task that owns the metadata log and the Raft state machine. Commands that arrive during a sync are processed together after it.
+//!
+//! The task must never wait for another node or for the broker. Requests go through [`QuorumClients`], and images through
+//! [`publish_steps`].
+
+use super::{
+    Answer, BrokerSessions, Command, Controller, ControllerError, Leadership, Reply,
+    admin::Context,
+    checkpoint,
+    image_history::{ImageHistory, Publish, PublishStep, publish_steps},
+    leadership::LeadershipView,
+    metadata_log::MetadataLog,
+    quorum_client::QuorumClients,
+};
+use crate::Peers;
+use klamm_metadata::{Position, Record, decide::agree_on_minimum};
+use klamm_protocol::AbortTransactionRecord;
+use klamm_quorum::{
+    CallId, Endpoint, Event, Quorum, ReplicaKey, Request, SnapshotId, SnapshotPolicy, Start, Timeouts,
+};
+use klamm_settings::{Settings, Values};
+use klamm_storage::LogDir;
+use klamm_types::{Bytes, LeaderEpoch, Str};
+use klamm_world::World;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+use tokio::sync::{mpsc, oneshot};
+
+/// The maximum number of commands that are received at once.
+const DRAIN_MAX: usize = 1024;
+
+/// The sender of a request to the quorum.
+pub(super) struct Caller {
+    pub reply: oneshot::Sender<Reply>,
+    /// The maximum size of the records or of the snapshot chunk in the answer.
+    pub bytes_max: u32,
+    /// The requested snapshot of a FetchSnapshot request.
+    pub snapshot: Option<SnapshotId>,
+}
+
+pub struct Driver {
+    pub(super) world: World,
+    mailbox: mpsc::UnboundedReceiver<Command>,
+    pub(super) mailbox_sender: mpsc::WeakUnboundedSender<Command>,
+    view: Arc<Mutex<Quorum>>,
+    leadership: Arc<LeadershipView>,
+    pub(super) log: MetadataLog,
+    pub(super) quorum: Quorum,
+    pub(super) quorum_clients: QuorumClients,
+    pub(super) images: ImageHistory,
+    steps: Option<mpsc::UnboundedReceiver<PublishStep>>,
+    /// The epoch in the `quorum-state` file.
+    pub(super) durable_epoch: LeaderEpoch,
+    bootstrap: PathBuf,
+    pub(super) calls: BTreeMap<CallId, Caller>,
+    next_call: u64,
+    pub(super) leading: Option<LeaderEpoch>,
+    broker_sessions: Arc<BrokerSessions>,
+    /// The settings in this node's file.
+    file: Values,
+    /// The last epoch in which this node, as the leader, has made `min.insync.replicas` the same for all brokers.
+    minimum_checked: Option<LeaderEpoch>,
+}
+
+impl Controller {
+    /// Opens and reads the metadata log in `dir`. The caller must run the driver. `endpoints` are the addresses of this node's controller
+    /// listeners. They may be empty if the node is the only controller.
+    ///
+    /// # Errors
+    /// [`ControllerError`].
+    pub async fn open(
+        world: World,
+        dir: &LogDir,
+        settings: &Settings,
+        peers: Peers,
+        endpoints: Vec<Endpoint>,
+    ) -> Result<(Controller, Driver), ControllerError> {
+        let (log, recovered) = MetadataLog::open(world.clone(), dir, settings).await?;
+        let (state, bootstrap) = (recovered.state, dir.device().path().join(super::format::BOOTSTRAP));
+        let me = ReplicaKey { id: settings.node_id(), directory: dir.meta().directory_id };
+        let (sender, mailbox) = mpsc::unbounded_channel();
+        let cluster_id = &dir.meta().cluster_id;
+        let quorum_clients =
+            QuorumClients::new(world.clone(), peers.clone(), settings, cluster_id, sender.downgrade());
+        let known = recovered.voters.latest().get(me.id).map(|voter| voter.endpoints.clone());
+        let start = Start {
+            me,
+            endpoints: if endpoints.is_empty() { known.unwrap_or_default() } else { endpoints },
+            voters: recovered.voters,
+            state,
+            log: recovered.shape,
+            snapshot: recovered.snapshot,
+            bytes_since_snapshot: recovered.bytes_since_snapshot,
+            policy: policy(settings),
+            timeouts: timeouts(settings),
+            bootstrap: quorum_clients.bootstrap_count(),
+            seed: world.random_u64(),
+        };
+        let quorum = Quorum::new(world.clock.now(), start);
+        let view = Arc::new(Mutex::new(quorum.clone()));
+        let leadership = Arc::new(LeadershipView::default());
+        let (publish, steps) = mpsc::unbounded_channel();
+        let cluster_id = Str::from(cluster_id.as_str());
+        let context = Arc::new(Context::new(world.clone(), settings, peers, cluster_id));
+        let driver = Driver {
+            mailbox_sender: sender.downgrade(),
+            view: Arc::clone(&view),
+            leadership: Arc::clone(&leadership),
+            durable_epoch: quorum.epoch(),
+            images: ImageHistory::new(recovered.replay, recovered.batches, settings.release, publish),
+            steps: Some(steps),
+            calls: BTreeMap::new(),
+            next_call: 0,
+            leading: None,
+            broker_sessions: Arc::clone(&context.broker_sessions),
+            file: settings.values().clone(),
+            minimum_checked: None,
+            world,
+            mailbox,
+            log,
+            quorum,
+            quorum_clients,
+            bootstrap,
+        };
+        let meta = Arc::new(dir.meta().clone());
+        Ok((Controller { mailbox: sender, view, leadership, meta, context }, driver))
+    }
+}
+
+fn timeouts(settings: &Settings) -> Timeouts {
+    let of = |name: &str| {
+        let millis = settings.number::<u64>(&format!("controller.quorum.{name}.ms"));
+        millis.map(Duration::from_millis).unwrap_or_default()
+    };
+    Timeouts::new(
+        of("election.timeout"),
+        of("fetch.timeout"),
+        of("election.backoff.max"),
+        of("retry.backoff"),
+    )
+}
+
+fn policy(settings: &Settings) -> SnapshotPolicy {
+    let interval =
+        settings.number::<u64>("metadata.log.max.snapshot.interval.ms").filter(|millis| *millis > 0);
+    SnapshotPolicy {
+        bytes: settings.number("metadata.log.max.record.bytes.between.snapshots").unwrap_or(u64::MAX),
+        interval: interval.map(Duration::from_millis),
+    }
+}
+
+impl Driver {
+    /// Runs until [`Controller::stop`], or until all handles are dropped.
+    ///
+    /// # Errors
+    /// [`ControllerError`]. The process must end then. Requests without an answer were not committed.
+    pub async fn run(mut self, broker: Arc<dyn Publish>) -> Result<(), ControllerError> {
+        let Some(steps) = self.steps.take() else { return Ok(()) };
+        let (result, ()) = futures::join!(self.drive(), publish_steps(steps, broker));
+        result
+    }
+
+    async fn drive(mut self) -> Result<(), ControllerError> {
+        self.apply_event(Event::Tick).await?;
+        self.commit().await?;
+        let mut commands = Vec::with_capacity(DRAIN_MAX);
+        loop {
+            if self.receive(&mut commands).await == 0 {
+                self.apply_event(Event::Tick).await?;
+                if self.mailbox.is_closed() {
+                    return Ok(());
+                }
+            }
+            let mut stopping = Vec::new();
+            for command in commands.drain(..) {
+                self.run_command(command, &mut stopping).await?;
+            }
+            self.commit().await?;
+            if !stopping.is_empty() {
+                self.log.close().await?;
+                self.images.answer(stopping);
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits for commands. Returns 0 at the deadline of the state machine, or if all handles are dropped.
+    async fn receive(&mut self, commands: &mut Vec<Command>) -> usize {
+        match self.quorum.deadline() {
+            None => self.mailbox.recv_many(commands, DRAIN_MAX).await,
+            Some(deadline) => {
+                let received = self.mailbox.recv_many(commands, DRAIN_MAX);
+                self.world.deadline(deadline, received).await.unwrap_or(0)
+            }
+        }
+    }
+
+    async fn run_command(
+        &mut self,
+        command: Command,
+        stopping: &mut Vec<Answer>,
+    ) -> Result<(), ControllerError> {
+        match command {
+            // the dropped reply channel answers NotController
+            Command::Decide(_) if self.leading.is_none() => Ok(()),
+            Command::Decide(decide) => {
+                self.begin_cluster().await?;
+                let (records, answer) = decide(self.images.newest(self.quorum.end()));
+                self.propose(records, Some(answer)).await
+            }
+            Command::QuorumRequest { request, bytes_max, reply } => {
+                self.handle_request(request, bytes_max, reply).await
+            }
+            Command::QuorumResponse(request, answer) => {
+                self.apply_event(Event::Response { request, answer }).await
+            }
+            Command::SnapshotResult(id, true) => self.apply_event(Event::SnapshotWritten(id)).await,
+            Command::SnapshotResult(id, false) => self.apply_event(Event::SnapshotFailed(id)).await,
+            Command::Resign => self.apply_event(Event::Resign).await,
+            Command::BecomeOnlyVoter => self.apply_event(Event::BecomeOnlyVoter).await,
+            Command::Stop(answer) => {
+                stopping.push(answer);
+                Ok(())
+            }
+        }
+    }
+
+    async fn handle_request(
+        &mut self,
+        request: Request,
+        bytes_max: u32,
+        reply: oneshot::Sender<Reply>,
+    ) -> Result<(), ControllerError> {
+        let call = CallId(self.next_call);
+        self.next_call += 1;
+        let snapshot = match &request {
+            Request::FetchSnapshot { snapshot, .. } => Some(*snapshot),
+            _ => None,
+        };
+        self.calls.insert(call, Caller { reply, bytes_max, snapshot });
+        self.apply_event(Event::Request { call, request }).await
+    }
+
+    /// Appends records. The answer is sent when they are committed. Without records it is sent when all earlier ones are committed.
+    async fn propose(&mut self, records: Vec<Record>, answer: Option<Answer>) -> Result<(), ControllerError> {
+        let (begin, epoch) = (self.quorum.end(), self.quorum.epoch());
+        if records.is_empty() {
+            self.images.propose(begin, records, answer, None);
+            return Ok(());
+        }
+        let end = begin.plus(i64::try_from(records.len()).unwrap_or(i64::MAX));
+        // a decision that does not apply to its image is a bug and must not reach the log
+        let (newest, _) = self.images.newest(begin).apply(&records, Position { end, epoch })?;
+        let encoded: Result<Vec<Bytes>, _> =
+            records.iter().map(|record| checkpoint::to_bytes(&newest.features, record)).collect();
+        let encoded = encoded?;
+        // before the event, because the event may end the leadership, which drops all pending answers
+        self.images.propose(end, records, answer, Some(newest));
+        self.apply_event(Event::Propose { epoch, records: encoded }).await
+    }
+
+    /// Prepares a new leader for its first decision:
+    ///
+    /// - aborts a metadata transaction that the previous leader has left open (KIP-868)
+    /// - writes the first records of a new cluster
+    /// - makes `min.insync.replicas` the same for all brokers
+    async fn begin_cluster(&mut self) -> Result<(), ControllerError> {
+        if self.leading.is_some() && self.images.in_transaction() {
+            let reason = Some(Str::from_static("the controller that began it does not lead any more"));
+            self.propose(vec![AbortTransactionRecord { reason }.into()], None).await?;
+        }
+        if self.leading.is_some() && !self.images.has_begun() {
+            let first = checkpoint::read(self.world.disk.as_ref(), &self.bootstrap, self.log.release)?;
+            self.propose(first.records, None).await?;
+        }
+        if self.leading.is_none() || self.minimum_checked == self.leading {
+            return Ok(());
+        }
+        self.minimum_checked = self.leading;
+        let records = agree_on_minimum(self.images.newest(self.quorum.end()), &self.file);
+        if records.is_empty() {
+            return Ok(());
+        }
+        tracing::info!(
+            records = records.len(),
+            "min.insync.replicas is set to the same value for all brokers"
+        );
+        self.propose(records, None).await
+    }
+
+    /// Syncs the appended records, and publishes those that are committed.
+    async fn commit(&mut self) -> Result<(), ControllerError> {
+        loop {
+            self.begin_cluster().await?;
+            if self.quorum.durable() >= self.quorum.end() {
+                break;
+            }
+            let end = self.log.sync().await?;
+            self.apply_event(Event::Durable { end }).await?;
+        }
+        self.images.publish_committed(&self.quorum)?;
+        if let Some(image) = self.images.committed() {
+            self.broker_sessions.set_image(image);
+        }
+        self.publish_progress();
+        Ok(())
+    }
+
+    /// Passes an event to the state machine, and executes its effects in order. Effects may cause further events.
+    async fn apply_event(&mut self, event: Event) -> Result<(), ControllerError> {
+        let mut events = VecDeque::from([event]);
+        while let Some(event) = events.pop_front() {
+            let mut effects = Vec::new();
+            self.quorum.on_event(self.world.clock.now(), event, &mut effects)?;
+            for effect in effects {
+                events.extend(self.execute(effect).await?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes the state of the quorum visible to the rest of this node.
+    pub(super) fn publish_progress(&self) {
+        self.view.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&self.quorum);
+        let leader = self.quorum.leader();
+        self.leadership.set(Leadership {
+            epoch: self.quorum.epoch(),
+            leader,
+            endpoints: leader.map(|leader| self.quorum.endpoints_of(leader).to_vec()).unwrap_or_default(),
+            active: self.leading.is_some(),
+        });
+    }
+}

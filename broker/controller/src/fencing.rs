@@ -1,0 +1,300 @@
+//! Fencing of dead brokers by the active controller. The state machine [`Sessions`] tracks the heartbeats, and the code here executes its
+//! effects: it probes the address of a broker whose heartbeats have stopped, and fences dead brokers.
+//!
+//! A broker is fenced by a normal decision on the newest image. It is refused if the broker has registered again meanwhile.
+
+use super::{Controller, Decision, Leadership};
+use klamm_metadata::{
+    Image,
+    decide::Heartbeat,
+    decide::fence_broker,
+    sessions::{SessionEffect, SessionEvent, SessionSettings, Sessions},
+};
+use klamm_net::ShutdownSignal;
+use klamm_settings::Settings;
+use klamm_types::{BrokerEpoch, BrokerId, LeaderEpoch, Mono, Offset};
+use klamm_world::World;
+use std::{
+    collections::BTreeMap,
+    io,
+    net::IpAddr,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+use tokio::sync::{Notify, mpsc};
+
+/// The timeout of a probe. A host that has not answered by then is not known to be dead.
+const PROBE_MAX: Duration = Duration::from_secs(1);
+
+/// The pauses between the probes of a broker, in milliseconds. A dying process closes its sockets one after the other, and the listening
+/// socket may be the last. [`Sessions`] requests further probes at every missing heartbeat.
+const PROBE_PAUSES_MS: [u64; 3] = [10, 20, 40];
+
+/// The sessions of the brokers. They are empty while this node is not the active controller.
+pub struct BrokerSessions {
+    world: World,
+    /// The value of `inter.broker.listener.name`. A broker without this listener is probed at its first one.
+    listener: klamm_types::Str,
+    state: Mutex<State>,
+    effects: mpsc::UnboundedSender<SessionEffect>,
+    pending_effects: Mutex<Option<mpsc::UnboundedReceiver<SessionEffect>>>,
+    changed: Notify,
+}
+
+struct State {
+    sessions: Sessions,
+    /// The committed metadata.
+    image: Arc<Image>,
+    /// The epoch of this node as the active controller.
+    leads: Option<LeaderEpoch>,
+    /// The hosts from which brokers send their heartbeats.
+    hosts: BTreeMap<BrokerId, IpAddr>,
+}
+
+/// The connection of a client, which may be a broker that sends heartbeats. If it closes, the broker is probed at once.
+#[derive(Default)]
+pub struct HeartbeatConnection {
+    broker: Mutex<Option<(Arc<BrokerSessions>, BrokerId, BrokerEpoch)>>,
+}
+
+impl HeartbeatConnection {
+    fn set_broker(&self, sessions: &Arc<BrokerSessions>, id: BrokerId, epoch: BrokerEpoch) {
+        let mut broker = self.broker.lock().unwrap_or_else(PoisonError::into_inner);
+        if broker.as_ref().is_none_or(|(_, known, at)| (*known, *at) != (id, epoch)) {
+            *broker = Some((Arc::clone(sessions), id, epoch));
+        }
+    }
+}
+
+impl Drop for HeartbeatConnection {
+    fn drop(&mut self) {
+        let broker = self.broker.get_mut().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some((sessions, id, epoch)) = broker {
+            sessions.apply_event(SessionEvent::Closed { id, epoch });
+        }
+    }
+}
+
+/// The state on which the answer to a heartbeat depends.
+pub(super) struct HeartbeatState {
+    /// The committed metadata.
+    pub image: Arc<Image>,
+    /// True if all other brokers know that this broker does not lead any partition.
+    pub handed_over: bool,
+    pub request: Heartbeat,
+}
+
+impl BrokerSessions {
+    pub(super) fn new(world: World, settings: &Settings) -> Self {
+        let (effects, pending_effects) = mpsc::unbounded_channel();
+        let millis =
+            |name: &str, otherwise| Duration::from_millis(settings.number(name).unwrap_or(otherwise));
+        let sessions = Sessions::new(SessionSettings {
+            me: settings.node_id(),
+            interval: millis("broker.heartbeat.interval.ms", 150),
+            timeout: millis("broker.session.timeout.ms", 600),
+        });
+        let state = State { sessions, image: Arc::default(), leads: None, hosts: BTreeMap::new() };
+        Self {
+            world,
+            listener: settings.inter_broker_listener(),
+            state: Mutex::new(state),
+            effects,
+            pending_effects: Mutex::new(Some(pending_effects)),
+            changed: Notify::new(),
+        }
+    }
+
+    /// Sets the committed metadata. The driver calls this, because this node may be the active controller before its broker has started.
+    pub(super) fn set_image(&self, image: &Arc<Image>) {
+        let mut state = self.state();
+        if Arc::ptr_eq(&state.image, image) {
+            return;
+        }
+        state.image = Arc::clone(image);
+        if state.leads.is_some() {
+            self.apply_image(&mut state);
+        }
+    }
+
+    /// The committed metadata.
+    pub(super) fn image(&self) -> Arc<Image> {
+        Arc::clone(&self.state().image)
+    }
+
+    pub(super) fn state_of(&self, request: &Heartbeat) -> HeartbeatState {
+        let now = self.now();
+        let state = self.state();
+        HeartbeatState {
+            image: Arc::clone(&state.image),
+            handed_over: state.sessions.is_handed_over(now, request.id),
+            request: state.sessions.effective_heartbeat(request),
+        }
+    }
+
+    /// Returns true if a broker's session has not expired.
+    pub(super) fn has_session(&self, id: BrokerId) -> bool {
+        let now = self.now();
+        self.state().sessions.has_session(now, id)
+    }
+
+    /// Records the heartbeat of a broker. `from` is its host and connection, and `None` for this node's own broker.
+    pub(super) fn record_heartbeat(
+        self: &Arc<Self>,
+        (id, epoch): (BrokerId, BrokerEpoch),
+        applied: Offset,
+        from: Option<(IpAddr, &HeartbeatConnection)>,
+    ) {
+        if let Some((host, connection)) = from {
+            connection.set_broker(self, id, epoch);
+            self.state().hosts.insert(id, host);
+        }
+        self.apply_event(SessionEvent::Heartbeat { id, epoch, applied });
+    }
+
+    /// Notes a controlled shutdown. `at` is the offset of the record after which the broker does not lead any partition.
+    pub(super) fn start_hand_over(&self, id: BrokerId, at: Offset) {
+        self.apply_event(SessionEvent::Leaving { id, at });
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn now(&self) -> Mono {
+        self.world.clock.now().mono
+    }
+
+    fn apply_event(&self, event: SessionEvent<'_>) {
+        self.apply_event_to(&mut self.state(), event);
+    }
+
+    fn apply_event_to(&self, state: &mut State, event: SessionEvent<'_>) {
+        let mut effects = Vec::new();
+        state.sessions.on_event(self.now(), event, &mut effects);
+        for effect in effects {
+            let _ = self.effects.send(effect); // the receiver is gone if the node is stopping
+        }
+    }
+
+    fn apply_image(&self, state: &mut State) {
+        let before = state.sessions.deadline();
+        let image = Arc::clone(&state.image);
+        state.hosts.retain(|id, _| image.broker(*id).is_some());
+        self.apply_event_to(state, SessionEvent::Image(&image));
+        if state.sessions.deadline() != before {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Discards the sessions if this node has become the active controller, or is not any more. Each epoch starts with new sessions.
+    fn set_leadership(&self, seen: &Leadership) {
+        let mut state = self.state();
+        let leads = seen.active.then_some(seen.epoch);
+        if state.leads != leads {
+            self.apply_event_to(&mut state, SessionEvent::Resigned);
+            state.leads = leads;
+        }
+        if leads.is_some() {
+            self.apply_image(&mut state);
+        }
+    }
+
+    /// Runs until `shutdown`.
+    pub async fn run(self: Arc<Self>, controller: Controller, shutdown: ShutdownSignal) {
+        let Some(mut pending_effects) =
+            self.pending_effects.lock().unwrap_or_else(PoisonError::into_inner).take()
+        else {
+            return; // it is running already
+        };
+        loop {
+            let seen = controller.leadership();
+            self.set_leadership(&seen);
+            let deadline = self.state().sessions.deadline();
+            let tick = async {
+                match deadline {
+                    Some(deadline) => self.world.clock.sleep_until(deadline).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                () = shutdown.wait() => return,
+                Some(effect) = pending_effects.recv() => self.execute(&controller, effect),
+                _ = controller.leadership_changed(&seen) => {}
+                () = self.changed.notified() => {}
+                () = tick => self.apply_event(SessionEvent::Tick),
+            }
+        }
+    }
+
+    fn execute(self: &Arc<Self>, controller: &Controller, effect: SessionEffect) {
+        let this = Arc::clone(self);
+        let spawn = &self.world.spawn;
+        match effect {
+            SessionEffect::Fence { id, epoch } => {
+                let controller = controller.clone();
+                spawn.spawn("fence", Box::pin(async move { controller.fence(id, epoch).await }));
+            }
+            SessionEffect::Probe { id, epoch, closed } => {
+                let probe = async move {
+                    let is_dead = this.is_dead(id).await;
+                    tracing::info!(broker = %id, %epoch, dead = is_dead, "a broker's heartbeats have stopped");
+                    if is_dead {
+                        this.apply_event(SessionEvent::Dead { id, epoch, closed });
+                    }
+                };
+                spawn.spawn("probe", Box::pin(probe));
+            }
+        }
+    }
+
+    /// Returns true if the process of a broker is dead.
+    async fn is_dead(&self, id: BrokerId) -> bool {
+        for millis in PROBE_PAUSES_MS {
+            if self.refuses_connections(id).await {
+                return true;
+            }
+            self.world.sleep(Duration::from_millis(millis)).await;
+        }
+        self.refuses_connections(id).await
+    }
+
+    /// Returns true if the port of a broker refuses connections. The host is the one that its heartbeats came from. The registered host is
+    /// used only before the first heartbeat: it may be the address of a Service, where something else could refuse the connection.
+    async fn refuses_connections(&self, id: BrokerId) -> bool {
+        let address = {
+            let state = self.state();
+            let endpoints =
+                state.image.broker(id).map(|broker| broker.endpoints.as_slice()).unwrap_or_default();
+            let endpoint = endpoints.iter().find(|one| one.listener == self.listener).or(endpoints.first());
+            let host = state.hosts.get(&id).map(ToString::to_string);
+            endpoint.map(|one| (host.unwrap_or_else(|| one.host.to_string()), one.port))
+        };
+        let Some((host, port)) = address else { return false };
+        let deadline = self.now().plus(PROBE_MAX);
+        let connecting = self.world.network.connect(&host, port);
+        let connected = self.world.deadline(deadline, connecting).await;
+        matches!(connected, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
+    }
+}
+
+impl Controller {
+    /// Fences a broker whose session has expired or whose process is dead.
+    async fn fence(&self, id: BrokerId, epoch: BrokerEpoch) {
+        let context = self.context.clone();
+        let fenced = self.try_decide(move |image| {
+            let records = fence_broker(context.rules(image), id, epoch)?;
+            Ok(Decision { records, answer: () })
+        });
+        match fenced.await {
+            Ok(()) => {
+                tracing::warn!(broker = %id, %epoch, "a broker was fenced because its heartbeats have stopped")
+            }
+            // another node is the active controller by now, or the broker has registered again
+            Err(refused) => {
+                tracing::info!(broker = %id, %epoch, %refused, "a broker without heartbeats was not fenced")
+            }
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! The initial voters of the metadata quorum (KIP-853), by Kafka's options `--standalone`, `--initial-controllers` and
+//! `--no-initial-controllers`.
+
+use super::ControllerError;
+use klamm_quorum::{Endpoint, ReplicaKey, Voter, Voters};
+use klamm_settings::{Settings, elements};
+use klamm_types::{BrokerId, DirectoryId, Str, Uuid};
+use thiserror::Error;
+
+/// Kafka reserves the directory ids below this one (KIP-858).
+const RESERVED_IDS: u128 = 100;
+
+/// The voters in a newly formatted metadata log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InitialVoters {
+    /// Only this node.
+    Standalone,
+    /// These nodes. All of them must be formatted with the same list, which also contains the ids of their metadata directories.
+    Controllers(Voters),
+    /// None. The node joins an existing quorum.
+    None,
+}
+
+/// The error in a list of initial controllers.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error(
+    "initial controllers: {entry} {reason}; the format is id@host:port:directoryId, such as 1@localhost:9090:JEXY6aqzQY-32P5TStzaFg"
+)]
+pub struct BadVoters {
+    /// The invalid element.
+    pub entry: String,
+    pub reason: &'static str,
+}
+
+impl InitialVoters {
+    /// The voters if the command does not name any: this node, or none if it is only a broker.
+    ///
+    /// # Errors
+    /// [`ControllerError::StaticVoters`] if the settings name other voters. Each of them would start a cluster of its own.
+    pub fn default_for(settings: &Settings) -> Result<Self, ControllerError> {
+        if !settings.is_controller() {
+            return Ok(Self::None);
+        }
+        let voters = settings.get("controller.quorum.voters").unwrap_or_default();
+        let own = settings.node_id().to_string();
+        let others = elements(&voters).filter(|voter| voter.split_once('@').is_none_or(|(id, _)| id != own));
+        match others.collect::<Vec<_>>() {
+            others if others.is_empty() => Ok(Self::Standalone),
+            others => Err(ControllerError::StaticVoters(others.join(", "))),
+        }
+    }
+
+    /// Parses Kafka's list `id@host:port:directoryId,…`. The addresses are those of the first controller listener.
+    ///
+    /// # Errors
+    /// [`BadVoters`] for the first invalid element.
+    pub fn parse(settings: &Settings, list: &str) -> Result<Self, BadVoters> {
+        let names = settings.get("controller.listener.names").unwrap_or_default();
+        let listener = elements(&names).next().unwrap_or_default();
+        let mut voters = Voters::default();
+        for entry in elements(list) {
+            let bad = |reason| BadVoters { entry: entry.to_owned(), reason };
+            let voter = voter(listener, entry).map_err(bad)?;
+            let twice = |one: &Voter| one.key.id == voter.key.id || one.key.directory == voter.key.directory;
+            if voters.iter().any(twice) {
+                return Err(bad("has an id that is already in the list"));
+            }
+            voters = voters.with(voter);
+        }
+        if voters.is_empty() {
+            return Err(BadVoters { entry: "the list".to_owned(), reason: "is empty" });
+        }
+        Ok(Self::Controllers(voters))
+    }
+
+    /// The required id of a node's metadata directory. `None` if any id is possible.
+    pub(super) fn directory_of(&self, node: BrokerId) -> Result<Option<DirectoryId>, ControllerError> {
+        let Self::Controllers(voters) = self else { return Ok(None) };
+        let voter = voters.get(node).ok_or(ControllerError::NotInitial(node))?;
+        Ok(Some(voter.key.directory))
+    }
+}
+
+fn voter(listener: &str, entry: &str) -> Result<Voter, &'static str> {
+    let (id, address) = entry.split_once('@').ok_or("has no @")?;
+    let (address, directory) = address.rsplit_once(':').ok_or("has no directory id")?;
+    let (host, port) = address.rsplit_once(':').ok_or("has no port")?;
+    let id = id.parse().ok().filter(|id| *id >= 0).ok_or("does not start with a node id")?;
+    let directory = directory.parse::<Uuid>().map_err(|_| "does not end with a directory id")?;
+    if u128::from_be_bytes(directory.0) < RESERVED_IDS {
+        return Err("has a reserved directory id");
+    }
+    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+    if host.is_empty() {
+        return Err("has no host");
+    }
+    let port = port.parse().ok().filter(|port| *port > 0).ok_or("has no port")?;
+    Ok(Voter {
+        key: ReplicaKey { id: BrokerId(id), directory: DirectoryId(directory) },
+        endpoints: vec![Endpoint { listener: Str::from(listener), host: Str::from(host), port }],
+        kraft_versions: (0, 1),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const A: &str = "JEXY6aqzQY-32P5TStzaFg";
+    const B: &str = "MvDxzVmcRsaTz33bUuRU6A";
+
+    fn check(list: &str, expected: &str) {
+        let settings = Settings::new([("node.id", "1"), ("log.dirs", "/x")]).expect("they are valid");
+        let result = match InitialVoters::parse(&settings, list) {
+            Ok(InitialVoters::Controllers(voters)) => {
+                let texts = voters.iter().map(|one| {
+                    let endpoint = &one.endpoints[0];
+                    let (listener, host, port) = (&endpoint.listener, &endpoint.host, endpoint.port);
+                    format!("{} {listener} {host}:{port} {}", one.key.id, one.key.directory)
+                });
+                texts.collect::<Vec<_>>().join(", ")
+            }
+            Ok(other) => format!("{other:?}"),
+            Err(error) => format!("{} {}", error.entry, error.reason),
+        };
+        assert_eq!(result, expected);
+    }
+
+    #[test]
+    fn lists_in_kafkas_format_are_parsed() {
+        check(
+            &format!("2@[::1]:9093:{B},1@a.b:9090:{A}"),
+            &format!("1 CONTROLLER a.b:9090 {A}, 2 CONTROLLER ::1:9093 {B}"),
+        );
+    }
+
+    #[test]
+    fn static_voters_require_an_explicit_option() {
+        let check = |settings: &[(&str, &str)], expected: &str| {
+            let settings =
+                Settings::new([("node.id", "2")].iter().chain(settings).copied()).expect("they are valid");
+            let result = InitialVoters::default_for(&settings)
+                .map_or_else(|error| error.to_string(), |one| format!("{one:?}"));
+            assert_eq!(result, expected);
+        };
+        check(&[], "Standalone");
+        check(&[("process.roles", "broker"), ("controller.quorum.voters", "1@a:1,2@b:1")], "None");
+        check(&[("controller.quorum.voters", "2@b:1")], "Standalone");
+        check(
+            &[("controller.quorum.voters", "1@a:1, 2@b:1, 3@c:1")],
+            "controller.quorum.voters also names 1@a:1, 3@c:1, but the voters are stored in the metadata log (KIP-853): format all voters of a new quorum with the same --initial-controllers, and a node that joins an existing quorum with --no-initial-controllers",
+        );
+    }
+
+    #[test]
+    fn errors_name_the_invalid_element() {
+        check("", "the list is empty");
+        check("1", "1 has no @");
+        check("1@a:9", "1@a:9 has no port");
+        check("x@a:9:b", "x@a:9:b does not start with a node id");
+        check("1@a:9:b", "1@a:9:b does not end with a directory id");
+        check("1@a:9:AAAAAAAAAAAAAAAAAAAAAQ", "1@a:9:AAAAAAAAAAAAAAAAAAAAAQ has a reserved directory id");
+        check(&format!("1@a:0:{A}"), &format!("1@a:0:{A} has no port"));
+        check(&format!("1@:9:{A}"), &format!("1@:9:{A} has no host"));
+        check(&format!("1@a:9:{A},2@a:9:{A}"), &format!("2@a:9:{A} has an id that is already in the list"));
+    }
+}

@@ -1,0 +1,302 @@
+//! The mailbox of a log thread. Work that arrives while a batch is processed forms the next batch.
+//!
+//! Waking a thread and waiting for its answer takes longer than most requests. So a task may borrow an idle shard for short work
+//! (docs/adr/0008-short-work-on-idle-log-threads.md). Long work, and all work while the shard is busy or its disk is slow, goes to the log thread.
+
+use super::{ProduceWork, Shard};
+use klamm_types::Mono;
+use klamm_world::World;
+use std::{
+    ops::{Deref, DerefMut},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError, TryLockError,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+use tokio::sync::{mpsc, oneshot};
+
+/// The maximum number of work items of one batch.
+const DRAIN_MAX: usize = 256;
+
+/// The largest append on a borrowed shard. It takes about as long as waking the thread. Larger appends run beside the reading of the next
+/// request.
+const QUICK_BYTES_MAX: usize = 64 * 1024;
+
+/// A longer borrow has waited for the disk: a write of [`QUICK_BYTES_MAX`] to the page cache takes about 30 µs.
+const SLOW: Duration = Duration::from_millis(2);
+
+/// After a slow borrow the shard is not borrowed for this time, so that a slow disk does not delay the tasks of other connections.
+const SLOW_FOR: Duration = Duration::from_secs(1);
+
+/// Work for a shard. It is done in order.
+enum Work {
+    /// Appends batches.
+    Produce(ProduceWork),
+    /// Runs a function. All appends before it are complete.
+    Run(Box<dyn FnOnce(&mut Shard) + Send>),
+}
+
+/// A handle to a shard. Cheap to clone. The memory budget of the requests limits the size of the mailbox.
+#[derive(Clone)]
+pub struct ShardHandle {
+    mailbox: mpsc::UnboundedSender<Work>,
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    world: World,
+    /// `None` after the shard has stopped.
+    shard: Mutex<Option<Shard>>,
+    /// The number of work items that are not done. It is decreased before the shard is unlocked. So a task that holds the lock and reads
+    /// zero sees the effects of all earlier work.
+    queued: AtomicU64,
+    /// The shard is not borrowed before this time, in nanoseconds of the monotonic clock.
+    slow_until: AtomicU64,
+}
+
+/// An idle shard that a task uses in place of the log thread.
+struct BorrowedShard<'a> {
+    shard: MutexGuard<'a, Option<Shard>>,
+    shared: &'a Shared,
+    since: Mono,
+}
+
+impl ShardHandle {
+    /// Starts a shard on its own thread.
+    pub(crate) fn start(world: &World, name: String, shard: Shard) -> Self {
+        let (mailbox, incoming) = mpsc::unbounded_channel();
+        let shared = Arc::new(Shared {
+            world: world.clone(),
+            shard: Mutex::new(Some(shard)),
+            queued: AtomicU64::new(0),
+            slow_until: AtomicU64::new(0),
+        });
+        world.spawn.thread(name, Box::pin(run(Arc::clone(&shared), incoming)));
+        Self { mailbox, shared }
+    }
+
+    /// Adds work to the mailbox without waiting. A stopped shard ignores it, because the process is about to end.
+    fn send(&self, work: Work) {
+        self.shared.queued.fetch_add(1, Ordering::Relaxed);
+        let _ = self.mailbox.send(work);
+    }
+
+    /// Passes batches to the log thread. [`ProduceWork::pending`] receives the results.
+    pub fn append(&self, work: ProduceWork) {
+        self.send(Work::Produce(work));
+    }
+
+    /// Appends batches at once if the shard is idle and `bytes` is small. Otherwise adds them to the mailbox. Does not wait for the
+    /// result.
+    pub fn append_quick(&self, work: ProduceWork, bytes: usize) {
+        match (bytes <= QUICK_BYTES_MAX).then(|| self.shared.try_borrow()).flatten() {
+            Some(mut shard) => {
+                shard.enqueue(work);
+                shard.write_queued();
+            }
+            None => self.send(Work::Produce(work)),
+        }
+    }
+
+    /// Runs `work` on the log thread and returns its result, or `None` if the shard has stopped.
+    pub async fn ask<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Shard) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (reply, result) = oneshot::channel();
+        self.send(Work::Run(Box::new(move |shard| {
+            let _ = reply.send(work(shard)); // the receiver may be gone
+        })));
+        result.await.ok()
+    }
+
+    /// Like [`ShardHandle::ask`], for work that never waits for a device. It runs at once if the shard is idle.
+    pub async fn ask_quick<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Shard) -> T + Send + 'static,
+    ) -> Option<T> {
+        if let Some(mut shard) = self.shared.try_borrow() {
+            return Some(work(&mut shard));
+        }
+        self.ask(work).await
+    }
+
+    /// Like [`ShardHandle::ask`], for work that appends `bytes` and does not wait for a device otherwise. It runs at once if the shard is
+    /// idle and `bytes` is small. `None` stands for work that may wait.
+    pub async fn ask_short<T: Send + 'static>(
+        &self,
+        bytes: Option<usize>,
+        work: impl FnOnce(&mut Shard) -> T + Send + 'static,
+    ) -> Option<T> {
+        match bytes {
+            Some(bytes) if bytes <= QUICK_BYTES_MAX => self.ask_quick(work).await,
+            _ => self.ask(work).await,
+        }
+    }
+
+    /// Stops the thread after the work in its mailbox. Returns when the logs are closed.
+    pub async fn stop(&self) {
+        let (ended, wait) = oneshot::channel();
+        self.send(Work::Run(Box::new(|shard| shard.stop(ended))));
+        let _ = wait.await; // the sender is dropped, and sends nothing
+    }
+
+    /// The number of work items that are not done.
+    #[must_use]
+    pub fn queued(&self) -> u64 {
+        self.shared.queued.load(Ordering::Relaxed)
+    }
+}
+
+impl Shared {
+    /// Borrows the shard if no work is waiting, no other task uses it, and its disk is not slow.
+    fn try_borrow(&self) -> Option<BorrowedShard<'_>> {
+        if self.queued.load(Ordering::Relaxed) > 0 || !self.world.spawn.may_replace_idle_thread() {
+            return None;
+        }
+        let shard = match self.shard.try_lock() {
+            Ok(shard) => shard,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            Err(TryLockError::WouldBlock) => return None,
+        };
+        let since = self.world.clock.now().mono;
+        let is_borrowed = shard.is_some()
+            && self.queued.load(Ordering::Relaxed) == 0
+            && since.0 >= self.slow_until.load(Ordering::Relaxed);
+        is_borrowed.then_some(BorrowedShard { shard, shared: self, since })
+    }
+
+    fn own(&self) -> MutexGuard<'_, Option<Shard>> {
+        self.shard.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Deref for BorrowedShard<'_> {
+    type Target = Shard;
+
+    fn deref(&self) -> &Shard {
+        self.shard.as_ref().expect("a stopped shard is not borrowed")
+    }
+}
+
+impl DerefMut for BorrowedShard<'_> {
+    fn deref_mut(&mut self) -> &mut Shard {
+        self.shard.as_mut().expect("a stopped shard is not borrowed")
+    }
+}
+
+impl Drop for BorrowedShard<'_> {
+    fn drop(&mut self) {
+        let now = self.shared.world.clock.now().mono;
+        if now.since(self.since) > SLOW {
+            self.shared.slow_until.store(now.plus(SLOW_FOR).0, Ordering::Relaxed);
+        }
+    }
+}
+
+async fn run(shared: Arc<Shared>, mut incoming: mpsc::UnboundedReceiver<Work>) {
+    let mut batch = Vec::with_capacity(DRAIN_MAX);
+    loop {
+        let count = incoming.recv_many(&mut batch, DRAIN_MAX).await;
+        let mut own = shared.own();
+        let Some(shard) = own.as_mut().filter(|_| count > 0) else { return };
+        for work in batch.drain(..) {
+            match work {
+                Work::Produce(work) => shard.enqueue(work),
+                Work::Run(work) => {
+                    shard.write_queued();
+                    work(shard);
+                }
+            }
+        }
+        shard.write_queued();
+        shared.queued.fetch_sub(count as u64, Ordering::Relaxed);
+        if shard.is_stopped() {
+            *own = None; // closes the logs
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{LogDirs, Outbox};
+    use futures::poll;
+    use klamm_types::{BrokerId, Now, Wall};
+    use klamm_world::{BoxFuture, Clock, real};
+    use std::pin::pin;
+
+    const THREAD: &str = "klamm-log-test";
+
+    /// A clock that the test advances.
+    #[derive(Default)]
+    struct ManualClock(AtomicU64);
+
+    impl ManualClock {
+        fn advance(&self, time: Duration) {
+            self.0.fetch_add(time.as_nanos() as u64, Ordering::Relaxed);
+        }
+    }
+
+    impl Clock for ManualClock {
+        fn now(&self) -> Now {
+            Now { mono: Mono(self.0.load(Ordering::Relaxed)), wall: Wall(0) }
+        }
+
+        fn sleep_until(&self, _: Mono) -> BoxFuture<'static, ()> {
+            Box::pin(std::future::pending())
+        }
+    }
+
+    fn start() -> (ShardHandle, Arc<ManualClock>) {
+        let clock = Arc::new(ManualClock::default());
+        let world = World { clock: Arc::<ManualClock>::clone(&clock), ..real::world() };
+        let dirs = Arc::new(LogDirs::new(Vec::new()));
+        let shard = Shard::new(world.clone(), BrokerId(1), dirs, Arc::new(Outbox::new(world.clone())));
+        (ShardHandle::start(&world, THREAD.to_owned(), shard), clock)
+    }
+
+    fn on_its_thread(_: &mut Shard) -> bool {
+        std::thread::current().name() == Some(THREAD)
+    }
+
+    /// Waits until the shard can be borrowed. Its thread replies before it unlocks the shard.
+    async fn wait_until_idle(shard: &ShardHandle) {
+        let borrowed = async { while shard.ask_quick(on_its_thread).await != Some(false) {} };
+        tokio::time::timeout(Duration::from_secs(60), borrowed).await.expect("an idle shard can be borrowed");
+    }
+
+    #[tokio::test]
+    async fn a_shard_is_borrowed_only_while_it_is_idle() {
+        let (shard, _) = start();
+        assert_eq!(shard.ask_quick(on_its_thread).await, Some(false));
+        assert_eq!(shard.ask(on_its_thread).await, Some(true));
+        let (release, released) = std::sync::mpsc::channel();
+        shard.send(Work::Run(Box::new(move |_| released.recv().expect("it is released"))));
+        let mut answer = pin!(shard.ask_quick(on_its_thread));
+        assert!(poll!(&mut answer).is_pending(), "earlier work is not done");
+        release.send(()).expect("the thread waits");
+        assert_eq!(answer.await, Some(true));
+        wait_until_idle(&shard).await;
+        assert_eq!(shard.queued(), 0);
+    }
+
+    #[tokio::test]
+    async fn a_shard_with_a_slow_disk_is_not_borrowed() {
+        let (shard, clock) = start();
+        let slow = Arc::clone(&clock);
+        shard.ask_quick(move |_| slow.advance(SLOW * 2)).await;
+        assert_eq!(shard.ask_quick(on_its_thread).await, Some(true));
+        clock.advance(SLOW_FOR);
+        wait_until_idle(&shard).await;
+    }
+
+    #[tokio::test]
+    async fn a_stopped_shard_is_not_borrowed() {
+        let (shard, _) = start();
+        shard.stop().await;
+        assert_eq!(shard.ask_quick(on_its_thread).await, None);
+    }
+}

@@ -1,0 +1,194 @@
+//! Reads of a partition for consumers and followers.
+
+use super::{Partition, watch::Interest};
+use klamm_protocol::{ErrorCode, fetch_response::EpochEndOffset};
+use klamm_replication::{EpochEnd, Event, ThrottleEffect};
+use klamm_storage::Limit;
+use klamm_types::{BrokerEpoch, BrokerId, Chunk, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition};
+use klamm_world::Mutant;
+use std::sync::Arc;
+
+/// The part of a fetch request for one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionFetch {
+    /// The first offset.
+    pub offset: Offset,
+    /// The maximum size of the records, in bytes. 0 if a follower has no disk space.
+    pub bytes_max: u32,
+    /// The leader epoch that the client knows. `NONE` accepts any.
+    pub current_leader_epoch: LeaderEpoch,
+    /// The epoch of a follower's last record. `NONE` for consumers.
+    pub last_fetched_epoch: LeaderEpoch,
+    /// The start of a follower's log. `NONE` for consumers.
+    pub log_start: Offset,
+}
+
+/// A read of one partition.
+#[derive(Clone, Debug)]
+pub struct ReadRequest {
+    pub partition: TopicIdPartition,
+    pub fetch: PartitionFetch,
+    /// The end of the readable records.
+    pub limit: Limit,
+    pub client: FetchClient,
+    /// True if the leader throttle is exceeded.
+    pub over_rate: bool,
+    /// Notified of later changes of the partition.
+    pub interest: Option<Arc<Interest>>,
+    /// True if the log thread may wait for the device. Otherwise [`ReadResult::uncached`] contains the data to load first.
+    pub waits: bool,
+}
+
+/// The client of a fetch. It determines the replicas that may serve it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FetchClient {
+    /// A follower, served by the leader. It has all records before the requested offset.
+    Follower(FollowerId),
+    /// A consumer before Fetch version 11, served by the leader.
+    LeaderOnlyConsumer,
+    /// A consumer, served by any replica. The leader may send it to a replica in its rack (KIP-392).
+    Consumer {
+        /// The brokers in the consumer's rack. Empty if the leader sends it to no other replica.
+        same_rack: Arc<[BrokerId]>,
+    },
+}
+
+/// The follower's id and epoch in a fetch request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FollowerId {
+    pub id: BrokerId,
+    /// The broker epoch, from Fetch version 15 on (KIP-903).
+    pub epoch: Option<BrokerEpoch>,
+}
+
+/// The result of a read.
+#[derive(Clone, Debug)]
+pub struct ReadResult {
+    /// The records, as slices of files.
+    pub records: Vec<Chunk>,
+    /// The bytes of an incomplete last batch that Kafka would send too.
+    pub omitted_bytes: u32,
+    pub high_watermark: Offset,
+    pub last_stable: Offset,
+    pub log_start: Offset,
+    /// The end of the last common epoch, if the follower's log differs (KIP-595). Then there are no records.
+    pub diverging: Option<EpochEndOffset>,
+    /// The replica that the consumer should read from (KIP-392). Then there are no records.
+    pub preferred: Option<BrokerId>,
+    /// The effect of the leader throttle on the client.
+    pub throttled: ThrottleEffect,
+    /// True if the client has all records that it may read.
+    pub at_end: bool,
+    /// True if the records may belong to transactions.
+    pub may_be_transactional: bool,
+    /// The data to load into the page cache before the read can succeed.
+    pub uncached: Option<FileSlice>,
+}
+
+impl ReadResult {
+    /// The size of the records, in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> u32 {
+        self.records.iter().map(|chunk| chunk.len() as u32).sum()
+    }
+
+    /// The size that counts for the minimum and the maximum of a request.
+    #[must_use]
+    pub fn counted_bytes(&self) -> u32 {
+        self.bytes() + self.omitted_bytes
+    }
+}
+
+impl Partition {
+    /// Reads at most `left` bytes. With `first_whole` the first batch may be larger.
+    ///
+    /// # Errors
+    /// `OFFSET_OUT_OF_RANGE`, `KAFKA_STORAGE_ERROR`.
+    pub fn read(
+        &mut self,
+        now: Now,
+        item: &ReadRequest,
+        left: u32,
+        first_whole: bool,
+    ) -> Result<ReadResult, ErrorCode> {
+        let fetch = &item.fetch;
+        let nothing = ReadResult {
+            records: Vec::new(),
+            omitted_bytes: 0,
+            high_watermark: self.log.high_watermark(),
+            last_stable: self.log.last_stable_offset(),
+            log_start: self.log.start(),
+            diverging: None,
+            preferred: None,
+            throttled: match item.client {
+                FetchClient::Follower(follower) => self.replica.throttled_for(follower.id),
+                FetchClient::LeaderOnlyConsumer | FetchClient::Consumer { .. } => ThrottleEffect::No,
+            },
+            at_end: false,
+            may_be_transactional: fetch.offset < self.log.transactional_end(),
+            uncached: None,
+        };
+        if let FetchClient::Consumer { same_rack } = &item.client
+            && let Some(preferred) = self.replica.nearest(same_rack, fetch.offset)
+        {
+            return Ok(ReadResult { preferred: Some(preferred), ..nothing });
+        }
+        if let Some(diverging) = self.diverging(fetch) {
+            if diverging.epoch == LeaderEpoch::NONE.0 {
+                return Err(ErrorCode::OffsetOutOfRange); // the leader has deleted all common records
+            }
+            return Ok(ReadResult { diverging: Some(diverging), ..nothing });
+        }
+        let is_full = matches!(item.client, FetchClient::Follower(_)) && fetch.bytes_max == 0;
+        let held_back = is_full || item.over_rate && nothing.throttled == ThrottleEffect::Waits;
+        let bytes_max = if held_back { 0 } else { fetch.bytes_max.min(left) };
+        if !item.waits
+            && bytes_max > 0
+            && let Some(uncached) = self
+                .log
+                .uncached_range(fetch.offset, bytes_max)
+                .map_err(|error| self.read_error(&error.into()))?
+        {
+            return Ok(ReadResult { uncached: Some(uncached), ..nothing });
+        }
+        let limit = match item.limit {
+            _ if !self.replica.is_leader() && Mutant::ServeUncommittedFromFollower.active() => Limit::End,
+            limit => limit,
+        };
+        let read = self.log.read(fetch.offset, limit, bytes_max, first_whole && !held_back);
+        let mut fetched = read.map_err(|error| self.read_error(&error))?;
+        if let FetchClient::Follower(FollowerId { id: follower, epoch: broker_epoch }) = item.client {
+            // The follower's log is identical up to the offset, because its last epoch was checked above (KIP-320).
+            let (log_start, own_start, end) = (fetch.log_start, self.log.start(), fetch.offset);
+            let has = Event::Fetched { follower, broker_epoch, log_start, own_start, end, is_full };
+            self.apply_replica_event(now, has);
+            self.execute_effects(now);
+            fetched.high_watermark = self.log.high_watermark();
+        } else if let Some(records) = &fetched.records {
+            self.traffic.window.consumed += u64::from(records.length);
+        }
+        let end = match item.limit {
+            Limit::HighWatermark => fetched.high_watermark,
+            Limit::LastStable => fetched.last_stable,
+            Limit::End => self.log.end(),
+        };
+        Ok(ReadResult {
+            at_end: fetch.offset >= end,
+            records: fetched.records.map(Chunk::File).into_iter().collect(),
+            omitted_bytes: fetched.omitted_bytes,
+            high_watermark: fetched.high_watermark,
+            last_stable: fetched.last_stable,
+            log_start: fetched.start,
+            ..nothing
+        })
+    }
+
+    fn diverging(&self, fetch: &PartitionFetch) -> Option<EpochEndOffset> {
+        let follower = EpochEnd { epoch: fetch.last_fetched_epoch, end: fetch.offset };
+        let common = follower.diverges_from(|epoch| {
+            let (epoch, end) = self.end_of_epoch(epoch);
+            EpochEnd { epoch, end }
+        })?;
+        Some(EpochEndOffset { epoch: common.epoch.0, end_offset: common.end.0 })
+    }
+}

@@ -1,0 +1,208 @@
+//! The log cleaner: compacts logs in the background. Log threads determine the dirty logs and replace their segments. The I/O is done by
+//! other threads, in short steps.
+
+use crate::{
+    background::{flush_log, on_all_shards},
+    metrics::CompactionMetrics,
+    state::Broker,
+};
+use futures::StreamExt;
+use klamm_net::ShutdownSignal;
+use klamm_partition::{CompactedLog, Shard, ShardHandle};
+use klamm_replication::Throttle;
+use klamm_settings::broker_def;
+use klamm_storage::{Compaction, CompactionLimits, CompactionStep, StorageError};
+use klamm_types::TopicIdPartition;
+use std::{
+    collections::BTreeSet,
+    str::FromStr,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+/// The key map may use one part in this many of the memory budget for requests, which is a quarter of the process's memory.
+const KEYS_SHARE: usize = 2;
+
+/// The `log.cleaner.*` settings in force.
+#[derive(Clone, Copy, Debug)]
+struct CleanerSettings {
+    threads: usize,
+    limits: CompactionLimits,
+    bytes_per_second: u64,
+    backoff: Duration,
+}
+
+impl CleanerSettings {
+    fn of(broker: &Broker) -> Self {
+        let threads = setting::<usize>(broker, "log.cleaner.threads").unwrap_or(1);
+        let keys_bytes = setting(broker, "log.cleaner.dedupe.buffer.size").unwrap_or(usize::MAX);
+        let keys_bytes = keys_bytes.min(broker.budget.total_bytes() / KEYS_SHARE);
+        let buffer_bytes: usize = setting(broker, "log.cleaner.io.buffer.size").unwrap_or(0);
+        let rate = setting::<f64>(broker, "log.cleaner.io.max.bytes.per.second");
+        Self {
+            threads,
+            limits: CompactionLimits {
+                keys_bytes: keys_bytes / threads.max(1),
+                load_factor: setting(broker, "log.cleaner.io.buffer.load.factor").unwrap_or(0.9),
+                buffer_bytes: buffer_bytes / threads.max(1),
+            },
+            bytes_per_second: rate
+                .map_or(Throttle::UNLIMITED, |rate| (rate as u64).clamp(1, Throttle::UNLIMITED)),
+            backoff: Duration::from_millis(setting(broker, "log.cleaner.backoff.ms").unwrap_or(15_000)),
+        }
+    }
+}
+
+fn setting<T: FromStr>(broker: &Broker, name: &'static str) -> Option<T> {
+    let (image, node) = (broker.metadata.image(), &broker.node);
+    let layers = image.layers(node.id, node.settings.values());
+    layers.broker_value(broker_def(name).ok()?)?.trim().parse().ok()
+}
+
+/// Starts the log cleaner, unless `log.cleaner.enable` is false. It ends with the shutdown signal.
+pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
+    if !broker.node.settings.flag("log.cleaner.enable") {
+        return;
+    }
+    let cleaner =
+        Cleaner { broker: Arc::clone(broker), shutdown: shutdown.clone(), uncleanable: Mutex::default() };
+    broker.node.world.spawn.spawn("compaction", Box::pin(cleaner.run()));
+}
+
+struct Cleaner {
+    broker: Arc<Broker>,
+    shutdown: ShutdownSignal,
+    /// Logs with a damaged segment. They are not compacted until the broker restarts.
+    uncleanable: Mutex<BTreeSet<TopicIdPartition>>,
+}
+
+impl Cleaner {
+    async fn run(self) {
+        while !self.shutdown.is_closing() {
+            let settings = CleanerSettings::of(&self.broker);
+            if settings.threads == 0 || !self.compact_due_logs(settings).await {
+                let deadline = self.broker.node.now().plus(settings.backoff);
+                let _ = self.broker.node.world.deadline(deadline, self.shutdown.wait()).await;
+            }
+        }
+    }
+
+    /// Compacts all logs that are due, the dirtiest first. Returns true if at least one was compacted.
+    async fn compact_due_logs(&self, settings: CleanerSettings) -> bool {
+        let mut due = self.due_logs().await;
+        due.sort_by(|one, other| other.dirty.ratio().total_cmp(&one.dirty.ratio()));
+        let throttle = Mutex::new(Throttle::new(self.broker.node.now(), settings.bytes_per_second));
+        let runs = due.into_iter().map(|log| self.compact(log.id, settings.limits, &throttle));
+        let results = futures::stream::iter(runs).buffer_unordered(settings.threads);
+        results.fold(false, |any, compacted| async move { any || compacted }).await
+    }
+
+    async fn due_logs(&self) -> Vec<CompactedLog> {
+        let logs = on_all_shards(&self.broker, Shard::compacted_logs).await;
+        let logs: Vec<_> = logs.into_iter().flatten().collect();
+        let mut uncleanable = self.uncleanable.lock().unwrap_or_else(PoisonError::into_inner);
+        uncleanable.retain(|id| logs.iter().any(|log| log.id == *id));
+        self.metrics().set_dirty(self.broker.node.world.clock.now().wall, &logs, uncleanable.len());
+        logs.into_iter().filter(|log| log.is_due && !uncleanable.contains(&log.id)).collect()
+    }
+
+    fn metrics(&self) -> &CompactionMetrics {
+        self.broker.node.metrics.compaction()
+    }
+
+    /// Compacts one log. Returns true on success.
+    async fn compact(
+        &self,
+        id: TopicIdPartition,
+        limits: CompactionLimits,
+        throttle: &Mutex<Throttle>,
+    ) -> bool {
+        let node = &self.broker.node;
+        let index = self.broker.shards.index_of(id);
+        let shard = self.broker.shards.get(index);
+        flush_log(&self.broker, index, id).await; // only durable records may replace others
+        let started = shard.ask(move |shard| shard.begin_compaction(id, limits)).await;
+        let compaction = match started {
+            Some(Ok(Some(compaction))) => compaction,
+            Some(Err(error)) => {
+                tracing::warn!(topic = %id.topic, partition = %id.partition, %error, "a log cannot be compacted");
+                return false;
+            }
+            Some(Ok(None)) | None => return false,
+        };
+        let (log, start) = (compaction.name().clone(), node.now());
+        let (compaction, result) = self.run_steps(id, compaction, shard, throttle).await;
+        let (stats, keys) = (compaction.stats(), compaction.key_count());
+        let elapsed = node.now().since(start);
+        let result = match result {
+            Ok(true) => node.world.blocking(move || compaction.finish().map(|()| true)).await,
+            result => {
+                node.world.blocking(move || compaction.discard()).await;
+                result
+            }
+        };
+        match &result {
+            Ok(true) => {
+                self.metrics().add_run(elapsed, stats);
+                tracing::info!(%log, ?elapsed, keys, read_bytes = stats.read_bytes, written_bytes = stats.written_bytes, "compacted a log");
+            }
+            Ok(false) => tracing::debug!(%log, "the compaction was cancelled"),
+            Err(error) => {
+                tracing::warn!(%log, %error, "the compaction failed");
+                if matches!(error, StorageError::Damaged { .. }) {
+                    self.uncleanable.lock().unwrap_or_else(PoisonError::into_inner).insert(id);
+                }
+            }
+        }
+        result == Ok(true)
+    }
+
+    /// Runs a compaction to its end. Returns false if it was cancelled.
+    async fn run_steps(
+        &self,
+        id: TopicIdPartition,
+        mut compaction: Compaction,
+        shard: &ShardHandle,
+        throttle: &Mutex<Throttle>,
+    ) -> (Compaction, Result<bool, StorageError>) {
+        while !self.shutdown.is_closing() {
+            let bytes = compaction.stats().bytes();
+            let run = move || {
+                let step = compaction.step();
+                (compaction, step)
+            };
+            let step;
+            (compaction, step) = self.broker.node.world.blocking(run).await;
+            match step {
+                Ok(CompactionStep::Working) => {}
+                Ok(CompactionStep::Compacted(segment)) => {
+                    match shard.ask(move |shard| shard.replace_segments(id, segment)).await.flatten() {
+                        Some(Ok(removal)) => compaction.retire(removal),
+                        Some(Err(error)) => return (compaction, Err(error)),
+                        None => return (compaction, Ok(false)),
+                    }
+                }
+                Ok(CompactionStep::Done(end)) => {
+                    let ended = shard.ask(move |shard| shard.end_compaction(id, &end)).await;
+                    return (compaction, Ok(ended.is_some()));
+                }
+                Ok(CompactionStep::Revoked) => return (compaction, Ok(false)),
+                Err(error) => return (compaction, Err(error)),
+            }
+            self.wait_for_throttle(throttle, compaction.stats().bytes() - bytes).await;
+        }
+        (compaction, Ok(false))
+    }
+
+    async fn wait_for_throttle(&self, throttle: &Mutex<Throttle>, bytes: u64) {
+        let now = self.broker.node.now();
+        let free_at = {
+            let mut throttle = throttle.lock().unwrap_or_else(PoisonError::into_inner);
+            throttle.record(now, bytes);
+            throttle.free_at()
+        };
+        if free_at > now {
+            let _ = self.broker.node.world.deadline(free_at, self.shutdown.wait()).await;
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! The Kafka listeners of the configuration. All are bound early in the start. Controller listeners serve at once, the others when the
+//! broker is unfenced.
+
+pub mod connection_limits;
+pub mod dynamic;
+
+use crate::{listeners::connection_limits::limit_connections, state::host_info::HostInfo};
+use klamm_auth::{
+    session::{AuthenticationSettingsError, ListenerAuthentication},
+    tls::{self, SslSettings, Stores, TlsError},
+};
+use klamm_metadata::Endpoint;
+use klamm_net::{
+    Budget, ConnectionQuota, Counters, Limits, ListenerContext, LoginLimits, ShutdownSignal, tls::TlsAcceptor,
+};
+use klamm_settings::{Settings, elements, parse_listeners};
+use klamm_types::Str;
+use klamm_world::{Listener, World};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+
+/// The maximum number of requests of one connection that are in progress.
+const UNANSWERED_MAX: usize = 64;
+
+/// Listeners between nodes have their own memory budget and connection quota, so that clients cannot delay heartbeats, votes and
+/// replication. The budget is one part in this many of the clients' budget, up to a maximum.
+const INTERNAL_SHARE: usize = 8;
+const INTERNAL_BYTES_MAX: usize = 32 << 20;
+
+/// The reason why the listeners cannot be created.
+#[derive(Debug, thiserror::Error)]
+pub enum ListenError {
+    /// The address cannot be bound.
+    #[error("cannot listen on {address} (listeners, {name}): {error}")]
+    Bind { name: String, address: String, error: io::Error },
+    /// The host name of a listener has no address.
+    #[error("cannot resolve {host} (listeners, {name}): {error}")]
+    Host { name: String, host: String, error: io::Error },
+    /// The certificates cannot be used.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// Clients cannot be authenticated.
+    #[error(transparent)]
+    Authentication(#[from] AuthenticationSettingsError),
+}
+
+/// A bound listener that does not accept connections yet.
+pub struct BoundListener {
+    /// The state that its connections share.
+    pub context: Arc<ListenerContext>,
+    pub socket: Box<dyn Listener>,
+    /// The bound address.
+    pub address: SocketAddr,
+    /// The advertised address.
+    pub endpoint: Endpoint,
+    /// True if it is one of `controller.listener.names`.
+    pub controller: bool,
+    /// True if its certificate is that of `klamm.tls.certificate.file`, which only members of the cluster use.
+    pub for_members: bool,
+    pub authentication: ListenerAuthentication,
+}
+
+/// Binds all listeners. A listener without a host in `advertised.listeners` and `listeners` advertises the host's name.
+///
+/// # Errors
+/// See [`ListenError`].
+pub async fn bind(
+    world: &World,
+    settings: &Settings,
+    budget: &Budget,
+    host_info: &HostInfo,
+    shutdown: &ShutdownSignal,
+) -> Result<Vec<BoundListener>, ListenError> {
+    bind_selected(world, settings, budget, host_info, shutdown, None).await
+}
+
+/// Binds the listener of this name, or all listeners.
+pub(crate) async fn bind_selected(
+    world: &World,
+    settings: &Settings,
+    budget: &Budget,
+    host_info: &HostInfo,
+    shutdown: &ShutdownSignal,
+    name: Option<&str>,
+) -> Result<Vec<BoundListener>, ListenError> {
+    let text = settings.get("listeners").unwrap_or_default();
+    let advertised = settings.get("advertised.listeners").unwrap_or_default();
+    let advertised = parse_listeners(&advertised).unwrap_or_default();
+    let controllers = settings.get("controller.listener.names").unwrap_or_default();
+    let mut node_tls: Option<TlsAcceptor> = None;
+    let mut bound = Vec::new();
+    let listeners = parse_listeners(&text).unwrap_or_default();
+    let names: Vec<&str> = listeners.iter().map(|listener| listener.name).collect();
+    let internal_budget = Budget::new((budget.total_bytes() / INTERNAL_SHARE).min(INTERNAL_BYTES_MAX));
+    let [for_clients, for_nodes] =
+        [budget, &internal_budget].map(|budget| limits(settings, budget, host_info));
+    for listener in listeners.into_iter().filter(|listener| name.is_none_or(|name| name == listener.name)) {
+        let internal = is_internal(settings, &names, listener.name);
+        let protocol = settings.listener_protocol(listener.name);
+        let own_tls = own_tls(world, settings, listener.name)?;
+        let for_members = protocol.has_tls() && own_tls.is_none();
+        if for_members && node_tls.is_none() {
+            node_tls = Some(tls::acceptor(world.disk.as_ref(), settings)?);
+        }
+        let authentication = ListenerAuthentication::of(world, settings.layers(), listener.name, protocol)?;
+        let host = if listener.host.is_empty() { "0.0.0.0" } else { listener.host };
+        let address = world.network.resolve(host, listener.port).await.map_err(|error| {
+            ListenError::Host { name: listener.name.to_owned(), host: host.to_owned(), error }
+        })?;
+        let bind =
+            |error| ListenError::Bind { name: listener.name.to_owned(), address: address.to_string(), error };
+        let socket = world.network.listen(address).map_err(bind)?;
+        let address = socket.local_address().map_err(bind)?;
+        let advertised = advertised.iter().find(|one| one.name == listener.name);
+        let host = [advertised.map_or("", |one| one.host), listener.host, &host_info.hostname];
+        let host =
+            host.into_iter().find(|host| !matches!(*host, "" | "0.0.0.0" | "::")).unwrap_or("localhost");
+        let port = advertised.map_or(0, |one| one.port);
+        bound.push(BoundListener {
+            context: Arc::new(ListenerContext {
+                name: Str::from(listener.name),
+                protocol,
+                tls: own_tls.or_else(|| node_tls.clone().filter(|_| for_members)),
+                limits: Limits {
+                    login: login_limits(settings, host_info),
+                    ..if internal { for_nodes.clone() } else { for_clients.clone() }
+                },
+                counters: Arc::new(Counters::default()),
+                shutdown: shutdown.clone(),
+            }),
+            endpoint: Endpoint {
+                listener: Str::from(listener.name),
+                host: Str::from(host),
+                port: if port == 0 { address.port() } else { port },
+                security_protocol: protocol.code(),
+            },
+            controller: elements(&controllers).any(|name| name == listener.name),
+            for_members,
+            authentication,
+            socket,
+            address,
+        });
+    }
+    let layers = settings.layers();
+    let contexts: Vec<_> = bound.iter().map(|one| Arc::clone(&one.context)).collect();
+    limit_connections(world, settings, layers, &contexts).await;
+    Ok(bound)
+}
+
+/// The TLS configuration of a listener with Kafka's `ssl.*` settings. `None` for a listener without TLS or with the certificate of
+/// `klamm.tls.certificate.file`.
+fn own_tls(world: &World, settings: &Settings, name: &str) -> Result<Option<TlsAcceptor>, TlsError> {
+    let Some(ssl) = SslSettings::own(settings, name) else { return Ok(None) };
+    let stores = Stores::read(world.disk.as_ref(), &ssl)?;
+    Ok(Some(TlsAcceptor::new(Arc::new(tls::ssl_server_config(&ssl, &stores)?))))
+}
+
+/// Returns true if only nodes use the listener `name`: controllers, or brokers if there is another listener for clients.
+pub(crate) fn is_internal(settings: &Settings, names: &[&str], name: &str) -> bool {
+    let controllers = settings.get("controller.listener.names").unwrap_or_default();
+    let controller = |name: &str| elements(&controllers).any(|controller| controller == name);
+    let brokers = settings.named_inter_broker_listener().unwrap_or_default();
+    let others = names.iter().any(|one| *one != name && !controller(one));
+    controller(name) || (brokers == *name && others)
+}
+
+fn limits(settings: &Settings, budget: &Budget, host_info: &HostInfo) -> Limits {
+    let idle = settings.number("connections.max.idle.ms").unwrap_or(600_000);
+    Limits {
+        frame_bytes_max: settings.number("socket.request.max.bytes").unwrap_or(100 << 20),
+        connections: ConnectionQuota::new(host_info.files_max / 2), // the other half is for logs
+        unanswered_max: UNANSWERED_MAX,
+        idle_max: Duration::from_millis(idle),
+        budget: budget.clone(),
+        login: login_limits(settings, host_info),
+    }
+}
+
+fn login_limits(settings: &Settings, host_info: &HostInfo) -> LoginLimits {
+    let connections = settings.number("max.connections").unwrap_or(u64::MAX).min(host_info.files_max / 2);
+    LoginLimits::new(settings.number("sasl.server.max.receive.size").unwrap_or(512 << 10), connections)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listeners_for_nodes_are_internal() {
+        let check = |brokers: &str, names: &[&str], internal: &[&str]| {
+            let listeners: Vec<_> =
+                names.iter().enumerate().map(|(port, name)| format!("{name}://127.0.0.1:{port}")).collect();
+            let protocols: Vec<_> = names.iter().map(|name| format!("{name}:PLAINTEXT")).collect();
+            let settings = Settings::new([
+                ("node.id", "1"),
+                ("listeners", &listeners.join(",")),
+                ("listener.security.protocol.map", &protocols.join(",")),
+                ("inter.broker.listener.name", brokers),
+            ]);
+            let settings = settings.expect("they are valid");
+            let found: Vec<_> =
+                names.iter().copied().filter(|name| is_internal(&settings, names, name)).collect();
+            assert_eq!(found, internal);
+        };
+        check("", &["PLAIN", "CONTROLLER"], &["CONTROLLER"]);
+        check("PLAIN", &["PLAIN", "CONTROLLER"], &["CONTROLLER"]);
+        check("BROKERS", &["PLAIN", "BROKERS", "CONTROLLER"], &["BROKERS", "CONTROLLER"]);
+    }
+}

@@ -1,0 +1,371 @@
+//! The registration of this broker with the active controller, and its heartbeats, from start to shutdown.
+//!
+//! `klamm_metadata::Membership` decides what to send next. The task here sends it, over a connection of its own, so that no other request
+//! delays a heartbeat.
+
+use crate::state::{Broker, Node, broker_session::BrokerSession};
+use klamm_broker_controller::{AttemptError, ChannelError, ControllerChannel, metadata_directory};
+use klamm_metadata::{
+    Endpoint, Image, Membership, NextRequest,
+    decide::{HeartbeatAnswer, Refused, Registration},
+};
+use klamm_net::ShutdownSignal;
+use klamm_protocol::{
+    BrokerHeartbeatRequest, BrokerRegistrationRequest, ControllerRegistrationRequest, ErrorCode,
+    broker_registration_request, controller_registration_request,
+};
+use klamm_types::{BrokerEpoch, BrokerId, Mono, Str};
+use std::{path::PathBuf, sync::Arc, time::Duration};
+use tokio::sync::{Notify, mpsc, watch};
+
+/// The longest wait for the response to a registration. Then the broker registers again.
+const REGISTER_MAX: Duration = Duration::from_secs(5);
+
+/// The longest wait for another active controller of a broker that shuts down after its session has expired.
+const ELECTED_WITHIN: Duration = Duration::from_secs(1);
+
+/// A broker that shuts down sends heartbeats this many times as often, so that it learns soon when it may end.
+const SHUTDOWN_HEARTBEATS: u32 = 5;
+
+/// The state of the registration.
+#[derive(Clone, Debug)]
+enum RegistrationState {
+    Member(Membership),
+    Refused(Refused),
+}
+
+/// A handle to the task that registers this broker and sends its heartbeats.
+pub struct RegistrationHandle {
+    state: watch::Receiver<RegistrationState>,
+    leave: Arc<Notify>,
+}
+
+/// The registrations of this node.
+pub struct NodeRegistrations {
+    /// As a broker. It contains the epoch of the last clean shutdown.
+    pub broker: Registration,
+    /// As a controller. It has no endpoints if this node is only a broker.
+    pub controller: Registration,
+}
+
+/// Starts the task. It ends with the shutdown signal, when the active controller releases the broker, or when the broker cannot go on:
+/// then `fail` gets the reason.
+pub fn start(
+    broker: &Arc<Broker>,
+    channel: ControllerChannel,
+    registrations: NodeRegistrations,
+    shutdown: &ShutdownSignal,
+    fail: mpsc::Sender<String>,
+) -> RegistrationHandle {
+    let membership = Membership::new(registrations.broker.previous_epoch);
+    let (state_sender, state) = watch::channel(RegistrationState::Member(membership));
+    let leave = Arc::new(Notify::new());
+    let settings = &broker.node.settings;
+    let millis =
+        |name: &str, default: u64| Duration::from_millis(settings.number(name).unwrap_or(default).max(1));
+    let task = RegistrationTask {
+        broker: Arc::clone(broker),
+        channel,
+        registrations,
+        membership,
+        state: state_sender,
+        leave: Arc::clone(&leave),
+        fail,
+        metadata: metadata_directory(settings),
+        interval: millis("broker.heartbeat.interval.ms", 150),
+        session: millis("broker.session.timeout.ms", 600),
+        register_within: millis("initial.broker.registration.timeout.ms", 60_000),
+    };
+    let shutdown = shutdown.clone();
+    let running = async move {
+        tokio::select! {
+            biased;
+            () = shutdown.wait() => {}
+            () = task.run() => {}
+        }
+    };
+    broker.node.world.spawn.spawn("registration", Box::pin(running));
+    RegistrationHandle { state, leave }
+}
+
+impl RegistrationHandle {
+    /// Waits until the active controller has unfenced the broker.
+    ///
+    /// # Errors
+    /// The controller's error if it does not accept this broker.
+    pub async fn unfenced(&mut self) -> Result<(), Refused> {
+        let is_final = |state: &RegistrationState| match state {
+            RegistrationState::Member(membership) => membership.is_active(),
+            RegistrationState::Refused(_) => true,
+        };
+        match self.state.wait_for(is_final).await.as_deref() {
+            Ok(RegistrationState::Refused(refused)) => Err(refused.clone()),
+            Ok(RegistrationState::Member(_)) => Ok(()),
+            Err(_) => Err(Refused::new(ErrorCode::NotController, "the broker stops before it is unfenced")),
+        }
+    }
+
+    /// Starts the controlled shutdown, and waits until the active controller has moved all leaderships away from this broker. Returns
+    /// false if that takes longer than `deadline`. If all other brokers are gone too, no broker can take over: then it does not wait.
+    pub async fn leave(&mut self, broker: &Broker, deadline: Mono) -> bool {
+        self.leave.notify_one();
+        let is_released = |state: &RegistrationState| matches!(state, RegistrationState::Member(member) if member.is_released());
+        let is_alone = |image: &Image| !others_are_active(image, broker.node.id);
+        tokio::select! {
+            biased;
+            released = self.state.wait_for(is_released) => released.is_ok(),
+            alone = broker.metadata.wait_until(deadline, is_alone) => alone,
+            () = controller_is_gone(&broker.node, &broker.session) => false,
+        }
+    }
+}
+
+/// Waits until no active controller has answered for longer than an election takes. By then the next one has fenced this broker.
+async fn controller_is_gone(node: &Node, session: &BrokerSession) {
+    let started = node.now();
+    loop {
+        let now = node.now();
+        let until = session.end().max(started).plus(ELECTED_WITHIN);
+        if now >= until {
+            return;
+        }
+        node.world.sleep(until.since(now)).await;
+    }
+}
+
+/// Returns true if another broker could take over the leaderships of this one.
+pub(crate) fn others_are_active(image: &Image, me: BrokerId) -> bool {
+    image.brokers().any(|other| other.id != me && other.is_active())
+}
+
+struct RegistrationTask {
+    broker: Arc<Broker>,
+    channel: ControllerChannel,
+    registrations: NodeRegistrations,
+    membership: Membership,
+    state: watch::Sender<RegistrationState>,
+    leave: Arc<Notify>,
+    fail: mpsc::Sender<String>,
+    /// The directory of the metadata log.
+    metadata: PathBuf,
+    /// The interval between heartbeats.
+    interval: Duration,
+    /// The length of a session.
+    session: Duration,
+    /// A refusal that may be temporary becomes final after this time.
+    register_within: Duration,
+}
+
+impl RegistrationTask {
+    async fn run(mut self) {
+        let mut give_up = self.now().plus(self.register_within);
+        loop {
+            let started = self.now();
+            if let Some(reason) = self.broker.shards.dirs().metadata_failure(&self.metadata) {
+                let _ = self.fail.try_send(reason); // another reason may have come first
+                return;
+            }
+            match self.membership.next_request() {
+                NextRequest::Nothing => return,
+                NextRequest::Register { previous_epoch } => match self.register(previous_epoch).await {
+                    Ok(epoch) => {
+                        tracing::info!(%epoch, "the broker is registered");
+                        self.membership.handle_registration(epoch);
+                        self.publish_state();
+                        self.wait_for_metadata(epoch).await;
+                        continue;
+                    }
+                    // no controller has answered, so none has refused the broker
+                    Err(None) => give_up = self.now().plus(self.register_within),
+                    Err(Some(refused)) if is_final(&refused) || self.now() >= give_up => {
+                        tracing::error!(%refused, "the active controller does not accept the broker");
+                        let _ = self.state.send(RegistrationState::Refused(refused)); // the receiver may be gone
+                        return;
+                    }
+                    Err(Some(refused)) => tracing::info!(%refused, "the broker is not registered yet"),
+                },
+                NextRequest::Heartbeat { epoch, want_shut_down } => {
+                    let answer = self.send_heartbeat(epoch, want_shut_down).await;
+                    if answer.is_ok_and(|answer| !answer.is_fenced) {
+                        self.broker.session.extend(started.plus(self.session));
+                    }
+                    self.apply_heartbeat_answer(epoch, answer);
+                    self.publish_state();
+                }
+            }
+            self.wait_for_next(started).await;
+        }
+    }
+
+    /// Waits until the next heartbeat is due, or until the controlled shutdown starts.
+    async fn wait_for_next(&mut self, started: Mono) {
+        let interval = match self.membership.next_request() {
+            NextRequest::Nothing => return,
+            NextRequest::Heartbeat { want_shut_down: true, .. } => self.interval / SHUTDOWN_HEARTBEATS,
+            _ => self.interval,
+        };
+        let due = started.plus(interval);
+        if self.broker.node.world.deadline(due, self.leave.notified()).await.is_ok() {
+            self.membership.leave();
+            self.publish_state();
+        }
+    }
+
+    /// Waits at most one interval until the metadata contains the broker's registration. The broker is not unfenced before.
+    async fn wait_for_metadata(&self, epoch: BrokerEpoch) {
+        let until = self.now().plus(self.interval);
+        self.broker.metadata.wait_until(until, |image| image.offset().0 >= epoch.0).await;
+    }
+
+    fn apply_heartbeat_answer(&mut self, epoch: BrokerEpoch, answer: Result<HeartbeatAnswer, ErrorCode>) {
+        let was_active = self.membership.is_active();
+        self.membership.handle_heartbeat_answer(epoch, answer);
+        match answer {
+            Ok(_) if !was_active && self.membership.is_active() => {
+                tracing::info!(%epoch, "the broker is unfenced");
+            }
+            Ok(_) if was_active && !self.membership.is_active() && !self.membership.is_released() => {
+                tracing::warn!(%epoch, "the broker was fenced: the active controller had received no heartbeat");
+            }
+            Err(code) if self.membership.epoch().is_none() => {
+                tracing::warn!(%epoch, %code, "the active controller does not know this registration: the broker registers again");
+            }
+            _ => {}
+        }
+    }
+
+    fn now(&self) -> Mono {
+        self.broker.node.now()
+    }
+
+    fn publish_state(&self) {
+        self.broker.session.set_epoch(self.membership.epoch());
+        let _ = self.state.send(RegistrationState::Member(self.membership)); // the receiver may be gone
+    }
+
+    /// Registers the node's controller if it has one, then the broker. Fails with `None` if no controller answers.
+    async fn register(&self, previous_epoch: BrokerEpoch) -> Result<BrokerEpoch, Option<Refused>> {
+        let deadline = self.now().plus(REGISTER_MAX);
+        let NodeRegistrations { broker, controller } = &self.registrations;
+        if !controller.endpoints.is_empty() {
+            let request = controller_registration(controller);
+            let response = self.channel.request(&request, deadline).await.map_err(channel_error)?;
+            check_response(response.error_code, response.error_message.as_deref())?;
+        }
+        let request = broker_registration(broker, self.broker.node.cluster_id.clone(), previous_epoch);
+        let response = self.channel.request(&request, deadline).await.map_err(channel_error)?;
+        check_response(response.error_code, None)?;
+        Ok(BrokerEpoch(response.broker_epoch))
+    }
+
+    async fn send_heartbeat(
+        &self,
+        epoch: BrokerEpoch,
+        want_shut_down: bool,
+    ) -> Result<HeartbeatAnswer, ErrorCode> {
+        let request = BrokerHeartbeatRequest {
+            broker_id: self.broker.node.id.0,
+            broker_epoch: epoch.0,
+            current_metadata_offset: self.broker.metadata.image().offset().0,
+            want_shut_down,
+            offline_log_dirs: self.broker.shards.dirs().offline().into_iter().map(|id| id.0).collect(),
+            ..Default::default()
+        };
+        let leadership = self.broker.controller.leadership();
+        // an answer that comes after the end of the session has no use
+        let deadline = self.now().plus(self.session);
+        let response = self.channel.attempt(&leadership, &request, deadline).await.map_err(|error| {
+            if let AttemptError::Failed(error) = &error {
+                tracing::error!(%error, "the active controller accepts no heartbeats");
+            }
+            ErrorCode::NotController
+        })?;
+        match ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError) {
+            ErrorCode::None => Ok(HeartbeatAnswer {
+                is_caught_up: response.is_caught_up,
+                is_fenced: response.is_fenced,
+                should_shut_down: response.should_shut_down,
+            }),
+            code => Err(code),
+        }
+    }
+}
+
+fn channel_error(error: ChannelError) -> Option<Refused> {
+    match error {
+        ChannelError::TimedOut(_) => None,
+        ChannelError::Failed(error) => Some(Refused::new(ErrorCode::UnsupportedVersion, error.to_string())),
+    }
+}
+
+/// Kafka's response to a broker registration has an error code and no message. The message is in the log of the active controller.
+fn check_response(code: i16, message: Option<&str>) -> Result<(), Option<Refused>> {
+    match ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError) {
+        ErrorCode::None => Ok(()),
+        code => {
+            let text = message.map_or_else(
+                || format!("{}; the log of the active controller has the reason", code.name()),
+                |message| format!("{}: {message}", code.name()),
+            );
+            Err(Some(Refused::new(code, text)))
+        }
+    }
+}
+
+/// Returns true if another attempt cannot succeed.
+fn is_final(refused: &Refused) -> bool {
+    matches!(
+        refused.code,
+        ErrorCode::UnsupportedVersion | ErrorCode::InvalidRegistration | ErrorCode::InconsistentClusterId
+    )
+}
+
+fn broker_registration(
+    me: &Registration,
+    cluster_id: Str,
+    previous: BrokerEpoch,
+) -> BrokerRegistrationRequest {
+    let listener = |one: &Endpoint| broker_registration_request::Listener {
+        name: one.listener.clone(),
+        host: one.host.clone(),
+        port: one.port,
+        security_protocol: one.security_protocol,
+    };
+    let feature = |one: &klamm_metadata::FeatureRange| broker_registration_request::Feature {
+        name: one.name.clone(),
+        min_supported_version: one.min,
+        max_supported_version: one.max,
+    };
+    BrokerRegistrationRequest {
+        broker_id: me.id.0,
+        cluster_id,
+        incarnation_id: me.incarnation,
+        listeners: me.endpoints.iter().map(listener).collect(),
+        features: me.features.iter().map(feature).collect(),
+        rack: me.rack.clone(),
+        is_migrating_zk_broker: false,
+        log_dirs: me.directories.iter().map(|id| id.0).collect(),
+        previous_broker_epoch: previous.0,
+    }
+}
+
+fn controller_registration(me: &Registration) -> ControllerRegistrationRequest {
+    let listener = |one: &Endpoint| controller_registration_request::Listener {
+        name: one.listener.clone(),
+        host: one.host.clone(),
+        port: one.port,
+        security_protocol: one.security_protocol,
+    };
+    let feature = |one: &klamm_metadata::FeatureRange| controller_registration_request::Feature {
+        name: one.name.clone(),
+        min_supported_version: one.min,
+        max_supported_version: one.max,
+    };
+    ControllerRegistrationRequest {
+        controller_id: me.id.0,
+        incarnation_id: me.incarnation,
+        zk_migration_ready: false,
+        listeners: me.endpoints.iter().map(listener).collect(),
+        features: me.features.iter().map(feature).collect(),
+    }
+}

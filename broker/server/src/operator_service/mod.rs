@@ -1,0 +1,265 @@
+//! The control service for the operator (gRPC with mutual TLS): it reports the broker's state and carries out the operator's steps.
+
+mod operations;
+#[cfg(test)]
+mod tests;
+
+use crate::{
+    state::Broker,
+    status::process_status::{ProcessStatus, Stage},
+};
+use klamm_auth::tls::Members;
+use klamm_broker_controller::{self as controller, Controller, InitialVoters};
+use klamm_control::{
+    FormatRequest, IdentifyRequest, Identity, LogDirectory, OperateRequest, OperateResponse, Partitions,
+    Quorum, Recovery, State, TrafficRequest, TrafficResponse,
+    control_server::{Control, ControlServer},
+};
+use klamm_metadata::Image;
+use klamm_net::{
+    Duplex, ShutdownSignal,
+    tls::{ClientNames, TlsAcceptor},
+};
+use klamm_settings::Settings;
+use klamm_storage::{Device, LogDir};
+use klamm_world::{Connection, Listener, World};
+use std::{
+    io,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    sync::{Notify, mpsc},
+};
+use tonic::{
+    Request, Response, Status,
+    transport::server::{Connected, Server},
+};
+
+/// The maximum number of connections that have finished their TLS handshake and wait for the gRPC server.
+const WAITING_MAX: usize = 16;
+
+/// The longest TLS handshake.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+
+/// The implementation of the control service.
+pub struct ControlService {
+    world: World,
+    settings: Settings,
+    status: Arc<ProcessStatus>,
+    formatted: Arc<Notify>,
+}
+
+impl ControlService {
+    /// Creates the service of a process. `formatted` is notified after the log directory was formatted.
+    #[must_use]
+    pub fn new(world: World, settings: Settings, status: Arc<ProcessStatus>, formatted: Arc<Notify>) -> Self {
+        Self { world, settings, status, formatted }
+    }
+
+    pub(crate) fn identity(&self) -> Result<Identity, Status> {
+        let path = controller::metadata_directory(&self.settings);
+        let meta =
+            LogDir::identity(self.world.disk.as_ref(), &path).map_err(|e| Status::internal(e.to_string()))?;
+        let state = match (&meta, self.status.stage()) {
+            (None, _) => State::Empty,
+            (Some(_), Stage::Serving) => State::Serving,
+            (Some(_), _) => State::Formatted,
+        };
+        let recovery = self.status.recovery().filter(|_| state == State::Formatted);
+        let serving = self.status.broker().filter(|_| state == State::Serving);
+        let mut certificates = self.status.node_certificate.in_use();
+        certificates.extend(serving.into_iter().flat_map(|broker| broker.certificates.in_use()));
+        Ok(Identity {
+            certificates,
+            metadata: self.status.broker().map(|broker| operations::metadata_state(broker)),
+            disruption: serving.and_then(|broker| operations::disruption(broker)),
+            advertised_listeners: self.settings.get("advertised.listeners").unwrap_or_default().to_string(),
+            node_id: self.status.id.0,
+            state: state.into(),
+            cluster_id: meta.as_ref().map(|meta| meta.cluster_id.clone()).unwrap_or_default(),
+            directory_id: meta.map(|meta| meta.directory_id.to_string()).unwrap_or_default(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            recovery: recovery.map(|logs| Recovery { logs_done: logs.done, logs_total: logs.total }),
+            quorum: serving.map(|broker| quorum(&broker.controller)),
+            partitions: serving.map(|broker| partitions(&broker.metadata.image())),
+            log_directories: serving.map(|broker| log_directories(broker)).unwrap_or_default(),
+        })
+    }
+
+    fn started_broker(&self) -> Result<&Arc<Broker>, Status> {
+        self.status.broker().ok_or_else(|| Status::unavailable(self.status.text()))
+    }
+
+    fn format(&self, request: &FormatRequest) -> Result<Identity, Status> {
+        let initial = match request.initial_voters.as_slice() {
+            [] => InitialVoters::None,
+            [only] if only.node_id == self.status.id.0 => InitialVoters::Standalone,
+            _ => {
+                return Err(Status::invalid_argument(format!(
+                    "initial_voters: a quorum begins with one voter, and that is node {}; all others are formatted without \
+                     voters, follow it, and are made voters by AddRaftVoter",
+                    self.status.id
+                )));
+            }
+        };
+        let formatted = controller::format(&self.world, &self.settings, &request.cluster_id, &initial);
+        formatted.map_err(|error| Status::failed_precondition(error.to_string()))?;
+        self.formatted.notify_one();
+        self.identity()
+    }
+}
+
+/// The leader that this node knows. The operator asks every broker: one that knows no leader is not healthy.
+fn quorum(controller: &Controller) -> Quorum {
+    let leadership = controller.leadership();
+    Quorum { leader_id: leadership.leader.map_or(-1, |id| id.0), epoch: leadership.epoch.0 }
+}
+
+fn partitions(image: &Image) -> Partitions {
+    let all = || image.topics().flat_map(|topic| topic.partitions.iter());
+    Partitions {
+        reassigning: all().filter(|one| one.is_reassigned()).count() as u64,
+        total: all().count() as u64,
+        offline: all().filter(|one| !one.has_leader()).count() as u64,
+        under_replicated: all().filter(|one| one.isr.len() < one.replicas.len()).count() as u64,
+    }
+}
+
+fn log_directories(broker: &Broker) -> Vec<LogDirectory> {
+    let directory = |device: &Arc<Device>| {
+        let space = device.disk().space(device.path()).ok();
+        LogDirectory {
+            path: device.path().display().to_string(),
+            free_bytes: space.map(|space| space.free),
+            total_bytes: space.map(|space| space.total),
+            refuses_producers: device.is_low(),
+        }
+    };
+    broker.shards.dirs().devices().map(directory).collect()
+}
+
+#[tonic::async_trait]
+impl Control for ControlService {
+    async fn identify(&self, _: Request<IdentifyRequest>) -> Result<Response<Identity>, Status> {
+        self.identity().map(Response::new)
+    }
+
+    async fn operate(&self, request: Request<OperateRequest>) -> Result<Response<OperateResponse>, Status> {
+        let operation =
+            request.into_inner().operation.ok_or_else(|| Status::unimplemented("unknown operation"))?;
+        let result = operations::carry_out(self.started_broker()?, operation).await;
+        result
+            .map(|()| Response::new(OperateResponse {}))
+            .map_err(|error| Status::failed_precondition(error.message))
+    }
+
+    async fn describe_traffic(
+        &self,
+        _: Request<TrafficRequest>,
+    ) -> Result<Response<TrafficResponse>, Status> {
+        Ok(Response::new(operations::traffic(self.started_broker()?).await))
+    }
+
+    async fn format(&self, request: Request<FormatRequest>) -> Result<Response<Identity>, Status> {
+        ControlService::format(self, request.get_ref()).map(Response::new)
+    }
+}
+
+/// Serves until the shutdown. Only members of the cluster can connect.
+pub async fn serve(
+    listener: Box<dyn Listener>,
+    tls: TlsAcceptor,
+    members: Members,
+    service: ControlService,
+    shutdown: ShutdownSignal,
+) {
+    let (send, mut receive) = mpsc::channel(WAITING_MAX);
+    let world = service.world.clone();
+    let accepting = accept(world.clone(), listener, tls, members, shutdown.clone(), send);
+    world.spawn.spawn("control listener", Box::pin(accepting));
+    let incoming = futures::stream::poll_fn(move |context| receive.poll_recv(context));
+    let serving = Server::builder().add_service(ControlServer::new(service)).serve_with_incoming(incoming);
+    let (serving, closed) = (Box::pin(serving), Box::pin(shutdown.wait()));
+    if let futures::future::Either::Left((Err(error), _)) = futures::future::select(serving, closed).await {
+        tracing::error!(%error, "the control service has ended");
+    }
+}
+
+async fn accept(
+    world: World,
+    mut listener: Box<dyn Listener>,
+    tls: TlsAcceptor,
+    members: Members,
+    shutdown: ShutdownSignal,
+    accepted: mpsc::Sender<io::Result<Member>>,
+) {
+    while let Some(connection) = klamm_net::accept(&world, &mut *listener, "CONTROL", &shutdown).await {
+        let (world_, tls, members, accepted) =
+            (world.clone(), tls.clone(), members.clone(), accepted.clone());
+        let handshake = async move {
+            match accept_member(&world_, &tls, &members, connection).await {
+                // without a receiver the service has ended
+                Ok(member) => drop(accepted.send(Ok(member)).await),
+                Err(error) => tracing::warn!(%error, "the control service refused a connection"),
+            }
+        };
+        world.spawn.spawn("control handshake", Box::pin(handshake));
+    }
+}
+
+async fn accept_member(
+    world: &World,
+    tls: &TlsAcceptor,
+    members: &Members,
+    connection: Connection,
+) -> io::Result<Member> {
+    let deadline = world.clock.now().mono.plus(HANDSHAKE_MAX);
+    let accepted = world.deadline(deadline, tls.accept(connection)).await;
+    let (connection, ClientNames { identity, .. }) =
+        accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
+    if members.contains(identity.as_ref()) {
+        return Ok(Member(connection.into()));
+    }
+    let who = identity.as_deref().unwrap_or("a client without an identity").to_owned();
+    Err(io::Error::new(io::ErrorKind::PermissionDenied, format!("{who} is not a member of this cluster")))
+}
+
+/// A connection of a cluster member.
+struct Member(Duplex);
+
+impl Connected for Member {
+    type ConnectInfo = ();
+    fn connect_info(&self) {}
+}
+
+impl AsyncRead for Member {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for Member {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(context)
+    }
+}

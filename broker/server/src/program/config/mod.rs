@@ -1,0 +1,118 @@
+//! The broker's configuration file with flat Kafka keys, in `.properties` or YAML form. All returned settings are valid.
+
+mod providers;
+
+use klamm_settings::{ConfigErrors, Settings};
+use klamm_types::decode_text_or_latin1;
+use std::collections::BTreeMap;
+
+/// The reason why a configuration is refused.
+#[derive(Debug, thiserror::Error)]
+pub enum BadConfig {
+    /// The file is neither valid `.properties` nor valid YAML.
+    #[error("{file}: {reason}")]
+    Form { file: String, reason: String },
+    /// Settings are invalid.
+    #[error("{file}: {errors}")]
+    Settings { file: String, errors: ConfigErrors },
+}
+
+/// Parses the content of `file`, which is YAML unless the name ends with `.properties`. `overrides` replace settings of the file.
+///
+/// # Errors
+/// See [`BadConfig`].
+pub fn parse(file: &str, content: &[u8], overrides: &[(String, String)]) -> Result<Settings, BadConfig> {
+    let form = |reason| BadConfig::Form { file: file.to_owned(), reason };
+    let text = decode_text_or_latin1(content).map_err(|error| form(error.to_string()))?;
+    let pairs = if file.ends_with(".properties") {
+        klamm_settings::parse_properties_text(&text)
+    } else {
+        yaml(&text)
+    };
+    let mut pairs = pairs.map_err(form)?;
+    pairs.extend(overrides.iter().cloned());
+    providers::resolve(&mut pairs).map_err(form)?;
+    Settings::new(pairs).map_err(|errors| BadConfig::Settings { file: file.to_owned(), errors })
+}
+
+/// Reads a flat YAML mapping of names to scalars.
+fn yaml(text: &str) -> Result<BTreeMap<String, String>, String> {
+    let document: serde_json::Value =
+        serde_saphyr::from_str(text).map_err(|error| format!("not YAML: {error}"))?;
+    let serde_json::Value::Object(map) = document else {
+        return Err("a mapping of settings is expected, such as `node.id: 1`".to_owned());
+    };
+    let mut pairs = BTreeMap::new();
+    for (key, value) in map {
+        let value = match value {
+            serde_json::Value::Null => String::new(),
+            serde_json::Value::String(text) => text,
+            serde_json::Value::Bool(flag) => flag.to_string(),
+            serde_json::Value::Number(number) => number.to_string(),
+            serde_json::Value::Array(_) | serde_json::Value::Object(_) => {
+                return Err(format!("{key}: a text, number or flag is expected, not a list or mapping"));
+            }
+        };
+        pairs.insert(key, value);
+    }
+    Ok(pairs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(file: &str, text: &str, expected: &str) {
+        let got = match parse(file, text.as_bytes(), &[]) {
+            Ok(settings) => {
+                settings.values().iter().map(|(k, v)| format!("{k}={v}")).collect::<Vec<_>>().join(" ")
+            }
+            Err(error) => error.to_string(),
+        };
+        assert_eq!(got, expected);
+    }
+
+    #[test]
+    fn both_forms_have_the_same_settings() {
+        let expected = "log.dirs=/a,/b node.id=1 num.partitions=3";
+        check("a.properties", "# me\nnode.id=1\nlog.dirs = /a,\\\n  /b\n\nnum.partitions: 3\n", expected);
+        check("a.yaml", "node.id: 1\nlog.dirs: /a,/b\nnum.partitions: 3\n", expected);
+    }
+
+    #[test]
+    fn properties_may_be_in_the_encoding_of_java() {
+        let settings = parse("a.properties", b"node.id=1\nbroker.rack=\xFC\n", &[]).unwrap();
+        assert_eq!(settings.get("broker.rack").as_deref(), Some("ü"));
+    }
+
+    #[test]
+    fn overrides_replace_settings_and_are_checked() {
+        let with = |key: &str, value: &str| {
+            let overrides = [(key.to_owned(), value.to_owned())];
+            parse("a.yaml", b"node.id: 1\nlog.dirs: /a\n", &overrides)
+        };
+        assert_eq!(with("broker.rack", "b").unwrap().get("broker.rack").as_deref(), Some("b"));
+        assert_eq!(with("log.dirs", "/c").unwrap().get("log.dirs").as_deref(), Some("/c"));
+        assert!(with("brokr.rack", "b").unwrap_err().to_string().contains("brokr.rack"));
+    }
+
+    #[test]
+    fn errors_name_the_line_or_setting() {
+        check(
+            "a.properties",
+            "node.id=1\nbroker.rack=\\u12\n",
+            "a.properties: line 2: \\u needs four hexadecimal digits",
+        );
+        check("a.yaml", "- 1\n", "a.yaml: a mapping of settings is expected, such as `node.id: 1`");
+        check(
+            "a.yaml",
+            "node.id: [1]\n",
+            "a.yaml: node.id: a text, number or flag is expected, not a list or mapping",
+        );
+        check(
+            "a.yaml",
+            "num.partitions: 3\n",
+            "a.yaml: node.id is missing: it takes a whole number from 0 to 2147483647",
+        );
+    }
+}

@@ -1,0 +1,213 @@
+//! The program `klamm-broker`: reads the configuration and runs a broker until SIGTERM. Exit codes: 0 success, 1 failure, 2 wrong usage.
+
+mod config;
+mod export;
+mod log_filter;
+
+use crate::{HostInfo, start};
+use anyhow::{Context, anyhow, bail};
+use clap::{Args, Parser, Subcommand};
+use export::{Export, LogLayer};
+use klamm_broker_controller::{self as controller, InitialVoters};
+use klamm_security::scram::NewUser;
+use klamm_settings::Settings;
+use klamm_storage::LogDir;
+use klamm_world::{World, real};
+use std::{io::IsTerminal, path::PathBuf, process::ExitCode};
+use tokio::signal::unix::{SignalKind, signal};
+use tracing_subscriber::{layer::SubscriberExt, util::SubscriberInitExt};
+
+/// A Kafka broker.
+#[derive(Parser)]
+#[command(name = "klamm-broker", version)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// The configuration file: flat Kafka keys, .properties or YAML
+    #[arg(long, short, global = true, value_name = "FILE", default_value = "/etc/klamm/broker.yaml")]
+    config: PathBuf,
+    /// A setting that replaces that of the file; may be repeated
+    #[arg(long = "override", global = true, value_name = "KEY=VALUE", value_parser = setting)]
+    overrides: Vec<(String, String)>,
+    /// Log as JSON
+    #[arg(long, global = true, env = "KLAMM_LOG_JSON")]
+    log_json: bool,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Format the log directories for a node of a cluster
+    Format {
+        /// The cluster's id [default: that of a formatted directory, else a new one]
+        #[arg(long)]
+        cluster_id: Option<String>,
+        #[command(flatten)]
+        voters: FormatVoters,
+        /// A user of a new cluster: SCRAM-SHA-256=[name=alice,password=secret]; may be repeated
+        #[arg(long, short = 'S', value_name = "USER")]
+        add_scram: Vec<String>,
+    },
+}
+
+/// The initial voters of the metadata quorum.
+#[derive(Args)]
+#[group(multiple = false)]
+struct FormatVoters {
+    /// Make this node the only voter of a new cluster [default for a controller]
+    #[arg(long)]
+    standalone: bool,
+    /// The voters of a new cluster; format each of them with the same list: id@host:port:directoryId,…
+    #[arg(long, value_name = "VOTERS", requires = "cluster_id")]
+    initial_controllers: Option<String>,
+    /// Join the cluster with that id, without a vote [default for a node that is only a broker]
+    #[arg(long, requires = "cluster_id")]
+    no_initial_controllers: bool,
+}
+
+impl FormatVoters {
+    fn initial(&self, settings: &Settings) -> anyhow::Result<InitialVoters> {
+        match &self.initial_controllers {
+            Some(list) => Ok(InitialVoters::parse(settings, list)?),
+            None if self.no_initial_controllers => Ok(InitialVoters::None),
+            None if self.standalone => Ok(InitialVoters::Standalone),
+            None => Ok(InitialVoters::default_for(settings)?),
+        }
+    }
+}
+
+/// Runs the program with the arguments of this process.
+pub fn main() -> ExitCode {
+    abort_on_panic();
+    let arguments = Arguments::parse();
+    let filter = log_filter::from_environment();
+    let log = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal());
+    let log_export = LogLayer::default();
+    if arguments.log_json {
+        log.json().finish().with(log_export.clone()).init()
+    } else {
+        log.finish().with(log_export.clone()).init()
+    }
+    match run(arguments, &log_export) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("klamm-broker: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Ends the process if a task panics. A broker without one of its tasks must not go on.
+fn abort_on_panic() {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        std::process::abort()
+    }));
+}
+
+fn setting(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("it takes KEY=VALUE, such as broker.rack=a")?;
+    Ok((key.trim().to_owned(), value.trim().to_owned()))
+}
+
+fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
+    let file = arguments.config.display().to_string();
+    let content =
+        std::fs::read(&arguments.config).with_context(|| format!("cannot read {file} (--config)"))?;
+    let settings = config::parse(&file, &content, &arguments.overrides)?;
+    let files_max = real::raise_open_files();
+    let runtime = real::runtime()?;
+    let done = runtime.block_on(async {
+        match arguments.command {
+            Some(Command::Format { cluster_id, voters, add_scram }) => {
+                format(&settings, cluster_id, &voters.initial(&settings)?, &add_scram)
+            }
+            None => serve(settings, files_max, log_export).await,
+        }
+    });
+    runtime.shutdown_background(); // does not wait for a disk that hangs
+    done
+}
+
+fn format(
+    settings: &Settings,
+    cluster_id: Option<String>,
+    initial: &InitialVoters,
+    users: &[String],
+) -> anyhow::Result<()> {
+    let world = real::world();
+    let user = |text: &String| NewUser::parse(text, &world.uuid().0).context("--add-scram");
+    let users: Vec<NewUser> = users.iter().map(user).collect::<anyhow::Result<_>>()?;
+    // Without --cluster-id a formatted directory keeps its cluster.
+    let known = LogDir::identity(world.disk.as_ref(), &controller::metadata_directory(settings))?;
+    let cluster_id = match cluster_id.or_else(|| known.map(|meta| meta.cluster_id)) {
+        Some(id) => id,
+        None if *initial == InitialVoters::None => {
+            bail!("this node joins an existing cluster: --cluster-id is needed")
+        }
+        None => controller::random_id(&world).to_string(),
+    };
+    let formatted = controller::format_with_users(&world, settings, &cluster_id, initial, &users)?;
+    for directory in &formatted {
+        println!("formatted {} for cluster {cluster_id}, node {}", directory.display(), settings.node_id());
+    }
+    if formatted.is_empty() {
+        println!("already formatted for cluster {cluster_id}");
+        if !users.is_empty() {
+            println!("--add-scram has no effect now; set passwords with kafka-configs");
+        }
+    }
+    Ok(())
+}
+
+async fn serve(settings: Settings, files_max: u64, log_export: &LogLayer) -> anyhow::Result<()> {
+    let host_info =
+        HostInfo { memory_bytes: real::memory_limit_bytes(), hostname: real::hostname(), files_max };
+    let world = real::world();
+    let export = Export::start(&world, &settings, &host_info.hostname, log_export)?;
+    let result = run_broker(world, settings, &host_info, export.as_ref()).await;
+    if let Some(export) = export {
+        export.finish(log_export, result.as_ref().err()).await;
+    }
+    result
+}
+
+async fn run_broker(
+    world: World,
+    settings: Settings,
+    host_info: &HostInfo,
+    export: Option<&Export>,
+) -> anyhow::Result<()> {
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut running = tokio::select! {
+        biased;
+        _ = terminate.recv() => return Ok(()),
+        _ = interrupt.recv() => return Ok(()),
+        running = start(world, settings, host_info) => running?,
+    };
+    if let Some(export) = export {
+        export.attach(&running);
+    }
+    for (listener, address) in &running.addresses {
+        tracing::info!(%listener, %address, "listening");
+    }
+    tokio::select! {
+        biased;
+        _ = terminate.recv() => tracing::info!("stopping: SIGTERM"),
+        _ = interrupt.recv() => tracing::info!("stopping: SIGINT"),
+        Some(reason) = running.failed.recv() => return Err(anyhow!("{reason}")),
+    }
+    tokio::select! {
+        biased;
+        clean = running.stop() => match clean {
+            true => tracing::info!("stopped cleanly"),
+            false => bail!("stopped before all logs were flushed: the next start recovers them"),
+        },
+        _ = terminate.recv() => bail!("a second SIGTERM: stopped at once"),
+        _ = interrupt.recv() => bail!("a second SIGINT: stopped at once"),
+    }
+    Ok(())
+}

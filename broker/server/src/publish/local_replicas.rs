@@ -1,0 +1,171 @@
+//! The replicas that this broker hosts, by the metadata.
+
+use crate::state::Node;
+use klamm_log::{CleanupPolicy, LogConfig};
+use klamm_metadata::{Delta, Image, Partition, Resource, ResourceKind, Topic};
+use klamm_partition::{ReplicaSpec, Role};
+use klamm_replication::{Durability, Leadership, Member, PartitionEpoch, ReplicaSettings};
+use klamm_settings::{TimestampType, TopicSettings};
+use klamm_types::{BrokerId, Mutant, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+/// The replicas of this broker in one image.
+pub(crate) struct LocalReplicas<'a> {
+    pub node: &'a Node,
+    pub image: &'a Image,
+    /// True if the image contains the registration of this process.
+    pub is_registered: bool,
+}
+
+impl LocalReplicas<'_> {
+    /// The partitions of deleted topics, and those whose replica has moved to another broker.
+    pub fn removed(&self, delta: &Delta) -> Vec<TopicIdPartition> {
+        let deleted = delta.deleted.values().flat_map(|topic| {
+            topic.indexed().map(|(partition, _)| TopicIdPartition { topic: topic.id, partition })
+        });
+        let changed = delta.partitions.iter().flat_map(|(id, indexes)| {
+            indexes.iter().map(|index| TopicIdPartition { topic: *id, partition: *index })
+        });
+        let moved_away = changed.filter(|id| {
+            let topic = self.image.topic_by_id(id.topic);
+            let partition = topic.and_then(|topic| topic.partition(id.partition));
+            partition.is_some_and(|partition| !partition.replicas.contains(&self.node.id))
+        });
+        deleted.chain(moved_away).collect()
+    }
+
+    /// The replicas whose leadership, settings or brokers have changed.
+    pub fn changed(&self, delta: &Delta) -> Vec<ReplicaSpec> {
+        let mut changed: BTreeMap<TopicId, BTreeSet<PartitionIndex>> = delta.partitions.clone();
+        for topic in configured(self.image, delta) {
+            changed.entry(topic.id).or_default().extend(topic.indexed().map(|(index, _)| index));
+        }
+        for (topic, index) in self.led_with(&delta.brokers) {
+            changed.entry(topic).or_default().insert(index);
+        }
+        let mut replicas = Vec::new();
+        for (id, partitions) in changed {
+            let Some(topic) = self.image.topic_by_id(id) else { continue };
+            let settings = self.node.topic_settings(self.image, topic);
+            let config = Arc::new(self.log_config(&settings));
+            for index in partitions {
+                let is_local = |one: &&Arc<Partition>| one.replicas.contains(&self.node.id);
+                let Some(partition) = topic.partition(index).filter(is_local) else { continue };
+                replicas.push(ReplicaSpec {
+                    id: TopicIdPartition { topic: id, partition: index },
+                    name: TopicPartition { topic: topic.name.clone(), partition: index },
+                    role: self.role(partition),
+                    settings: self.replica_settings(&settings, index),
+                    config: Arc::clone(&config),
+                });
+            }
+        }
+        replicas
+    }
+
+    /// The led partitions with a replica on one of `brokers`. These brokers may join an ISR now, or may not any more.
+    fn led_with(&self, brokers: &BTreeSet<BrokerId>) -> Vec<(TopicId, PartitionIndex)> {
+        let others: BTreeSet<BrokerId> = brokers.iter().copied().filter(|id| *id != self.node.id).collect();
+        if others.is_empty() {
+            return Vec::new();
+        }
+        let all = self
+            .image
+            .topics()
+            .flat_map(|topic| topic.indexed().map(move |(index, one)| (topic.id, index, one)));
+        all.filter(|(_, _, one)| {
+            one.leader == self.node.id && one.replicas.iter().any(|id| others.contains(id))
+        })
+        .map(|(topic, index, _)| (topic, index))
+        .collect()
+    }
+
+    fn role(&self, partition: &Partition) -> Role {
+        // After a restart the log may be shorter than that of the earlier process. This one must not lead on in the same epoch.
+        let registered = self.is_registered || Mutant::LeadWithOldBrokerEpoch.active();
+        if partition.leader == self.node.id && registered {
+            return Role::Leader(leadership(self.image, partition));
+        }
+        let leader = Some(partition.leader).filter(|id| partition.has_leader() && *id != self.node.id);
+        Role::Follower { epoch: partition.leader_epoch, leader }
+    }
+
+    fn replica_settings(&self, settings: &TopicSettings, partition: PartitionIndex) -> ReplicaSettings {
+        let default = ReplicaSettings::default();
+        let millis =
+            |name: &str, otherwise| self.node.settings.number(name).map_or(otherwise, Duration::from_millis);
+        ReplicaSettings {
+            min_in_sync: u32::try_from(settings.min_insync_replicas).unwrap_or(1),
+            durability: if settings.fsync { Durability::Fsync } else { Durability::Replicated },
+            lag_max: millis("replica.lag.time.max.ms", default.lag_max),
+            fetch_wait_max: millis("replica.fetch.wait.max.ms", default.fetch_wait_max),
+            throttled_leader: settings.throttled_leaders.names(partition, self.node.id),
+            throttled_follower: settings.throttled_followers.names(partition, self.node.id),
+        }
+    }
+
+    fn log_config(&self, settings: &TopicSettings) -> LogConfig {
+        let bytes = |value: i32| u32::try_from(value).unwrap_or(0);
+        let jitter_ms = match settings.segment_jitter_ms {
+            0 => 0,
+            most => (self.node.world.random_u64() % most.unsigned_abs()) as i64,
+        };
+        LogConfig {
+            segment_bytes: bytes(settings.segment_bytes),
+            segment_ms: settings.segment_ms,
+            segment_jitter_ms: jitter_ms,
+            segment_index_bytes: bytes(settings.segment_index_bytes),
+            index_interval_bytes: bytes(settings.index_interval_bytes),
+            retention_ms: settings.retention_ms,
+            retention_bytes: settings.retention_bytes,
+            max_message_bytes: bytes(settings.max_message_bytes),
+            message_timestamp_type: match settings.timestamp_type {
+                TimestampType::CreateTime => klamm_records::TimestampType::CreateTime,
+                TimestampType::LogAppendTime => klamm_records::TimestampType::LogAppendTime,
+            },
+            message_timestamp_before_max_ms: settings.timestamp_before_max_ms,
+            message_timestamp_after_max_ms: settings.timestamp_after_max_ms,
+            cleanup_policy: CleanupPolicy { delete: settings.delete, compact: settings.compact },
+            min_cleanable_dirty_ratio: settings.min_cleanable_dirty_ratio,
+            min_compaction_lag_ms: settings.min_compaction_lag_ms,
+            max_compaction_lag_ms: settings.max_compaction_lag_ms,
+            delete_retention_ms: settings.delete_retention_ms,
+            producer_id_expiration_ms: self
+                .image
+                .layers(self.node.id, self.node.settings.values())
+                .number("producer.id.expiration.ms")
+                .unwrap_or(i64::MAX),
+        }
+    }
+}
+
+/// The topics whose settings have changed. The defaults of all topics are settings of brokers.
+fn configured<'a>(image: &'a Image, delta: &Delta) -> Vec<&'a Arc<Topic>> {
+    if delta.configs.iter().any(|resource: &Resource| resource.kind == ResourceKind::Broker) {
+        return image.topics().collect();
+    }
+    delta.configs.iter().filter_map(|resource| image.topic(&resource.name)).collect()
+}
+
+fn leadership(image: &Image, partition: &Partition) -> Leadership {
+    let member = |id: &BrokerId| {
+        let broker = image.broker(*id);
+        Member {
+            id: *id,
+            epoch: broker.map(|broker| broker.epoch),
+            eligible: broker.is_some_and(|broker| broker.is_active() && partition.is_online_on(broker)),
+            adding: partition.adding.contains(id),
+            may_lead: partition.elr.contains(id),
+        }
+    };
+    Leadership {
+        epoch: partition.leader_epoch,
+        partition_epoch: PartitionEpoch(partition.partition_epoch),
+        replicas: partition.replicas.iter().map(member).collect(),
+        in_sync: partition.isr.clone(),
+    }
+}

@@ -1,0 +1,173 @@
+//! Applies committed metadata to this broker: first to the log threads, then to the image that requests see.
+
+mod local_replicas;
+
+use crate::{
+    listeners::connection_limits::{limit_address_rates, limit_connections},
+    publish::local_replicas::LocalReplicas,
+    replicate::{FetchAssignment, FetchAssignments, NewFetchers},
+    state::Broker,
+};
+use klamm_broker_controller::Publish;
+use klamm_metadata::{Delta, Image, Resource, ResourceKind, decide::METADATA_TOPIC};
+use klamm_partition::ReplicaSpec;
+use klamm_types::{BrokerId, TopicIdPartition, TopicPartition};
+use klamm_world::BoxFuture;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+/// The changes for one log thread.
+#[derive(Default)]
+struct ShardChanges {
+    deleted: Vec<TopicIdPartition>,
+    updated: Vec<ReplicaSpec>,
+}
+
+type ChangesByShard = BTreeMap<usize, ShardChanges>;
+
+/// Publishes each new image to the parts of a broker.
+pub struct Publisher {
+    broker: Arc<Broker>,
+    fetch_assignments: FetchAssignments,
+    /// True once logs that the metadata does not know were renamed.
+    strays_renamed: AtomicBool,
+}
+
+impl Publish for Publisher {
+    fn publish(&self, image: Arc<Image>, delta: Delta) -> BoxFuture<'_, ()> {
+        Box::pin(self.apply(image, delta))
+    }
+}
+
+impl Publisher {
+    /// Creates the publisher of a broker. The fetchers are started with [`crate::replicate::start`].
+    #[must_use]
+    pub fn new(broker: Arc<Broker>) -> (Self, NewFetchers) {
+        let (fetch_assignments, new_fetchers) = FetchAssignments::new();
+        (Self { broker, fetch_assignments, strays_renamed: AtomicBool::new(false) }, new_fetchers)
+    }
+
+    async fn apply(&self, image: Arc<Image>, delta: Delta) {
+        let broker = &self.broker;
+        let shards = &broker.shards;
+        let is_registered = self.is_registered(&image);
+        let replicas = LocalReplicas { node: &broker.node, image: &image, is_registered };
+        let (mut deletions, mut updates): (ChangesByShard, ChangesByShard) = Default::default();
+        let mut fetches = Vec::new();
+        for id in replicas.removed(&delta) {
+            fetches.push((id, None));
+            deletions.entry(shards.index_of(id)).or_default().deleted.push(id);
+        }
+        for replica in replicas.changed(&delta) {
+            fetches.push((replica.id, FetchAssignment::of(&replica)));
+            updates.entry(shards.index_of(replica.id)).or_default().updated.push(replica);
+        }
+        broker.metadata.set_next_image(Arc::clone(&image));
+        // a topic that was deleted and created again has the same directory names, on other log threads: the old one goes first
+        self.apply_to_shards(deletions).await;
+        self.apply_to_shards(updates).await;
+        self.count_isr_changes(&image, &delta);
+        broker.groups.apply_metadata(broker.node.id, shards, &image, &delta);
+        broker.controller.published(&delta);
+        let is_broker_changed = delta.configs.iter().any(|resource| resource.kind == ResourceKind::Broker);
+        if is_broker_changed {
+            let layers = image.layers(broker.node.id, broker.node.settings.values());
+            broker.node.peers.update_logins(layers);
+            broker.throttles.set_rates(broker.node.now(), layers);
+            limit_connections(&broker.node.world, &broker.node.settings, layers, &broker.listeners).await;
+        }
+        if delta.quotas {
+            let addresses = broker.quotas.set_limits(&image);
+            limit_address_rates(&broker.node.settings, &addresses, &broker.listeners);
+        }
+        self.rename_strays(&image).await;
+        if delta.configs.contains(&Resource::all_brokers()) {
+            self.compare_minimum(&image);
+        }
+        broker.metadata.set_image(image);
+        if is_broker_changed {
+            broker.certificates.notify();
+            broker.listener_settings_changed.notify_one();
+        }
+        self.fetch_assignments.apply(fetches.into_iter());
+    }
+
+    async fn apply_to_shards(&self, changes: ChangesByShard) {
+        let running = changes.into_iter().map(|(shard, changes)| self.apply_to_shard(shard, changes));
+        futures::future::join_all(running.collect::<Vec<_>>()).await;
+    }
+
+    async fn apply_to_shard(&self, shard: usize, changes: ShardChanges) {
+        let done = self.broker.shards.get(shard).ask(move |shard| {
+            for id in changes.deleted {
+                if let Err(error) = shard.delete(id) {
+                    tracing::error!(topic = %id.topic, partition = %id.partition, %error, "the log of a deleted partition cannot be removed");
+                }
+            }
+            for replica in changes.updated {
+                let name = replica.name.clone();
+                if let Err(error) = shard.host(replica) {
+                    tracing::error!(partition = %name, %error, "a partition is offline on this broker");
+                }
+            }
+        });
+        done.await; // a log thread has stopped only if the broker is stopping
+    }
+
+    /// Returns true if the image contains the registration of this process, and not only that of an earlier one.
+    fn is_registered(&self, image: &Image) -> bool {
+        let epoch = self.broker.session.epoch();
+        image.broker(self.broker.node.id).is_some_and(|broker| Some(broker.epoch) == epoch)
+    }
+
+    /// Renames the logs that the metadata does not know. This happens once, when the image contains the registration of this process:
+    /// earlier images may lack partitions that this broker had.
+    async fn rename_strays(&self, image: &Arc<Image>) {
+        if !self.is_registered(image) || self.strays_renamed.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let node = &self.broker.node;
+        let (image, me, world) = (Arc::clone(image), node.id, node.world.clone());
+        let dirs = Arc::clone(self.broker.shards.dirs());
+        let is_known = move |name: &TopicPartition| {
+            let partition = image.topic(&name.topic).and_then(|topic| topic.partition(name.partition));
+            name.topic == METADATA_TOPIC
+                || partition.is_some_and(|partition| partition.replicas.contains(&me))
+        };
+        node.world.blocking(move || dirs.rename_strays(is_known, || world.uuid())).await;
+    }
+
+    /// Logs a warning if `min.insync.replicas` of this broker's file differs from the cluster's value, which is in force (KIP-966).
+    fn compare_minimum(&self, image: &Image) {
+        const MIN_IN_SYNC: &str = "min.insync.replicas";
+        let in_force = image.config(&Resource::all_brokers()).get(MIN_IN_SYNC);
+        let file = self.broker.node.settings.values().get(MIN_IN_SYNC);
+        if let (Some(in_force), Some(file)) = (in_force, file)
+            && in_force != file
+        {
+            tracing::warn!(%in_force, %file, "min.insync.replicas of this broker's file is ignored: all brokers use the cluster's value");
+        }
+    }
+
+    /// Counts the replicas that joined or left the ISR of a partition that this broker leads. Must run before the image is replaced.
+    fn count_isr_changes(&self, image: &Image, delta: &Delta) {
+        let before = self.broker.metadata.image();
+        for (id, indexes) in &delta.partitions {
+            let (Some(old), Some(new)) = (before.topic_by_id(*id), image.topic_by_id(*id)) else { continue };
+            for index in indexes {
+                let (Some(old), Some(new)) = (old.partition(*index), new.partition(*index)) else { continue };
+                if new.leader == self.broker.node.id {
+                    let lacks = |isr: &[BrokerId], one: &&BrokerId| !isr.contains(*one);
+                    let left = old.isr.iter().filter(|one| lacks(&new.isr, one)).count();
+                    let joined = new.isr.iter().filter(|one| lacks(&old.isr, one)).count();
+                    self.broker.node.metrics.isr_changed(left as u64, joined as u64);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! The start of a broker: from the settings to a broker that serves clients.
+
+mod directories;
+pub mod error;
+#[cfg(test)]
+mod quorum_tests;
+pub mod running;
+
+use crate::{
+    api::{ClientService, QUORUM, RefusalService, SERVED, Scope},
+    background::{self, certificates, compaction},
+    listeners::{self, BoundListener, dynamic as dynamic_listeners},
+    membership::registration::{self, NodeRegistrations},
+    operator_service::{self, ControlService},
+    publish::Publisher,
+    replicate::{self, isr_changes},
+    state::{Broker, Node, host_info::HostInfo},
+    status::{
+        health::BrokerHealth,
+        http,
+        process_status::{ProcessStatus, Stage},
+    },
+};
+use error::StartError;
+use klamm_auth::tls::{self, Members};
+use klamm_broker_controller::{self as controller, Controller, ControllerChannel, Peers, leader_balancing};
+use klamm_metadata::decide::Registration;
+use klamm_net::{Budget, Service, ShutdownSignal, serve};
+use klamm_partition::{LogDirs, Shards, trace::FirstBytes};
+use klamm_settings::Settings;
+use klamm_storage::LogDir;
+use klamm_types::{BrokerEpoch, Str};
+use klamm_world::World;
+use running::Running;
+use std::{sync::Arc, time::Duration};
+use tokio::sync::{Notify, mpsc};
+
+/// Requests may use one part in this many of the process's memory, unless `klamm.memory.budget.bytes` is set.
+const BUDGET_SHARE: u64 = 4;
+
+/// The maximum of the default budget.
+const BUDGET_BYTES_MAX: u64 = 1 << 30;
+
+/// The longest wait for the controller's response to ISR changes. Leaders propose them again afterwards.
+const ALTER_MAX: Duration = Duration::from_secs(2);
+
+/// Starts a broker on formatted log directories. Returns when it serves clients.
+///
+/// # Errors
+/// See [`StartError`].
+pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Result<Running, StartError> {
+    let (shutdown, admin_shutdown) = (ShutdownSignal::default(), ShutdownSignal::default());
+    let status = ProcessStatus::new(settings.node_id());
+    if let Some(listener) = bind_admin_listener(&world, &settings, "klamm.http.listener").await? {
+        let health = Arc::new(BrokerHealth::new(Arc::clone(&status)));
+        let serving = http::serve(world.clone(), listener, health, admin_shutdown.clone());
+        world.spawn.spawn("http", Box::pin(serving));
+    }
+    let members = Members::of_certificate(world.disk.as_ref(), &settings)?;
+    certificates::start_for_node(&world, &settings, &status, &admin_shutdown);
+    wait_for_format(&world, &settings, &status, members.clone(), &admin_shutdown).await?;
+    let budget = Budget::new(budget_bytes(&settings, host_info));
+    let bound = listeners::bind(&world, &settings, &budget, host_info, &shutdown).await?;
+
+    let dirs = directories::open(&world, &settings)?;
+    let metadata = controller::metadata_directory(&settings);
+    let metadata_dir = dirs.iter().find(|dir| dir.device().path() == metadata).expect("directories() has it");
+    let peers = Peers::new(&world, &settings)?;
+    let for_members = bound.iter().filter(|one| one.for_members).filter_map(|one| one.context.tls.clone());
+    status.node_certificate.register(for_members, peers.connectors_with_node_certificate());
+    status.node_certificate.update(world.disk.as_ref(), &settings);
+    let (controller, driver) =
+        Controller::open(world.clone(), metadata_dir, &settings, peers.clone(), quorum_endpoints(&bound))
+            .await?;
+    let registrations = node_registrations(&world, &settings, &bound, &dirs);
+    dirs.iter().for_each(|dir| {
+        let leftovers = dir.leftovers();
+        world.spawn.spawn("leftovers", world.spawn.blocking(Box::new(move || leftovers.run())));
+    });
+    let shards = Shards::start(&world, settings.node_id(), LogDirs::new(dirs), world.spawn.cores());
+    status.set_logs(Arc::clone(shards.dirs()));
+    let heartbeats = ControllerChannel::new(world.clone(), &settings, controller.clone(), peers.clone());
+    let cluster_id = Str::from(controller.meta().cluster_id.as_str());
+    let apis = SERVED.iter().chain(QUORUM).map(|(key, _)| *key);
+    let node = Node::new(world.clone(), settings, cluster_id, peers, apis);
+    let contexts = bound.iter().map(|one| Arc::clone(&one.context)).collect();
+    let broker = Arc::new(Broker::new(node, controller, shards, budget, contexts));
+    status.set_broker(Arc::clone(&broker));
+
+    let (fail, mut failed) = mpsc::channel(1);
+    let (publisher, new_fetchers) = Publisher::new(Arc::clone(&broker));
+    let driver_failed = fail.clone();
+    let driving = async move {
+        if let Err(error) = driver.run(Arc::new(publisher)).await {
+            let _ = driver_failed.try_send(format!("the metadata log: {error}")); // the broker may be stopping
+        }
+    };
+    world.spawn.spawn("controller", Box::pin(driving));
+    let addresses = bound.iter().map(|one| (one.context.name.clone(), one.address)).collect();
+    // Voters must reach each other before there is an active controller to register with.
+    let (for_controllers, for_clients): (Vec<_>, Vec<_>) = bound.into_iter().partition(|one| one.controller);
+    serve_listeners(&broker, for_controllers, members.clone());
+    let controller = &broker.controller;
+    let fencing = Arc::clone(controller.broker_sessions()).run(controller.clone(), shutdown.clone());
+    world.spawn.spawn("fencing", Box::pin(fencing));
+    let settings = broker.node.settings.clone();
+    let balancing = leader_balancing::run(world.clone(), settings, controller.clone(), shutdown.clone());
+    world.spawn.spawn("leader_balancing", Box::pin(balancing));
+    let mut registration = registration::start(&broker, heartbeats, registrations, &shutdown, fail);
+    tokio::select! {
+        biased;
+        // Without its controller the broker is never unfenced. So a failed disk ends the process here too.
+        Some(reason) = failed.recv() => return Err(StartError::Failed(reason)),
+        unfenced = registration.unfenced() => unfenced.map_err(StartError::Registration)?,
+    }
+    replicate::start(&broker, new_fetchers, &shutdown);
+    start_isr_changes(&broker, &shutdown);
+    background::start(&broker, &shutdown);
+    compaction::start(&broker, &shutdown);
+    certificates::start(&broker, &shutdown).await;
+    serve_listeners(&broker, for_clients, members);
+    start_dynamic_listeners(&broker, host_info, &shutdown);
+    status.set_stage(Stage::Serving);
+    Ok(Running { broker, addresses, failed, shutdown, admin_shutdown, status, registration })
+}
+
+fn start_dynamic_listeners(broker: &Arc<Broker>, host_info: &HostInfo, shutdown: &ShutdownSignal) {
+    let shared = Arc::clone(broker);
+    let serve = move |listener| serve_listeners(&shared, vec![listener], None);
+    let running = dynamic_listeners::run(Arc::clone(broker), host_info.clone(), shutdown.clone(), serve);
+    broker.node.world.spawn.spawn("dynamic listeners", Box::pin(running));
+}
+
+/// Starts the task that sends the ISR changes of this broker's leaders to the active controller.
+fn start_isr_changes(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
+    let sender = Arc::clone(broker);
+    isr_changes::start(broker, shutdown, move |request| {
+        let broker = Arc::clone(&sender);
+        async move {
+            let deadline = broker.node.now().plus(ALTER_MAX);
+            let response = broker.channel.request(&request, deadline).await;
+            response.inspect_err(|error| tracing::warn!(%error, "ISRs cannot be changed now")).ok()
+        }
+    });
+}
+
+fn budget_bytes(settings: &Settings, host_info: &HostInfo) -> usize {
+    let configured = settings.number::<u64>("klamm.memory.budget.bytes").filter(|bytes| *bytes > 0);
+    let bytes = configured.unwrap_or_else(|| (host_info.memory_bytes / BUDGET_SHARE).min(BUDGET_BYTES_MAX));
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
+/// Binds the HTTP listener or that of the control service. Returns `None` if it is not configured.
+async fn bind_admin_listener(
+    world: &World,
+    settings: &Settings,
+    setting: &'static str,
+) -> Result<Option<Box<dyn klamm_world::Listener>>, StartError> {
+    let Some(text) = settings.get(setting) else { return Ok(None) };
+    let (host, port) = text.rsplit_once(':').unwrap_or((text.as_str(), ""));
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    let address = world.network.resolve(host, port.parse().unwrap_or_default()).await;
+    let address = address.map_err(|error| StartError::Address { setting, value: text.to_string(), error })?;
+    world.network.listen(address).map(Some).map_err(|error| StartError::Bind { setting, address, error })
+}
+
+/// Serves the control service if it is configured. If the log directory is empty, waits until the operator has formatted it.
+async fn wait_for_format(
+    world: &World,
+    settings: &Settings,
+    status: &Arc<ProcessStatus>,
+    members: Option<Members>,
+    shutdown: &ShutdownSignal,
+) -> Result<(), StartError> {
+    let Some(listener) = bind_admin_listener(world, settings, "klamm.control.listener").await? else {
+        return Ok(());
+    };
+    let members = members.ok_or(StartError::NoIdentity)?;
+    if settings.get("klamm.tls.trust.file").is_none() {
+        return Err(StartError::NoIdentity);
+    }
+    let acceptor = tls::acceptor(world.disk.as_ref(), settings)?;
+    status.node_certificate.register([acceptor.clone()], []);
+    let formatted = Arc::new(Notify::new());
+    let service =
+        ControlService::new(world.clone(), settings.clone(), Arc::clone(status), Arc::clone(&formatted));
+    let serving = operator_service::serve(listener, acceptor, members, service, shutdown.clone());
+    world.spawn.spawn("control", Box::pin(serving));
+    let (disk, metadata) = (world.disk.as_ref(), controller::metadata_directory(settings));
+    if LogDir::identity(disk, &metadata)?.is_none() {
+        status.set_stage(Stage::Unformatted);
+        match LogDir::check_empty(disk, &metadata) {
+            Ok(()) => tracing::info!("the log directory is empty: waiting for the operator to format it"),
+            Err(error) => tracing::error!(%error, "the log directory is neither empty nor formatted"),
+        }
+        formatted.notified().await;
+        status.set_stage(Stage::Starting);
+    }
+    Ok(())
+}
+
+fn node_registrations(
+    world: &World,
+    settings: &Settings,
+    bound: &[BoundListener],
+    dirs: &[LogDir],
+) -> NodeRegistrations {
+    let endpoints = |controller: bool| {
+        let listeners = bound.iter().filter(|one| one.controller == controller);
+        listeners.map(|one| one.endpoint.clone()).collect()
+    };
+    let incarnation = controller::random_id(world);
+    let broker = Registration {
+        id: settings.node_id(),
+        incarnation,
+        endpoints: endpoints(false),
+        rack: settings.get("broker.rack").filter(|rack| !rack.is_empty()),
+        directories: dirs.iter().map(|dir| dir.meta().directory_id).collect(),
+        previous_epoch: clean_shutdown_epoch(dirs),
+        ..Registration::of(settings.release)
+    };
+    let controller = Registration { endpoints: endpoints(true), directories: Vec::new(), ..broker.clone() };
+    NodeRegistrations { broker, controller }
+}
+
+/// The broker epoch of the last clean shutdown. It is −1 unless all log directories have the same (KIP-966).
+fn clean_shutdown_epoch(dirs: &[LogDir]) -> BrokerEpoch {
+    let mut epochs = dirs.iter().map(LogDir::clean_epoch);
+    let first = epochs.next().flatten();
+    first.filter(|first| epochs.all(|other| other == Some(*first))).unwrap_or(BrokerEpoch(-1))
+}
+
+/// The addresses at which other controllers reach this node.
+pub(crate) fn quorum_endpoints(bound: &[BoundListener]) -> Vec<klamm_quorum::Endpoint> {
+    let endpoint = |one: &BoundListener| klamm_quorum::Endpoint {
+        listener: one.endpoint.listener.clone(),
+        host: one.endpoint.host.clone(),
+        port: one.endpoint.port,
+    };
+    bound.iter().filter(|one| one.controller).map(endpoint).collect()
+}
+
+/// Accepts connections on bound listeners.
+pub(crate) fn serve_listeners(broker: &Arc<Broker>, listeners: Vec<BoundListener>, members: Option<Members>) {
+    for listener in listeners {
+        let scope = if listener.controller { Scope::Controller } else { Scope::Broker };
+        let members = members.clone().filter(|_| listener.for_members);
+        let authentication = listener.authentication;
+        let (shared, world) = (Arc::clone(broker), broker.node.world.clone());
+        let (socket, first_bytes) = FirstBytes::watch(listener.socket, &broker.node.tracer, &world.clock);
+        let service = move |peer: klamm_net::Peer| -> Box<dyn Service> {
+            match &members {
+                Some(members) if !members.contains(peer.identity.as_ref()) => {
+                    Box::new(RefusalService::non_member(&peer))
+                }
+                members => match authentication.session(&peer, members.is_some()) {
+                    Ok(session) => {
+                        let first_byte = first_bytes.claim(peer.address);
+                        let service = ClientService::new(Arc::clone(&shared), peer, session, scope);
+                        Box::new(service.with_first_byte(first_byte))
+                    }
+                    Err(error) => Box::new(RefusalService::new(error.to_string())),
+                },
+            }
+        };
+        let serving = serve(world.clone(), socket, listener.context, service);
+        world.spawn.spawn("listener", Box::pin(serving));
+    }
+}

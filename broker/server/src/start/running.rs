@@ -1,0 +1,112 @@
+//! A broker that serves clients, and its shutdown.
+
+use crate::{
+    background,
+    membership::registration::{RegistrationHandle, others_are_active},
+    state::Broker,
+    status::process_status::{ProcessStatus, Stage},
+};
+use klamm_metadata::decide::RestartTicket;
+use klamm_net::ShutdownSignal;
+use klamm_types::{Mutant, Str};
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+use tokio::sync::mpsc;
+
+/// The longest wait until in-sync replicas have fetched the last records, before the leaderships move. A slower replica is about to leave
+/// the ISR.
+const CATCH_UP_MAX: Duration = Duration::from_secs(2);
+
+/// The longest wait until other brokers lead the partitions of this one.
+const HAND_OVER_MAX: Duration = Duration::from_secs(10);
+
+/// The longest wait until connections have their last responses.
+const CLOSE_MAX: Duration = Duration::from_secs(2);
+
+/// The interval between two looks at the open connections.
+const CLOSE_CHECK: Duration = Duration::from_millis(5);
+
+/// The time for which a broker with the restart ticket outlives its connections. Clients then refresh their metadata, and may connect to
+/// this broker for that. Its pod refuses such a connection at once. A deleted pod does not answer, so that the attempt would last for ten
+/// seconds and block the client when the leaderships return. The Java client delays a refresh by up to `retry.backoff.max.ms`, one second.
+const LINGER: Duration = Duration::from_millis(1100);
+
+/// The longest wait for the last flush. A recovery at the next start takes less time than a longer wait.
+const FLUSH_MAX: Duration = Duration::from_secs(60);
+
+/// A broker that serves clients.
+pub struct Running {
+    /// The broker's state.
+    pub broker: Arc<Broker>,
+    /// The bound address of each listener.
+    pub addresses: BTreeMap<Str, SocketAddr>,
+    /// Receives the reason when the broker cannot go on.
+    pub failed: mpsc::Receiver<String>,
+    pub(crate) shutdown: ShutdownSignal,
+    /// Ends the HTTP and the control service. They serve until the shutdown is complete.
+    pub(crate) admin_shutdown: ShutdownSignal,
+    pub(crate) status: Arc<ProcessStatus>,
+    pub(crate) registration: RegistrationHandle,
+}
+
+impl Running {
+    /// Shuts the broker down: other brokers take over its partitions, connections get their last responses, all logs are flushed.
+    /// Returns true if the shutdown is clean. Each step has a time limit.
+    pub async fn stop(mut self) -> bool {
+        self.status.set_stage(Stage::Stopping);
+        let (broker, node) = (&self.broker, &self.broker.node);
+        let controlled = node.settings.flag("controlled.shutdown.enable");
+        if controlled && others_are_active(&broker.metadata.image(), node.id) {
+            hand_over(broker, &mut self.registration).await;
+        }
+        // before the connections close: the other voters must receive the resignation
+        broker.controller.resign().await;
+        self.shutdown.close();
+        broker.groups.stop();
+        wait_for_connections(broker).await;
+        let closed = node.now();
+        let flush = async {
+            broker.controller.stop().await;
+            background::shut_down(broker).await
+        };
+        let clean = node.world.deadline(node.now().plus(FLUSH_MAX), flush).await.unwrap_or_else(|_| {
+            tracing::error!("the logs were not flushed within {FLUSH_MAX:?}: the shutdown is not clean");
+            false
+        });
+        if RestartTicket::of(&broker.metadata.image()).contains(node.id)
+            && !Mutant::ExitWithConnections.active()
+        {
+            node.world.sleep(LINGER.saturating_sub(node.now().since(closed))).await;
+        }
+        self.admin_shutdown.close();
+        clean
+    }
+}
+
+/// Moves all leaderships to other brokers.
+async fn hand_over(broker: &Broker, registration: &mut RegistrationHandle) {
+    let now = broker.node.now();
+    let deadline = now.plus(HAND_OVER_MAX);
+    // After this every in-sync replica can lead at once, and no acknowledged record is lost.
+    let drained = broker.node.world.deadline(now.plus(CATCH_UP_MAX), broker.drain(|_| true, deadline)).await;
+    if drained != Ok(true) {
+        tracing::warn!(
+            "some in-sync replicas lack records: those that only this broker has acknowledged may be lost"
+        );
+    }
+    if !registration.leave(broker, deadline).await {
+        tracing::warn!("the broker stops before the active controller has moved all its leaderships");
+    }
+}
+
+async fn wait_for_connections(broker: &Broker) {
+    let deadline = broker.node.now().plus(CLOSE_MAX);
+    let open = || broker.listeners.iter().map(|one| one.counters.open.load(Ordering::Relaxed)).sum::<u64>();
+    while open() > 0 && broker.node.now() < deadline {
+        broker.node.world.sleep(CLOSE_CHECK).await;
+    }
+}

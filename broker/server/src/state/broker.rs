@@ -1,0 +1,177 @@
+//! The state that all tasks of a broker share.
+
+use crate::{
+    fetch::FetchContext,
+    group::Groups,
+    state::{
+        Node, broker_session::BrokerSession, client_quotas::ClientQuotas, metadata_view::MetadataView,
+        producer_ids::ProducerIds, throttle::Throttles, unreachable_leaders::UnreachableLeaders,
+    },
+};
+use klamm_auth::tls::{
+    SslSettings,
+    reload::{self, ListenerCertificates},
+};
+use klamm_broker_controller::{Controller, ControllerChannel, Peers};
+use klamm_metadata::decide::is_internal;
+use klamm_net::{Budget, ListenerContext};
+use klamm_partition::{LocalPartition, Shards};
+use klamm_protocol::ErrorCode;
+use klamm_security::acl::Authorizer;
+use klamm_settings::Settings;
+use klamm_types::{PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
+use std::sync::Arc;
+use tokio::sync::{Notify, watch};
+
+/// The state of a running broker.
+pub struct Broker {
+    /// Identity, settings and connections.
+    pub node: Node,
+    /// The applied metadata.
+    pub metadata: MetadataView,
+    /// Registration and session with the active controller.
+    pub session: BrokerSession,
+    /// The log threads.
+    pub shards: Shards,
+    /// The controller of this node.
+    pub controller: Controller,
+    /// Requests to the active controller.
+    pub channel: ControllerChannel,
+    /// The group coordinators.
+    pub groups: Groups,
+    /// The memory for requests.
+    pub budget: Budget,
+    /// The listeners of the configuration file.
+    pub listeners: Vec<Arc<ListenerContext>>,
+    pub(crate) added_listeners: watch::Sender<Vec<Arc<ListenerContext>>>,
+    pub(crate) listener_settings_changed: Notify,
+    pub(crate) certificates: ListenerCertificates,
+    pub(crate) fetches: FetchContext,
+    pub(crate) throttles: Throttles,
+    pub(crate) unreachable_leaders: UnreachableLeaders,
+    producer_ids: ProducerIds,
+    /// The rules for clients, if `authorizer.class.name` is set.
+    pub authorizer: Option<Authorizer>,
+    pub(crate) quotas: ClientQuotas,
+}
+
+/// The role that a broker must have for a partition to serve a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequiredRole {
+    /// The leader.
+    Leader,
+    /// The leader or a follower.
+    Replica,
+}
+
+/// The rules of `authorizer.class.name`.
+fn authorizer(settings: &Settings) -> Option<Authorizer> {
+    let super_users = settings.get("super.users").unwrap_or_default();
+    let is_set = settings.get("authorizer.class.name").is_some_and(|class| !class.is_empty());
+    // the settings were validated
+    Authorizer::new(&super_users, settings.flag("allow.everyone.if.no.acl.found")).ok().filter(|_| is_set)
+}
+
+/// The certificates of the listeners with Kafka's `ssl.*` settings, so that they can be replaced.
+pub(crate) fn listener_certificates(
+    settings: &Settings,
+    listeners: &[Arc<ListenerContext>],
+    peers: &Peers,
+) -> ListenerCertificates {
+    let replaceable = |context: &Arc<ListenerContext>| {
+        SslSettings::own(settings, &context.name)?;
+        let connector = peers.tls(&context.name).cloned();
+        Some(reload::Listener::new(context.name.clone(), context.tls.clone()?, connector))
+    };
+    ListenerCertificates::new(listeners.iter().filter_map(replaceable).collect())
+}
+
+impl Broker {
+    /// Creates the state of a broker without metadata or registration.
+    #[must_use]
+    pub fn new(
+        node: Node,
+        controller: Controller,
+        shards: Shards,
+        budget: Budget,
+        listeners: Vec<Arc<ListenerContext>>,
+    ) -> Self {
+        let (world, settings) = (&node.world, &node.settings);
+        Self {
+            metadata: MetadataView::new(world.clone()),
+            session: BrokerSession::default(),
+            channel: ControllerChannel::new(world.clone(), settings, controller.clone(), node.peers.clone()),
+            groups: Groups::new(world.clone(), settings, node.metrics.groups()),
+            certificates: listener_certificates(settings, &listeners, &node.peers),
+            added_listeners: watch::Sender::default(),
+            listener_settings_changed: Notify::new(),
+            fetches: FetchContext::new(settings),
+            throttles: Throttles::new(node.now(), settings),
+            unreachable_leaders: UnreachableLeaders::default(),
+            producer_ids: ProducerIds::default(),
+            authorizer: authorizer(settings),
+            quotas: ClientQuotas::new(settings),
+            node,
+            shards,
+            controller,
+            budget,
+            listeners,
+        }
+    }
+
+    /// See [`ProducerIds::next`].
+    ///
+    /// # Errors
+    /// See [`ProducerIds::next`].
+    pub async fn next_producer_id(&self) -> Result<ProducerId, ErrorCode> {
+        self.producer_ids.next(&self.node, &self.session, &self.channel).await
+    }
+
+    /// Finds a partition by its topic's name.
+    ///
+    /// # Errors
+    /// `UNKNOWN_TOPIC_OR_PARTITION`; `NOT_LEADER_OR_FOLLOWER` if this broker does not have the required role.
+    pub fn partition_by_name(
+        &self,
+        topic: &str,
+        partition: PartitionIndex,
+        role: RequiredRole,
+    ) -> Result<LocalPartition, ErrorCode> {
+        let image = self.metadata.image();
+        let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        self.local_partition(topic, partition, role)
+    }
+
+    /// Finds a partition by its topic's id.
+    ///
+    /// # Errors
+    /// `UNKNOWN_TOPIC_ID`, and those of [`Broker::partition_by_name`].
+    pub fn partition_by_id(
+        &self,
+        topic: Uuid,
+        partition: PartitionIndex,
+        role: RequiredRole,
+    ) -> Result<LocalPartition, ErrorCode> {
+        let image = self.metadata.image();
+        let topic = image.topic_by_id(TopicId(topic)).ok_or(ErrorCode::UnknownTopicId)?;
+        self.local_partition(topic, partition, role)
+    }
+
+    fn local_partition(
+        &self,
+        topic: &klamm_metadata::Topic,
+        partition: PartitionIndex,
+        role: RequiredRole,
+    ) -> Result<LocalPartition, ErrorCode> {
+        let state = topic.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let has_role = match role {
+            RequiredRole::Leader => state.leader == self.node.id,
+            RequiredRole::Replica => state.replicas.contains(&self.node.id),
+        };
+        if !has_role {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        let id = TopicIdPartition { topic: topic.id, partition };
+        Ok(LocalPartition { id, shard: self.shards.index_of(id), internal: is_internal(&topic.name) })
+    }
+}

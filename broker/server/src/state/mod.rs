@@ -1,0 +1,18 @@
+//! The state that all tasks of a broker share: [`Broker`] and its parts. They know nothing of the tasks.
+
+mod accounts;
+mod broker;
+pub mod broker_session;
+pub(crate) mod client_quotas;
+pub(crate) mod host_info;
+pub mod metadata_view;
+mod node;
+mod producer_ids;
+#[cfg(test)]
+pub(crate) mod samples;
+pub(crate) mod throttle;
+pub(crate) mod unreachable_leaders;
+
+pub(crate) use broker::listener_certificates;
+pub use broker::{Broker, RequiredRole};
+pub use node::Node;

@@ -1,0 +1,63 @@
+//! The part of a broker that stays the same from start to end: its identity, settings and connections to the outside.
+
+use crate::metrics::Metrics;
+use klamm_broker_controller::Peers;
+use klamm_metadata::{Image, Resource, Topic};
+use klamm_partition::trace::Tracer;
+use klamm_protocol::ApiKey;
+use klamm_settings::{Settings, TopicSettings};
+use klamm_types::{BrokerId, Mono, Str};
+use klamm_world::World;
+use std::sync::Arc;
+
+/// This node of the cluster.
+pub struct Node {
+    /// Clock, network, disk, randomness and tasks.
+    pub world: World,
+    /// The settings of the configuration file.
+    pub settings: Settings,
+    /// The value of `node.id`.
+    pub id: BrokerId,
+    /// The cluster's id.
+    pub cluster_id: Str,
+    /// The metrics registry.
+    pub metrics: Metrics,
+    pub tracer: Arc<Tracer>,
+    /// Connections to other nodes.
+    pub peers: Peers,
+}
+
+impl Node {
+    /// Creates the node. `apis` are the APIs that have request metrics.
+    #[must_use]
+    pub fn new(
+        world: World,
+        settings: Settings,
+        cluster_id: Str,
+        peers: Peers,
+        apis: impl Iterator<Item = ApiKey>,
+    ) -> Self {
+        Self {
+            id: settings.node_id(),
+            metrics: Metrics::new(apis),
+            tracer: Arc::default(),
+            world,
+            settings,
+            cluster_id,
+            peers,
+        }
+    }
+
+    /// The time of the monotonic clock.
+    #[must_use]
+    pub fn now(&self) -> Mono {
+        self.world.clock.now().mono
+    }
+
+    /// The settings of a topic in force on this broker.
+    #[must_use]
+    pub fn topic_settings(&self, image: &Image, topic: &Topic) -> TopicSettings {
+        let own = image.config(&Resource::topic(topic.name.clone()));
+        TopicSettings::of(own, image.layers(self.id, self.settings.values()))
+    }
+}

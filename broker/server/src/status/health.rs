@@ -1,0 +1,127 @@
+//! Health and metrics of the broker for the HTTP listener.
+
+use crate::{
+    lag::LagCache,
+    metrics::Snapshot,
+    state::Broker,
+    status::{
+        http::Health,
+        process_status::{ProcessStatus, Stage},
+    },
+};
+use klamm_metadata::Image;
+use klamm_types::BrokerId;
+use klamm_world::BoxFuture;
+use std::sync::Arc;
+
+/// The health of a broker's process.
+pub struct BrokerHealth(Arc<ProcessStatus>, LagCache);
+
+impl BrokerHealth {
+    /// The health of the process with this status.
+    #[must_use]
+    pub fn new(status: Arc<ProcessStatus>) -> Self {
+        Self(status, LagCache::default())
+    }
+
+    async fn snapshot(&self, broker: &Broker) -> Snapshot {
+        let (image, me) = (broker.metadata.image(), broker.node.id);
+        let mut snapshot = Snapshot {
+            offline_log_directories: broker.shards.dirs().devices().filter(|one| one.check().is_err()).count()
+                as u64,
+            budget_bytes: (broker.budget.free_bytes() as u64, broker.budget.total_bytes() as u64),
+            ..Snapshot::default()
+        };
+        for topic in image.topics() {
+            let min_isr = broker.node.topic_settings(&image, topic).min_insync_replicas;
+            let local = topic.partitions.iter().filter(|one| one.replicas.contains(&me));
+            local.for_each(|one| count(&mut snapshot, one, one.leader == me, min_isr));
+        }
+        for shard in broker.shards.all() {
+            snapshot.queued += shard.queued();
+            let answer = shard.ask(|shard| (shard.lag_max(), shard.log_sizes())).await;
+            let (lag, sizes) = answer.unwrap_or_default();
+            snapshot.replica_lag_max = snapshot.replica_lag_max.max(lag);
+            for size in sizes {
+                *snapshot.log_bytes.entry(size.name.topic.to_string()).or_default() += size.bytes;
+            }
+        }
+        let counters = |listener: &Arc<klamm_net::ListenerContext>| {
+            (listener.name.clone(), Arc::clone(&listener.counters))
+        };
+        snapshot.listeners =
+            broker.listeners.iter().chain(&*broker.added_listeners.borrow()).map(counters).collect();
+        snapshot.groups = broker.groups.group_stats().await;
+        snapshot.lags = self.1.get(broker).await;
+        snapshot
+    }
+}
+
+/// Counts a partition with a replica on this broker. `min_isr` is `min.insync.replicas` of its topic.
+fn count(snapshot: &mut Snapshot, partition: &klamm_metadata::Partition, is_leader: bool, min_isr: i32) {
+    snapshot.partitions += 1;
+    snapshot.offline_partitions += u64::from(!partition.has_leader());
+    if !is_leader {
+        return;
+    }
+    let (isr, replicas) = (partition.isr.len(), partition.replicas.len());
+    let needed = usize::try_from(min_isr).unwrap_or(0).min(replicas);
+    snapshot.led_partitions += 1;
+    snapshot.under_replicated_partitions += u64::from(isr < replicas);
+    snapshot.min_isr_partitions.0 += u64::from(isr < needed);
+    snapshot.min_isr_partitions.1 += u64::from(isr == needed);
+    let is_moving = !(partition.adding.is_empty() && partition.removing.is_empty());
+    snapshot.reassigning_partitions += u64::from(is_moving);
+}
+
+/// The reason why this broker is not ready. While it is not, Kubernetes evicts no other broker.
+fn not_ready_reason(image: &Image, me: BrokerId) -> Option<String> {
+    if image.broker(me).is_none_or(|broker| broker.fenced) {
+        return Some("the broker is fenced".to_owned());
+    }
+    let stays = image.topics().flat_map(|topic| &topic.partitions).filter(|one| {
+        // a replica that is being added or removed does not count for the safety of its partition
+        let is_moving = one.adding.contains(&me) || one.removing.contains(&me);
+        one.replicas.contains(&me) && !is_moving
+    });
+    match stays.filter(|one| !one.isr.contains(&me)).count() {
+        0 => None,
+        count => Some(format!("not in the ISR of {count} partitions")),
+    }
+}
+
+impl Health for BrokerHealth {
+    fn live(&self) -> Result<String, String> {
+        Ok(format!("alive: {}", self.0.text()))
+    }
+
+    fn ready(&self) -> Result<String, String> {
+        let reason = match (self.0.stage(), self.0.broker()) {
+            (Stage::Serving, Some(broker)) => not_ready_reason(&broker.metadata.image(), broker.node.id),
+            (Stage::Serving, None) => None,
+            _ => Some(self.0.text()),
+        };
+        match reason {
+            None => Ok("ready".to_owned()),
+            Some(reason) => Err(format!("not ready: {reason}")),
+        }
+    }
+
+    fn metrics(&self) -> BoxFuture<'_, String> {
+        Box::pin(async move {
+            match self.0.broker() {
+                Some(broker) => broker.node.metrics.render(&self.snapshot(broker).await),
+                None => String::new(), // there are no metrics before the broker exists
+            }
+        })
+    }
+
+    fn version(&self) -> String {
+        let version = serde_json::json!({
+            "version": env!("CARGO_PKG_VERSION"),
+            "nodeId": self.0.id.0,
+            "clusterId": self.0.broker().map(|broker| broker.node.cluster_id.as_str()),
+        });
+        version.to_string()
+    }
+}

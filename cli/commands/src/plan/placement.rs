@@ -1,0 +1,76 @@
+//! Reads the partitions of a Cluster from outside of Kubernetes: `kubectl exec` runs `klamm placement` in a broker's pod.
+
+use super::Kubectl;
+use crate::output;
+use anyhow::Context;
+use klamm_auth::ClientSettings;
+use klamm_client::{Client, Settings};
+use klamm_operator_api::{Cluster, Topic};
+use klamm_plan::cluster::{CONFIG_FOLDER, ObservedPlacement, PartitionPlacement, names, port};
+use klamm_types::{BrokerId, PartitionIndex};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, time::Duration};
+
+#[derive(clap::Args)]
+pub struct Arguments {
+    broker: i32,
+    host: String,
+}
+
+/// The output of `klamm placement`. Other versions of `klamm plan` read it.
+#[derive(Serialize, Deserialize)]
+struct Report {
+    /// Total and free bytes by broker.
+    volumes: BTreeMap<i32, (u64, u64)>,
+    /// Topic, index, replicas and bytes.
+    partitions: Vec<(String, i32, Vec<i32>, u64)>,
+}
+
+pub(super) fn read(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<(ObservedPlacement, Vec<Topic>)> {
+    let mut brokers = cluster.status.iter().flat_map(|status| status.brokers.iter().flatten());
+    let broker = brokers.find(|broker| broker.ready).context("no broker is ready")?;
+    let (id, host) = (broker.id.to_string(), names(cluster).host(&broker.pod));
+    let report: Report = serde_json::from_value(kubectl.json(&[
+        "exec",
+        &broker.pod,
+        "--",
+        "klamm",
+        "placement",
+        &id,
+        &host,
+    ])?)?;
+    let partitions = report.partitions.into_iter().map(|(topic, index, replicas, bytes)| {
+        let replicas = replicas.into_iter().map(BrokerId).collect();
+        PartitionPlacement { topic, index: PartitionIndex(index), replicas, bytes, traffic: None }
+    });
+    let volumes = report.volumes.into_iter().map(|(id, volume)| (BrokerId(id), volume)).collect();
+    let topics =
+        serde_json::from_value(kubectl.json(&["get", "topics.klamm.dev", "--output=json"])?["items"].take())?;
+    Ok((ObservedPlacement { reassignments: 0, volumes, partitions: partitions.collect() }, topics))
+}
+
+/// Connects to the inter-broker listener with the broker's own certificate, which works with any client listeners.
+pub async fn run(Arguments { broker, host }: Arguments) -> anyhow::Result<()> {
+    let pem = |suffix: &str| {
+        let file = format!("{CONFIG_FOLDER}/broker-{broker}.{suffix}");
+        std::fs::read_to_string(&file).map(|text| text.replace('\n', "\\n")).context(file)
+    };
+    let properties = format!(
+        "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={CONFIG_FOLDER}/certs/ca.crt\n\
+         ssl.keystore.type=PEM\nssl.keystore.key={}\nssl.keystore.certificate.chain={}\n",
+        pem("key")?,
+        pem("crt")?
+    );
+    let world = klamm_world::real::world();
+    let ClientSettings { tls, login } =
+        ClientSettings::parse(properties.as_bytes(), world.disk.as_ref()).map_err(anyhow::Error::msg)?;
+    let bootstrap = vec![(host, port::BROKERS.try_into()?)];
+    let settings =
+        Settings { bootstrap, tls, login, client_id: "klamm".into(), timeout: Duration::from_secs(15) };
+    let sizes = Client::new(world, settings).replica_sizes().await?;
+    let partitions = sizes.partitions.into_iter().map(|((topic, index), (replicas, bytes))| {
+        (topic.to_string(), index.0, replicas.iter().map(|id| id.0).collect(), bytes)
+    });
+    let volumes = sizes.volumes.into_iter().map(|(id, volume)| (id.0, volume)).collect();
+    output::line(serde_json::to_string(&Report { volumes, partitions: partitions.collect() })?)
+}

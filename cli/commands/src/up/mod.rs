@@ -1,0 +1,137 @@
+//! `klamm up`: runs the brokers of a Cluster resource as processes of this machine.
+//!
+//! The operator's plan (`klamm-plan`) validates the resources and decides about settings and topics, as on Kubernetes.
+
+mod broker;
+mod brokers;
+mod manifest;
+mod ports;
+mod ready;
+mod security;
+mod settings;
+mod topics;
+
+use crate::{
+    connection::client_settings,
+    local::{DataFolder, Folder},
+    output,
+};
+use anyhow::anyhow;
+use brokers::Brokers;
+use clap::Args;
+use klamm_auth::ClientSettings;
+use klamm_client::{Client, Settings};
+use klamm_plan::cluster::{Defaults, ValidatedCluster};
+use klamm_types::Str;
+use manifest::Manifest;
+use security::Security;
+use settings::Access;
+use std::{
+    net::IpAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use tokio::signal::unix::{SignalKind, signal};
+
+const BROKERS_MAX: u8 = 9;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// YAML file with a Cluster and its Topics, as for `kubectl apply` [default: three brokers and the topic hello]
+    #[arg(long, short, value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// Return as soon as the cluster is ready, and leave it running until `klamm down`
+    #[arg(long, short)]
+    detach: bool,
+    /// Number of brokers, instead of the number in the file
+    #[arg(long, env = "KLAMM_UP_BROKERS", value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=i64::from(BROKERS_MAX)))]
+    brokers: Option<u8>,
+    /// IP address on which the brokers accept clients, which still connect to localhost
+    #[arg(long, env = "KLAMM_UP_LISTEN", value_name = "ADDRESS", default_value = "127.0.0.1")]
+    listen: IpAddr,
+    /// Clients connect over TLS and authenticate; the settings for them are printed
+    #[arg(long)]
+    secure: bool,
+    #[command(flatten)]
+    data: DataFolder,
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let mut manifest = match &arguments.file {
+        Some(file) => Manifest::read(file)?,
+        None => Manifest::quickstart()?,
+    };
+    if let Some(count) = arguments.brokers {
+        manifest.set_broker_count(count)?;
+    }
+    let cluster = validate(&manifest)?;
+    let path = arguments.data.path.join(&cluster.names.cluster);
+    if let Some(folder) = Folder::read(&path)? {
+        folder.check_stopped()?;
+    }
+    ports::check_free(&cluster, arguments.listen)?;
+
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let ids = cluster.brokers().map(|(_, id)| id).collect();
+    let folder = Folder::open(&klamm_world::real::world(), &path, &ids)?;
+    let path = folder.path.clone();
+    let security = arguments.secure.then(|| Security::open(&path)).transpose()?;
+    let client_settings = security.as_ref().map(|security| security.client_settings.clone());
+    let mut brokers = Brokers::new(folder, Access { listen: arguments.listen, security });
+    let serving = async {
+        brokers.start(&cluster).await?;
+        brokers.wait_until_ready().await?;
+        create_topics(&manifest, &brokers, client_settings.as_deref()).await?;
+        let message =
+            ready::message(&manifest, brokers.ports(), arguments.detach, &path, client_settings.as_deref());
+        output::write(message.as_bytes())?;
+        if !arguments.detach {
+            brokers.supervise(&cluster).await?;
+        }
+        Ok(())
+    };
+    let result = tokio::select! {
+        biased;
+        _ = terminate.recv() => None,
+        _ = interrupt.recv() => None,
+        result = serving => Some(result),
+    };
+    if arguments.detach && matches!(result, Some(Ok(()))) {
+        return Ok(());
+    }
+    brokers.stop().await?;
+    result.unwrap_or(Ok(()))
+}
+
+fn validate(manifest: &Manifest) -> anyhow::Result<ValidatedCluster> {
+    let defaults = Defaults {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        registry: String::new(),
+        namespace: String::new(),
+        brokers_max: BROKERS_MAX.into(),
+    };
+    let cluster = ValidatedCluster::new(&manifest.cluster, &manifest.cluster.spec, None, &defaults)
+        .map_err(|refusal| anyhow!("{}", refusal.message))?;
+    settings::check_local(&cluster)?;
+    Ok(cluster)
+}
+
+async fn create_topics(
+    manifest: &Manifest,
+    brokers: &Brokers,
+    client_file: Option<&Path>,
+) -> anyhow::Result<()> {
+    let ClientSettings { tls, login } = client_file.map(client_settings).transpose()?.unwrap_or_default();
+    let settings = Settings {
+        bootstrap: brokers.ports().map(|port| ("127.0.0.1".to_owned(), port)).collect(),
+        tls,
+        login,
+        client_id: Str::from_static("klamm-up"),
+        timeout: Duration::from_secs(15),
+    };
+    let mut client = Client::new(klamm_world::real::world(), settings);
+    for topic in &manifest.topics {
+        topics::reconcile(&mut client, topic).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,109 @@
+//! `klamm up --secure`: clients authenticate over TLS, and need permissions.
+
+use crate::{local::write_secret, users::random_password};
+use rcgen::{CertificateParams, KeyPair};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
+const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+/// The user of the brokers, and the user that may do everything.
+const BROKER: &str = "broker";
+const ADMIN: &str = "admin";
+
+/// The files with the certificate and the passwords. A later start uses them again.
+#[derive(Clone, Debug)]
+pub struct Security {
+    certificate: PathBuf,
+    /// The key with its certificate.
+    key_store: PathBuf,
+    /// The password of the brokers.
+    broker_password: String,
+    admin_password: String,
+    /// The settings of a client that connects as the admin.
+    pub client_settings: PathBuf,
+}
+
+impl Security {
+    /// Reads the files in `folder`, or creates them.
+    pub fn open(folder: &Path) -> anyhow::Result<Self> {
+        let certificate = folder.join("certificate.pem");
+        let key_store = folder.join("key.pem");
+        if !(certificate.exists() && key_store.exists()) {
+            let names = ["localhost".to_owned(), "127.0.0.1".to_owned()];
+            let pair = KeyPair::generate()?;
+            let text = CertificateParams::new(names)?.self_signed(&pair)?.pem();
+            write_secret(&certificate, &text)?;
+            write_secret(&key_store, &(text + &pair.serialize_pem()))?;
+        }
+        let this = Self {
+            broker_password: password(&folder.join("broker.password"))?,
+            admin_password: password(&folder.join("admin.password"))?,
+            client_settings: folder.join("client.properties"),
+            certificate,
+            key_store,
+        };
+        write_secret(&this.client_settings, &this.client_text())?;
+        Ok(this)
+    }
+
+    /// The protocol of a client's listener.
+    pub const CLIENTS: &'static str = "SASL_SSL";
+    /// The protocol of the listeners between the brokers, which are on the loopback interface.
+    pub const BROKERS: &'static str = "SASL_PLAINTEXT";
+
+    /// Adds the settings of a broker. `listeners` are those of clients.
+    pub fn configure<'a>(
+        &self,
+        settings: &mut BTreeMap<String, String>,
+        listeners: impl Iterator<Item = &'a str>,
+    ) {
+        let mut set = |key: String, value: String| settings.insert(key, value);
+        for (key, value) in [
+            ("authorizer.class.name", AUTHORIZER.to_owned()),
+            ("super.users", format!("User:{ADMIN};User:{BROKER}")),
+            ("sasl.mechanism.inter.broker.protocol", "PLAIN".to_owned()),
+            ("sasl.mechanism.controller.protocol", "PLAIN".to_owned()),
+            ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512".to_owned()),
+        ] {
+            set(key.to_owned(), value);
+        }
+        for listener in listeners.map(str::to_lowercase) {
+            let users = format!("{PLAIN} required user_{ADMIN}=\"{}\";", self.admin_password);
+            set(format!("listener.name.{listener}.plain.sasl.jaas.config"), users);
+            set(format!("listener.name.{listener}.ssl.keystore.type"), "PEM".to_owned());
+            let key_store = self.key_store.display().to_string();
+            set(format!("listener.name.{listener}.ssl.keystore.location"), key_store);
+        }
+        let password = &self.broker_password;
+        for listener in ["brokers", "controller"] {
+            let line = format!(
+                "{PLAIN} required username=\"{BROKER}\" password=\"{password}\" user_{BROKER}=\"{password}\";"
+            );
+            set(format!("listener.name.{listener}.plain.sasl.jaas.config"), line);
+        }
+    }
+
+    fn client_text(&self) -> String {
+        format!(
+            "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n\
+             sasl.jaas.config={PLAIN} required username=\"{ADMIN}\" password=\"{}\";\n\
+             ssl.truststore.type=PEM\nssl.truststore.location={}\n",
+            self.admin_password,
+            self.certificate.display()
+        )
+    }
+}
+
+/// Reads a password, or creates it.
+fn password(file: &Path) -> anyhow::Result<String> {
+    if let Ok(text) = std::fs::read_to_string(file) {
+        return Ok(text.trim().to_owned());
+    }
+    let password = random_password();
+    write_secret(file, &password)?;
+    Ok(password)
+}

@@ -1,0 +1,114 @@
+//! The validation of clients' tokens on a listener.
+
+use super::{endpoint::Endpoint, keys::IssuerKeys};
+use crate::session::{
+    exchange::{Exchange, Identity, Step},
+    options::{JAAS, Options},
+    workers::Workers,
+};
+use klamm_security::{
+    AuthenticationError,
+    oauth::{self, Answer, InvalidToken, Token, UnsecuredValidator, Validator},
+};
+use klamm_settings::elements;
+use klamm_world::World;
+use std::{sync::Arc, time::Duration};
+
+const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+
+pub struct OAuthServer {
+    world: World,
+    validation: Validation,
+}
+
+enum Validation {
+    Signed(Validator, IssuerKeys),
+    Unsecured(UnsecuredValidator),
+}
+
+impl OAuthServer {
+    pub fn new(world: &World, options: Options<'_>) -> Result<Self, String> {
+        let validation = match Endpoint::of(options, KEYS_URL)? {
+            Some(endpoint) => {
+                Validation::Signed(validator(options), IssuerKeys::start(world, endpoint, options)?)
+            }
+            None => Validation::Unsecured(unsecured_validator(options)?),
+        };
+        Ok(Self { world: world.clone(), validation })
+    }
+
+    pub(in crate::session) async fn handle(
+        self: Arc<Self>,
+        exchange: oauth::Exchange,
+        workers: &Workers,
+        message: &[u8],
+    ) -> Result<Step, AuthenticationError> {
+        let receive = || {
+            let (server, mut exchange, message) = (Arc::clone(&self), exchange.clone(), message.to_vec());
+            workers.run(move || {
+                exchange.receive(&message, |token| server.validate(token)).map(|answer| (answer, exchange))
+            })
+        };
+        let mut received = receive().await?;
+        if let Answer::Refused { reason: InvalidToken::UnknownKey, .. } = received.0
+            && let Validation::Signed(_, keys) = &self.validation
+        {
+            keys.refresh(&self.world).await;
+            received = receive().await?;
+        }
+        Ok(match received {
+            (Answer::Accepted { token, .. }, _) => Step::Done(
+                Identity {
+                    expires: Some(self.world.clock.now().mono.plus(self.lifetime(&token))),
+                    ..Identity::user(&token.user)
+                },
+                Vec::new(),
+            ),
+            (Answer::Refused { error, reason }, exchange) => {
+                tracing::info!(%reason, "an OAuth token is refused");
+                Step::Continue(Exchange::OAuth(self, exchange), error.into_bytes())
+            }
+        })
+    }
+
+    fn validate(&self, token: &str) -> Result<Token, InvalidToken> {
+        let now = self.world.clock.now().wall;
+        match &self.validation {
+            Validation::Signed(validator, keys) => validator.validate(token, &keys.present(), now),
+            Validation::Unsecured(validator) => validator.validate(token, now),
+        }
+    }
+
+    /// The rest of a token's life. A token that is valid only because of the clock skew gets a second.
+    fn lifetime(&self, token: &Token) -> Duration {
+        let millis = token.expires_at.0.saturating_sub(self.world.clock.now().wall.0);
+        Duration::from_millis(millis.max(1000).unsigned_abs())
+    }
+}
+
+fn validator(options: Options<'_>) -> Validator {
+    let (default, text) = (Validator::default(), |name| options.get(name).map(|value| value.to_string()));
+    Validator {
+        audiences: elements(&text("sasl.oauthbearer.expected.audience").unwrap_or_default())
+            .map(str::to_owned)
+            .collect(),
+        issuer: text("sasl.oauthbearer.expected.issuer"),
+        scope_claim: text("sasl.oauthbearer.scope.claim.name").unwrap_or(default.scope_claim),
+        user_claim: text("sasl.oauthbearer.sub.claim.name").unwrap_or(default.user_claim),
+        clock_skew_seconds: options.number("sasl.oauthbearer.clock.skew.seconds").unwrap_or_default(),
+    }
+}
+
+/// Kafka accepts unsigned tokens by default. Klamm needs an option `unsecured…`, so that a forgotten setting does not admit everybody.
+fn unsecured_validator(options: Options<'_>) -> Result<UnsecuredValidator, String> {
+    let module = options.optional_login_module()?;
+    let is_wanted = module.options.keys().any(|name| name.starts_with("unsecured"));
+    if !is_wanted || options.get("sasl.server.callback.handler.class").is_some() {
+        return Err(format!("OAUTHBEARER needs the issuer's keys in {}", options.full_name(KEYS_URL)));
+    }
+    tracing::warn!(
+        setting = options.full_name(JAAS),
+        "tokens need no signature: every client can choose its user"
+    );
+    UnsecuredValidator::from_options(&module.options).map_err(|error| options.error(JAAS, error))
+}

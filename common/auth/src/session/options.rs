@@ -1,0 +1,83 @@
+//! The settings of one SASL mechanism, from a broker's configuration or from a `client.properties`.
+
+use klamm_security::{Mechanism, jaas::LoginModule};
+use klamm_settings::{Layers, broker_def};
+use klamm_types::Str;
+use std::{collections::BTreeMap, fmt::Display, str::FromStr, time::Duration};
+
+pub(super) const JAAS: &str = "sasl.jaas.config";
+
+/// The settings of one mechanism. Errors name the setting and contain no password.
+#[derive(Clone, Copy)]
+pub enum Options<'a> {
+    Listener { layers: Layers<'a>, listener: &'a str, mechanism: Mechanism },
+    Client(&'a BTreeMap<String, String>),
+}
+
+impl Options<'_> {
+    /// The value of a setting or its default, unless it is empty.
+    pub(super) fn get(self, name: &str) -> Option<Str> {
+        let value = match self {
+            Options::Listener { layers, listener, mechanism } => {
+                layers.mechanism_value(listener, mechanism.name(), name)
+            }
+            Options::Client(pairs) => pairs
+                .get(name)
+                .map(|value| value.trim())
+                .or_else(|| broker_def(name).ok()?.default)
+                .map(Str::from),
+        };
+        value.filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn number<T: FromStr>(self, name: &str) -> Option<T> {
+        self.get(name)?.parse().ok()
+    }
+
+    /// The value of a setting in milliseconds, if it is positive.
+    pub(super) fn duration(self, name: &str) -> Option<Duration> {
+        self.number(name).filter(|millis| *millis > 0).map(Duration::from_millis)
+    }
+
+    pub(super) fn login_module(self) -> Result<LoginModule, String> {
+        let line = self.get(JAAS).ok_or_else(|| format!("{} is missing", self.full_name(JAAS)))?;
+        LoginModule::parse(&line).map_err(|error| self.error(JAAS, error))
+    }
+
+    /// The login module, or one without options if none is set.
+    pub(super) fn optional_login_module(self) -> Result<LoginModule, String> {
+        self.get(JAAS).map_or_else(|| Ok(LoginModule::default()), |_| self.login_module())
+    }
+
+    pub(super) fn error(self, name: &str, reason: impl Display) -> String {
+        format!("{}: {reason}", self.full_name(name))
+    }
+
+    pub(super) fn full_name(self, name: &str) -> String {
+        match self {
+            Options::Listener { listener, mechanism, .. } => {
+                format!("listener.name.{listener}.{}.{name}", mechanism.name()).to_lowercase()
+            }
+            Options::Client(_) => name.to_owned(),
+        }
+    }
+}
+
+#[cfg(not(feature = "gssapi"))]
+pub(super) const NO_GSSAPI: &str = "GSSAPI (Kerberos), the default mechanism, needs a build with the feature gssapi, such as the image klamm-broker-gssapi; \
+    this build has PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER";
+
+/// Parses the value of a setting that names a mechanism.
+///
+/// # Errors
+/// The reason.
+pub fn parse_mechanism(setting: &str, name: &str) -> Result<Mechanism, String> {
+    match Mechanism::from_name(name) {
+        #[cfg(not(feature = "gssapi"))]
+        Some(Mechanism::Gssapi) => Err(format!("{setting}: {NO_GSSAPI}")),
+        Some(mechanism) => Ok(mechanism),
+        None => Err(format!(
+            "{setting}: {name} is not PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
+        )),
+    }
+}

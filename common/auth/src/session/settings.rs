@@ -1,0 +1,96 @@
+//! The settings of a listener that authenticate its clients.
+
+use super::{
+    Client, Session,
+    exchange::Server,
+    options::{Options, parse_mechanism},
+    workers::Workers,
+};
+use klamm_net::Peer;
+use klamm_security::{
+    Mechanism, Principal,
+    principal::{InvalidRule, MappingRules, NoMatchingRule},
+};
+use klamm_settings::{Layers, elements};
+use klamm_types::SecurityProtocol;
+use klamm_world::World;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// The reason why a listener cannot authenticate clients.
+#[derive(Debug, thiserror::Error)]
+pub enum AuthenticationSettingsError {
+    #[error("listener {listener}: {reason}")]
+    Sasl { listener: String, reason: String },
+    #[error("ssl.principal.mapping.rules: {0}")]
+    Mapping(#[from] InvalidRule),
+}
+
+/// Authenticates the clients of a listener.
+pub struct ListenerAuthentication {
+    sasl: Option<Arc<SaslListener>>,
+    mapping: MappingRules,
+}
+
+impl ListenerAuthentication {
+    /// Reads the settings of a listener.
+    ///
+    /// # Errors
+    /// See [`AuthenticationSettingsError`].
+    pub fn of(
+        world: &World,
+        layers: Layers<'_>,
+        name: &str,
+        protocol: SecurityProtocol,
+    ) -> Result<Self, AuthenticationSettingsError> {
+        let rules = layers.listener_value(name, "ssl.principal.mapping.rules").unwrap_or_default();
+        let sasl = protocol.has_sasl().then(|| SaslListener::new(world, layers, name)).transpose();
+        let sasl = sasl
+            .map_err(|reason| AuthenticationSettingsError::Sasl { listener: name.to_lowercase(), reason })?;
+        Ok(Self { sasl: sasl.map(Arc::new), mapping: MappingRules::parse(&rules)? })
+    }
+
+    /// The session of a new connection. Without SASL, the subject of the client's certificate is its principal.
+    ///
+    /// # Errors
+    /// [`NoMatchingRule`] if `ssl.principal.mapping.rules` has no rule for the subject.
+    pub fn session(&self, peer: &Peer, is_member: bool) -> Result<Session, NoMatchingRule> {
+        let address = peer.address.ip();
+        let client = match (&peer.identity, &peer.subject) {
+            (Some(identity), _) if is_member => Client::new(Principal::member(identity), address),
+            (_, Some(subject)) => Client::new(Principal::user(&self.mapping.apply(subject)?), address),
+            _ => Client::new(Principal::anonymous(), address),
+        };
+        Ok(Session::new(self.sasl.clone(), client))
+    }
+}
+
+/// The SASL mechanisms of a listener.
+pub struct SaslListener {
+    pub(super) offers: BTreeMap<Mechanism, Offer>,
+    pub(super) workers: Workers,
+    pub(super) failure_delay: Duration,
+}
+
+pub(super) struct Offer {
+    pub server: Server,
+    /// The time after which a client must authenticate again.
+    pub session_max: Option<Duration>,
+}
+
+impl SaslListener {
+    fn new(world: &World, layers: Layers<'_>, listener: &str) -> Result<Self, String> {
+        let setting = "sasl.enabled.mechanisms";
+        let mut offers = BTreeMap::new();
+        for name in elements(&layers.listener_value(listener, setting).unwrap_or_default()) {
+            let mechanism = parse_mechanism(setting, name)?;
+            let options = Options::Listener { layers, listener, mechanism };
+            let server = Server::new(world, listener, mechanism, options)?;
+            offers.insert(
+                mechanism,
+                Offer { server, session_max: options.duration("connections.max.reauth.ms") },
+            );
+        }
+        let delay = layers.number("connection.failed.authentication.delay.ms").unwrap_or_default();
+        Ok(Self { offers, workers: Workers::new(world), failure_delay: Duration::from_millis(delay) })
+    }
+}

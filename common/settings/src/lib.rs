@@ -1,0 +1,40 @@
+//! Definitions of all settings: Kafka's names, defaults and validators, and Klamm's own settings.
+//!
+//! The broker's configuration file, DescribeConfigs and the operator use the same table. A value that requests a feature without
+//! support in Klamm is rejected with the reason. A setting without effect in Klamm is accepted, and its documentation says why.
+//!
+//! Feature levels are the settings of a whole cluster: they select the formats that all its brokers can read.
+
+mod broker;
+mod check;
+mod definition;
+mod effective;
+mod features;
+mod listener_checks;
+mod listeners;
+mod properties;
+mod release;
+mod settings;
+mod throttled;
+mod topic;
+mod topic_settings;
+mod value;
+
+pub use broker::{
+    ListenerAddress, OtlpEndpoint, definitions as broker_definitions, otlp_headers, parse_address_limits,
+    parse_listeners,
+};
+pub use check::{ConfigError, ConfigErrors, broker_def, topic_def};
+pub use definition::{ConfigDef, Kind, Scope, Support, Synonym, ValidValues};
+pub use effective::{ConfigDescription, Layers, Source, SynonymValue, Values};
+pub use features::{
+    ELR_VERSION, Features, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_4_0, METADATA_VERSION_4_3,
+    SUPPORTED as SUPPORTED_FEATURES, SupportedFeature,
+};
+pub use properties::{parse as parse_properties_text, parse_properties};
+pub use release::{Release, UnsupportedFeature};
+pub use settings::Settings;
+pub use throttled::ThrottledReplicas;
+pub use topic::TOPIC;
+pub use topic_settings::{TimestampType, TopicSettings, check_topic, check_topic_together};
+pub use value::{Value, elements};

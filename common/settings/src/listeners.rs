@@ -1,0 +1,41 @@
+//! The protocols and roles of a broker's listeners.
+
+use crate::{Settings, elements, parse_listeners};
+use klamm_types::{SecurityProtocol, Str};
+
+/// The protocol and the listener that brokers use if no setting names another.
+const PLAINTEXT: &str = "PLAINTEXT";
+
+impl Settings {
+    /// The security protocol of a listener, by `listener.security.protocol.map`.
+    #[must_use]
+    pub fn listener_protocol(&self, name: &str) -> SecurityProtocol {
+        let map = self.get("listener.security.protocol.map").unwrap_or_default();
+        let found =
+            elements(&map).filter_map(|pair| pair.split_once(':')).find(|(listener, _)| *listener == name);
+        found.and_then(|(_, protocol)| SecurityProtocol::of_name(protocol)).unwrap_or_default()
+    }
+
+    /// The value of `inter.broker.listener.name`, or of `security.inter.broker.protocol` if it is not the default.
+    #[must_use]
+    pub fn named_inter_broker_listener(&self) -> Option<Str> {
+        let protocol = || self.get("security.inter.broker.protocol").filter(|name| *name != PLAINTEXT);
+        self.get("inter.broker.listener.name").filter(|name| !name.is_empty()).or_else(protocol)
+    }
+
+    /// The listener for requests between brokers. If no setting names it, it is PLAINTEXT, as in Kafka, or the first
+    /// that is not for controllers.
+    #[must_use]
+    pub fn inter_broker_listener(&self) -> Str {
+        if let Some(name) = self.named_inter_broker_listener() {
+            return name;
+        }
+        let controllers = self.get("controller.listener.names").unwrap_or_default();
+        let text = self.get("listeners").unwrap_or_default();
+        let all = parse_listeners(&text).unwrap_or_default();
+        let mut names =
+            all.iter().map(|one| one.name).filter(|name| elements(&controllers).all(|one| one != *name));
+        let first = names.clone().next().unwrap_or(PLAINTEXT);
+        Str::from(names.find(|name| *name == PLAINTEXT).unwrap_or(first))
+    }
+}
