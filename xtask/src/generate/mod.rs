@@ -49,6 +49,7 @@ const GENERATORS: &[(&str, Generator)] = &[
     ("dashboards", dashboards::generate),
     ("metrics", metrics::generate),
     ("protocol", protocol::generate),
+    ("protocol-page", protocol::docs::generate),
     ("settings", settings::generate),
     ("tutorial", tutorial::generate),
 ];

@@ -1,28 +1,46 @@
-//! docs/reference/protocol.md: the messages of the schema.
+//! docs/reference/protocol.md: the APIs that a broker serves, and the other messages of the schema.
+//!
+//! This is a generator of its own, because it needs a compiled broker, and the broker needs the generated codec.
 
-use super::names;
+use anyhow::Result;
 use klamm_schema::{Kind, Message};
 
-pub fn page(messages: &[Message]) -> String {
-    let mut page = String::from(
-        "<!-- Generated from common/protocol/schema by `cargo xtask gen protocol`. -->\n\
-        # Protocol\n\n\
-        Kafka's messages that Klamm can encode and decode, with their versions. A broker may serve fewer: its answer to ApiVersions lists\n\
-        them (`kafka-broker-api-versions --bootstrap-server localhost:9092`). *Flexible from* is the first version with tagged fields (KIP-482).\n\n\
-        ## APIs\n\n| Key | API | Versions | Flexible from |\n|--:|---|---|---|\n",
-    );
-    let mut requests: Vec<_> = messages.iter().filter(|message| message.kind == Kind::Request).collect();
-    requests.sort_by_key(|message| message.key);
-    for message in requests {
-        let key = message.key.unwrap_or_default();
-        page += &format!(
-            "| {key} | {} | {} | {} |\n",
-            names::api(&message.name),
-            message.versions,
-            flexible(message)
-        );
-    }
-    page += "\n## Records and other data\n\n| Message | Used in | Type | Versions | Flexible from |\n|---|---|--:|---|---|\n";
+use super::Generated;
+use crate::shell;
+
+const HEAD: &str =
+    "<!-- Generated from the served APIs and the schema by `cargo xtask gen protocol-page`. -->
+# Protocol
+
+## APIs
+
+A broker serves these versions of Kafka's APIs on its listeners for clients and brokers, and on its controller
+listeners. Any other request closes the connection.
+
+- ConsumerGroupHeartbeat and ShareGroupHeartbeat are served only to refuse
+  [these kinds of groups](beside-kafka.md#not-supported-yet) with a clear error.
+- InitProducerId serves idempotent producers, and refuses transactional ones.
+
+| Key | API | Client listeners | Controller listeners |
+|--:|---|---|---|
+";
+
+const DATA_HEAD: &str = "
+## Records and other data
+
+Klamm can encode and decode these messages. *Flexible from* is the first version with tagged fields (KIP-482).
+
+| Message | Used in | Type | Versions | Flexible from |
+|---|---|--:|---|---|
+";
+
+pub fn generate() -> Result<Generated> {
+    let page = [HEAD, &shell::run_example("served_apis")?, DATA_HEAD, &data(&super::read_schema()?)].concat();
+    Ok(Generated { files: vec![("docs/reference/protocol.md".into(), page)], folder: None })
+}
+
+fn data(messages: &[Message]) -> String {
+    let mut page = String::new();
     let mut others: Vec<_> =
         messages.iter().filter_map(|message| Some((place(message.kind)?, message))).collect();
     others.sort_by_key(|(place, message)| (*place, message.key));

@@ -1,4 +1,4 @@
-//! Kafka's messages: from common/protocol/schema to Rust (common/protocol/src/generated) and docs/reference/protocol.md.
+//! Kafka's messages: from common/protocol/schema to Rust (common/protocol/src/generated).
 //!
 //! klamm-schema reads the schema. `fields`, `structure` and `message` generate Rust for one message, `api` the lists of all messages,
 //! `docs` the page. `definitions` and `bytes` compare the schema with Kafka's own definitions and classes.
@@ -6,7 +6,7 @@
 mod api;
 mod bytes;
 mod definitions;
-mod docs;
+pub(super) mod docs;
 mod fields;
 mod kafka;
 mod message;
@@ -37,8 +37,7 @@ pub fn generate() -> Result<Generated> {
     let formatted = |(name, text): (String, String)| -> Result<File> {
         Ok((folder.join(format!("{name}.rs")), rustfmt(&text).with_context(|| name.clone())?))
     };
-    let mut files = rust.into_iter().map(formatted).collect::<Result<Vec<_>>>()?;
-    files.push(("docs/reference/protocol.md".into(), docs::page(&messages)));
+    let files = rust.into_iter().map(formatted).collect::<Result<Vec<_>>>()?;
     Ok(Generated { files, folder: Some(folder.to_owned()) })
 }
 
