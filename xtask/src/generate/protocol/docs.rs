@@ -15,7 +15,7 @@ const HEAD: &str =
 ## APIs
 
 A broker serves these versions of Kafka's APIs on its listeners for clients and brokers, and on its controller
-listeners. Any other request closes the connection.
+listeners. Any other request closes the connection, except that another version of ApiVersions gets an error.
 
 - ConsumerGroupHeartbeat and ShareGroupHeartbeat are served only to refuse
   [these kinds of groups](beside-kafka.md#not-supported-yet) with a clear error.
