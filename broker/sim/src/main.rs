@@ -6,12 +6,10 @@ use klamm_sim::{
     run, run_once,
 };
 use klamm_world::Mutant;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     process::ExitCode,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicU64, Ordering},
     time::{Duration, Instant},
 };
 
@@ -72,7 +70,7 @@ fn print_replay_command_on_panic() {
 }
 
 fn running() -> MutexGuard<'static, Vec<String>> {
-    RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
+    RUNNING.lock()
 }
 
 fn parse(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
@@ -187,11 +185,11 @@ fn sweep(arguments: &Arguments, scenarios: &[Scenario]) -> ExitCode {
             let twice = seed % TWICE_IN == 0;
             let report = if twice { run(seed, scenario.play) } else { run_once(seed, scenario.play, false) };
             running().retain(|one| *one != name);
-            sum.lock().unwrap_or_else(PoisonError::into_inner).add(&scenario, &report, twice);
+            sum.lock().add(&scenario, &report, twice);
         }
     };
     std::thread::scope(|scope| (0..arguments.workers).for_each(|_| drop(scope.spawn(work))));
-    let sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let sum = sum.into_inner();
     // A single scenario does not inject and reach everything.
     let runs = if arguments.scenario.is_some() { 0 } else { sum.clusters };
     let holes = minimum::holes(&sum.counts, runs);

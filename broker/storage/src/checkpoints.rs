@@ -6,14 +6,12 @@ use crate::{Device, StorageError, files};
 use klamm_log::{format_offsets, parse_offsets};
 use klamm_types::{Offset, TopicPartition};
 use klamm_world::Disk;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeMap,
     io,
     path::Path,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicU64, Ordering},
 };
 
 /// File with the first offset of each log that compaction has not covered, as in Kafka.
@@ -79,7 +77,7 @@ pub struct CheckpointStart(u64);
 
 impl CheckpointFile {
     fn contents(&self) -> MutexGuard<'_, Contents> {
-        self.contents.lock().unwrap_or_else(PoisonError::into_inner)
+        self.contents.lock()
     }
 }
 
@@ -208,7 +206,7 @@ impl Device {
 
     fn write_file(&self, file: &CheckpointFile, file_name: &str) -> Result<(), StorageError> {
         self.check()?;
-        let _writing = file.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = file.writing.lock();
         let (text, overstated) = {
             let contents = file.contents();
             (format_offsets(contents.offsets.iter()), contents.overstated)

@@ -7,11 +7,12 @@ use crate::{
     write_back::{DirtyRange, WriteBackQueue},
 };
 use klamm_world::{Disk, File};
+use parking_lot::Mutex;
 use std::{
     fmt, io,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
@@ -113,7 +114,7 @@ impl Device {
     }
 
     fn lock_file(&self) -> Option<Arc<dyn File>> {
-        self.lock.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.lock.lock().clone()
     }
 
     /// Reason why the directory is offline.
@@ -149,7 +150,7 @@ impl Device {
     /// fail from now on.
     pub fn close(&self) {
         let _ = self.failure.set("the directory was closed".to_owned()); // an earlier failure remains
-        let lock = self.lock.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let lock = self.lock.lock().take();
         drop(lock);
     }
 

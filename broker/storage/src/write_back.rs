@@ -2,11 +2,12 @@
 //! little left to write (docs/adr/0026). Durability depends on the flush rounds alone.
 
 use klamm_world::File;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::VecDeque,
     ops::Range,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicU8, Ordering},
     },
 };
@@ -95,6 +96,6 @@ impl WriteBackQueue {
     }
 
     fn ranges(&self) -> MutexGuard<'_, VecDeque<DirtyRange>> {
-        self.ranges.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ranges.lock()
     }
 }

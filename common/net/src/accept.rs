@@ -2,6 +2,7 @@
 
 use crate::ShutdownSignal;
 use futures::future::{Either, select};
+use klamm_types::Backoff;
 use klamm_world::{Connection, Listener, World};
 use std::{io, pin::pin, time::Duration};
 use tracing::{debug, warn};
@@ -21,24 +22,25 @@ pub async fn accept(
     name: &str,
     shutdown: &ShutdownSignal,
 ) -> Option<Connection> {
-    let mut wait = WAIT_MIN;
+    let mut backoff = Backoff::new(WAIT_MIN, WAIT_MAX);
     loop {
-        match select(listener.accept(), pin!(shutdown.wait())).await {
+        let wait = match select(listener.accept(), pin!(shutdown.wait())).await {
             Either::Left((Ok(connection), _)) => return Some(connection),
             Either::Left((Err(error), _)) if is_the_clients(&error) => {
                 debug!(listener = name, %error, "a connection ended before it was accepted");
                 continue;
             }
             Either::Left((Err(error), _)) => {
+                let wait = backoff.next_pause();
                 let wait_ms = wait.as_millis() as u64;
                 warn!(listener = name, %error, wait_ms, "cannot accept connections; trying again");
+                wait
             }
             Either::Right(_) => return None,
-        }
+        };
         if let Either::Right(_) = select(world.sleep(wait), pin!(shutdown.wait())).await {
             return None;
         }
-        wait = (wait * 2).min(WAIT_MAX);
     }
 }
 

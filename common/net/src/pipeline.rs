@@ -5,11 +5,11 @@
 
 use crate::PendingAnswer;
 use klamm_types::Mono;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::VecDeque,
     future::{Future, poll_fn},
     pin::pin,
-    sync::{Mutex, MutexGuard, PoisonError},
     task::Poll,
 };
 
@@ -107,7 +107,7 @@ impl Pipeline {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

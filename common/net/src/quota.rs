@@ -2,13 +2,8 @@
 
 use klamm_security::quota::{IpLimits, Rate, Window};
 use klamm_types::Mono;
-use std::{
-    collections::HashMap,
-    fmt,
-    net::IpAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{collections::HashMap, fmt, net::IpAddr, sync::Arc, time::Duration};
 
 /// As many new connections as the rate allows in this time may come at once. It is also the longest time for which a connection waits.
 const RATE_WINDOW: Duration = Duration::from_secs(1);
@@ -165,7 +160,7 @@ impl ConnectionQuota {
     }
 
     fn open(&self) -> MutexGuard<'_, OpenConnections> {
-        self.0.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.open.lock()
     }
 }
 

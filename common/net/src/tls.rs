@@ -3,11 +3,12 @@
 use crate::{Duplex, subject::subject_name};
 use klamm_types::{FileSlice, Str};
 use klamm_world::{ByteSink, Connection};
+use parking_lot::RwLock;
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::{
     io,
     pin::Pin,
-    sync::{Arc, PoisonError, RwLock},
+    sync::Arc,
     task::{Context, Poll},
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, ReadHalf, WriteHalf, split};
@@ -38,7 +39,7 @@ impl TlsAcceptor {
 
     /// Replaces the configuration for future handshakes.
     pub fn set_config(&self, config: Arc<rustls::ServerConfig>) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = config;
+        *self.0.write() = config;
     }
 
     /// Performs the handshake. Returns the decrypted connection and the names in the client's certificate.
@@ -47,7 +48,7 @@ impl TlsAcceptor {
     /// The error of the handshake.
     pub async fn accept(&self, connection: Connection) -> io::Result<(Connection, ClientNames)> {
         let peer = connection.peer;
-        let config = Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner));
+        let config = Arc::clone(&self.0.read());
         let stream = tokio_rustls::TlsAcceptor::from(config).accept(Duplex::from(connection)).await?;
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let names = certificate.map(ClientNames::of).unwrap_or_default();
@@ -64,7 +65,7 @@ impl TlsConnector {
 
     /// Replaces the configuration for future handshakes.
     pub fn set_config(&self, config: Arc<rustls::ClientConfig>) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = config;
+        *self.0.write() = config;
     }
 
     /// Performs the handshake and returns the decrypted connection. The server's certificate must be valid for `host`.
@@ -75,7 +76,7 @@ impl TlsConnector {
         let peer = connection.peer;
         let name = ServerName::try_from(host.to_owned())
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-        let config = Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner));
+        let config = Arc::clone(&self.0.read());
         let stream = tokio_rustls::TlsConnector::from(config).connect(name, Duplex::from(connection)).await?;
         Ok(tls_connection(peer, stream))
     }

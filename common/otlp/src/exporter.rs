@@ -8,11 +8,9 @@ use crate::{
     transport::Failure,
 };
 use klamm_world::{BoxFuture, World};
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 /// The wait between two exports of a queue. It doubles after each failure.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -177,7 +175,7 @@ impl Exporter {
 
     /// The caller must not log while it has the lock, because log records need it too.
     fn state(&self, signal: Signal) -> MutexGuard<'_, SignalState> {
-        self.states[signal as usize].lock().unwrap_or_else(PoisonError::into_inner)
+        self.states[signal as usize].lock()
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! This crate does no I/O, reads no clock and does not depend on the messages of the protocol.
 
+mod backoff;
 mod chunk;
 mod encoding;
 mod ids;
@@ -13,6 +14,7 @@ mod text;
 mod time;
 mod uuid;
 
+pub use backoff::Backoff;
 pub use bytes::{Buf, BufMut, Bytes, BytesMut};
 pub use chunk::{Chunk, FileHandle, FileSlice, chunks_len};
 pub use encoding::{BadEncoding, decode_text, decode_text_or_latin1};

@@ -22,9 +22,19 @@ const PURE: &[&str] = &["broker/core/", "operator/plan/", "operator/api/"];
 const MACHINES: &[&str] =
     &["broker/core/log/", "broker/core/quorum/", "broker/core/replication/", "broker/core/group/"];
 
-/// Crates with a clock, I/O or threads: no pure crate may import them.
-const IMPURE: &[&str] =
-    &["tokio", "rustix", "socket2", "rand", "getrandom", "tracing", "tonic", "rustls", "futures"];
+/// Crates with a clock, I/O, threads or locks: no pure crate may import them.
+const IMPURE: &[&str] = &[
+    "tokio",
+    "rustix",
+    "socket2",
+    "rand",
+    "getrandom",
+    "tracing",
+    "tonic",
+    "rustls",
+    "futures",
+    "parking_lot",
+];
 
 /// Folders that know nothing of Kubernetes.
 const WITHOUT_KUBERNETES: &[&str] = &["broker/", "common/"];

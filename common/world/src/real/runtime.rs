@@ -2,9 +2,10 @@
 //! two tasks. The tasks of a broker take microseconds, so that this costs more than it gains. A worker is therefore
 //! suspended while the others have time for its work (docs/adr/0015).
 
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     thread,
     time::{Duration, Instant},
 };
@@ -98,7 +99,7 @@ impl State {
 
 impl Workers {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Returns the current time, and the total time that workers were awake until now, in seconds.
@@ -133,7 +134,7 @@ impl Workers {
 
     /// Blocks until the others are too busy, or until all of them are blocked.
     fn wait_until_needed(&self) {
-        let _next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
+        let _next = self.next.lock();
         loop {
             let before = self.sample();
             thread::sleep(SUSPENDED_PERIOD);
