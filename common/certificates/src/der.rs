@@ -1,4 +1,4 @@
-//! Reading and writing of single values in DER.
+//! Writing of single values in DER.
 
 pub const INTEGER: u8 = 0x02;
 pub const BIT_STRING: u8 = 0x03;
@@ -8,20 +8,6 @@ pub const SEQUENCE: u8 = 0x30;
 /// The tag of a value with a number in its context.
 pub const fn numbered(number: u8) -> u8 {
     0xA0 + number
-}
-
-/// Splits the first value into its tag and content, and returns the bytes after it, too.
-pub fn split(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (tag, rest) = bytes.split_first()?;
-    let (first, rest) = rest.split_first()?;
-    let (length, rest) = if *first < 0x80 {
-        (usize::from(*first), rest)
-    } else {
-        let (digits, rest) = rest.split_at_checked(usize::from(first & 0x7F).min(4))?;
-        (digits.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
-    };
-    let (content, rest) = rest.split_at_checked(length)?;
-    Some((*tag, content, rest))
 }
 
 /// Encodes a value whose content consists of `parts`.
@@ -42,14 +28,15 @@ pub fn value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use x509_parser::asn1_rs::{Any, FromDer, Tag};
 
     #[test]
     fn values_of_any_length_are_read_back() {
         for length in [0, 1, 127, 128, 255, 256, 70_000] {
             let content = vec![7; length];
             let encoded = [value(SEQUENCE, &[&content]), vec![1, 2]].concat();
-            assert_eq!(split(&encoded), Some((SEQUENCE, content.as_slice(), &[1, 2][..])), "{length}");
-            assert_eq!(split(&encoded[..length / 2 + 1]), None, "{length}");
+            let (rest, read) = Any::from_der(&encoded).unwrap();
+            assert_eq!((read.tag(), read.data, rest), (Tag::Sequence, &content[..], &[1, 2][..]), "{length}");
         }
     }
 }

@@ -3,8 +3,9 @@
 //! All numbers are big endian. The file has a magic number, a version, the number of entries, the entries and a SHA-1 checksum, which
 //! the password is a part of. Certificates are not encrypted, keys are.
 
-use crate::{KeyEntry, StoreError, der::split};
+use crate::{KeyEntry, StoreError};
 use sha1::{Digest, Sha1};
+use x509_parser::asn1_rs::{Any, FromDer};
 
 const MAGIC: [u8; 4] = [0xFE, 0xED, 0xFE, 0xED];
 /// The magic number of JCEKS, a format that Java has for secret keys.
@@ -134,9 +135,9 @@ fn decrypt(encrypted: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
 
 /// The octet string in an `EncryptedPrivateKeyInfo`. The algorithm before it is always that of JKS.
 fn protected_content(encrypted: &[u8]) -> Option<&[u8]> {
-    let (_, info, _) = split(encrypted)?;
-    let (_, _algorithm, rest) = split(info)?;
-    split(rest).map(|(_, content, _)| content)
+    let (_, info) = Any::from_der(encrypted).ok()?;
+    let (rest, _algorithm) = Any::from_der(info.data).ok()?;
+    Any::from_der(rest).ok().map(|(_, content)| content.data)
 }
 
 /// A password as Java's characters, of two bytes each.

@@ -1,130 +1,95 @@
 //! The distinguished name in a certificate as text.
 
-use std::fmt::Write;
+use x509_parser::{
+    asn1_rs::{Any, Class, FromDer, Oid, Tag, ToDer},
+    x509::AttributeTypeAndValue,
+};
 
-/// The attributes that RFC 2253 names: the last bytes of their object identifiers, and the name.
-const IN_X500: &[(&[u8], &str)] = &[
-    (&[0x55, 4, 3], "CN"),
-    (&[0x55, 4, 6], "C"),
-    (&[0x55, 4, 7], "L"),
-    (&[0x55, 4, 8], "ST"),
-    (&[0x55, 4, 9], "STREET"),
-    (&[0x55, 4, 10], "O"),
-    (&[0x55, 4, 11], "OU"),
-    (&[0x09, 0x92, 0x26, 0x89, 0x93, 0xF2, 0x2C, 0x64, 1, 1], "UID"),
-    (&[0x09, 0x92, 0x26, 0x89, 0x93, 0xF2, 0x2C, 0x64, 1, 25], "DC"),
+/// The attributes that RFC 2253 names.
+const KEYWORDS: &[(&str, &str)] = &[
+    ("2.5.4.3", "CN"),
+    ("2.5.4.6", "C"),
+    ("2.5.4.7", "L"),
+    ("2.5.4.8", "ST"),
+    ("2.5.4.9", "STREET"),
+    ("2.5.4.10", "O"),
+    ("2.5.4.11", "OU"),
+    ("0.9.2342.19200300.100.1.1", "UID"),
+    ("0.9.2342.19200300.100.1.25", "DC"),
 ];
 
-/// Writes a distinguished name as Java's `X500Principal.getName` does, since Kafka's `ssl.principal.mapping.rules` and ACLs refer to that
-/// text. `name` is the content of the sequence in DER. `None` if it is malformed.
+/// Writes a distinguished name as Java's `X500Principal.getName` does, since Kafka's `ssl.principal.mapping.rules` and
+/// ACLs refer to that text. `name` is the content of the sequence in DER. `None` if it is malformed.
 pub fn subject_name(mut name: &[u8]) -> Option<String> {
     let mut parts = Vec::new();
     while !name.is_empty() {
-        let (set, rest) = value(name)?;
-        parts.push(relative_name(set.content)?);
+        let (rest, set) = Any::from_der(name).ok()?;
+        parts.push(relative_name(set.data)?);
         name = rest;
     }
     parts.reverse(); // the text begins with the last part
     Some(parts.join(","))
 }
 
-/// One part of a name. It usually has one attribute.
+/// One part of a name. It usually has one attribute. The library's parser of whole names would stop at a malformed
+/// attribute without an error, and so give the client the principal of a shorter name.
 fn relative_name(mut attributes: &[u8]) -> Option<String> {
     let mut texts = Vec::new();
     while !attributes.is_empty() {
-        let (attribute, rest) = value(attributes)?;
-        let (kind, after_kind) = value(attribute.content)?;
-        let (text, _) = value(after_kind)?;
-        texts.push(attribute_text(kind.content, &text)?);
+        let (rest, attribute) = AttributeTypeAndValue::from_der(attributes).ok()?;
+        texts.push(attribute_text(attribute.attr_type(), attribute.attr_value())?);
         attributes = rest;
     }
     Some(texts.join("+"))
 }
 
-fn attribute_text(kind: &[u8], value: &Value<'_>) -> Option<String> {
-    let name = IN_X500.iter().find(|(one, _)| *one == kind).map(|(_, name)| *name);
-    match (name, value.text()) {
-        (Some(name), Some(text)) => Some(format!("{name}={}", escaped(&text))),
-        _ => {
-            let digits = value.whole.iter().fold(String::new(), |mut digits, byte| {
-                let _ = write!(digits, "{byte:02x}"); // writing to a string cannot fail
-                digits
-            });
-            Some(format!("{}=#{digits}", name.map_or_else(|| dotted(kind), |name| Some(name.to_owned()))?))
+fn attribute_text(kind: &Oid<'_>, value: &Any<'_>) -> Option<String> {
+    let kind = dotted(kind)?;
+    let keyword = KEYWORDS.iter().find(|(one, _)| *one == kind).map(|(_, keyword)| *keyword);
+    if let (Some(keyword), Some(text)) = (keyword, text(value)) {
+        return Some(format!("{keyword}={}", escaped(&text)));
+    }
+    let digits: String = value.to_der_vec().ok()?.iter().map(|byte| format!("{byte:02x}")).collect();
+    Some(format!("{}=#{digits}", keyword.unwrap_or(&kind)))
+}
+
+/// The text of a string type. `None` for other types and for invalid text, so that different values stay different.
+fn text(value: &Any<'_>) -> Option<String> {
+    match (value.class() == Class::Universal).then(|| value.tag())? {
+        Tag::Utf8String | Tag::PrintableString | Tag::Ia5String => {
+            String::from_utf8(value.data.to_vec()).ok()
         }
+        Tag::TeletexString | Tag::GeneralString => Some(value.data.iter().copied().map(char::from).collect()),
+        Tag::BmpString => {
+            let (units, _) = value.data.as_chunks::<2>();
+            String::from_utf16(&units.iter().copied().map(u16::from_be_bytes).collect::<Vec<_>>()).ok()
+        }
+        _ => None,
     }
 }
 
+/// Puts a backslash before special characters, and before spaces at both ends.
 fn escaped(text: &str) -> String {
-    let inner = text.trim_matches(' ');
-    let leading = text.len() - text.trim_start_matches(' ').len();
-    let trailing = text.len() - leading - inner.len();
-    let mut escaped = "\\ ".repeat(leading);
-    for letter in inner.chars() {
-        if ",=+<>#;\"\\".contains(letter) {
-            escaped.push('\\');
+    const SPACES: [char; 2] = [' ', '\r'];
+    let inner = text.len() - text.trim_start_matches(SPACES).len()..text.trim_end_matches(SPACES).len();
+    let mut escaped = String::new();
+    for (index, letter) in text.char_indices() {
+        match letter {
+            '\0' => escaped.push_str("\\00"),
+            _ if !inner.contains(&index) || ",=+<>#;\"\\".contains(letter) => escaped.extend(['\\', letter]),
+            _ => escaped.push(letter),
         }
-        escaped.push(letter);
     }
-    escaped + &"\\ ".repeat(trailing)
+    escaped
 }
 
-/// An object identifier with dots. The first byte contains two numbers.
-fn dotted(identifier: &[u8]) -> Option<String> {
-    let mut numbers = Vec::new();
-    let mut number = 0_u64;
-    for byte in identifier {
-        number = number.checked_mul(128)? + u64::from(byte & 0x7F);
-        if byte & 0x80 == 0 {
-            numbers.push(std::mem::take(&mut number));
-        }
-    }
-    let (first, rest) = numbers.split_first()?;
+/// An object identifier with dots. Its first number stands for two, which the library splits wrongly from 2.40 on.
+fn dotted(identifier: &Oid<'_>) -> Option<String> {
+    let numbers = Oid::new_relative(identifier.as_bytes().into()).to_id_string();
+    let (first, rest) = numbers.split_at(numbers.find('.').unwrap_or(numbers.len()));
+    let first: u64 = first.parse().ok()?;
     let root = (first / 40).min(2);
-    let all = [root, first - root * 40].into_iter().chain(rest.iter().copied());
-    Some(all.map(|number| number.to_string()).collect::<Vec<_>>().join("."))
-}
-
-/// A value in DER.
-struct Value<'a> {
-    tag: u8,
-    content: &'a [u8],
-    /// With tag and length.
-    whole: &'a [u8],
-}
-
-impl Value<'_> {
-    /// The text of a string type.
-    fn text(&self) -> Option<String> {
-        const UTF8: u8 = 12;
-        const PRINTABLE: u8 = 19;
-        const TELETEX: u8 = 20;
-        const IA5: u8 = 22;
-        const BMP: u8 = 30;
-        match self.tag {
-            UTF8 | PRINTABLE | IA5 => std::str::from_utf8(self.content).ok().map(str::to_owned),
-            TELETEX => Some(self.content.iter().copied().map(char::from).collect()),
-            BMP => {
-                let (units, _) = self.content.as_chunks::<2>();
-                String::from_utf16(&units.iter().copied().map(u16::from_be_bytes).collect::<Vec<_>>()).ok()
-            }
-            _ => None,
-        }
-    }
-}
-
-/// Splits the first value from the bytes after it.
-fn value(bytes: &[u8]) -> Option<(Value<'_>, &[u8])> {
-    let (tag, after_tag) = bytes.split_first()?;
-    let (first, after_first) = after_tag.split_first()?;
-    let (length, from_content) = if *first < 0x80 {
-        (usize::from(*first), after_first)
-    } else {
-        let (digits, rest) = after_first.split_at_checked(usize::from(first & 0x7F).min(4))?;
-        (digits.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
-    };
-    let (content, rest) = from_content.split_at_checked(length)?;
-    Some((Value { tag: *tag, content, whole: &bytes[..bytes.len() - rest.len()] }, rest))
+    Some(format!("{root}.{}{rest}", first - root * 40))
 }
 
 #[cfg(test)]
@@ -161,6 +126,30 @@ mod tests {
         );
         check(&[vec![attribute(&email, 22, "a@b.c")]], "1.2.840.113549.1.9.1=#16056140622e63");
         check(&[vec![attribute(&cn, 12, " Ölpumpe  ")]], "CN=\\ Ölpumpe\\ \\ ");
-        assert_eq!(subject_name(&[0x31, 9, 0]), None, "it is cut off");
+        check(&[vec![attribute(&cn, 12, "A+B>;\\")]], r"CN=A\+B\>\;\\");
+        check(&[vec![attribute(&cn, 12, "  ")]], r"CN=\ \ ");
+        check(&[vec![attribute(&cn, 12, "\ra\r\0b\r")]], "CN=\\\ra\r\\00b\\\r");
+        check(&[vec![attribute(&cn, 27, "general")]], "CN=general");
+        check(&[vec![attribute(&cn, 3, "\0x")]], "CN=#03020078");
+        check(&[vec![attribute(&[0x55, 4, 5], 19, "42")]], "2.5.4.5=#13023432");
+        check(&[vec![attribute(&[0x88, 0x37, 1], 19, "42")]], "2.999.1=#13023432");
+    }
+
+    /// Java 17 reads these types as UTF-8. Java 25 reads them in their own encodings.
+    #[test]
+    fn older_string_types_are_decoded() {
+        let check = |tag, value: &[u8], expected| {
+            let attribute = der(0x30, &[der(6, &[0x55, 4, 3]), der(tag, value)].concat());
+            assert_eq!(subject_name(&der(0x31, &attribute)).as_deref(), Some(expected));
+        };
+        check(30, b"\0\xD6\0l", "CN=Öl");
+        check(20, b"\xD6l", "CN=Öl");
+    }
+
+    #[test]
+    fn a_malformed_name_has_no_text() {
+        assert_eq!(subject_name(&[0x31, 9, 0]), None);
+        let attributes = [attribute(&[0x55, 4, 3], 12, "ann"), der(0x30, &[6])].concat();
+        assert_eq!(subject_name(&der(0x31, &attributes)), None);
     }
 }

@@ -48,7 +48,6 @@ const FRAGMENTS: &[&str] = &[
 ];
 
 fn parse(text: &[u8]) {
-    _ = principal::subject_of(text);
     _ = plain::Message::parse(text);
     _ = oauth::Message::parse(text);
     _ = scram::ClientFirst::parse(text);

@@ -1,6 +1,5 @@
 //! Principals, and their names for clients with a TLS certificate or a Kerberos ticket.
 
-mod certificate;
 mod java_regex;
 mod kerberos;
 mod mapping;
@@ -10,7 +9,6 @@ mod tests;
 use klamm_types::Str;
 use std::{fmt, str::FromStr};
 
-pub use certificate::{InvalidCertificate, subject_of};
 pub use kerberos::KerberosRules;
 pub use mapping::{InvalidRule, MappingRules, NoMatchingRule};
 
