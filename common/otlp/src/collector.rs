@@ -1,7 +1,7 @@
 //! The address of a collector, and one request to it.
 
 use crate::{
-    messages::ExportResponse,
+    messages::rejected_count,
     transport::{self, Failure},
 };
 use bytes::Bytes;
@@ -11,7 +11,6 @@ use hyper::{
 };
 use klamm_net::tls::TlsConnector;
 use klamm_world::World;
-use prost::Message;
 use std::time::Duration;
 
 /// The default of OpenTelemetry's exporters.
@@ -80,8 +79,7 @@ impl Collector {
         let response = world.deadline(deadline, self.exchange(world, signal, message)).await;
         let response =
             response.map_err(|_| Failure::temporary("the collector has not answered in time"))??;
-        let partial = ExportResponse::decode(response).ok().and_then(|response| response.partial_success);
-        Ok(partial.map_or(0, |partial| partial.rejected.max(0) as u64))
+        Ok(rejected_count(signal, response).unwrap_or(0))
     }
 
     async fn exchange(&self, world: &World, signal: Signal, message: Bytes) -> Result<Bytes, Failure> {

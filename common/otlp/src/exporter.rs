@@ -1,13 +1,14 @@
 //! The queues of the signals, and the tasks that empty them.
 
 use crate::{
-    Collector, Signal,
-    messages::{ExportRequest, KeyValue, LogRecord, Resource, ResourceItems, Scope, ScopeItems, Span},
-    open_metrics::{self, Period},
+    Collector, KeyValue, LogRecord, MetricValues, Signal, Span,
+    messages::encode_request,
+    metrics::Period,
     queue::{Queue, fill_request},
     transport::Failure,
 };
 use klamm_world::{BoxFuture, World};
+use opentelemetry_proto::tonic::resource::v1::Resource;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use std::{sync::Arc, time::Duration};
@@ -48,7 +49,7 @@ impl Exporter {
         let exporter = Arc::new(Self {
             world: world.clone(),
             collector,
-            resource: Resource { attributes },
+            resource: Resource { attributes, ..Resource::default() },
             start_unix_nano: unix_nano(world),
             states: Default::default(),
             requests: Default::default(),
@@ -71,11 +72,10 @@ impl Exporter {
         self.enqueue(Signal::Traces, spans.iter().map(Message::encode_to_vec).collect());
     }
 
-    /// Sends metrics that are in the text format of OpenMetrics. Makes one attempt, because the next values replace these.
-    pub fn send_metrics(&self, text: String) -> BoxFuture<'_, ()> {
+    /// Sends metrics. Makes one attempt, because the next values replace these.
+    pub fn send_metrics(&self, values: MetricValues) -> BoxFuture<'_, ()> {
         let period = Period { start: self.start_unix_nano, end: unix_nano(&self.world) };
-        let encode =
-            move || open_metrics::convert(&text, period).map(|one| one.encode_to_vec()).collect::<Vec<_>>();
+        let encode = move || values.convert(period).map(|one| one.encode_to_vec()).collect::<Vec<_>>();
         Box::pin(async move {
             let mut metrics = self.world.blocking(encode).await.into_iter();
             while metrics.len() > 0 {
@@ -145,7 +145,10 @@ impl Exporter {
     }
 
     async fn send(&self, signal: Signal, items: &[Vec<u8>]) -> Result<(), Failure> {
-        let result = self.collector.send(&self.world, signal, self.encode_request(items).into()).await;
+        let result = self
+            .collector
+            .send(&self.world, signal, encode_request(signal, &self.resource, items).into())
+            .await;
         let was_failing = std::mem::replace(&mut self.state(signal).is_failing, result.is_err());
         match (&result, was_failing) {
             (Err(Failure { reason, .. }), false) => {
@@ -161,12 +164,6 @@ impl Exporter {
         counts.exported += items.len() as u64 - rejected;
         counts.dropped += rejected;
         Ok(())
-    }
-
-    fn encode_request(&self, items: &[Vec<u8>]) -> Vec<u8> {
-        let scope_items = ScopeItems { scope: Scope { name: "klamm".to_owned() }, items: items.to_vec() };
-        let resource_items = ResourceItems { resource: self.resource.clone(), scope_items };
-        ExportRequest { resource_items }.encode_to_vec()
     }
 
     fn count_dropped(&self, signal: Signal, count: usize) {

@@ -5,12 +5,18 @@
 mod collector;
 mod exporter;
 mod messages;
-mod open_metrics;
+mod metrics;
 mod queue;
 mod trace_parent;
 mod transport;
 
 pub use collector::{Collector, Protocol, Signal};
 pub use exporter::{Counts, Exporter};
-pub use messages::{AnyValue, KeyValue, LogRecord, Span, Status};
+pub use messages::{number_attribute, text_attribute};
+pub use metrics::MetricValues;
+pub use opentelemetry_proto::tonic::{
+    common::v1::KeyValue,
+    logs::v1::LogRecord,
+    trace::v1::{Span, Status, span::SpanKind, status::StatusCode},
+};
 pub use trace_parent::TraceParent;

@@ -1,210 +1,72 @@
-//! The fields of OTLP 1's messages that Klamm uses. The members of a `oneof` are optional fields, which have the same encoding.
+//! Builds and reads the messages of OTLP.
 
+use crate::Signal;
+use bytes::Bytes;
+use opentelemetry_proto::tonic::{
+    collector::{
+        logs::v1::{ExportLogsServiceRequest, ExportLogsServiceResponse},
+        metrics::v1::{ExportMetricsServiceRequest, ExportMetricsServiceResponse},
+        trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse},
+    },
+    common::v1::{AnyValue, InstrumentationScope, KeyValue, any_value::Value},
+    logs::v1::{ResourceLogs, ScopeLogs},
+    metrics::v1::{ResourceMetrics, ScopeMetrics},
+    resource::v1::Resource,
+    trace::v1::{ResourceSpans, ScopeSpans},
+};
 use prost::Message;
 
-/// The aggregation temporality of values that count from the start of the process.
-pub const CUMULATIVE: i32 = 2;
-
-/// The requests of all three signals have this form.
-#[derive(Clone, PartialEq, Message)]
-pub struct ExportRequest {
-    #[prost(message, required, tag = "1")]
-    pub resource_items: ResourceItems,
+#[must_use]
+pub fn text_attribute(key: &str, value: &str) -> KeyValue {
+    attribute(key, Value::StringValue(value.to_owned()))
 }
 
-#[derive(Clone, PartialEq, Message)]
-pub struct ResourceItems {
-    #[prost(message, required, tag = "1")]
-    pub resource: Resource,
-    #[prost(message, required, tag = "2")]
-    pub scope_items: ScopeItems,
+#[must_use]
+pub fn number_attribute(key: &str, value: i64) -> KeyValue {
+    attribute(key, Value::IntValue(value))
 }
 
-#[derive(Clone, PartialEq, Message)]
-pub struct Resource {
-    #[prost(message, repeated, tag = "1")]
-    pub attributes: Vec<KeyValue>,
+fn attribute(key: &str, value: Value) -> KeyValue {
+    KeyValue { key: key.to_owned(), value: Some(AnyValue { value: Some(value) }), ..KeyValue::default() }
 }
 
-/// Each item is an encoded [`Metric`], [`LogRecord`] or [`Span`].
-#[derive(Clone, PartialEq, Message)]
-pub struct ScopeItems {
-    #[prost(message, required, tag = "1")]
-    pub scope: Scope,
-    #[prost(bytes = "vec", repeated, tag = "2")]
-    pub items: Vec<Vec<u8>>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Scope {
-    #[prost(string, tag = "1")]
-    pub name: String,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct ExportResponse {
-    #[prost(message, optional, tag = "1")]
-    pub partial_success: Option<PartialSuccess>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct PartialSuccess {
-    #[prost(int64, tag = "1")]
-    pub rejected: i64,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct KeyValue {
-    #[prost(string, tag = "1")]
-    pub key: String,
-    #[prost(message, required, tag = "2")]
-    pub value: AnyValue,
-}
-
-impl KeyValue {
-    #[must_use]
-    pub fn text(key: &str, value: &str) -> Self {
-        Self {
-            key: key.to_owned(),
-            value: AnyValue { string_value: Some(value.to_owned()), int_value: None },
+/// Each item is an encoded metric, log record or span. Items wait in this form, because its size is their memory.
+pub fn encode_request(signal: Signal, resource: &Resource, items: &[Vec<u8>]) -> Vec<u8> {
+    let resource = Some(resource.clone());
+    let scope = Some(InstrumentationScope { name: "klamm".to_owned(), ..Default::default() });
+    match signal {
+        Signal::Metrics => {
+            let scope_metrics = vec![ScopeMetrics { scope, metrics: decode(items), ..Default::default() }];
+            let resource_metrics = vec![ResourceMetrics { resource, scope_metrics, ..Default::default() }];
+            ExportMetricsServiceRequest { resource_metrics }.encode_to_vec()
+        }
+        Signal::Logs => {
+            let scope_logs = vec![ScopeLogs { scope, log_records: decode(items), ..Default::default() }];
+            let resource_logs = vec![ResourceLogs { resource, scope_logs, ..Default::default() }];
+            ExportLogsServiceRequest { resource_logs }.encode_to_vec()
+        }
+        Signal::Traces => {
+            let scope_spans = vec![ScopeSpans { scope, spans: decode(items), ..Default::default() }];
+            let resource_spans = vec![ResourceSpans { resource, scope_spans, ..Default::default() }];
+            ExportTraceServiceRequest { resource_spans }.encode_to_vec()
         }
     }
-
-    #[must_use]
-    pub fn number(key: &str, value: i64) -> Self {
-        Self { key: key.to_owned(), value: AnyValue { string_value: None, int_value: Some(value) } }
-    }
 }
 
-#[derive(Clone, PartialEq, Message)]
-pub struct AnyValue {
-    #[prost(string, optional, tag = "1")]
-    pub string_value: Option<String>,
-    #[prost(int64, optional, tag = "3")]
-    pub int_value: Option<i64>,
+fn decode<M: Message + Default>(items: &[Vec<u8>]) -> Vec<M> {
+    items.iter().map(|item| M::decode(item.as_slice()).expect("the exporter has encoded it")).collect()
 }
 
-#[derive(Clone, PartialEq, Message)]
-pub struct LogRecord {
-    #[prost(fixed64, tag = "1")]
-    pub time_unix_nano: u64,
-    #[prost(int32, tag = "2")]
-    pub severity_number: i32,
-    #[prost(string, tag = "3")]
-    pub severity_text: String,
-    #[prost(message, required, tag = "5")]
-    pub body: AnyValue,
-    #[prost(message, repeated, tag = "6")]
-    pub attributes: Vec<KeyValue>,
-    #[prost(fixed64, tag = "11")]
-    pub observed_time_unix_nano: u64,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Span {
-    #[prost(bytes = "vec", tag = "1")]
-    pub trace_id: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    pub span_id: Vec<u8>,
-    #[prost(bytes = "vec", tag = "4")]
-    pub parent_span_id: Vec<u8>,
-    #[prost(string, tag = "5")]
-    pub name: String,
-    #[prost(int32, tag = "6")]
-    pub kind: i32,
-    #[prost(fixed64, tag = "7")]
-    pub start_time_unix_nano: u64,
-    #[prost(fixed64, tag = "8")]
-    pub end_time_unix_nano: u64,
-    #[prost(message, repeated, tag = "9")]
-    pub attributes: Vec<KeyValue>,
-    #[prost(message, optional, tag = "15")]
-    pub status: Option<Status>,
-}
-
-impl Span {
-    pub const INTERNAL: i32 = 1;
-    pub const SERVER: i32 = 2;
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Status {
-    #[prost(string, tag = "2")]
-    pub message: String,
-    #[prost(int32, tag = "3")]
-    pub code: i32,
-}
-
-impl Status {
-    pub const ERROR: i32 = 2;
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Metric {
-    #[prost(string, tag = "1")]
-    pub name: String,
-    #[prost(string, tag = "2")]
-    pub description: String,
-    #[prost(string, tag = "3")]
-    pub unit: String,
-    #[prost(message, optional, tag = "5")]
-    pub gauge: Option<Gauge>,
-    #[prost(message, optional, tag = "7")]
-    pub sum: Option<Sum>,
-    #[prost(message, optional, tag = "9")]
-    pub histogram: Option<Histogram>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Gauge {
-    #[prost(message, repeated, tag = "1")]
-    pub data_points: Vec<NumberPoint>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Sum {
-    #[prost(message, repeated, tag = "1")]
-    pub data_points: Vec<NumberPoint>,
-    #[prost(int32, tag = "2")]
-    pub aggregation_temporality: i32,
-    #[prost(bool, tag = "3")]
-    pub is_monotonic: bool,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct Histogram {
-    #[prost(message, repeated, tag = "1")]
-    pub data_points: Vec<HistogramPoint>,
-    #[prost(int32, tag = "2")]
-    pub aggregation_temporality: i32,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct NumberPoint {
-    #[prost(fixed64, tag = "2")]
-    pub start_time_unix_nano: u64,
-    #[prost(fixed64, tag = "3")]
-    pub time_unix_nano: u64,
-    #[prost(double, optional, tag = "4")]
-    pub as_double: Option<f64>,
-    #[prost(message, repeated, tag = "7")]
-    pub attributes: Vec<KeyValue>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub struct HistogramPoint {
-    #[prost(fixed64, tag = "2")]
-    pub start_time_unix_nano: u64,
-    #[prost(fixed64, tag = "3")]
-    pub time_unix_nano: u64,
-    #[prost(fixed64, tag = "4")]
-    pub count: u64,
-    #[prost(double, optional, tag = "5")]
-    pub sum: Option<f64>,
-    #[prost(fixed64, repeated, tag = "6")]
-    pub bucket_counts: Vec<u64>,
-    #[prost(double, repeated, tag = "7")]
-    pub explicit_bounds: Vec<f64>,
-    #[prost(message, repeated, tag = "9")]
-    pub attributes: Vec<KeyValue>,
+/// The data points, log records or spans that a successful response rejects. `None` if it does not say.
+pub fn rejected_count(signal: Signal, response: Bytes) -> Option<u64> {
+    let count = match signal {
+        Signal::Metrics => {
+            ExportMetricsServiceResponse::decode(response).ok()?.partial_success?.rejected_data_points
+        }
+        Signal::Logs => {
+            ExportLogsServiceResponse::decode(response).ok()?.partial_success?.rejected_log_records
+        }
+        Signal::Traces => ExportTraceServiceResponse::decode(response).ok()?.partial_success?.rejected_spans,
+    };
+    count.try_into().ok()
 }

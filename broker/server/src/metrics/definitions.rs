@@ -1,5 +1,6 @@
 //! The definition of a metric, which serves both the registry and `docs/reference/metrics.md`.
 
+use klamm_otlp::MetricValues;
 use prometheus_client::{
     encoding::text::encode,
     metrics::{MetricType, TypedMetric},
@@ -69,6 +70,10 @@ impl MetricRegistry {
 
     pub fn definitions(&self) -> &[Definition] {
         &self.definitions
+    }
+
+    pub fn values(&self) -> MetricValues {
+        MetricValues::read(&self.registry).expect("all labels can be encoded")
     }
 
     /// Encodes all metrics in the text format of OpenMetrics.

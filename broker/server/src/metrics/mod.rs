@@ -308,6 +308,16 @@ impl Metrics {
     /// Sets the gauges and encodes all metrics in the text format of OpenMetrics.
     #[must_use]
     pub fn render(&self, snapshot: &Snapshot) -> String {
+        self.read(snapshot, MetricRegistry::encode)
+    }
+
+    /// Sets the gauges and returns the values of all metrics, for the export by OTLP.
+    #[must_use]
+    pub fn values(&self, snapshot: &Snapshot) -> klamm_otlp::MetricValues {
+        self.read(snapshot, MetricRegistry::values)
+    }
+
+    fn read<T>(&self, snapshot: &Snapshot, read: fn(&MetricRegistry) -> T) -> T {
         let _rendering = self.rendering.lock().unwrap_or_else(PoisonError::into_inner);
         self.offline_partitions.set(snapshot.offline_partitions as i64);
         self.under_replicated_partitions.set(snapshot.under_replicated_partitions as i64);
@@ -328,7 +338,7 @@ impl Metrics {
         snapshot.listeners.iter().for_each(|(name, counters)| self.listeners.set(name, counters));
         self.groups.set_gauges(&snapshot.groups);
         self.lag.set(&snapshot.lags);
-        self.registry.encode()
+        read(&self.registry)
     }
 }
 

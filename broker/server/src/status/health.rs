@@ -24,7 +24,7 @@ impl BrokerHealth {
         Self(status, LagCache::default())
     }
 
-    async fn snapshot(&self, broker: &Broker) -> Snapshot {
+    pub(crate) async fn snapshot(&self, broker: &Broker) -> Snapshot {
         let (image, me) = (broker.metadata.image(), broker.node.id);
         let mut snapshot = Snapshot {
             offline_log_directories: broker.shards.dirs().devices().filter(|one| one.check().is_err()).count()

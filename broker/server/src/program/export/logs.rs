@@ -1,6 +1,6 @@
 //! Passes the events of the broker's log to the exporter.
 
-use klamm_otlp::{Exporter, KeyValue, LogRecord};
+use klamm_otlp::{Exporter, LogRecord, text_attribute};
 use std::{
     fmt::{Arguments, Debug},
     sync::{Arc, OnceLock},
@@ -63,7 +63,7 @@ impl RecordBuilder {
     }
 
     fn add(&mut self, name: &str, value: &str) {
-        let field = KeyValue::text(name, &value[..value.floor_char_boundary(VALUE_BYTES_MAX)]);
+        let field = text_attribute(name, &value[..value.floor_char_boundary(VALUE_BYTES_MAX)]);
         if name == "message" { self.0.body = field.value } else { self.0.attributes.push(field) }
     }
 }

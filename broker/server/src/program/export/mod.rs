@@ -6,11 +6,7 @@ mod spans;
 
 pub use logs::LogLayer;
 
-use crate::{
-    start::running::Running,
-    state::Broker,
-    status::{health::BrokerHealth, http::Health},
-};
+use crate::{start::running::Running, state::Broker, status::health::BrokerHealth};
 use klamm_otlp::{Exporter, Signal};
 use klamm_partition::trace::SpanInput;
 use klamm_settings::Settings;
@@ -83,7 +79,8 @@ async fn export_metrics(broker: Arc<Broker>, exporter: Arc<Exporter>, health: Br
             node.metrics.otlp().add(signal, exporter.take_counts(signal));
         }
         if settings::has_signal(&node.settings, Signal::Metrics) {
-            exporter.send_metrics(health.metrics().await).await;
+            let values = node.metrics.values(&health.snapshot(&broker).await);
+            exporter.send_metrics(values).await;
         }
         next.await;
     }

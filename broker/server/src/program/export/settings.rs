@@ -3,7 +3,7 @@
 use anyhow::{Context, anyhow, ensure};
 use klamm_auth::client_tls;
 use klamm_client::TlsConnector;
-use klamm_otlp::{Collector, KeyValue, Protocol, Signal};
+use klamm_otlp::{Collector, KeyValue, Protocol, Signal, number_attribute, text_attribute};
 use klamm_settings::{OtlpEndpoint, Settings, elements, otlp_headers};
 use klamm_world::Disk;
 use std::{collections::BTreeMap, sync::Arc};
@@ -44,16 +44,16 @@ pub fn has_signal(settings: &Settings, signal: Signal) -> bool {
 pub fn resource(settings: &Settings, host: &str) -> Vec<KeyValue> {
     let id = settings.node_id();
     let mut attributes = vec![
-        KeyValue::text("service.name", "klamm-broker"),
-        KeyValue::text("service.version", env!("CARGO_PKG_VERSION")),
-        KeyValue::text("service.instance.id", &format!("{host}/{id}")),
-        KeyValue::text("host.name", host),
-        KeyValue::number("klamm.node.id", id.0.into()),
+        text_attribute("service.name", "klamm-broker"),
+        text_attribute("service.version", env!("CARGO_PKG_VERSION")),
+        text_attribute("service.instance.id", &format!("{host}/{id}")),
+        text_attribute("host.name", host),
+        number_attribute("klamm.node.id", id.0.into()),
     ];
     let own = settings.get("klamm.otlp.resource.attributes").unwrap_or_default();
     for (name, value) in elements(&own).filter_map(|pair| pair.split_once('=')) {
         attributes.retain(|other| other.key != name.trim());
-        attributes.push(KeyValue::text(name.trim(), value.trim()));
+        attributes.push(text_attribute(name.trim(), value.trim()));
     }
     attributes
 }

@@ -1,7 +1,9 @@
 //! Creates spans for records with a `traceparent` header. The records are read after their response, so no producer waits for it.
 
 use crate::state::{Broker, Node};
-use klamm_otlp::{Exporter, KeyValue, Span, Status, TraceParent};
+use klamm_otlp::{
+    Exporter, Span, SpanKind, Status, StatusCode, TraceParent, number_attribute, text_attribute,
+};
 use klamm_partition::trace::RetainedRequest;
 use klamm_protocol::ErrorCode;
 use klamm_records::Record;
@@ -62,15 +64,15 @@ fn batch_span(trace: &BatchTrace, record: &Record, client: &str, parent: TracePa
     let error = ErrorCode::from_code(trace.error_code).filter(|code| code.is_error());
     let client_micros = trace.stage_micros[Stage::Client as usize];
     let attributes = vec![
-        KeyValue::text("messaging.system", "kafka"),
-        KeyValue::text("messaging.operation.name", "produce"),
-        KeyValue::text("messaging.client.id", &client[..client.floor_char_boundary(CLIENT_ID_BYTES_MAX)]),
-        KeyValue::text("messaging.destination.name", &trace.topic),
-        KeyValue::text("messaging.destination.partition.id", &trace.partition.to_string()),
-        KeyValue::number("messaging.batch.message_count", trace.records.into()),
+        text_attribute("messaging.system", "kafka"),
+        text_attribute("messaging.operation.name", "produce"),
+        text_attribute("messaging.client.id", &client[..client.floor_char_boundary(CLIENT_ID_BYTES_MAX)]),
+        text_attribute("messaging.destination.name", &trace.topic),
+        text_attribute("messaging.destination.partition.id", &trace.partition.to_string()),
+        number_attribute("messaging.batch.message_count", trace.records.into()),
         match error {
-            None => KeyValue::number("messaging.kafka.offset", trace.offset + record.offset.0),
-            Some(code) => KeyValue::text("error.type", code.name()),
+            None => number_attribute("messaging.kafka.offset", trace.offset + record.offset.0),
+            Some(code) => text_attribute("error.type", code.name()),
         },
     ];
     let start = trace.start_unix_millis as u64 * 1_000_000;
@@ -79,11 +81,13 @@ fn batch_span(trace: &BatchTrace, record: &Record, client: &str, parent: TracePa
         span_id: id.to_vec(),
         parent_span_id: parent.span_id.to_vec(),
         name: format!("produce {}", trace.topic),
-        kind: Span::SERVER,
+        kind: SpanKind::Server.into(),
         start_time_unix_nano: start,
         end_time_unix_nano: start + (trace.total_micros() - client_micros) * 1000,
         attributes,
-        status: error.map(|code| Status { code: Status::ERROR, message: code.message().to_owned() }),
+        status: error
+            .map(|code| Status { code: StatusCode::Error.into(), message: code.message().to_owned() }),
+        ..Span::default()
     }
 }
 
@@ -97,7 +101,7 @@ fn with_stages(parent: Span, trace: &BatchTrace, ids: &[[u8; 8]]) -> Vec<Span> {
             span_id: id.to_vec(),
             parent_span_id: parent.span_id.clone(),
             name: stage.name().to_owned(),
-            kind: Span::INTERNAL,
+            kind: SpanKind::Internal.into(),
             start_time_unix_nano: start,
             end_time_unix_nano: end,
             ..Span::default()
