@@ -1,9 +1,6 @@
 //! The address of a collector, and one request to it.
 
-use crate::{
-    messages::rejected_count,
-    transport::{self, Failure},
-};
+use crate::{failure::Failure, messages::rejected_count, transport};
 use bytes::Bytes;
 use hyper::{
     HeaderMap, Request,
@@ -11,7 +8,7 @@ use hyper::{
 };
 use klamm_net::tls::TlsConnector;
 use klamm_world::World;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// The default of OpenTelemetry's exporters.
 const REQUEST_MAX: Duration = Duration::from_secs(10);
@@ -89,9 +86,10 @@ impl Collector {
             connection = tls.connect(host, connection).await?;
         }
         let head = self.request_head(signal)?;
+        let now = UNIX_EPOCH + Duration::from_millis(world.clock.now().wall.0.max(0) as u64);
         match self.protocol {
-            Protocol::Grpc => transport::call_grpc(connection.into(), head, message).await,
-            Protocol::Http => transport::post(connection.into(), head, message).await,
+            Protocol::Grpc => transport::call_grpc(connection.into(), head, message, now).await,
+            Protocol::Http => transport::post(connection.into(), head, message, now).await,
         }
     }
 

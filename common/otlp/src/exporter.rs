@@ -2,18 +2,19 @@
 
 use crate::{
     Collector, KeyValue, LogRecord, MetricValues, Signal, Span,
+    failure::Failure,
     messages::encode_request,
     metrics::Period,
     queue::{Queue, fill_request},
-    transport::Failure,
 };
+use klamm_types::{Backoff, Mono};
 use klamm_world::{BoxFuture, World};
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use std::{sync::Arc, time::Duration};
 
-/// The wait between two exports of a queue. It doubles after each failure.
+/// The wait between two exports of a queue, and the first pause after a failure.
 const INTERVAL: Duration = Duration::from_millis(500);
 const INTERVAL_MAX: Duration = Duration::from_secs(30);
 
@@ -24,12 +25,18 @@ pub struct Counts {
     pub dropped: u64,
 }
 
+/// A request has failed and may be repeated.
+struct TryAgain;
+
 #[derive(Default)]
 struct SignalState {
     queue: Queue,
     counts: Counts,
     is_failing: bool,
     has_overflowed: bool,
+    has_rejections: bool,
+    /// The collector has asked for no request before this time.
+    throttled_until: Option<Mono>,
 }
 
 pub struct Exporter {
@@ -72,19 +79,34 @@ impl Exporter {
         self.enqueue(Signal::Traces, spans.iter().map(Message::encode_to_vec).collect());
     }
 
-    /// Sends metrics. Makes one attempt, because the next values replace these.
-    pub fn send_metrics(&self, values: MetricValues) -> BoxFuture<'_, ()> {
+    /// Sends metrics. Repeats failed requests only until `next_export`, because the next values replace these.
+    pub fn send_metrics(&self, values: MetricValues, next_export: Mono) -> BoxFuture<'_, ()> {
         let period = Period { start: self.start_unix_nano, end: unix_nano(&self.world) };
         let encode = move || values.convert(period).map(|one| one.encode_to_vec()).collect::<Vec<_>>();
         Box::pin(async move {
             let mut metrics = self.world.blocking(encode).await.into_iter();
             while metrics.len() > 0 {
                 let items = fill_request(&mut metrics);
-                if self.send(Signal::Metrics, &items).await.is_err() {
+                if self.send_metrics_request(&items, next_export).await.is_err() {
                     return self.count_dropped(Signal::Metrics, items.len() + metrics.len());
                 }
             }
         })
+    }
+
+    async fn send_metrics_request(&self, items: &[Vec<u8>], next_export: Mono) -> Result<(), TryAgain> {
+        let mut backoff = Backoff::new(INTERVAL, INTERVAL_MAX);
+        while self.state(Signal::Metrics).throttled_until.is_none_or(|end| end < next_export) {
+            if self.send(Signal::Metrics, items).await.is_ok() {
+                return Ok(());
+            }
+            let next_attempt = self.world.clock.now().mono.plus(self.with_jitter(backoff.next_pause()));
+            if next_attempt >= next_export {
+                break;
+            }
+            self.world.clock.sleep_until(next_attempt).await;
+        }
+        Err(TryAgain)
     }
 
     /// Makes one attempt to send all queued log records and spans.
@@ -115,18 +137,26 @@ impl Exporter {
     }
 
     async fn run(self: Arc<Self>, signal: Signal) {
-        let mut wait = INTERVAL;
+        let (mut wait, mut backoff) = (INTERVAL, Backoff::new(INTERVAL, INTERVAL_MAX));
         loop {
             self.world.sleep(wait).await;
             wait = match self.drain(signal).await {
-                Ok(()) => INTERVAL,
-                Err(retry_after) => (wait * 2).max(retry_after).min(INTERVAL_MAX),
+                Ok(()) => {
+                    backoff.reset();
+                    INTERVAL
+                }
+                Err(TryAgain) => self.with_jitter(backoff.next_pause()),
             };
         }
     }
 
-    /// Sends the content of a queue. The error is the wait that the collector has requested.
-    async fn drain(&self, signal: Signal) -> Result<(), Duration> {
+    /// Adds up to a half, so that the brokers of a cluster do not return to a collector at the same moment.
+    fn with_jitter(&self, pause: Duration) -> Duration {
+        pause + pause * (self.world.random_u64() % 500) as u32 / 1000
+    }
+
+    /// Sends the content of a queue.
+    async fn drain(&self, signal: Signal) -> Result<(), TryAgain> {
         let mut items = self.requests[signal as usize].lock().await;
         // Later items wait for the next round. A steady trickle would otherwise cause one request for each.
         let mut left = items.len() + self.state(signal).queue.item_count();
@@ -134,17 +164,18 @@ impl Exporter {
             if items.is_empty() {
                 *items = self.state(signal).queue.pop();
             }
-            match self.send(signal, &items).await {
-                Ok(()) => {}
-                Err(Failure { retry_after: Some(wait), .. }) => return Err(wait),
-                Err(_) => self.count_dropped(signal, items.len()),
-            }
+            self.send(signal, &items).await?;
             left = left.saturating_sub(std::mem::take(&mut *items).len());
         }
         Ok(())
     }
 
-    async fn send(&self, signal: Signal, items: &[Vec<u8>]) -> Result<(), Failure> {
+    /// Makes one attempt when the collector permits it. Counts the items, unless the request may be repeated.
+    async fn send(&self, signal: Signal, items: &[Vec<u8>]) -> Result<(), TryAgain> {
+        let throttled_until = self.state(signal).throttled_until;
+        if let Some(end) = throttled_until {
+            self.world.clock.sleep_until(end).await;
+        }
         let result = self
             .collector
             .send(&self.world, signal, encode_request(signal, &self.resource, items).into())
@@ -159,7 +190,26 @@ impl Exporter {
             }
             _ => {}
         }
-        let rejected = result?.min(items.len() as u64);
+        let rejected = match result {
+            Ok(rejected) => {
+                // Only once, because the collector may reject this log record too.
+                if rejected > 0 && !std::mem::replace(&mut self.state(signal).has_rejections, true) {
+                    tracing::warn!(
+                        signal = signal.name(),
+                        rejected,
+                        "the collector rejects a part of the export; its own log may have the reason"
+                    );
+                }
+                // The collector counts data points, and does not say to which metrics they belong.
+                rejected.min(items.len() as u64)
+            }
+            Err(Failure { retry_after: None, .. }) => items.len() as u64,
+            Err(Failure { retry_after: Some(wait), .. }) => {
+                let end = self.world.clock.now().mono.plus(wait);
+                self.state(signal).throttled_until = (!wait.is_zero()).then_some(end);
+                return Err(TryAgain);
+            }
+        };
         let counts = &mut self.state(signal).counts;
         counts.exported += items.len() as u64 - rejected;
         counts.dropped += rejected;

@@ -4,6 +4,7 @@
 
 mod collector;
 mod exporter;
+mod failure;
 mod messages;
 mod metrics;
 mod queue;

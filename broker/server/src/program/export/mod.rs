@@ -74,14 +74,14 @@ async fn export_metrics(broker: Arc<Broker>, exporter: Arc<Exporter>, health: Br
     let node = &broker.node;
     let interval = node.settings.number("klamm.otlp.metrics.interval.ms").expect("it has a default");
     loop {
-        let next = node.world.sleep(Duration::from_millis(interval));
+        let next = node.now().plus(Duration::from_millis(interval));
         for signal in Signal::ALL {
             node.metrics.otlp().add(signal, exporter.take_counts(signal));
         }
         if settings::has_signal(&node.settings, Signal::Metrics) {
             let values = node.metrics.values(&health.snapshot(&broker).await);
-            exporter.send_metrics(values).await;
+            exporter.send_metrics(values, next).await;
         }
-        next.await;
+        node.world.clock.sleep_until(next).await;
     }
 }
