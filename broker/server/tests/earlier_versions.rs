@@ -1,38 +1,47 @@
-//! Data of earlier versions opens with all records, topic settings and group offsets.
+//! Data of earlier versions opens with all records, topic settings, group offsets, users, ACLs, quotas and tokens.
 //!
 //! `earlier_versions/COMMIT.tar.gz` is the log directory of a broker that was built from that commit and ended by SIGKILL. Each change of a format
-//! adds one.
+//! adds one; `earlier_versions/write.sh` made the last.
 
 #[expect(dead_code, reason = "not every test uses the HTTP port")]
 mod alone;
 
 use alone::{Home, SOON, client};
-use klamm_client::Client;
-use klamm_protocol::ErrorCode;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use klamm_client::{Client, Login};
+use klamm_protocol::{DescribeDelegationTokenRequest, ErrorCode};
 use klamm_records::{Batches, Record};
+use klamm_security::{
+    Mechanism,
+    acl::{Acl, Operation, Pattern, PatternType, Permission, ResourceType},
+    scram,
+};
 use klamm_types::{Offset, PartitionIndex, Str};
 use klamm_world::real;
 use std::{
+    collections::BTreeMap,
     fs,
+    net::SocketAddr,
     path::Path,
     process::Command,
     time::{Duration, Instant},
 };
 
-/// Unpacks the log directory of 4ad9a67. `more` are additional settings for the broker that opens it.
-fn unpack(name: &str, more: &[(&str, &str)]) -> Home {
-    let home = Home::empty(name, more);
+/// Unpacks the log directory of a commit. `more` are additional settings for the broker that opens it.
+fn unpack(commit: &str, name: &str, more: &[(&str, &str)]) -> Home {
+    let home = Home::empty(&format!("{name}-{commit}"), more);
     fs::create_dir_all(&home.path).expect("the folder is new");
-    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/earlier_versions/4ad9a67.tar.gz");
+    let archive =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/earlier_versions/{commit}.tar.gz"));
     let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(&home.path).status();
     assert!(unpacked.expect("tar is installed").success());
     home
 }
 
-/// Checks the offsets of the only group.
-async fn check_group(client: &mut Client) {
+/// The partitions of a group, each with its committed offset and its end.
+async fn group_offsets(client: &mut Client, group: &'static str) -> Vec<(i32, i64, i64)> {
     let lags = loop {
-        match client.group_lags(&Str::from_static("former")).await {
+        match client.group_lags(&Str::from_static(group)).await {
             // the coordinator is loading
             Err(error) if error.code() == Some(ErrorCode::CoordinatorLoadInProgress) => {
                 tokio::task::yield_now().await;
@@ -40,8 +49,12 @@ async fn check_group(client: &mut Client) {
             lags => break lags.expect("the group exists"),
         }
     };
-    let committed: Vec<_> = lags.iter().map(|lag| (lag.partition.0, lag.committed.0, lag.end.0)).collect();
-    assert_eq!(committed, [(0, 644, 644), (1, 556, 556)]);
+    lags.iter().map(|lag| (lag.partition.0, lag.committed.0, lag.end.0)).collect()
+}
+
+/// Checks the offsets of the only group of 4ad9a67.
+async fn check_group(client: &mut Client) {
+    assert_eq!(group_offsets(client, "former").await, [(0, 644, 644), (1, 556, 556)]);
 }
 
 /// Reads a partition from its start to its end.
@@ -67,7 +80,7 @@ fn texts(records: &[Record]) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_of_4ad9a67_opens_whole() {
-    let home = unpack("earlier-4ad9a67", &[]);
+    let home = unpack("4ad9a67", "earlier", &[]);
     let world = real::world();
     let running = home.start(world.clone()).await;
     let mut client = client(&world, running.addresses["PLAINTEXT"]);
@@ -146,7 +159,7 @@ fn log_bytes(folder: &Path) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn grown_group_offsets_of_4ad9a67_shrink() {
-    let home = unpack("grown-4ad9a67", &[("log.cleaner.backoff.ms", "20")]);
+    let home = unpack("4ad9a67", "grown", &[("log.cleaner.backoff.ms", "20")]);
     let folder = home.path.join("__consumer_offsets-1");
     repeat_commits(&folder);
     assert!(log_bytes(&folder) > 2_000_000);
@@ -162,4 +175,93 @@ async fn grown_group_offsets_of_4ad9a67_shrink() {
         running.stop().await;
         home.wait_until_stopped();
     }
+}
+
+/// The settings with which `write.sh` ran the broker, and a retention that keeps the group's offsets.
+const SETTINGS_OF_7BA732F: &[(&str, &str)] = &[
+    ("listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"),
+    ("sasl.enabled.mechanisms", "SCRAM-SHA-512"),
+    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ("super.users", "User:ANONYMOUS"),
+    ("delegation.token.secret.key", "fixture"),
+    ("offsets.retention.minutes", "52560000"),
+];
+
+fn client_with(address: SocketAddr, login: Login) -> Client {
+    let settings = klamm_client::Settings {
+        bootstrap: vec![(address.ip().to_string(), address.port())],
+        tls: None,
+        login: Some(login),
+        client_id: Str::from_static("test"),
+        timeout: SOON,
+    };
+    Client::new(real::world(), settings)
+}
+
+/// Of 302 records, compaction has left the last value of each key, at its offset. That of `k0` is a tombstone.
+async fn check_compacted(client: &mut Client) {
+    let text =
+        |bytes: Option<klamm_types::Bytes>| bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    let records = read(client, "compacted", 0).await.into_iter();
+    let found: Vec<_> =
+        records.map(|record| (record.offset.0, text(record.key), text(record.value))).collect();
+    let mut expected: Vec<_> =
+        (291..300).map(|at| (at, Some(format!("k{}", at % 10)), Some(format!("v{at}")))).collect();
+    expected.extend([(300, Some("k0".into()), None), (301, Some("last".into()), Some("end".into()))]);
+    assert_eq!(found, expected);
+}
+
+async fn check_acls_and_quotas(admin: &mut Client) {
+    let mut acls = admin.acls().await.expect("a super user may list them");
+    acls.sort_by(|one, other| one.principal.cmp(&other.principal));
+    let ann = Acl {
+        pattern: Pattern {
+            resource_type: ResourceType::Topic,
+            pattern_type: PatternType::Prefixed,
+            name: "comp".into(),
+        },
+        principal: "User:ann".into(),
+        host: "*".into(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    };
+    let bob = Acl {
+        pattern: Pattern {
+            resource_type: ResourceType::Group,
+            pattern_type: PatternType::Literal,
+            name: "readers".into(),
+        },
+        principal: "User:bob".into(),
+        host: "192.0.2.1".into(),
+        operation: Operation::All,
+        permission: Permission::Deny,
+    };
+    assert_eq!(acls, [ann, bob]);
+    let quotas = admin.user_quotas().await.expect("a super user may list them");
+    let rate = BTreeMap::from([("producer_byte_rate".to_owned(), 123_456.0)]);
+    assert_eq!(quotas, BTreeMap::from([("ann".to_owned(), rate)]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_7ba732f_opens_whole() {
+    let home = unpack("7ba732f", "earlier", SETTINGS_OF_7BA732F);
+    let world = real::world();
+    let running = home.start(world.clone()).await;
+    let mut admin = client(&world, running.addresses["PLAINTEXT"]);
+    check_compacted(&mut admin).await;
+    let config = admin.topic_config(&Str::from_static("compacted")).await.unwrap();
+    assert_eq!([&config["cleanup.policy"], &config["segment.ms"]], ["compact", "1000"]);
+    assert_eq!(group_offsets(&mut admin, "readers").await, [(0, 295, 302)]);
+    check_acls_and_quotas(&mut admin).await;
+
+    // The user's password and her token log in, and her ACL permits the topic and nothing else.
+    let (address, mechanism) = (running.addresses["SASL_PLAINTEXT"], scram::Mechanism::Sha512);
+    let mut ann = client_with(address, Login::password(Mechanism::Scram(mechanism), "ann", "pencil"));
+    check_compacted(&mut ann).await;
+    assert_eq!(ann.acls().await.unwrap_err().code(), Some(ErrorCode::ClusterAuthorizationFailed));
+    let tokens = ann.ask(&DescribeDelegationTokenRequest { owners: None }).await.unwrap().tokens;
+    let [token] = &tokens[..] else { panic!("{} tokens", tokens.len()) };
+    let login = Login::delegation_token(mechanism, &token.token_id, &STANDARD.encode(&token.hmac));
+    check_compacted(&mut client_with(address, login)).await;
+    running.stop().await;
 }
