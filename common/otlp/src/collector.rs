@@ -10,9 +10,6 @@ use klamm_net::tls::TlsConnector;
 use klamm_world::World;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// The default of OpenTelemetry's exporters.
-const REQUEST_MAX: Duration = Duration::from_secs(10);
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
     Metrics,
@@ -62,17 +59,19 @@ pub struct Collector {
     /// An IPv6 address has its brackets.
     pub host: String,
     pub port: u16,
-    /// The prefix of all paths, without a slash at its end.
+    /// For HTTP the whole path. For gRPC a prefix, without a slash at its end.
     pub path: String,
     pub protocol: Protocol,
     pub tls: Option<TlsConnector>,
     pub headers: HeaderMap,
+    /// The time limit of one attempt.
+    pub timeout: Duration,
 }
 
 impl Collector {
     /// Sends a request on a new connection. Returns the number of items that the collector has rejected.
     pub(crate) async fn send(&self, world: &World, signal: Signal, message: Bytes) -> Result<u64, Failure> {
-        let deadline = world.clock.now().mono.plus(REQUEST_MAX);
+        let deadline = world.clock.now().mono.plus(self.timeout);
         let response = world.deadline(deadline, self.exchange(world, signal, message)).await;
         let response =
             response.map_err(|_| Failure::temporary("the collector has not answered in time"))??;
@@ -103,9 +102,9 @@ impl Collector {
                     .header(CONTENT_TYPE, "application/grpc")
                     .header(TE, "trailers")
             }
-            Protocol::Http => Request::post(format!("{path}/v1/{}", signal.name()))
-                .header(CONTENT_TYPE, "application/x-protobuf")
-                .header(HOST, authority),
+            Protocol::Http => {
+                Request::post(path).header(CONTENT_TYPE, "application/x-protobuf").header(HOST, authority)
+            }
         };
         let mut head = head.header(USER_AGENT, concat!("klamm/", env!("CARGO_PKG_VERSION"))).body(())?;
         head.headers_mut().extend(self.headers.clone());

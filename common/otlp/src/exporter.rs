@@ -41,7 +41,7 @@ struct SignalState {
 
 pub struct Exporter {
     world: World,
-    collector: Collector,
+    collectors: [Option<Collector>; Signal::ALL.len()],
     resource: Resource,
     start_unix_nano: u64,
     states: [Mutex<SignalState>; Signal::ALL.len()],
@@ -50,21 +50,30 @@ pub struct Exporter {
 }
 
 impl Exporter {
-    /// Starts the export. `attributes` describe this process.
+    /// Starts the export. `collectors` are in the order of [`Signal::ALL`], and `attributes` describe this process.
     #[must_use]
-    pub fn start(world: &World, collector: Collector, attributes: Vec<KeyValue>) -> Arc<Self> {
+    pub fn start(
+        world: &World,
+        collectors: [Option<Collector>; Signal::ALL.len()],
+        attributes: Vec<KeyValue>,
+    ) -> Arc<Self> {
         let exporter = Arc::new(Self {
             world: world.clone(),
-            collector,
+            collectors,
             resource: Resource { attributes, ..Resource::default() },
             start_unix_nano: unix_nano(world),
             states: Default::default(),
             requests: Default::default(),
         });
-        for signal in [Signal::Logs, Signal::Traces] {
+        for signal in [Signal::Logs, Signal::Traces].into_iter().filter(|signal| exporter.has(*signal)) {
             world.spawn.spawn("otlp", Box::pin(Arc::clone(&exporter).run(signal)));
         }
         exporter
+    }
+
+    /// Returns true if the signal has a collector. The items of other signals are discarded.
+    pub fn has(&self, signal: Signal) -> bool {
+        self.collectors[signal as usize].is_some()
     }
 
     /// Queues a record with the present time. Drops it if the queue is full.
@@ -172,14 +181,13 @@ impl Exporter {
 
     /// Makes one attempt when the collector permits it. Counts the items, unless the request may be repeated.
     async fn send(&self, signal: Signal, items: &[Vec<u8>]) -> Result<(), TryAgain> {
+        let Some(collector) = &self.collectors[signal as usize] else { return Ok(()) };
         let throttled_until = self.state(signal).throttled_until;
         if let Some(end) = throttled_until {
             self.world.clock.sleep_until(end).await;
         }
-        let result = self
-            .collector
-            .send(&self.world, signal, encode_request(signal, &self.resource, items).into())
-            .await;
+        let result =
+            collector.send(&self.world, signal, encode_request(signal, &self.resource, items).into()).await;
         let was_failing = std::mem::replace(&mut self.state(signal).is_failing, result.is_err());
         match (&result, was_failing) {
             (Err(Failure { reason, .. }), false) => {

@@ -110,9 +110,12 @@ async fn start(world: &World, protocol: Protocol, first: Answer) -> (Arc<Mock>, 
             };
         }
     });
-    let (host, path, headers) = ("127.0.0.1".to_owned(), String::new(), HeaderMap::new());
-    let collector = Collector { host, port, path, protocol, tls: None, headers };
-    (mock, Exporter::start(world, collector, Vec::new()))
+    let collector = |_| {
+        let path = if protocol == Protocol::Http { "/v1" } else { "" }.to_owned();
+        let (host, headers) = ("127.0.0.1".to_owned(), HeaderMap::new());
+        Some(Collector { host, port, path, protocol, tls: None, headers, timeout: SOON })
+    };
+    (mock, Exporter::start(world, Signal::ALL.map(collector), Vec::new()))
 }
 
 async fn send_two_metrics(world: &World, exporter: &Exporter, interval: Duration) {

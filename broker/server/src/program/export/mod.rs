@@ -3,6 +3,7 @@
 mod logs;
 mod settings;
 mod spans;
+mod variables;
 
 pub use logs::LogLayer;
 
@@ -13,6 +14,7 @@ use klamm_settings::Settings;
 use klamm_world::World;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, mpsc};
+use variables::Variables;
 
 /// The memory for requests from their arrival until their records are searched for `traceparent`.
 const RETAINED_BYTES_MAX: u32 = 32 << 20;
@@ -24,35 +26,44 @@ pub struct Export {
     world: World,
     exporter: Arc<Exporter>,
     retained: Arc<Semaphore>,
+    /// The time between two exports of the metrics.
+    interval: Duration,
 }
 
 impl Export {
-    /// Starts the export of logs. Returns `None` without `klamm.otlp.endpoint`.
+    /// Starts the export of logs. Returns `None` if no signal has a collector.
     pub fn start(
         world: &World,
         settings: &Settings,
         host: &str,
         logs: &LogLayer,
     ) -> anyhow::Result<Option<Self>> {
-        let Some(collector) = settings::collector(settings, world.disk.as_ref())? else { return Ok(None) };
-        let exporter = Exporter::start(world, collector, settings::resource(settings, host));
-        if settings::has_signal(settings, Signal::Logs) {
+        let variables = &mut Variables::of_process();
+        let [metrics, log_records, spans] =
+            Signal::ALL.map(|signal| settings::collector(settings, variables, signal, world.disk.as_ref()));
+        let collectors = [metrics?, log_records?, spans?];
+        if collectors.iter().all(Option::is_none) {
+            return Ok(None);
+        }
+        let exporter = Exporter::start(world, collectors, settings::resource(settings, variables, host));
+        let interval = settings::metrics_interval(settings, variables);
+        if exporter.has(Signal::Logs) {
             logs.connect(&exporter);
         }
         let retained = Arc::new(Semaphore::new(RETAINED_BYTES_MAX as usize));
-        Ok(Some(Self { world: world.clone(), exporter, retained }))
+        Ok(Some(Self { world: world.clone(), exporter, retained, interval }))
     }
 
     /// Starts the export of metrics and spans.
     pub fn attach(&self, Running { broker, status, .. }: &Running) {
-        if settings::has_signal(&broker.node.settings, Signal::Traces) {
+        if self.exporter.has(Signal::Traces) {
             let (requests, receiver) = mpsc::unbounded_channel();
             broker.node.tracer.export_spans(SpanInput { memory: Arc::clone(&self.retained), requests });
             let task = spans::run(Arc::clone(broker), Arc::clone(&self.exporter), receiver);
             self.world.spawn.spawn("otlp spans", Box::pin(task));
         }
         let health = BrokerHealth::new(Arc::clone(status));
-        let task = export_metrics(Arc::clone(broker), Arc::clone(&self.exporter), health);
+        let task = export_metrics(Arc::clone(broker), Arc::clone(&self.exporter), health, self.interval);
         self.world.spawn.spawn("otlp metrics", Box::pin(task));
     }
 
@@ -70,15 +81,19 @@ impl Export {
     }
 }
 
-async fn export_metrics(broker: Arc<Broker>, exporter: Arc<Exporter>, health: BrokerHealth) {
+async fn export_metrics(
+    broker: Arc<Broker>,
+    exporter: Arc<Exporter>,
+    health: BrokerHealth,
+    interval: Duration,
+) {
     let node = &broker.node;
-    let interval = node.settings.number("klamm.otlp.metrics.interval.ms").expect("it has a default");
     loop {
-        let next = node.now().plus(Duration::from_millis(interval));
+        let next = node.now().plus(interval);
         for signal in Signal::ALL {
             node.metrics.otlp().add(signal, exporter.take_counts(signal));
         }
-        if settings::has_signal(&node.settings, Signal::Metrics) {
+        if exporter.has(Signal::Metrics) {
             let values = node.metrics.values(&health.snapshot(&broker).await);
             exporter.send_metrics(values, next).await;
         }
