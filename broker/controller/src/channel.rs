@@ -13,11 +13,8 @@ use klamm_protocol::{
 use klamm_settings::{Settings, elements};
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Str};
 use klamm_world::World;
-use std::{
-    future::Future,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{future::Future, time::Duration};
 
 /// The maximum number of idle connections.
 const IDLE_MAX: usize = 4;
@@ -250,7 +247,7 @@ impl ControllerChannel {
     }
 
     fn take_idle(&self, leader: BrokerId, epoch: LeaderEpoch) -> Option<Connection> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         if idle.leader != Some((leader, epoch)) {
             *idle = Idle { leader: Some((leader, epoch)), connections: Vec::new() };
         }
@@ -258,7 +255,7 @@ impl ControllerChannel {
     }
 
     fn give_back(&self, seen: &Leadership, connection: Connection) {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = self.idle.lock();
         if idle.leader == seen.leader.map(|leader| (leader, seen.epoch)) && idle.connections.len() < IDLE_MAX
         {
             idle.connections.push(connection);

@@ -22,10 +22,11 @@ use klamm_settings::{Settings, Values};
 use klamm_storage::LogDir;
 use klamm_types::{Bytes, LeaderEpoch, Str};
 use klamm_world::World;
+use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
     path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 use tokio::sync::{mpsc, oneshot};
@@ -325,7 +326,7 @@ impl Driver {
 
     /// Makes the state of the quorum visible to the rest of this node.
     pub(super) fn publish_progress(&self) {
-        self.view.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&self.quorum);
+        self.view.lock().clone_from(&self.quorum);
         let leader = self.quorum.leader();
         self.leadership.set(Leadership {
             epoch: self.quorum.epoch(),

@@ -14,13 +14,8 @@ use klamm_net::ShutdownSignal;
 use klamm_settings::Settings;
 use klamm_types::{BrokerEpoch, BrokerId, LeaderEpoch, Mono, Offset};
 use klamm_world::World;
-use std::{
-    collections::BTreeMap,
-    io,
-    net::IpAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{collections::BTreeMap, io, net::IpAddr, sync::Arc, time::Duration};
 use tokio::sync::{Notify, mpsc};
 
 /// The timeout of a probe. A host that has not answered by then is not known to be dead.
@@ -59,7 +54,7 @@ pub struct HeartbeatConnection {
 
 impl HeartbeatConnection {
     fn set_broker(&self, sessions: &Arc<BrokerSessions>, id: BrokerId, epoch: BrokerEpoch) {
-        let mut broker = self.broker.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut broker = self.broker.lock();
         if broker.as_ref().is_none_or(|(_, known, at)| (*known, *at) != (id, epoch)) {
             *broker = Some((Arc::clone(sessions), id, epoch));
         }
@@ -68,7 +63,7 @@ impl HeartbeatConnection {
 
 impl Drop for HeartbeatConnection {
     fn drop(&mut self) {
-        let broker = self.broker.get_mut().unwrap_or_else(PoisonError::into_inner).take();
+        let broker = self.broker.get_mut().take();
         if let Some((sessions, id, epoch)) = broker {
             sessions.apply_event(SessionEvent::Closed { id, epoch });
         }
@@ -158,7 +153,7 @@ impl BrokerSessions {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(super) fn now(&self) -> Mono {
@@ -202,9 +197,7 @@ impl BrokerSessions {
 
     /// Runs until `shutdown`.
     pub async fn run(self: Arc<Self>, controller: Controller, shutdown: ShutdownSignal) {
-        let Some(mut pending_effects) =
-            self.pending_effects.lock().unwrap_or_else(PoisonError::into_inner).take()
-        else {
+        let Some(mut pending_effects) = self.pending_effects.lock().take() else {
             return; // it is running already
         };
         loop {

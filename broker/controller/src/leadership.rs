@@ -2,7 +2,7 @@
 
 use klamm_quorum::Endpoint;
 use klamm_types::{BrokerId, LeaderEpoch};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 /// The leadership of the metadata quorum.
@@ -26,7 +26,7 @@ pub(super) struct LeadershipView {
 
 impl LeadershipView {
     fn lock(&self) -> MutexGuard<'_, Leadership> {
-        self.now.lock().unwrap_or_else(PoisonError::into_inner)
+        self.now.lock()
     }
 
     pub fn get(&self) -> Leadership {

@@ -43,11 +43,8 @@ use klamm_protocol::ErrorCode;
 use klamm_quorum::{Failure, InvalidEvent, Quorum, RequestId};
 use klamm_storage::{OpenError, StorageError};
 use klamm_types::{BrokerId, Bytes, Offset};
-use std::{
-    path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
@@ -224,13 +221,13 @@ impl Controller {
     /// A copy of the quorum's state.
     #[must_use]
     pub fn quorum(&self) -> Quorum {
-        self.view.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.view.lock().clone()
     }
 
     /// Returns true if this node is the leader and a majority has fetched recently ([`Quorum::is_followed`]).
     pub fn is_followed(&self) -> bool {
         let now = self.context.broker_sessions.now();
-        self.view.lock().unwrap_or_else(PoisonError::into_inner).is_followed(now)
+        self.view.lock().is_followed(now)
     }
 
     /// The leader of the quorum that this node knows.

@@ -6,10 +6,11 @@
 use super::{ProduceWork, Shard};
 use klamm_types::Mono;
 use klamm_world::World;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     ops::{Deref, DerefMut},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, TryLockError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -155,11 +156,7 @@ impl Shared {
         if self.queued.load(Ordering::Relaxed) > 0 || !self.world.spawn.may_replace_idle_thread() {
             return None;
         }
-        let shard = match self.shard.try_lock() {
-            Ok(shard) => shard,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            Err(TryLockError::WouldBlock) => return None,
-        };
+        let shard = self.shard.try_lock()?;
         let since = self.world.clock.now().mono;
         let is_borrowed = shard.is_some()
             && self.queued.load(Ordering::Relaxed) == 0
@@ -168,7 +165,7 @@ impl Shared {
     }
 
     fn own(&self) -> MutexGuard<'_, Option<Shard>> {
-        self.shard.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shard.lock()
     }
 }
 

@@ -5,7 +5,7 @@ use klamm_replication::Proposal;
 use klamm_storage::Removal;
 use klamm_types::TopicIdPartition;
 use klamm_world::World;
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, futures::Notified, mpsc};
 
 /// A change of the ISR that a leader on this broker proposes.
@@ -41,7 +41,7 @@ impl Outbox {
     /// The receiver of the ISR changes. Only the first call returns it.
     #[must_use]
     pub fn take_isr_changes(&self) -> Option<mpsc::UnboundedReceiver<IsrChange>> {
-        self.isr_changes.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.isr_changes.lock().take()
     }
 
     /// Waits until a log has records that must be flushed before they are acknowledged.

@@ -3,10 +3,11 @@
 use crate::trace::{Milestone, Timeline};
 use klamm_protocol::ErrorCode;
 use klamm_types::{Offset, Wall};
+use parking_lot::Mutex;
 use std::{
     future::Future,
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     task::{Context, Poll, Waker},
 };
 
@@ -106,7 +107,7 @@ impl PendingProduce {
     /// Sets the result of the partition at `slot`. Later results for the same partition are ignored.
     pub fn complete(&self, slot: usize, outcome: ProduceResult) {
         self.trace(slot, Milestone::Completion);
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.outcomes[slot].is_none() {
             state.outcomes[slot] = Some(outcome);
             state.left -= 1;
@@ -117,7 +118,7 @@ impl PendingProduce {
 
     /// Notes that the batch of the partition at `slot` is in the log and waits for its followers.
     pub fn mark_written(&self, slot: usize) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.mark_written(slot);
         state.wake();
     }
@@ -125,7 +126,7 @@ impl PendingProduce {
     /// Waits until each batch is in the log or was refused.
     pub async fn written(&self) {
         std::future::poll_fn(|context| {
-            let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut state = self.state.lock();
             if state.unwritten == 0 {
                 return Poll::Ready(());
             }
@@ -138,7 +139,7 @@ impl PendingProduce {
     /// Takes the known results. `missing` is the error of the others.
     #[must_use]
     pub fn outcomes_or(&self, missing: ErrorCode) -> Vec<ProduceResult> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state
             .outcomes
             .iter_mut()
@@ -151,7 +152,7 @@ impl Future for PendingProduce {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.left == 0 {
             return Poll::Ready(());
         }

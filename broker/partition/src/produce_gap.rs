@@ -3,11 +3,8 @@
 //! A new leader does not know the time of the last commit, so its first gap begins at its last append as a follower.
 
 use klamm_types::{Mono, Offset};
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, time::Duration};
 
 /// Only partitions with this many appends within [`BUSY_WITHIN`] count. The gaps of others are pauses of their producers.
 const BUSY_APPENDS: usize = 10;
@@ -95,7 +92,7 @@ pub struct ProduceGaps(Mutex<BTreeMap<u64, u64>>);
 
 impl ProduceGaps {
     pub(super) fn add(&self, gap: Duration) {
-        let mut gaps = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut gaps = self.0.lock();
         let (serial, millis) =
             (gaps.last_key_value().map_or(1, |(last, _)| last + 1), gap.as_millis() as u64);
         gaps.retain(|_, earlier| *earlier > millis);
@@ -103,7 +100,7 @@ impl ProduceGaps {
     }
 
     pub fn all(&self) -> BTreeMap<u64, u64> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 

@@ -5,11 +5,12 @@
 //! session has.
 
 use klamm_types::{PartitionIndex, Str, TopicId};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     cmp,
     future::poll_fn,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
     task::{Poll, Waker},
@@ -80,7 +81,7 @@ impl Watch {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

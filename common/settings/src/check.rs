@@ -114,26 +114,11 @@ fn find(
         what,
         name: name.to_owned(),
         hint: near
-            .map(|definition| (distance(definition.name, name), definition.name))
+            .map(|definition| (strsim::levenshtein(definition.name, name), definition.name))
             .min()
             .filter(|(distance, _)| *distance <= 3)
             .map(|(_, name)| name),
     })
-}
-
-/// Levenshtein distance in bytes.
-fn distance(one: &str, other: &str) -> usize {
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (i, a) in one.bytes().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, b) in other.bytes().enumerate() {
-            let substituted = diagonal + usize::from(a != b);
-            diagonal = row[j + 1];
-            row[j + 1] = substituted.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[other.len()]
 }
 
 impl ConfigDef {

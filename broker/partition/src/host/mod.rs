@@ -8,11 +8,12 @@ use klamm_metadata::decide::METADATA_TOPIC;
 use klamm_replication::{Leadership, ReplicaSettings};
 use klamm_storage::{Device, Log, LogConfig, LogDir, Removal, StorageError};
 use klamm_types::{BrokerId, DirectoryId, LeaderEpoch, Mutant, TopicIdPartition, TopicPartition, Uuid};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeSet,
     path::Path,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -97,7 +98,7 @@ impl LogDirs {
     }
 
     fn unopened(&self) -> MutexGuard<'_, Vec<BTreeSet<TopicPartition>>> {
-        self.unopened.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unopened.lock()
     }
 
     /// Renames the logs that existed at start and that the metadata does not know. Their topics were deleted, or their replicas were moved,

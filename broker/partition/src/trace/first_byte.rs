@@ -3,13 +3,14 @@
 use super::Tracer;
 use klamm_types::Mono;
 use klamm_world::{BoxFuture, ByteStream, Clock, Connection, Listener};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeMap,
     io,
     net::SocketAddr,
     pin::Pin,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll},
@@ -54,7 +55,7 @@ impl FirstBytes {
     }
 
     fn unclaimed(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, FirstByte>> {
-        self.unclaimed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unclaimed.lock()
     }
 }
 

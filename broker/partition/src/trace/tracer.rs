@@ -3,8 +3,9 @@
 use super::{BatchTrace, TraceQuery, TraceReport, recording::Recording};
 use klamm_records::Batch;
 use klamm_types::Str;
+use parking_lot::{Mutex, MutexGuard};
 use std::sync::{
-    Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+    Arc, OnceLock,
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -74,7 +75,7 @@ impl Tracer {
     }
 
     fn recordings(&self) -> MutexGuard<'_, [Option<Recording>; RECORDINGS_MAX]> {
-        self.recordings.lock().unwrap_or_else(PoisonError::into_inner)
+        self.recordings.lock()
     }
 }
 

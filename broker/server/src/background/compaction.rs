@@ -13,12 +13,8 @@ use klamm_replication::Throttle;
 use klamm_settings::broker_def;
 use klamm_storage::{Compaction, CompactionLimits, CompactionStep, StorageError};
 use klamm_types::TopicIdPartition;
-use std::{
-    collections::BTreeSet,
-    str::FromStr,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{collections::BTreeSet, str::FromStr, sync::Arc, time::Duration};
 
 /// The key map may use one part in this many of the memory budget for requests, which is a quarter of the process's memory.
 const KEYS_SHARE: usize = 2;
@@ -100,7 +96,7 @@ impl Cleaner {
     async fn due_logs(&self) -> Vec<CompactedLog> {
         let logs = on_all_shards(&self.broker, Shard::compacted_logs).await;
         let logs: Vec<_> = logs.into_iter().flatten().collect();
-        let mut uncleanable = self.uncleanable.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut uncleanable = self.uncleanable.lock();
         uncleanable.retain(|id| logs.iter().any(|log| log.id == *id));
         self.metrics().set_dirty(self.broker.node.world.clock.now().wall, &logs, uncleanable.len());
         logs.into_iter().filter(|log| log.is_due && !uncleanable.contains(&log.id)).collect()
@@ -150,7 +146,7 @@ impl Cleaner {
             Err(error) => {
                 tracing::warn!(%log, %error, "the compaction failed");
                 if matches!(error, StorageError::Damaged { .. }) {
-                    self.uncleanable.lock().unwrap_or_else(PoisonError::into_inner).insert(id);
+                    self.uncleanable.lock().insert(id);
                 }
             }
         }
@@ -197,7 +193,7 @@ impl Cleaner {
     async fn wait_for_throttle(&self, throttle: &Mutex<Throttle>, bytes: u64) {
         let now = self.broker.node.now();
         let free_at = {
-            let mut throttle = throttle.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut throttle = throttle.lock();
             throttle.record(now, bytes);
             throttle.free_at()
         };

@@ -5,7 +5,7 @@ mod session;
 pub use session::{DuePartition, FetchSessions, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest};
 
 use klamm_settings::Settings;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 
 /// The fetch sessions, and the settings for fetches.
 pub struct FetchContext {
@@ -30,6 +30,6 @@ impl FetchContext {
 
     /// The fetch sessions.
     pub fn sessions(&self) -> MutexGuard<'_, FetchSessions> {
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sessions.lock()
     }
 }

@@ -21,11 +21,8 @@ use klamm_settings::Settings;
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicIdPartition};
 use klamm_world::World;
 use load::Loader;
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock},
-    time::Duration,
-};
+use parking_lot::RwLock;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// The maximum number of logs that are loaded at once. Each load has a buffer of its own.
@@ -65,7 +62,7 @@ impl Groups {
     /// applied the same metadata, and before clients see it.
     pub fn apply_metadata(&self, me: BrokerId, shards: &Shards, image: &Image, delta: &Delta) {
         let led = led_partitions(me, shards, image);
-        let mut coordinators = self.coordinators.write().unwrap_or_else(PoisonError::into_inner);
+        let mut coordinators = self.coordinators.write();
         coordinators.retain(|index, coordinator| {
             led.get(index)
                 .is_some_and(|log| (log.id, log.epoch) == (coordinator.log.id, coordinator.log.epoch))
@@ -83,7 +80,7 @@ impl Groups {
 
     /// Stops all coordinators. Members that wait in a rebalance get an error at once, so that they do not delay the shutdown.
     pub fn stop(&self) {
-        self.coordinators.write().unwrap_or_else(PoisonError::into_inner).clear();
+        self.coordinators.write().clear();
     }
 
     fn start(&self, log: GroupLog) -> Coordinator {
@@ -116,7 +113,7 @@ impl Groups {
     /// The log of a coordinator. `None` if this broker does not coordinate the partition.
     #[must_use]
     pub fn log(&self, index: PartitionIndex) -> Option<GroupLog> {
-        let coordinators = self.coordinators.read().unwrap_or_else(PoisonError::into_inner);
+        let coordinators = self.coordinators.read();
         coordinators.get(&index).map(|coordinator| coordinator.log.clone())
     }
 
@@ -133,7 +130,7 @@ impl Groups {
 
     /// Sends a message to a coordinator. Without one the message is dropped, and with it the sender of its reply.
     fn send(&self, index: PartitionIndex, mail: Mail) {
-        let coordinators = self.coordinators.read().unwrap_or_else(PoisonError::into_inner);
+        let coordinators = self.coordinators.read();
         if let Some(coordinator) = coordinators.get(&index) {
             let _ = coordinator.mailbox.send(mail);
         }
@@ -143,7 +140,7 @@ impl Groups {
     pub async fn group_stats(&self) -> Vec<GroupStats> {
         let mut answers = Vec::new();
         {
-            let coordinators = self.coordinators.read().unwrap_or_else(PoisonError::into_inner);
+            let coordinators = self.coordinators.read();
             for coordinator in coordinators.values() {
                 let (reply, answer) = oneshot::channel();
                 let _ = coordinator.mailbox.send(Mail::GroupStats(reply));
@@ -164,7 +161,7 @@ impl Groups {
     /// The partitions of `__consumer_offsets` that this broker coordinates.
     #[must_use]
     pub fn partitions(&self) -> Vec<PartitionIndex> {
-        self.coordinators.read().unwrap_or_else(PoisonError::into_inner).keys().copied().collect()
+        self.coordinators.read().keys().copied().collect()
     }
 }
 

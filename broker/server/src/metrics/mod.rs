@@ -25,15 +25,12 @@ use klamm_protocol::ApiKey;
 use klamm_types::Str;
 use lag::LagMetrics;
 use listeners::ListenerMetrics;
+use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
 };
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// Upper bounds of the latency buckets in seconds, from a write to the page cache to a long poll.
 const LATENCY_BUCKETS: [f64; 12] =
@@ -318,7 +315,7 @@ impl Metrics {
     }
 
     fn read<T>(&self, snapshot: &Snapshot, read: fn(&MetricRegistry) -> T) -> T {
-        let _rendering = self.rendering.lock().unwrap_or_else(PoisonError::into_inner);
+        let _rendering = self.rendering.lock();
         self.offline_partitions.set(snapshot.offline_partitions as i64);
         self.under_replicated_partitions.set(snapshot.under_replicated_partitions as i64);
         self.under_min_isr_partitions.set(snapshot.min_isr_partitions.0 as i64);

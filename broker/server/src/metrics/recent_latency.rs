@@ -1,11 +1,8 @@
 //! The recent p99 of produce requests. The operator adapts the rate of moves to it.
 
 use klamm_types::Mono;
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{collections::BTreeMap, time::Duration};
 
 const WINDOW_NANOS: u64 = 5_000_000_000;
 
@@ -33,7 +30,7 @@ impl RecentLatency {
     }
 
     fn window(&self, now: Mono) -> MutexGuard<'_, Window> {
-        let mut window = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut window = self.0.lock();
         let number = now.0 / WINDOW_NANOS;
         if number > window.number {
             let previous_p99 = window.p99().filter(|_| number == window.number + 1);

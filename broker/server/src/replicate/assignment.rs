@@ -3,9 +3,10 @@
 use klamm_partition::{ReplicaSpec, Role};
 use klamm_replication::Durability;
 use klamm_types::{BrokerId, LeaderEpoch, TopicIdPartition};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 use tokio::sync::{Notify, mpsc};
 
@@ -64,7 +65,7 @@ impl FetcherPartitions {
     }
 
     fn state(&self) -> MutexGuard<'_, PartitionSet> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
@@ -115,7 +116,7 @@ impl FetchAssignments {
 
     /// Applies a change of the metadata. The log threads must have applied it, and the broker's image must be the new one.
     pub fn apply(&self, changes: impl Iterator<Item = (TopicIdPartition, Option<FetchAssignment>)>) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         for (id, new) in changes {
             let old = match new {
                 Some(new) => state.by_partition.insert(id, new),

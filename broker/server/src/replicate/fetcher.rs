@@ -15,7 +15,7 @@ use klamm_protocol::{
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
 use klamm_replication::{EpochEnd, ThrottleEffect};
-use klamm_types::{BrokerEpoch, LeaderEpoch, Mono, Offset, TopicIdPartition};
+use klamm_types::{Backoff, BrokerEpoch, LeaderEpoch, Mono, Offset, TopicIdPartition};
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
 /// The longest wait between two attempts to reach a leader: it may be back at any time, and everybody waits for it.
@@ -70,7 +70,7 @@ impl Fetcher {
 
     /// Fetches until the task is dropped.
     pub(super) async fn run(mut self) {
-        let mut wait = BACKOFF_MIN;
+        let mut backoff = Backoff::new(BACKOFF_MIN, CONNECT_BACKOFF_MAX);
         let mut was_unreachable = false;
         loop {
             self.apply_assignment().await;
@@ -78,7 +78,7 @@ impl Fetcher {
                 self.partitions.changed().await;
                 continue;
             }
-            match self.fetch(&mut wait).await {
+            match self.fetch(&mut backoff).await {
                 FetchStop::AssignmentChanged => {}
                 FetchStop::Failed(error) => {
                     let leader = self.partitions.key.leader;
@@ -90,17 +90,17 @@ impl Fetcher {
                     } else {
                         tracing::info!(%leader, %error, "a leader cannot be fetched from");
                     }
+                    let wait = backoff.next_pause();
                     let deadline = self.now().plus(wait);
                     let _ = self.broker.node.world.deadline(deadline, self.partitions.changed()).await;
                     was_unreachable = wait > BACKOFF_MIN;
-                    wait = (wait * 2).min(CONNECT_BACKOFF_MAX);
                 }
             }
         }
     }
 
-    /// Fetches over one connection. Resets `wait` when the leader answers.
-    async fn fetch(&mut self, wait: &mut Duration) -> FetchStop {
+    /// Fetches over one connection. Resets `backoff` when the leader answers.
+    async fn fetch(&mut self, backoff: &mut Backoff) -> FetchStop {
         let mut connection = match self.connect().await {
             Ok(connection) => connection,
             Err(error) => return FetchStop::Failed(error),
@@ -113,7 +113,7 @@ impl Fetcher {
             if let Err(stop) = self.fetch_once(&mut connection).await {
                 return stop;
             }
-            *wait = BACKOFF_MIN;
+            backoff.reset();
             if self.schedule.is_empty() {
                 return FetchStop::AssignmentChanged;
             }

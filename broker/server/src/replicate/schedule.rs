@@ -4,7 +4,7 @@
 
 use super::{awaiting_flush::AwaitingFlush, session::FollowerSession};
 use klamm_partition::FetchPosition;
-use klamm_types::{BrokerId, LeaderEpoch, Mono, TopicIdPartition};
+use klamm_types::{Backoff, BrokerId, LeaderEpoch, Mono, TopicIdPartition};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -14,10 +14,10 @@ use std::{
 pub(super) const BACKOFF_MIN: Duration = Duration::from_millis(20);
 
 /// The pause of a partition after an error.
-struct Backoff {
+struct Pause {
     epoch: LeaderEpoch,
     until: Mono,
-    pause: Duration,
+    backoff: Backoff,
 }
 
 /// The partitions of one fetcher.
@@ -27,7 +27,7 @@ pub(super) struct FetchSchedule {
     /// The partitions that are fetched now.
     pub session: FollowerSession,
     /// The partitions that had an error. An entry stays until the partition is fetched without one.
-    backoffs: BTreeMap<TopicIdPartition, Backoff>,
+    backoffs: BTreeMap<TopicIdPartition, Pause>,
     /// The partitions whose records must be flushed before the next fetch.
     pub awaiting_flush: AwaitingFlush,
     /// The partitions that are paused while the throttle is exceeded.
@@ -96,9 +96,10 @@ impl FetchSchedule {
     /// Pauses a partition after an error. Each pause is twice as long as the one before.
     pub fn back_off(&mut self, now: Mono, id: TopicIdPartition, position: FetchPosition) {
         let last = self.backoffs.get(&id).filter(|last| last.epoch == position.epoch);
-        let pause = last.map_or(BACKOFF_MIN, |last| (last.pause * 2).min(self.backoff_max));
+        let mut backoff = last.map_or(Backoff::new(BACKOFF_MIN, self.backoff_max), |last| last.backoff);
+        let until = now.plus(backoff.next_pause());
         self.session.set_position(id, None);
-        self.backoffs.insert(id, Backoff { epoch: position.epoch, until: now.plus(pause), pause });
+        self.backoffs.insert(id, Pause { epoch: position.epoch, until, backoff });
     }
 
     /// The partitions whose pause after an error is over.
@@ -112,7 +113,7 @@ impl FetchSchedule {
         self.paused_by_error().map(|(_, backoff)| backoff.until).min()
     }
 
-    fn paused_by_error(&self) -> impl Iterator<Item = (&TopicIdPartition, &Backoff)> {
+    fn paused_by_error(&self) -> impl Iterator<Item = (&TopicIdPartition, &Pause)> {
         let is_paused =
             |id: &TopicIdPartition| self.session.position(*id).is_none() && !self.throttled.contains(id);
         self.backoffs.iter().filter(move |(id, _)| is_paused(id))

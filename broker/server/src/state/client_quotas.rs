@@ -4,10 +4,8 @@ use klamm_metadata::Image;
 use klamm_security::quota::{ClientUsage, Entity, IpLimits, Kind, Window};
 use klamm_settings::Settings;
 use klamm_types::Str;
-use std::sync::{
-    Mutex, PoisonError,
-    atomic::{AtomicBool, Ordering},
-};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Kafka's name of the limit for new connections from an address.
 const CONNECTION_RATE: &str = "connection_creation_rate";
@@ -44,7 +42,7 @@ impl ClientQuotas {
 
     /// Changes or reads the consumption.
     pub fn with_usage<T>(&self, act: impl FnOnce(&mut ClientUsage) -> T) -> T {
-        act(&mut self.usage.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut self.usage.lock())
     }
 
     /// Sets the limits to those of the image. Returns the limits for connections, which the listeners apply.

@@ -3,7 +3,8 @@
 use klamm_metadata::Image;
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Mutant, PartitionIndex, Str, TopicId, Uuid};
 use klamm_world::World;
-use std::sync::{Arc, PoisonError, RwLock};
+use parking_lot::RwLock;
+use std::sync::Arc;
 use tokio::sync::{Notify, futures::Notified};
 
 /// The newest metadata image, and the tasks that wait for a newer one.
@@ -38,18 +39,18 @@ impl MetadataView {
     /// The newest image.
     #[must_use]
     pub fn image(&self) -> Arc<Image> {
-        Arc::clone(&self.image.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.image.read())
     }
 
     /// Announces the image that the log threads get next. They refuse waiting requests while they apply it, and these responses must name
     /// its leaders.
     pub fn set_next_image(&self, image: Arc<Image>) {
-        *self.next_image.write().unwrap_or_else(PoisonError::into_inner) = image;
+        *self.next_image.write() = image;
     }
 
     /// Replaces the image. The log threads must have applied it before: requests may name its partitions at once.
     pub fn set_image(&self, image: Arc<Image>) {
-        *self.image.write().unwrap_or_else(PoisonError::into_inner) = image;
+        *self.image.write() = image;
         self.recheck_waiters();
     }
 
@@ -87,7 +88,7 @@ impl MetadataView {
         partition: PartitionIndex,
     ) -> Option<(BrokerId, LeaderEpoch)> {
         let image = if Mutant::NameFormerLeader.active() { &self.image } else { &self.next_image };
-        let image = image.read().unwrap_or_else(PoisonError::into_inner);
+        let image = image.read();
         let topic = if id.is_zero() { image.topic(name) } else { image.topic_by_id(TopicId(id)) };
         let partition = topic?.partition(partition)?;
         Some((partition.leader, partition.leader_epoch))

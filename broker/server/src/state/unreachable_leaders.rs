@@ -11,11 +11,8 @@
 use crate::state::metadata_view::MetadataView;
 use klamm_metadata::Image;
 use klamm_types::{BrokerId, Mono};
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{collections::BTreeMap, time::Duration};
 
 /// A leader that is not fenced within this time is alive: only this broker cannot reach it.
 const FENCED_WITHIN: Duration = Duration::from_secs(1);
@@ -66,7 +63,7 @@ impl UnreachableLeaders {
     }
 
     fn first_failures(&self) -> MutexGuard<'_, BTreeMap<BrokerId, Mono>> {
-        self.first_failures.lock().unwrap_or_else(PoisonError::into_inner)
+        self.first_failures.lock()
     }
 }
 

@@ -8,7 +8,7 @@ use klamm_client::Login;
 use klamm_security::Mechanism;
 use klamm_settings::{Layers, Settings, elements};
 use klamm_types::Str;
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 
 /// Reads the credentials of a client.
 ///
@@ -66,7 +66,7 @@ impl NodeLogin {
     }
 
     pub fn dynamic(&self) -> Option<Login> {
-        self.dynamic.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|(_, login)| login.clone())
+        self.dynamic.lock().as_ref().map(|(_, login)| login.clone())
     }
 
     /// Applies changed dynamic settings.
@@ -78,7 +78,7 @@ impl NodeLogin {
             mechanism,
         });
         let line = options.get(JAAS).filter(|line| Some(line) != file.get(JAAS).as_ref());
-        let mut dynamic = self.dynamic.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut dynamic = self.dynamic.lock();
         if line.as_ref() != dynamic.as_ref().map(|(line, _)| line) {
             *dynamic = line.and_then(|line| {
                 let login = parse_login(mechanism, options);

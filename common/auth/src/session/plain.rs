@@ -11,7 +11,8 @@ use klamm_security::{
     plain::{Message, SCRAM, Users},
 };
 use klamm_types::Str;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 pub(super) struct PlainServer {
     listener: Str,
@@ -53,7 +54,7 @@ impl PlainServer {
 
     fn users(&self, accounts: &dyn Accounts) -> Result<Arc<Users>, String> {
         let line = accounts.plain_users(&self.listener).filter(|line| !line.is_empty());
-        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut users = self.users.lock();
         if users.0 != line {
             *users = (line.clone(), read_users(&self.setting, line.as_deref())?);
         }

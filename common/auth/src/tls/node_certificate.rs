@@ -4,7 +4,8 @@ use super::{TlsError, certificates, connector::client_config, read, server_confi
 use klamm_net::tls::{TlsAcceptor, TlsConnector};
 use klamm_settings::Settings;
 use klamm_world::Disk;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 
 const CHAIN: &str = "klamm.tls.certificate.file";
 const KEY: &str = "klamm.tls.key.file";
@@ -58,7 +59,7 @@ impl NodeCertificate {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

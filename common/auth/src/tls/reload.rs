@@ -6,8 +6,9 @@ use klamm_net::tls::{TlsAcceptor, TlsConnector};
 use klamm_settings::Layers;
 use klamm_types::Str;
 use klamm_world::Disk;
+use parking_lot::Mutex;
 use rustls::ServerConfig;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// The listeners whose certificates come from Kafka's `ssl.*` settings.
@@ -58,8 +59,7 @@ impl ListenerCertificates {
     /// Returns the certificate chains and the trusted certificates of all listeners, in DER form.
     #[must_use]
     pub fn in_use(&self) -> Vec<Vec<u8>> {
-        let of_listener =
-            |one: &Listener| one.present.lock().unwrap_or_else(PoisonError::into_inner).in_use.clone();
+        let of_listener = |one: &Listener| one.present.lock().in_use.clone();
         self.listeners.iter().flat_map(of_listener).collect()
     }
 
@@ -78,7 +78,7 @@ impl ListenerCertificates {
         for listener in &self.listeners {
             let settings = SslSettings::of(layers, &listener.name);
             let seen = Some((settings.clone(), version_of_files(disk, &settings)));
-            let mut present = listener.present.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut present = listener.present.lock();
             if present.seen == seen {
                 continue;
             }
@@ -105,7 +105,7 @@ impl ListenerCertificates {
     pub fn check(&self, disk: &dyn Disk, layers: Layers<'_>) -> Result<(), TlsError> {
         self.listeners.iter().try_for_each(|listener| {
             let settings = SslSettings::of(layers, &listener.name);
-            let present = listener.present.lock().unwrap_or_else(PoisonError::into_inner).names.clone();
+            let present = listener.present.lock().names.clone();
             read(disk, &settings, present.as_ref()).map(drop)
         })
     }

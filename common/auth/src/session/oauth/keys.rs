@@ -3,6 +3,7 @@
 use super::endpoint::{Endpoint, read_text};
 use crate::session::Options;
 use klamm_security::oauth::KeySet;
+use klamm_types::Backoff;
 use klamm_world::World;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{Notify, watch};
@@ -27,8 +28,7 @@ struct Refresher {
     keys: watch::Sender<Arc<KeySet>>,
     wanted: Arc<Notify>,
     interval: Duration,
-    backoff: Duration,
-    backoff_max: Duration,
+    backoff: Backoff,
 }
 
 impl IssuerKeys {
@@ -51,8 +51,10 @@ impl IssuerKeys {
             keys: sender,
             wanted: Arc::clone(&wanted),
             interval,
-            backoff: duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
-            backoff_max: duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+            backoff: Backoff::new(
+                duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
+                duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+            ),
         };
         let task = async move {
             tokio::select! {
@@ -85,7 +87,7 @@ impl Refresher {
             match self.endpoint.fetch(world, None).await.and_then(|text| parse(&self.endpoint, &text)) {
                 Ok(keys) => {
                     self.keys.send_replace(keys);
-                    backoff = self.backoff;
+                    backoff.reset();
                     let next = world.clock.now().mono.plus(self.interval);
                     world.sleep(INTERVAL_MIN.min(self.interval)).await;
                     let _ = world.deadline(next, self.wanted.notified()).await;
@@ -93,8 +95,7 @@ impl Refresher {
                 Err(error) => {
                     tracing::warn!(%error, "the issuer's keys cannot be read; the present ones stay in use");
                     self.keys.send_modify(|_| {}); // ends the wait of logins
-                    world.sleep(backoff).await;
-                    backoff = backoff.saturating_mul(2).min(self.backoff_max);
+                    world.sleep(backoff.next_pause()).await;
                 }
             }
         }
