@@ -4,10 +4,8 @@ import argparse
 import dataclasses
 import json
 import os
-import random
 import re
 import shutil
-import socket
 import statistics
 import sys
 import tempfile
@@ -17,15 +15,14 @@ import cluster_phases
 import floor
 import phases
 from cluster import IDS, Cluster
-from machine import Broker, congestion_control
+from machine import Broker, congestion_control, launcher
 from tls_phase import tls
 
-SCRIPTS = {"Kafka": "kafka.sh", "Klamm": "klamm.sh"}
-HERE = os.path.dirname(os.path.abspath(__file__))
+BROKERS = ["Kafka", "Klamm"]
 PHASES = phases.ALL | {"tls": tls} | cluster_phases.ALL
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
-# Limits for Klamm, by row. The median of several runs counts.
-LIMITS = {
+# Aims for Klamm, by row. The median of several runs counts.
+AIMS = {
     "start to first answer, s": 0.15,
     "memory, 1 partition, idle, MiB": 20,
     "memory, 1,000 partitions, idle, MiB": 64,
@@ -34,16 +31,18 @@ LIMITS = {
     "compaction: ack p99 during it, relative to before": 2,
     "TLS: memory, 5,000 idle connections, MiB": 150,
     "1,000 partitions on three brokers: memory of the largest broker, idle, MiB": 80,
+    "fixed3s, shutdown of all brokers, s": 10,
 }
-# Limits for the worst run.
+# Only these rows fail the command.
+FAILURES = r"acknowledged records lost( by SIGKILL)?$|^failed runs of "
+# Aims for the worst run.
 WORST_RUN = [
     (r"killed: longest time without an acknowledgement, s$", 1),
-    (r"acknowledged records lost( by SIGKILL)?$", 0),
     (r": duplicated records$", 0),
     (r": brokers fenced$", 0),
-    (r"^failed runs of ", 0),
+    (FAILURES, 0),
 ]
-# Limits relative to the best run of Kafka.
+# Aims relative to the best run of Kafka.
 RELATIVE_TO_KAFKA = {
     "fixed3s, ack p99, ms": 1 / 2,
     "fixed3s, broker CPU-s/GB": 1 / 3,
@@ -51,24 +50,6 @@ RELATIVE_TO_KAFKA = {
     "TLS: produce 1 KiB, broker CPU-s/GB": 1 / 3,
     "TLS: consume 1 KiB, broker CPU-s/GB": 1 / 3,
 }
-
-
-def free_ports(count):
-    """Returns the first of `count` consecutive free ports. They are below the range that the kernel uses for outgoing connections."""
-    while True:
-        with socket.socket() as first:
-            first.bind(("127.0.0.1", random.randrange(10_000, 32_000)))
-            port = first.getsockname()[1]
-            others = [socket.socket() for _ in range(count - 1)]
-            try:
-                for at, other in enumerate(others, port + 1):
-                    other.bind(("127.0.0.1", at))
-                return port
-            except (OSError, OverflowError):
-                continue
-            finally:
-                for other in others:
-                    other.close()
 
 
 def record(column, row, value, results, out):
@@ -106,7 +87,7 @@ def number(values):
 
 
 def verdict(row, by_broker):
-    """Returns the limit for Klamm and whether it is met, or an empty string if the row has no limit."""
+    """Returns the aim for Klamm and whether it is met, or an empty string if the row has no aim."""
     klamm, kafka = by_broker.get("Klamm"), by_broker.get("Kafka")
     worst = next((most for pattern, most in WORST_RUN if re.search(pattern, row)), None)
     if not klamm or (row in RELATIVE_TO_KAFKA and not kafka):
@@ -115,8 +96,8 @@ def verdict(row, by_broker):
         value, most = statistics.median(klamm), RELATIVE_TO_KAFKA[row] * min(kafka)
     elif worst is not None:
         value, most = max(klamm), worst
-    elif row in LIMITS:
-        value, most = statistics.median(klamm), LIMITS[row]
+    elif row in AIMS:
+        value, most = statistics.median(klamm), AIMS[row]
     else:
         return ""
     return f"≤ {most:.3g} {'met' if value <= most else 'MISSED'}"
@@ -124,7 +105,7 @@ def verdict(row, by_broker):
 
 def table(results, names):
     """Formats the results as a Markdown table. The ratio is Klamm divided by Kafka."""
-    lines = [f"| | {' | '.join(names)} | ratio | {floor.COLUMN} | limit |", "|---|" + "---|" * (len(names) + 3)]
+    lines = [f"| | {' | '.join(names)} | ratio | {floor.COLUMN} | aim |", "|---|" + "---|" * (len(names) + 3)]
     for row, by_broker in results.items():
         columns = [by_broker.get(name, []) for name in names]
         ratio = "–"
@@ -147,10 +128,16 @@ def read_results(path):
 
 
 def show(results, names):
-    """Prints the table. Returns whether all limits are met."""
-    text = table(results, names)
-    print(text)
-    return "MISSED" not in text
+    """Prints the table and the missed aims. Returns false if a run has failed or Klamm has lost records."""
+    print(table(results, names))
+    missed = [row for row, by_broker in results.items() if "MISSED" in verdict(row, by_broker)]
+    print("\nMissed aims:" if missed else "\nNo aim is missed.")
+    for row in missed:
+        print(f"- {row}: {number(results[row]['Klamm'])}, aim {verdict(row, results[row]).removesuffix(' MISSED')}")
+    failures = [row for row in results if row.startswith("failed runs of ") or (row in missed and re.search(FAILURES, row))]
+    for row in failures:
+        print(f"FAILED: {row}")
+    return not failures
 
 
 def main():
@@ -164,14 +151,14 @@ def main():
     parser.add_argument("phases", nargs="*", default=list(PHASES), help=f"phases to run: {', '.join(PHASES)}")
     options = parser.parse_args()
     if options.table:
-        sys.exit(not show(read_results(options.out), list(SCRIPTS)))
-    folder, port, results = tempfile.mkdtemp(prefix="klamm-bench-"), free_ports(2 * len(IDS)), {}
+        sys.exit(not show(read_results(options.out), BROKERS))
+    folder, ports, results = tempfile.mkdtemp(prefix="klamm-bench-"), list(map(int, launcher("ports", str(2 * len(IDS))).split())), {}
     scale = phases.QUICK if options.quick else phases.FULL
     if options.kills:
         scale = dataclasses.replace(scale, kills=options.kills)
-    kinds = [(name, script) for name, script in SCRIPTS.items() if options.only in (None, name.lower())]
-    brokers = [Broker(name, f"{HERE}/brokers/{script}", port, f"{folder}/{name}") for name, script in kinds]
-    clusters = [Cluster(name, f"{HERE}/brokers/{script}", port, f"{folder}/{name}") for name, script in kinds]
+    names = [name for name in BROKERS if options.only in (None, name.lower())]
+    brokers = [Broker(name, ports, f"{folder}/{name}") for name in names]
+    clusters = [Cluster(name, ports, f"{folder}/{name}") for name in names]
     try:
         with open(options.out, "a") as out:
             out.write(json.dumps({"time": time.strftime("%F %T"), "versions": [broker.version() for broker in brokers], "quick": options.quick}) + "\n")

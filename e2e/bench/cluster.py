@@ -15,11 +15,11 @@ ELECTED = re.compile(r"LeaderChange")
 
 
 class Cluster:
-    """Three brokers that `script` starts. Topics have three replicas and `min.insync.replicas=2`."""
+    """Three brokers. Topics have three replicas and `min.insync.replicas=2`."""
 
-    def __init__(self, name, script, port, folder):
+    def __init__(self, name, ports, folder):
         self.name = name
-        self.nodes = {node: Broker(name, script, port, f"{folder}/{node}", node, len(IDS)) for node in IDS}
+        self.nodes = {node: Broker(name, ports, f"{folder}/{node}", node, len(IDS)) for node in IDS}
 
     def version(self):
         return self.nodes[1].version()
@@ -28,8 +28,7 @@ class Cluster:
         """Formats and starts all brokers, with additional settings, and waits until each knows the others."""
         self.kill()
         for node in self.nodes.values():
-            node.environment["PROPERTIES"] = properties
-            node.format()
+            node.format(properties)
         for node in self.nodes.values():
             node.start()
         for node in self.nodes.values():

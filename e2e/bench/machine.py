@@ -1,4 +1,5 @@
 """Broker processes, and the CPU time and memory that they use."""
+import glob
 import os
 import re
 import resource
@@ -11,6 +12,31 @@ import time
 from wire import Client
 
 TICK = os.sysconf("SC_CLK_TCK")
+# Both brokers have the values of Kafka's default server.properties.
+SETTINGS = """listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+num.partitions=1
+log.retention.hours=168
+log.segment.bytes=1073741824
+log.retention.check.interval.ms=300000
+offsets.topic.replication.factor={replicas}
+transaction.state.log.replication.factor={replicas}
+transaction.state.log.min.isr={least}
+default.replication.factor={replicas}
+min.insync.replicas={least}
+group.initial.rebalance.delay.ms=0"""
+KAFKA_SETTINGS = ["num.network.threads=3", "num.io.threads=8", "socket.send.buffer.bytes=102400", "socket.receive.buffer.bytes=102400"]
+# Defaults of Kafka's kafka-run-class.sh and kafka-server-start.sh.
+JVM = [
+    *"-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35".split(),
+    "-XX:+ExplicitGCInvokesConcurrent",
+    "-Djava.awt.headless=true",
+    f"-Dlog4j2.configurationFile={os.path.dirname(os.path.abspath(__file__))}/log4j2.yaml",
+]
+
+
+def launcher(*words):
+    """Runs `launch-broker` (e2e/launcher) and returns its output."""
+    return subprocess.check_output([os.environ["LAUNCHER"], *words], text=True)
 
 
 def poll(condition, limit_s=120, step_s=0.003):
@@ -77,34 +103,33 @@ def congestion_control():
 
 
 class Broker:
-    """A broker in its own folder, controlled by a script in brokers/. `port` is the client port of the first node in its cluster."""
+    """A broker in its own folder. `ports` has a port for clients and one for controllers for each node of its cluster."""
 
-    def __init__(self, name, script, port, folder, node=1, nodes=1):
-        self.name, self.script, self.folder, self.nodes, self.pid = name, script, folder, nodes, None
-        self.port = port + 2 * (node - 1)
-        self.environment = os.environ | {"PORT": str(port), "NODE": str(node), "NODES": str(nodes), "PROPERTIES": ""}
-
-    def _run(self, *words):
-        command = [self.script, *words]
-        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, env=self.environment).stdout.strip()
+    def __init__(self, name, ports, folder, node=1, nodes=1):
+        self.name, self.ports, self.folder, self.node, self.nodes, self.pid = name, ports, folder, node, nodes, None
+        self.port = ports[2 * (node - 1)]
 
     def version(self):
-        return self._run("version")
+        if self.name == "Klamm":
+            return subprocess.check_output([os.environ["KLAMM_BROKER"], "--version"], text=True).strip()
+        return "Apache Kafka " + re.search(r"kafka_2.13-(\S*)\.jar", " ".join(glob.glob(os.environ["JARS"])))[1]
 
-    def format(self):
+    def format(self, *settings):
         self.kill()
         shutil.rmtree(self.folder, ignore_errors=True)
-        os.makedirs(self.folder)
-        self._run("format", self.folder)
+        members = [f"{at + 1},127.0.0.1:{self.ports[2 * at]},127.0.0.1:{self.ports[2 * at + 1]}" for at in range(self.nodes)]
+        shared = SETTINGS.format(replicas=self.nodes, least=min(self.nodes, 2))
+        more = "\n".join([shared, *(KAFKA_SETTINGS if self.name == "Kafka" else []), *settings])
+        quorum = ["--static-quorum"] if self.nodes == 1 else []
+        launcher("format", self.name.lower(), self.folder, str(self.node), *members, *quorum, "--more", more)
 
     def start(self):
-        self.pid = int(self._run("start", self.folder).split()[-1])
+        # As a child of this program, the broker would count in the CPU time of the clients.
+        self.pid = int(launcher("start", self.name.lower(), self.folder, "--detach", "--", *JVM))
 
     def fresh(self, *settings):
         """Formats and starts the broker with additional lines of settings, and waits until it answers."""
-        self.environment["PROPERTIES"] = "\n".join(settings)
-        self.format()
-        self.environment["PROPERTIES"] = ""
+        self.format(*settings)
         self.start()
         self.wait_up()
 

@@ -33,12 +33,12 @@ def tls(broker, scale):
 
 def start(broker):
     """Starts a new broker with an additional listener. Returns its port and the file with its key and certificate."""
-    port, store = broker.port + 2, f"{broker.folder}.pem"
+    port, store = broker.ports[2], f"{broker.folder}.pem"
     key = "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", store
     subprocess.run(["openssl", "req", "-x509", *key, "-subj", "/CN=broker", "-addext", "subjectAltName=IP:127.0.0.1", "-out", store], check=True, capture_output=True)
     listeners = f"PLAINTEXT://{broker.bootstrap()},SSL://127.0.0.1:{port}"
     broker.fresh(
-        f"listeners={listeners},CONTROLLER://127.0.0.1:{broker.port + 1}",
+        f"listeners={listeners},CONTROLLER://127.0.0.1:{broker.ports[1]}",
         f"advertised.listeners={listeners}",
         "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
         "ssl.keystore.type=PEM",

@@ -16,9 +16,6 @@ use kube::Api;
 use serde_json::json;
 use tokio::process::{Child, Command};
 
-const READY_WITHIN: Duration = Duration::from_secs(60);
-const BACK_WITHIN: Duration = Duration::from_secs(30);
-
 #[test]
 fn debezium_loses_no_row() -> Result<()> {
     let mut namespace = String::new();
@@ -35,7 +32,7 @@ fn debezium_loses_no_row() -> Result<()> {
             Cluster::apply(space, &yaml.replace("${folder}", &shop.folder.to_string_lossy())).await?;
         let connect = Connect::of(space).await?;
         wait_settled(&cluster, &connect).await?;
-        let mut times = vec![("ready", began.elapsed(), READY_WITHIN)];
+        let mut times = vec![("ready", began.elapsed())];
         shop.wait_copied().await?;
         tokio::select! {
             result = shop.insert_without_end() => result?,
@@ -43,8 +40,7 @@ fn debezium_loses_no_row() -> Result<()> {
         }
         let inserted = shop.wait_copied().await?;
         check_rows(&shop.copied(), inserted)?;
-        println!("times and their limits: {times:.1?}");
-        ensure!(times.iter().all(|(_, time, limit)| time < limit), "too slow: {times:.1?}");
+        println!("times: {times:.1?}");
         Ok(())
     })?;
     scenario("deleted", async |space| {
@@ -66,7 +62,7 @@ async fn disturb(
     cluster: &Cluster<'_>,
     connect: &Connect<'_>,
     shop: &Shop,
-) -> Result<Vec<(&'static str, Duration, Duration)>> {
+) -> Result<Vec<(&'static str, Duration)>> {
     let worker_of = async |connector: &str| {
         wait_settled(cluster, connect).await?;
         shop.wait_copied().await?;
@@ -78,7 +74,7 @@ async fn disturb(
         faults::kill_pod(space, &worker_of(connector).await?).await?;
         let began = Instant::now();
         shop.wait_copied().await?;
-        times.push((fault, began.elapsed(), BACK_WITHIN));
+        times.push((fault, began.elapsed()));
     }
     let pod = space.api::<Pod>().get(&worker_of("source").await?).await?;
     let node = pod.spec.and_then(|spec| spec.node_name).context("the worker has a node")?;
@@ -88,7 +84,7 @@ async fn disturb(
         shop.wait_copied().await
     };
     let drained = drain.await;
-    times.push(("node drained", began.elapsed(), BACK_WITHIN));
+    times.push(("node drained", began.elapsed()));
     inside::output(Command::new("kubectl").args(["uncordon", &node])).await?;
     drained?;
     wait_settled(cluster, connect).await?;

@@ -1,19 +1,23 @@
-//! The operator reverts edits of its objects within seconds, adopts objects without an owner, and sends no requests while nothing changes.
+//! The operator reverts edits of its objects, adopts objects without an owner, and sends no requests while nothing changes.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use k8s_openapi::api::core::v1::Pod;
+use klamm_e2e::poll;
 use klamm_e2e::{Cluster, Space, cluster, operator, scenario};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams, PropagationPolicy};
 use serde_json::{Value, json};
 
 /// Limit for the reaction to an edit.
-const WITHIN: Duration = Duration::from_secs(10);
+const WITHIN: Duration = Duration::from_secs(60);
+
+/// Less than the time between two periodic reconciliations.
+const BEFORE_PERIODIC: Duration = Duration::from_secs(10);
 
 /// Limit for Kubernetes' garbage collector, which looks for new kinds every 30 s.
-const COLLECTED_WITHIN: Duration = Duration::from_secs(60);
+const COLLECTED_WITHIN: Duration = Duration::from_secs(180);
 
 #[test]
 fn edits_are_reverted() -> Result<()> {
@@ -43,13 +47,18 @@ fn edits_are_reverted() -> Result<()> {
             let api = space.dynamic(api_version, kind).await?;
             let before = content(&api.get(name).await?);
             let (parameters, patch) = (PatchParams::default(), Patch::Strategic(&edit));
-            let edited = api.patch(name, &parameters, &patch).await?;
-            ensure!(content(&edited) != before, "{kind} {name}: {edit} changes nothing");
             let is_reverted =
                 |object: Option<&DynamicObject>| object.is_some_and(|object| content(object) == before);
-            let began = Instant::now();
-            space.wait(&api, name, &format!("as before {edit}"), WITHIN, is_reverted).await?;
-            println!("{kind} {name}: {edit} was reverted after {:.1} s", began.elapsed().as_secs_f64());
+            // A busy machine delays some reactions. Without a watch, all of them wait for the periodic reconciliation.
+            poll::until(&format!("a watch reverts {edit} of {kind} {name}"), async || {
+                let edited = api.patch(name, &parameters, &patch).await?;
+                ensure!(content(&edited) != before, "{kind} {name}: {edit} changes nothing");
+                let began = Instant::now();
+                space.wait(&api, name, &format!("as before {edit}"), WITHIN, is_reverted).await?;
+                println!("{kind} {name}: {edit} was reverted after {:.1} s", began.elapsed().as_secs_f64());
+                Ok(began.elapsed() < BEFORE_PERIODIC)
+            })
+            .await?;
         }
         reissues_certificates(space).await?;
         cluster.wait_in_sync().await?;

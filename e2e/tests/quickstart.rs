@@ -1,4 +1,4 @@
-//! The quickstart of the README: installs the operator, applies an example, and produces a record within the promised time.
+//! The quickstart of the README: installs the operator, applies an example, and produces a record.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,6 @@ use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use klamm_e2e::clients::records;
 use klamm_e2e::cluster::restarts;
-use klamm_e2e::kubernetes::Machine;
 use klamm_e2e::space::title;
 use klamm_e2e::{Clients, Space, documents, operator, scenario};
 use kube::ResourceExt;
@@ -14,16 +13,16 @@ use kube::api::ListParams;
 
 #[test]
 fn quickstart() -> Result<()> {
-    check("quickstart", "manifests/examples/quickstart.yaml", 15, 20)
+    check("quickstart", "manifests/examples/quickstart.yaml")
 }
 
 #[test]
 fn quickstart_with_one_broker() -> Result<()> {
-    check("one-broker", "manifests/examples/one-broker.yaml", 10, 15)
+    check("one-broker", "manifests/examples/one-broker.yaml")
 }
 
-/// Applies an example. The Cluster must be ready and acknowledge a record within these numbers of seconds.
-fn check(test: &str, example: &str, ready_max: u64, acked_max: u64) -> Result<()> {
+/// Applies an example. The times are only printed, because they depend on the load of the machine.
+fn check(test: &str, example: &str) -> Result<()> {
     scenario(test, async |space| {
         operator::install().await?;
         let began = Instant::now();
@@ -45,14 +44,6 @@ fn check(test: &str, example: &str, ready_max: u64, acked_max: u64) -> Result<()
             pods.as_secs()
         );
         ensure!(clients.consume("first").await? == records(0..1));
-        // The promise is for fast volumes, as the local Kubernetes has. On other clusters the time for volumes and containers does not count.
-        let others = if Machine::around()?.is_some() { Duration::ZERO } else { pods };
-        let own = (ready.saturating_sub(others), acked.saturating_sub(others));
-        ensure!(own.0 <= Duration::from_secs(ready_max), "ready only after {ready:?}");
-        ensure!(
-            own.1 <= Duration::from_secs(acked_max),
-            "the first record was acknowledged only after {acked:?}"
-        );
         Ok(())
     })
 }

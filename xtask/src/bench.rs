@@ -1,7 +1,7 @@
 //! `cargo xtask bench`: measures Apache Kafka and Klamm on this machine and prints one table. This module builds and installs the
 //! programs; `e2e/bench/bench.py` measures.
 
-use crate::clients::{self, Installed};
+use crate::installed::Installed;
 use crate::shell;
 use anyhow::Result;
 use std::path::PathBuf;
@@ -38,13 +38,15 @@ pub fn run(args: &Args) -> Result<()> {
     let settings = [format!("LIBRDKAFKA={}", librdkafka.display()), format!("OUT={}", lat.display())];
     shell::run(shell::command("make").arg("-s").arg("-C").arg(bench.join("lat")).args(settings))?;
     shell::run(shell::cargo().args(["build", "--release", "--bin", "klamm-broker"]))?;
+    shell::build(&["--bin", "launch-broker"])?;
     let mut driver = shell::command("python3");
     driver.arg(bench.join("bench.py")).arg("--out").arg(&args.out).args(["--runs", &args.runs.to_string()]);
     driver.args(args.quick.then_some("--quick")).args(args.table.then_some("--table"));
     driver.args(args.kills.iter().flat_map(|kills| ["--kills".to_owned(), kills.to_string()]));
     driver.args(args.only.iter().flat_map(|broker| ["--only", broker]));
     driver.args(&args.phases);
-    driver.env("JARS", installed.jars()).env("KLAMM_BROKER", clients::program("release", "klamm-broker"));
+    driver.env("JARS", installed.jars()).env("KLAMM_BROKER", shell::program("release", "klamm-broker"));
+    driver.env("LAUNCHER", shell::program("debug", "launch-broker"));
     driver.env("LAT", lat).env("RDKAFKA_PERFORMANCE", librdkafka.join("examples/rdkafka_performance"));
     shell::run(&mut driver)
 }

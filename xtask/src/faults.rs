@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::{clients, shell};
+use crate::{installed, shell};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -20,7 +20,6 @@ pub fn run(args: &Args) -> Result<()> {
     let mut faults = shell::command(folder.join("real-faults"));
     faults.arg("--broker").arg(folder.join("klamm-broker"));
     faults.args(["--seconds", &args.seconds.to_string(), "--seed", &args.seed.to_string()]);
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let path = std::env::join_paths(std::iter::once(clients::tools()?).chain(std::env::split_paths(&path)))?;
+    let path = shell::path_with([installed::wrappers()?])?;
     shell::run(faults.env("PATH", path))
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{clients, images, shell};
+use crate::{images, installed, shell};
 
 const PROGRAMS: [&str; 2] = ["klamm-broker", "klamm"];
 
@@ -57,7 +57,8 @@ fn build(debug: bool) -> Result<PathBuf> {
 }
 
 fn test(programs: &Path) -> Result<()> {
-    let path = format!("{}:{}:{}", programs.display(), clients::tools()?.display(), std::env::var("PATH")?);
+    shell::build(&["--bin", "launch-broker"])?;
+    let path = shell::path_with([programs.to_owned(), installed::wrappers()?])?;
     let output = shell::read(
         shell::command("python3").args(["-B", "e2e/clients/python/kerberos_checks.py"]).env("PATH", path),
     )?;

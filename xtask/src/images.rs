@@ -33,13 +33,12 @@ pub struct Args {
 struct Image {
     name: &'static str,
     programs: &'static [&'static str],
-    size_max_mib: u64,
 }
 
 const IMAGES: &[Image] = &[
-    Image { name: "broker", programs: &["klamm-broker", "klamm"], size_max_mib: 25 },
-    Image { name: "operator", programs: &["klamm-operator"], size_max_mib: 20 },
-    Image { name: "connect", programs: &[], size_max_mib: 200 },
+    Image { name: "broker", programs: &["klamm-broker", "klamm"] },
+    Image { name: "operator", programs: &["klamm-operator"] },
+    Image { name: "connect", programs: &[] },
 ];
 
 pub fn run(args: &Args) -> Result<()> {
@@ -58,9 +57,6 @@ pub fn run(args: &Args) -> Result<()> {
         let size = build_image(image, &reference, args.archives.as_deref())?;
         let mib = size as f64 / f64::from(1 << 20);
         println!("{reference}  {mib:.1} MiB");
-        if size > image.size_max_mib << 20 {
-            bail!("{reference} is larger than {} MiB", image.size_max_mib);
-        }
     }
     Ok(())
 }

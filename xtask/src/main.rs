@@ -1,32 +1,30 @@
 //! `cargo xtask COMMAND`: one module per command, each with its `Args` and `run`.
 
 mod bench;
-mod clients;
-mod compare;
 mod e2e;
 mod faults;
 mod generate;
 mod gssapi;
 mod images;
-mod maven;
 mod package;
-mod shell;
 mod sim;
+mod suites;
 mod test;
 mod tidy;
 mod up;
 
 use clap::Parser;
+use klamm_tools::{installed, maven, pinned, shell};
 
 #[derive(Parser)]
 #[command(name = "cargo xtask", about = "Builds, tests and runs Klamm")]
 enum Command {
     /// Test a broker with Kafka clients and tools of other projects
-    Clients(clients::Args),
+    Clients(suites::Args),
     /// Send the same requests to Apache Kafka and to Klamm, and compare the answers (needs Maven and Java)
-    Compare(compare::Args),
+    Compare(suites::Args),
     /// Compare the protocol with Kafka's own definitions and classes (needs Maven and Java)
-    CompareProtocol,
+    CompareProtocol(suites::Args),
     /// Run the end-to-end tests on Kubernetes
     E2e(e2e::Args),
     /// Inject faults into three real broker processes under load (needs root)
@@ -54,9 +52,9 @@ enum Command {
 
 fn main() -> anyhow::Result<()> {
     match Command::parse() {
-        Command::Clients(args) => clients::run(&args),
-        Command::Compare(args) => compare::run(&args),
-        Command::CompareProtocol => generate::protocol::compare(),
+        Command::Clients(args) => suites::run("clients", &args.options),
+        Command::Compare(args) => suites::run("compare", &args.options),
+        Command::CompareProtocol(args) => suites::run("compare-protocol", &args.options),
         Command::E2e(args) => e2e::run(&args),
         Command::Faults(args) => faults::run(&args),
         Command::Gen(args) => generate::run(&args),

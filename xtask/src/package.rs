@@ -1,6 +1,5 @@
 //! `cargo xtask package`: an archive with static programs, licences and shell completions, for machines without Rust.
 
-mod check;
 mod third_party;
 
 use std::fs;
@@ -8,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::{images, shell};
+use crate::{images, shell, suites};
 
 /// Shells, and the file names under which they look for completions.
 const COMPLETIONS: &[(&str, &str)] = &[("bash", "klamm.bash"), ("zsh", "_klamm"), ("fish", "klamm.fish")];
@@ -25,16 +24,11 @@ pub struct Args {
 
 pub fn run(args: &Args) -> Result<()> {
     if args.check_install {
-        return check::cargo_install();
+        return suites::run("cargo-install", &[] as &[&str]);
     }
     let archive = build()?;
     println!("{}", archive.display());
-    if args.check { check::archive(&archive) } else { Ok(()) }
-}
-
-/// Builds the archive and runs a cluster from it.
-pub fn build_and_check() -> Result<()> {
-    check::archive(&build()?)
+    if args.check { suites::run("archive", &[archive]) } else { Ok(()) }
 }
 
 /// Returns the path of the archive, `dist/klamm-<version>-linux-<arch>.tar.gz`.

@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow};
 
-use crate::{clients, e2e, shell};
+use crate::{e2e, shell};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -26,7 +26,7 @@ pub struct Args {
 
 #[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
 enum Part {
-    /// Imports, licences, formatting, generated files, clippy
+    /// Imports, licences, formatting, generated files, linters, clippy, rustdoc
     Tidy,
     /// Tests of all crates except the simulation
     Unit,
@@ -67,6 +67,7 @@ impl Part {
             Part::Tidy => vec![
                 xtask(&["tidy"])?,
                 cargo("clippy -q --workspace --all-targets --features=klamm-sim/mutants -- -D warnings"),
+                documentation(),
             ],
             // The test target of klamm-e2e needs a Kubernetes cluster.
             Part::Unit => [
@@ -99,7 +100,7 @@ impl Part {
             }
             Part::Clients => {
                 vec![
-                    keep_temporary_files_in_memory(xtask(&[&["clients"][..], &clients::LONG].concat())?),
+                    keep_temporary_files_in_memory(xtask(&["clients", "--only-long"])?),
                     keep_temporary_files_in_memory(xtask(&["gssapi", "test"])?),
                     xtask(&["package", "--check-install"])?,
                 ]
@@ -325,6 +326,12 @@ fn run_commands(
         }
     }
     Ok(outcome)
+}
+
+fn documentation() -> Command {
+    let mut rustdoc = cargo("doc -q --workspace --no-deps --keep-going");
+    rustdoc.env("RUSTDOCFLAGS", "-D warnings");
+    rustdoc
 }
 
 fn cargo(arguments: &str) -> Command {

@@ -16,7 +16,7 @@ final class Checks {
     interface Body { void run() throws Exception; }
 
     /** Longer than any client needs on a busy machine, shorter than patience. */
-    static final Duration LIMIT = Duration.ofSeconds(20);
+    static final Duration LIMIT = Duration.ofSeconds(90);
 
     final String bootstrap;
     /** Transactions, and what else only Apache Kafka has so far. */

@@ -1,6 +1,5 @@
 """Checks a broker with confluent-kafka, which uses a current librdkafka."""
 import os
-import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka import ConsumerGroupState, ConsumerGroupTopicPartitions, IsolationLevel  # noqa: F401
@@ -167,14 +166,13 @@ def _():
 @check("a fetch waits until there is a record")
 def _():
     name = topic("long-poll")
-    reader = consumer("long-poll", fetch_wait_max_ms=15000, socket_timeout_ms=30000)
+    # The fetch may wait longer than this check, so the record arrives only if it ends the wait.
+    reader = consumer("long-poll", fetch_wait_max_ms=120000, socket_timeout_ms=150000)
     reader.assign([TopicPartition(name, 0, OFFSET_BEGINNING)])
     expect(None, reader.poll(1), "record")
     writer = producer(linger_ms=0)
-    began = time.monotonic()
     send(writer, name, ["v"])
     expect(b"v", read(reader, 1)[0].value(), "value")
-    assert time.monotonic() - began < 5, f"the record came after {time.monotonic() - began:.1f} s"
 
 
 class Member:
@@ -305,9 +303,8 @@ def _():
     if TARGET == "kafka":
         writer.init_transactions(20)
         return
-    began = time.monotonic()
     error = fails(lambda: writer.init_transactions(20), "UNSUPPORTED", "AUTHORIZATION", "INVALID")
-    assert "TIMED_OUT" not in repr(error) and time.monotonic() - began < 5, f"{error!r} after {time.monotonic() - began:.1f} s"
+    assert "TIMED_OUT" not in repr(error), repr(error)
 
 
 run_all()

@@ -1,6 +1,5 @@
 """Checks a broker with kafka-python, which uses neither librdkafka nor Java."""
 import os
-import time
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import ConfigResource, ConfigResourceType, NewPartitions, NewTopic
@@ -158,12 +157,11 @@ def _():
 @check("a fetch waits until there is a record")
 def _():
     name = topic("long-poll")
-    reader, writer = assigned(name, fetch_max_wait_ms=15000, request_timeout_ms=30000), producer()
+    # The fetch may wait longer than this check, so the record arrives only if it ends the wait.
+    reader, writer = assigned(name, fetch_max_wait_ms=120000, request_timeout_ms=150000), producer()
     expect({}, reader.poll(POLL_MS), "records")
-    began = time.monotonic()
     send(writer, name, ["v"])
     read(reader, 1)
-    assert time.monotonic() - began < 5, f"the record came after {time.monotonic() - began:.1f} s"
 
 
 @check("an admin client creates, grows, describes and deletes a topic")

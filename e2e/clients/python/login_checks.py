@@ -18,7 +18,7 @@ ANN = Login(SASL, "PLAIN", "ann", "ann-secret")
 @check("the user of format --add-scram adds another one with kafka-configs")
 def _():
     node.configure([node], ["SASL_SSL", "MUTUAL", "EXPIRED", "MISNAMED"], ["QUORUM"], SECURITY)
-    node.format("--standalone", "--add-scram", "SCRAM-SHA-512=[name=admin,password=admin-secret]")
+    node.format("--add-scram", "SCRAM-SHA-512=[name=admin,password=admin-secret]")
     node.start("trace")
     node.wait_until_it_listens()
     admin = Login(SASL, *ADMIN).tool_options()

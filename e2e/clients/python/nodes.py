@@ -1,7 +1,4 @@
-"""Processes of Klamm or Apache Kafka with a configuration of the checks' own. `cargo xtask clients` sets the variables FORMAT and START to
-commands that read server.properties, and PORTS to unused ports, all as JSON."""
-import base64
-import json
+"""Processes of Klamm or Apache Kafka with listeners of the checks' own. `launch-broker` (e2e/launcher) formats and starts them."""
 import os
 import socket
 import subprocess
@@ -12,7 +9,7 @@ from tap import TARGET, eventually
 
 SOURCES = Path(__file__).resolve().parent.parent / "secured"
 SECURITY = (SOURCES / "server.properties").read_text()
-FORMAT, START, PORTS = (json.loads(os.environ[name]) for name in ("FORMAT", "START", "PORTS"))
+PORTS = [int(port) for port in subprocess.check_output(["launch-broker", "ports", "30"]).split()]
 
 
 def run(*command, **options):
@@ -36,7 +33,6 @@ class Node:
 
     def __init__(self, number):
         self.number, self.folder, self.ports, self.listeners, self.process = number, Path(f"node-{number}"), {}, [], None
-        self.folder.mkdir()
 
     def address(self, listener):
         if listener not in self.ports:
@@ -47,31 +43,24 @@ class Node:
         """Writes the configuration. The nodes connect to each other with the first listener of `brokers` and of `controllers`."""
         self.listeners = brokers + controllers
         settings = {
-            "process.roles": "broker,controller",
-            "node.id": self.number,
-            "log.dirs": self.folder.resolve() / "data",
             "listeners": ",".join(f"{name}://{self.address(name)}" for name in self.listeners),
             "inter.broker.listener.name": brokers[0],
             "controller.listener.names": ",".join(controllers),
-            "controller.quorum.bootstrap.servers": ",".join(node.address(controllers[0]) for node in nodes),
             "klamm.http.listener": self.address("HTTP"),
             "offsets.topic.replication.factor": len(nodes),
             "offsets.topic.num.partitions": 1,
             "group.initial.rebalance.delay.ms": 0,
         }
-        (self.folder / "server.properties").write_text("".join(f"{name}={value}\n" for name, value in settings.items()) + more)
-
-    def voter(self, listener):
-        """Returns the node's entry in --initial-controllers."""
-        directory = base64.urlsafe_b64encode(b"directory-%06d" % self.number).decode().rstrip("=")
-        return f"{self.number}@{self.address(listener)}:{directory}"
+        members = [f"{node.number},{node.address(brokers[0])},{node.address(controllers[0])}" for node in nodes]
+        more = "".join(f"{name}={value}\n" for name, value in settings.items()) + more
+        self.arguments = [TARGET, self.folder, str(self.number), *members, "--more", more]
+        run("launch-broker", "configure", *self.arguments)
 
     def format(self, *options):
-        run(*FORMAT, *options, cwd=self.folder)
+        run("launch-broker", "format", *self.arguments, "--", *options)
 
     def start(self, log_level):
-        with open(self.folder / "broker.log", "a") as log:
-            self.process = subprocess.Popen(START, cwd=self.folder, stdout=log, stderr=log, env=os.environ | {"KLAMM_LOG": log_level})
+        self.process = subprocess.Popen(["launch-broker", "start", TARGET, self.folder], env=os.environ | {"KLAMM_LOG": log_level})
 
     def wait_until_it_listens(self):
         def listens(listener):

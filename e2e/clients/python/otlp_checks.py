@@ -54,7 +54,7 @@ class Broker:
             trace = os.urandom(16)
             headers = {"traceparent": f"00-{trace.hex()}-{PARENT.hex()}-{flag}"}
             producer.produce("orders", value, partition=0, headers=headers, on_delivery=lambda _, record, trace=trace: offsets.update({trace: record.offset()}))
-        expect(0, producer.flush(15), "records without a response")
+        expect(0, producer.flush(60), "records without a response")
         return offsets
 
 

@@ -14,7 +14,7 @@ from tap import check, eventually, expect, run_all
 tap.LIMIT_S = 120
 TOPIC, PARTITIONS = "orders", 3
 # A record that is not acknowledged within this time counts as an interruption.
-DELIVERY_S = 15
+DELIVERY_S = 60
 WITH_ANONYMOUS = SECURITY + "super.users=User:admin;User:ANONYMOUS\n"
 OPEN = ["PLAINTEXT"], ["CONTROLLER"], ""
 MOSTLY_OPEN = ["PLAINTEXT", "SASL_SSL"], ["CONTROLLER", "QUORUM"], WITH_ANONYMOUS
@@ -108,7 +108,7 @@ def move_clients(settings):
 def _():
     for node in nodes:
         node.configure(nodes, *OPEN)
-        node.format("--initial-controllers", ",".join(other.voter("CONTROLLER") for other in nodes))
+        node.format()
         node.start("debug")
     admin = AdminClient(ANONYMOUS | {"log_level": 2, "reconnect.backoff.max.ms": 500})
     eventually("all brokers are registered", lambda: len(admin.list_topics().brokers) == 3)

@@ -5,8 +5,8 @@ import time
 import traceback
 
 BOOTSTRAP, TARGET = (sys.argv + ["127.0.0.1:9092", "klamm"][len(sys.argv) - 1:])[1:3]
-# Time limit of one check.
-LIMIT_S = 25
+# A check that has not ended after this time hangs.
+LIMIT_S = 90
 _checks = []
 
 

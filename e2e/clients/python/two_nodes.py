@@ -1,7 +1,6 @@
 """A cluster on loopback whose listeners all need SASL. Clients use node 2, which forwards requests to the controller on node 1."""
 import atexit
 import pathlib
-import random
 import shutil
 import socket
 import subprocess
@@ -14,9 +13,7 @@ atexit.register(shutil.rmtree, FOLDER)
 
 
 def free_ports(count):
-    """Returns ports below those that the kernel gives to outgoing connections."""
-    candidates = (port for port in random.sample(range(2000, 9000), 500) if is_free(port))
-    return [next(candidates) for _ in range(count)]
+    return [int(port) for port in subprocess.check_output(["launch-broker", "ports", str(count)]).split()]
 
 
 def is_free(port):
@@ -49,7 +46,7 @@ def contains(text, part):
 
 
 def logs():
-    return "".join(log.read_text() for log in sorted(FOLDER.glob("node-*.log")))
+    return "".join(log.read_text() for log in sorted([*FOLDER.glob("node-*.log"), *FOLDER.glob("node-*/broker.log")]))
 
 
 def spawn(name, *command):
@@ -64,16 +61,11 @@ class Cluster:
     def __init__(self, mechanism, *settings):
         controller, *ports = free_ports(3)
         self.address = f"localhost:{ports[1]}"
+        members = f"1,localhost:{ports[0]},localhost:{controller}", f"2,localhost:{ports[1]},"
         for node, port in enumerate(ports, start=1):
-            config = write(
-                f"node-{node}.properties",
-                f"node.id={node}",
-                f"log.dirs={FOLDER}/data-{node}",
-                "process.roles=broker" + (",controller" if node == 1 else ""),
+            more = [
                 f"listeners=CLIENTS://127.0.0.1:{port}" + (f",CONTROLLER://127.0.0.1:{controller}" if node == 1 else ""),
                 f"advertised.listeners=CLIENTS://localhost:{port}" + (f",CONTROLLER://localhost:{controller}" if node == 1 else ""),
-                f"controller.quorum.voters=1@localhost:{controller}",
-                "controller.listener.names=CONTROLLER",
                 "inter.broker.listener.name=CLIENTS",
                 "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
                 f"sasl.enabled.mechanisms={mechanism},SCRAM-SHA-512",
@@ -83,9 +75,10 @@ class Cluster:
                 "delegation.token.secret.key=token-secret",
                 "connections.max.reauth.ms=3000",
                 *settings,
-            )
-            run(f"klamm-broker format --cluster-id a2xhbW0tY2xpZW50LXRlcw --config {config}")
-            spawn(f"node-{node}", "klamm-broker", "--config", config)
+            ]
+            place = "klamm", FOLDER / f"node-{node}"
+            subprocess.run(["launch-broker", "format", *place, str(node), *members, "--static-quorum", "--more", "\n".join(more)], check=True)
+            spawn(f"launch-{node}", "launch-broker", "start", *place)
             eventually(f"node {node} listens", lambda: is_open(port))
 
     def tool(self, line, client, succeeds=True):

@@ -12,7 +12,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{clients, shell};
+use crate::{installed, shell};
 use kind::Kind;
 use local::Local;
 use other_projects::OtherProjects;
@@ -172,7 +172,7 @@ fn test(args: &Args, cluster: Option<&Cluster>, harness: &Path, others: &OtherPr
     }
     // Two cores are too slow for two Clusters at a time.
     cargo.args(["--test-threads=1", "--show-output"]).env("RUST_LIB_BACKTRACE", "0"); // tests print measured times
-    let tools = std::iter::once(clients::tools()?).chain(go::tool(HELM)?).chain(others.programs.clone());
+    let tools = std::iter::once(installed::wrappers()?).chain(go::tool(HELM)?).chain(others.programs.clone());
     let path = std::env::var_os("PATH").unwrap_or_default();
     // kubectl's folder has more programs, so it comes after the machine's own path.
     let path = tools.chain(std::env::split_paths(&path)).chain(kubectl::folder(harness)?);

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use super::{Generated, crds, yaml};
+use super::{Generated, crds};
 
 const HEAD: &str = "<!-- Generated from operator/api by `cargo xtask gen custom-resources`. -->
 # Custom resources
@@ -20,7 +20,7 @@ const OF_KUBERNETES: &[&str] = &["resources", "conditions"];
 pub fn generate() -> Result<Generated> {
     let mut page = HEAD.to_owned();
     for (file, yaml) in crds::generate()?.files {
-        let crd = yaml::read(&yaml).with_context(|| file.display().to_string())?;
+        let crd = serde_saphyr::from_str::<Value>(&yaml).with_context(|| file.display().to_string())?;
         page += &section(&crd).with_context(|| file.display().to_string())?;
     }
     Ok(Generated { files: vec![(PathBuf::from("docs/reference/custom-resources.md"), page)], folder: None })

@@ -10,7 +10,6 @@ mod metrics;
 pub mod protocol;
 mod settings;
 mod tutorial;
-mod yaml;
 
 use std::path::PathBuf;
 

@@ -13,6 +13,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("common/", &["common/"]),
     ("broker/", &["common/", "broker/"]),
     ("operator/", &["common/", "operator/", "broker/core/", "broker/control/"]),
+    ("cli/commands/", &["common/", "broker/core/", "operator/api/", "operator/plan/"]),
 ];
 
 /// Folders of pure crates. A crate in common/ is pure if it has the clippy.toml that forbids clocks and I/O.
@@ -153,6 +154,8 @@ mod tests {
         check("broker/server/", "operator/api/", Some("broker/ imports only common/, broker/"));
         let operator = "operator/ imports only common/, operator/, broker/core/, broker/control/";
         check("operator/controller/", "broker/controller/", Some(operator));
+        let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/";
+        check("cli/commands/", "broker/server/", Some(commands));
     }
 
     #[test]

@@ -3,15 +3,17 @@
 mod cycles;
 mod imports;
 mod leftovers;
-mod licences;
+mod lints;
 mod members;
 mod references;
 mod sizes;
 mod wording;
 
-use anyhow::{Result, bail};
+use std::process::Command;
 
-use crate::shell;
+use anyhow::{Context, Result, bail};
+
+use crate::{pinned, shell};
 
 /// Takes no options: every check always runs.
 #[derive(clap::Args)]
@@ -25,7 +27,9 @@ const CHECKS: &[(&str, Check)] = &[
     ("import cycles", cycles::check),
     ("left-overs", leftovers::check),
     ("generated files", crate::generate::stale),
-    ("licences", licences::check),
+    ("licences", licences),
+    ("Python, shell and Go", lints::check),
+    ("manual as a site", site),
     ("formatting", formatting),
     ("file sizes", sizes::check),
     ("references to files", references::check),
@@ -46,6 +50,31 @@ pub fn run(_: &Args) -> Result<()> {
         bail!("{complaints} complaints");
     }
     Ok(())
+}
+
+/// Runs a checker. If it fails, the lines of its output are the complaints.
+fn complaints_of(checker: &mut Command) -> Result<Vec<String>> {
+    let name = checker.get_program().display().to_string();
+    let output =
+        checker.output().with_context(|| format!("{name} could not be started; is it installed?"))?;
+    if output.status.success() {
+        return Ok(Vec::new());
+    }
+    let text = [output.stdout, output.stderr].concat();
+    let lines: Vec<String> = String::from_utf8_lossy(&text).lines().map(str::to_owned).collect();
+    Ok(if lines.is_empty() { vec![format!("{name} ended with {}", output.status)] } else { lines })
+}
+
+/// Advisories are left out: their database needs the network, and changes without a commit.
+fn licences() -> Result<Vec<String>> {
+    let arguments = ["--log-level=error", "--locked", "check", "licenses", "bans", "sources"];
+    complaints_of(pinned::CARGO_DENY.command()?.args(arguments))
+}
+
+fn site() -> Result<Vec<String>> {
+    complaints_of(
+        pinned::MDBOOK.command()?.args(["build", "docs", "--dest-dir"]).arg(shell::target().join("book")),
+    )
 }
 
 fn formatting() -> Result<Vec<String>> {

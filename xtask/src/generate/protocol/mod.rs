@@ -1,14 +1,11 @@
 //! Kafka's messages: from common/protocol/schema to Rust (common/protocol/src/generated).
 //!
 //! klamm-schema reads the schema. `fields`, `structure` and `message` generate Rust for one message, `api` the lists of all messages,
-//! `docs` the page. `definitions` and `bytes` compare the schema with Kafka's own definitions and classes.
+//! `docs` the page.
 
 mod api;
-mod bytes;
-mod definitions;
 pub(super) mod docs;
 mod fields;
-mod kafka;
 mod message;
 mod names;
 mod structure;
@@ -21,9 +18,8 @@ use anyhow::{Context, Result, bail};
 
 use super::{File, Generated};
 use crate::shell;
-use klamm_schema::Message;
+use klamm_tools::schema::read_schema;
 
-const SCHEMA: &str = "common/protocol/schema";
 const GENERATED: &str = "common/protocol/src/generated";
 
 pub fn generate() -> Result<Generated> {
@@ -39,24 +35,6 @@ pub fn generate() -> Result<Generated> {
     };
     let files = rust.into_iter().map(formatted).collect::<Result<Vec<_>>>()?;
     Ok(Generated { files, folder: Some(folder.to_owned()) })
-}
-
-/// Compares the schema with Kafka's definitions, and its messages with what Kafka's classes read and write.
-pub fn compare() -> Result<()> {
-    definitions::compare()?;
-    bytes::compare()
-}
-
-/// The messages of the schema, sorted by name.
-pub fn read_schema() -> Result<Vec<Message>> {
-    let mut messages = Vec::new();
-    for entry in std::fs::read_dir(shell::root().join(SCHEMA))? {
-        let path = entry?.path();
-        let text = std::fs::read_to_string(&path)?;
-        messages.extend(klamm_schema::messages(&text).with_context(|| path.display().to_string())?);
-    }
-    messages.sort_by(|one, two| one.name.cmp(&two.name));
-    Ok(messages)
 }
 
 fn rustfmt(text: &str) -> Result<String> {

@@ -1,0 +1,21 @@
+//! Starts brokers of Klamm and of Apache Kafka as processes, for all suites. Those in Python call the program
+//! `launch-broker`.
+//!
+//! A [`Topology`] gives each node the settings that join it to the others. A [`Node`] is one of them in its folder.
+
+mod kind;
+mod node;
+mod process;
+mod topology;
+
+pub use kind::Kind;
+pub use klamm_world::real::unused_port;
+pub use node::Node;
+pub use process::Process;
+pub use rustix::process::Signal;
+pub use topology::{Member, Topology};
+
+/// Returns an address on loopback on which nothing listens.
+pub fn unused_address() -> std::io::Result<String> {
+    Ok(format!("127.0.0.1:{}", unused_port()?))
+}

@@ -1,0 +1,96 @@
+//! Apache Kafka and Klamm on loopback, each with one player.
+
+use super::difference::{self, Difference};
+use super::peer::Peer;
+use super::player::Player;
+use super::request::Request;
+use super::schema::{self, Api};
+use crate::broker::Broker;
+use anyhow::{Context, Result, anyhow, ensure};
+use klamm_launcher::Kind;
+use serde_json::{Value, json};
+use std::path::Path;
+use std::thread;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+pub struct Brokers {
+    kafka: Player,
+    klamm: Player,
+    /// The APIs and versions that both serve.
+    pub apis: Vec<Api>,
+    /// Number of sequences that were sent. Each has its own names.
+    sent: u64,
+    _processes: [Broker; 2],
+}
+
+/// The answers of both brokers to a sequence.
+pub struct Answers {
+    pub kafka: Vec<Value>,
+    pub klamm: Vec<Value>,
+}
+
+impl Brokers {
+    /// Starts both brokers in `folder`.
+    pub fn start(folder: &Path, kinds: [Kind; 2], apis: &[Api]) -> Result<Brokers> {
+        let [kafka, klamm] = kinds.map(|kind| {
+            let (folder, apis) = (folder.join(kind.name()), apis.to_vec());
+            thread::spawn(move || -> Result<(Broker, Player)> {
+                let broker = Broker::start(kind, &folder, "num.partitions=1")?;
+                let port = broker.bootstrap().rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+                let player = Player::new(Peer::new(port.context("an address has a port")?, apis))?;
+                Ok((broker, player))
+            })
+        });
+        let started =
+            |thread: thread::JoinHandle<Result<_>>| thread.join().map_err(|_| anyhow!("a start panicked"))?;
+        let (kafka, klamm) = (started(kafka), started(klamm));
+        let ((kafka_process, mut kafka), (klamm_process, mut klamm)) = (kafka?, klamm?);
+        let mut shared = apis.to_vec();
+        for player in [&mut kafka, &mut klamm] {
+            shared = schema::limit(shared, &player.peer.call("ApiVersions", 0, &json!({}))?);
+        }
+        ensure!(!shared.is_empty(), "the brokers serve no common API");
+        Ok(Brokers { kafka, klamm, apis: shared, sent: 0, _processes: [kafka_process, klamm_process] })
+    }
+
+    /// Sends a sequence to both brokers.
+    pub fn play(&mut self, sequence: &[Request]) -> Result<Answers> {
+        self.sent += 1;
+        let (number, now) = (self.sent, SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis() as i64);
+        let (kafka, klamm) = (&mut self.kafka, &mut self.klamm);
+        thread::scope(|scope| {
+            let kafka = scope.spawn(|| kafka.play(number, now, sequence));
+            let klamm = klamm.play(number, now, sequence).context("Klamm")?;
+            let kafka =
+                kafka.join().map_err(|_| anyhow!("the thread for Kafka panicked"))?.context("Kafka")?;
+            Ok(Answers { kafka, klamm })
+        })
+    }
+
+    /// Returns the first difference between the answers to a sequence. It must appear twice, because a few answers depend on the time.
+    /// Differences that resemble one of `ignored` do not count.
+    pub fn compare(&mut self, sequence: &[Request], ignored: &[Difference]) -> Result<Option<Difference>> {
+        let mut found: Option<Difference> = None;
+        for _ in 0..2 {
+            let answers = self.play(sequence)?;
+            let difference = difference::first(sequence, &answers.kafka, &answers.klamm, ignored);
+            let Some(difference) = difference else { return Ok(None) };
+            if found.is_some_and(|earlier| !earlier.resembles(&difference)) {
+                return Ok(None);
+            }
+            found = Some(difference);
+        }
+        Ok(found)
+    }
+
+    /// Sends a sequence once, and returns the difference that resembles this one, whatever else differs.
+    pub fn find_similar(
+        &mut self,
+        sequence: &[Request],
+        difference: &Difference,
+    ) -> Result<Option<Difference>> {
+        let answers = self.play(sequence)?;
+        let all = difference::all(sequence, &answers.kafka, &answers.klamm);
+        Ok(all.into_iter().find(|found| found.resembles(difference)))
+    }
+}

@@ -1,0 +1,8 @@
+//! Tests of three brokers, each in its own process.
+
+mod membership;
+mod planned_moves;
+mod processes;
+mod racks;
+mod replicated;
+mod trace;

@@ -1,0 +1,183 @@
+//! Three brokers in three processes. Each serves all requests, and the cluster survives that one is killed, frozen or stopped.
+
+use crate::processes::{Cluster, IDS, SOON, ids};
+use klamm_client::NewTopic;
+use klamm_launcher::Signal;
+use klamm_protocol::{
+    DescribeQuorumRequest, InitProducerIdRequest, MetadataResponse,
+    describe_quorum_request::{PartitionData, TopicData},
+};
+use klamm_types::{BrokerId, Str};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+const PARTITIONS: i32 = 6;
+/// In the log of a broker whose hand-over has timed out.
+const NO_HAND_OVER: &str = "stops before the active controller has moved";
+
+/// Waits until a broker has stopped, and returns its exit code.
+fn exit_code(cluster: &mut Cluster, id: i32) -> Option<i32> {
+    cluster.process(id).wait().expect("the broker stops").code()
+}
+
+/// The active controller by the metadata of a broker.
+async fn active_controller(cluster: &Cluster, by: i32) -> i32 {
+    let request = DescribeQuorumRequest {
+        topics: vec![TopicData {
+            topic_name: Str::from_static("__cluster_metadata"),
+            partitions: vec![PartitionData { partition_index: 0 }],
+        }],
+    };
+    let response = cluster.client(&[by]).ask(&request).await.expect("the broker responds");
+    response.topics[0].partitions[0].leader_id
+}
+
+/// Creates a topic through a broker. The broker must know the topic at once.
+async fn create(cluster: &Cluster, by: i32, name: &str) {
+    let topic =
+        NewTopic { name: Str::from(name), partitions: PARTITIONS, replicas: 3, config: BTreeMap::new() };
+    let mut client = cluster.client(&[by]);
+    client.create_topic(&topic).await.expect("any broker creates a topic");
+    let created = client.topic(&topic.name).await.expect("the broker responds");
+    assert!(created.is_some(), "broker {by} has created {name}, but does not know it");
+}
+
+fn leads(metadata: &MetadataResponse, id: i32) -> usize {
+    let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.filter(|partition| partition.leader_id == id).count()
+}
+
+/// Returns true if all partitions have a leader, and it is not `id`.
+fn is_led_by_others(metadata: &MetadataResponse, id: i32) -> bool {
+    leads(metadata, id) == 0 && leads(metadata, BrokerId::NONE.0) == 0
+}
+
+fn others(id: i32) -> [i32; 2] {
+    match IDS.map(|one| (one != id).then_some(one)) {
+        [Some(a), Some(b), _] | [Some(a), _, Some(b)] | [_, Some(a), Some(b)] => [a, b],
+        _ => [id, id],
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn brokers_without_a_vote_are_observers() {
+    let mut cluster = Cluster::with_voters("observers", "", &[1]);
+    IDS.iter().for_each(|id| cluster.start(*id));
+    cluster.until_all(&IDS).await;
+    create(&cluster, 2, "t").await;
+    // every broker forwards DescribeQuorum to the leader
+    let mut client = cluster.client(&[3]);
+    let deadline = cluster.now().plus(SOON);
+    loop {
+        let quorum = client.quorum().await.expect("the quorum has a leader");
+        assert_eq!(quorum.voters.iter().map(|one| one.id.0).collect::<Vec<_>>(), [1]);
+        let ids: Vec<i32> = quorum.observers.iter().map(|one| one.id.0).collect();
+        assert_eq!(ids, [2, 3], "brokers without a vote fetch the metadata log");
+        let caught_up = |behind: Option<u64>| behind.is_some_and(|millis| millis < 10_000);
+        if quorum.observers.iter().all(|one| caught_up(one.behind_millis)) {
+            break;
+        }
+        assert!(cluster.now() < deadline, "the observers do not catch up: {quorum:?}");
+        cluster.world.sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_cluster_survives_killed_frozen_and_stopped_brokers() {
+    let mut cluster = Cluster::new("come-and-go", "min.insync.replicas=1\n");
+    IDS.iter().for_each(|id| cluster.start(*id));
+    cluster.until_all(&IDS).await;
+
+    // every broker forwards requests to the active controller
+    let mut producers = BTreeSet::new();
+    for id in IDS {
+        create(&cluster, id, &format!("by-{id}")).await;
+        let request = InitProducerIdRequest {
+            transaction_timeout_ms: -1,
+            producer_id: -1,
+            producer_epoch: -1,
+            ..Default::default()
+        };
+        let allocated =
+            cluster.client(&[id]).ask(&request).await.expect("any broker allocates a producer id");
+        assert!(allocated.error_code == 0 && producers.insert(allocated.producer_id), "{allocated:?}");
+        let name = Str::from(format!("auto-{id}").as_str());
+        let created =
+            cluster.client(&[id]).topic_or_auto_created(&name).await.expect("any broker creates topics");
+        assert!(created.is_some());
+    }
+    for id in IDS {
+        cluster.until(id, "each broker knows all topics", |metadata| metadata.topics.len() >= 6).await;
+    }
+    cluster.until(1, "all brokers lead", |metadata| IDS.iter().all(|id| leads(metadata, *id) > 0)).await;
+    let controller = active_controller(&cluster, 1).await;
+    let [victim, witness] = others(controller);
+    assert_eq!(active_controller(&cluster, victim).await, controller, "all brokers know the same controller");
+
+    // a killed broker is fenced at once, and other brokers take over its partitions
+    cluster.kill(victim);
+    cluster
+        .until(witness, "the killed broker leads nothing", |metadata| is_led_by_others(metadata, victim))
+        .await;
+    cluster.start(victim);
+    cluster.until_all(&IDS).await;
+
+    // a frozen broker keeps its session: only a closed port proves that a broker is dead
+    cluster.signal(victim, Signal::STOP);
+    cluster.world.sleep(Duration::from_secs(3)).await;
+    let metadata = cluster.metadata_of(witness).await.expect("the broker responds");
+    assert!(ids(&metadata).contains(&victim), "fenced before its session has expired: {metadata:?}");
+    cluster.signal(victim, Signal::CONT);
+    cluster.until_all(&IDS).await;
+
+    // a broker that is stopped hands its partitions over first
+    cluster.signal(victim, Signal::TERM);
+    assert_eq!(exit_code(&mut cluster, victim), Some(0), "the broker stops cleanly");
+    let has_left =
+        |metadata: &MetadataResponse, id| !ids(metadata).contains(&id) && is_led_by_others(metadata, id);
+    cluster.until(witness, "the stopped broker leads nothing", |metadata| has_left(metadata, victim)).await;
+    assert!(!cluster.log(victim).contains(NO_HAND_OVER), "{}", cluster.log(victim));
+    let mark = cluster.path().join(victim.to_string()).join("data/.kafka_cleanshutdown");
+    let mark = std::fs::read_to_string(mark).expect("the shutdown was clean");
+    assert!(!mark.contains("-1"), "the mark contains the broker epoch: {mark}");
+    cluster.start(victim);
+    cluster.until_all(&IDS).await;
+
+    // when the active controller is killed, another broker takes its place and fences it
+    let began = cluster.now();
+    cluster.kill(controller);
+    // Metadata responses wait until the dead leader is replaced, for one second at most.
+    let metadata = cluster.metadata_of(witness).await.expect("the broker responds");
+    let waited = cluster.now().since(began);
+    assert!(
+        is_led_by_others(&metadata, controller) || waited >= Duration::from_secs(1),
+        "the response after {waited:?} contains the dead leader: {metadata:?}"
+    );
+    create(&cluster, witness, "after").await;
+    cluster
+        .until(witness, "the killed controller leads nothing", |metadata| has_left(metadata, controller))
+        .await;
+    assert_ne!(active_controller(&cluster, witness).await, controller);
+    cluster.start(controller);
+    cluster.until_all(&IDS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_frozen_broker_is_fenced_and_all_stop_together() {
+    let mut cluster = Cluster::new("frozen", "broker.session.timeout.ms=4000");
+    IDS.iter().for_each(|id| cluster.start(*id));
+    cluster.until_all(&IDS).await;
+    let [victim, witness] = others(active_controller(&cluster, 1).await);
+    cluster.signal(victim, Signal::STOP);
+    cluster.until(witness, "the frozen broker is fenced", |metadata| !ids(metadata).contains(&victim)).await;
+    cluster.signal(victim, Signal::CONT);
+    cluster.until_all(&IDS).await;
+
+    // If all brokers stop together, none is left for a hand-over. The benchmark has the aim for the time.
+    IDS.iter().for_each(|id| cluster.signal(*id, Signal::TERM));
+    for id in IDS {
+        assert_eq!(exit_code(&mut cluster, id), Some(0), "broker {id} stops cleanly");
+    }
+}

@@ -1,0 +1,253 @@
+//! The clients and tools of other projects: Kafka's jars, a Python environment, our compiled Java program, and wrappers with the names
+//! that users know (`kafka-topics`, …). Everything is in the cache folder and built once per version of its inputs.
+
+use crate::shell;
+use anyhow::{Context, Result, ensure};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Kafka's tools by the name that users type, with their classes as in Kafka's `bin/*.sh`.
+const TOOLS: &[(&str, &str)] = &[
+    ("kafka-acls", "org.apache.kafka.tools.AclCommand"),
+    ("kafka-broker-api-versions", "org.apache.kafka.tools.BrokerApiVersionsCommand"),
+    ("kafka-cluster", "org.apache.kafka.tools.ClusterTool"),
+    ("kafka-configs", "kafka.admin.ConfigCommand"),
+    ("kafka-console-consumer", "org.apache.kafka.tools.consumer.ConsoleConsumer"),
+    ("kafka-console-producer", "org.apache.kafka.tools.ConsoleProducer"),
+    ("kafka-consumer-groups", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"),
+    ("kafka-consumer-perf-test", "org.apache.kafka.tools.ConsumerPerformance"),
+    ("kafka-delegation-tokens", "org.apache.kafka.tools.DelegationTokenCommand"),
+    ("kafka-delete-records", "org.apache.kafka.tools.DeleteRecordsCommand"),
+    ("kafka-dump-log", "org.apache.kafka.tools.DumpLogSegments"),
+    ("kafka-features", "org.apache.kafka.tools.FeatureCommand"),
+    ("kafka-get-offsets", "org.apache.kafka.tools.GetOffsetShell"),
+    ("kafka-leader-election", "org.apache.kafka.tools.LeaderElectionCommand"),
+    ("kafka-log-dirs", "org.apache.kafka.tools.LogDirsCommand"),
+    ("kafka-metadata-quorum", "org.apache.kafka.tools.MetadataQuorumCommand"),
+    ("kafka-producer-perf-test", "org.apache.kafka.tools.ProducerPerformance"),
+    ("kafka-reassign-partitions", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"),
+    ("kafka-storage", "kafka.tools.StorageTool"),
+    ("kafka-topics", "org.apache.kafka.tools.TopicCommand"),
+    ("kafka-verifiable-consumer", "org.apache.kafka.tools.VerifiableConsumer"),
+    ("kafka-verifiable-producer", "org.apache.kafka.tools.VerifiableProducer"),
+];
+
+/// Our own test programs on top of Kafka clients. Each prints TAP.
+pub const PROGRAMS: &[&str] = &["confluent-kafka-checks", "kafka-python-checks", "java-checks"];
+
+/// Programs that configure and start their own secured brokers.
+pub const SECURED_PROGRAMS: [&str; 2] = ["login-checks", "security-switch-checks"];
+
+/// The program that searches the output of all suites for secrets.
+pub const SECRET_SEARCH: &str = "secret-checks";
+
+/// Writes wrappers of the clients and tools into a folder for the front of `PATH`, and returns it.
+pub fn wrappers() -> Result<PathBuf> {
+    let bin = shell::cache().join("clients-bin");
+    Installed::ensure(&shell::cache(), &shell::root().join("e2e/clients"))?.write_wrappers(&bin)?;
+    Ok(bin)
+}
+
+/// The installed clients.
+pub struct Installed {
+    cache: PathBuf,
+    sources: PathBuf,
+}
+
+impl Installed {
+    /// Installs what the cache folder lacks. `sources` is `e2e/clients` of this checkout.
+    pub fn ensure(cache: &Path, sources: &Path) -> Result<Installed> {
+        let installed = Installed { cache: cache.to_owned(), sources: sources.to_owned() };
+        install_jars(&cache.join("kafka"), &sources.join("pom.xml"))?;
+        installed.archive_classes()?;
+        compile(&cache.join("java"), &sources.join("java"), &installed.jars())?;
+        install_python(&cache.join("python"), &sources.join("python/requirements.txt"))?;
+        ensure!(shell::has("kcat"), "kcat is missing: run `apt-get install kcat`");
+        Ok(installed)
+    }
+
+    /// The class path of Apache Kafka.
+    pub fn jars(&self) -> String {
+        self.cache.join("kafka/libs/*").display().to_string()
+    }
+
+    /// The class path of MirrorMaker 2.
+    pub fn mirror_maker(&self) -> Result<String> {
+        let folder = self.cache.join("mirror-maker");
+        install_jars(&folder, &self.sources.join("mirror-pom.xml"))?;
+        Ok(folder.join("libs/*").display().to_string())
+    }
+
+    /// The path of our program on top of franz-go.
+    pub fn franz_go(&self) -> Result<PathBuf> {
+        let (sources, folder) = (self.sources.join("franz-go"), self.cache.join("franz-go"));
+        let program = folder.join("franz-go");
+        once(&folder, &[sources.join("main.go"), sources.join("go.mod")], "franz-go", || {
+            // With the flags of `e2e/kubernetes/node/build.sh`, Go compiles its standard library once for both.
+            let mut go = Command::new("go");
+            go.args(["build", "-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false -l", "-o"])
+                .arg(&program);
+            shell::fetch(go.env("CGO_ENABLED", "0").current_dir(&sources))
+        })?;
+        Ok(program)
+    }
+
+    /// The folder with librdkafka's test suite and performance tool, linked to the library in Python's package. The first build takes minutes.
+    pub fn librdkafka(&self) -> Result<PathBuf> {
+        let (script, folder) = (self.sources.join("librdkafka/build.sh"), self.cache.join("built"));
+        let inputs = [script.clone(), self.sources.join("python/requirements.txt")];
+        once(&folder, &inputs, "librdkafka's test suite (about two minutes)", || {
+            let package = shell::read(
+                Command::new(self.cache.join("python/bin/python"))
+                    .args(["-c", "import confluent_kafka as package; print(package.__path__[0])"]),
+            )?;
+            let libraries = PathBuf::from(package.trim()).with_extension("libs");
+            let library =
+                fs::read_dir(&libraries)?.next().context("Python's package has no librdkafka")??;
+            shell::run(Command::new(&script).arg(&folder).arg(library.path()))
+        })?;
+        Ok(folder.join("librdkafka"))
+    }
+
+    /// Writes an archive of the classes that Kafka's tools load (JEP 350). It halves their start time. A different Java version ignores it.
+    fn archive_classes(&self) -> Result<()> {
+        let (folder, pom) = (self.cache.join("java-archive"), self.sources.join("pom.xml"));
+        once(&folder, &[pom], "an archive of Kafka's classes", || {
+            let impatient = folder.join("impatient.properties");
+            fs::write(&impatient, "default.api.timeout.ms=900\nrequest.timeout.ms=400\n")?;
+            let making = format!("-XX:ArchiveClassesAtExit={}", self.archive().display());
+            let (_, topics) =
+                TOOLS.iter().find(|(tool, _)| *tool == "kafka-topics").context("no such tool")?;
+            let line = self.java_line(&making, &self.jars(), topics);
+            // No broker answers at port 1. The tool fails after it has loaded the classes that all tools need.
+            let arguments = ["sh", "--list", "--bootstrap-server", "127.0.0.1:1", "--command-config"];
+            Command::new("sh").arg("-c").arg(line).args(arguments).arg(&impatient).output()?;
+            ensure!(self.archive().exists(), "Java made no {}", self.archive().display());
+            Ok(())
+        })
+    }
+
+    fn archive(&self) -> PathBuf {
+        self.cache.join("java-archive/kafka.jsa")
+    }
+
+    /// The command line of a short-lived JVM: only the first compiler, a small heap.
+    fn java_line(&self, archive: &str, class_path: &str, class: &str) -> String {
+        let options = "-Xmx256M -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto -Xlog:cds=off -Xlog:cds+dynamic=off";
+        let log4j = self.sources.join("java/log4j2.yaml");
+        format!(
+            "exec java {archive} {options} -Dlog4j2.configurationFile='{}' -cp '{class_path}' {class} \"$@\"",
+            log4j.display()
+        )
+    }
+
+    /// Writes a wrapper for each tool and program into `bin`, for the front of `PATH`.
+    pub fn write_wrappers(&self, bin: &Path) -> Result<()> {
+        fs::create_dir_all(bin)?;
+        let archive = format!("-XX:SharedArchiveFile={}", self.archive().display());
+        for (tool, class) in TOOLS {
+            write_tool(bin, tool, &self.java_line(&archive, &self.jars(), class))?;
+        }
+        // Java uses an archive only if the class path begins with the archive's.
+        let class_path = format!("{}:{}", self.jars(), self.cache.join("java/classes").display());
+        write_tool(bin, "java-checks", &self.java_line(&archive, &class_path, "Checks"))?;
+        for (tool, file) in [
+            ("java-round-trips", "secured/RoundTrips.java"),
+            ("java-measured-load", "load/MeasuredLoad.java"),
+        ] {
+            let source = format!("'{}'", self.sources.join(file).display());
+            write_tool(bin, tool, &self.java_line(&archive, &self.jars(), &source))?;
+        }
+        let programs = [
+            "confluent-kafka-checks",
+            "kafka-python-checks",
+            "history-client",
+            "token-checks",
+            "otlp-checks",
+            "dashboard-checks",
+            SECRET_SEARCH,
+        ];
+        for program in programs.into_iter().chain(SECURED_PROGRAMS) {
+            let script = self.sources.join(format!("python/{}.py", program.replace('-', "_")));
+            let python = self.cache.join("python/bin/python");
+            write_tool(
+                bin,
+                program,
+                &format!("exec '{}' -u '{}' \"$@\"", python.display(), script.display()),
+            )?;
+        }
+        Ok(())
+    }
+}
+
+fn write_tool(bin: &Path, name: &str, line: &str) -> Result<()> {
+    let path = bin.join(name);
+    fs::write(&path, format!("#!/bin/sh\n{line}\n"))?;
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?;
+    Ok(())
+}
+
+/// Installs only Kafka's jars and returns the class path.
+pub fn kafka_jars(cache: &Path, sources: &Path) -> Result<String> {
+    install_jars(&cache.join("kafka"), &sources.join("pom.xml"))?;
+    Ok(Installed { cache: cache.to_owned(), sources: sources.to_owned() }.jars())
+}
+
+fn install_jars(folder: &Path, pom: &Path) -> Result<()> {
+    once(folder, &[pom.to_owned()], "Apache Kafka's jars from Maven", || {
+        let output = format!("-DoutputDirectory={}", folder.join("libs").display());
+        shell::fetch(
+            Command::new("mvn")
+                .args(["-q", "-B", "-f"])
+                .arg(pom)
+                .args(["dependency:copy-dependencies", &output]),
+        )
+    })
+}
+
+fn compile(folder: &Path, sources: &Path, jars: &str) -> Result<()> {
+    let entries = fs::read_dir(sources)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<PathBuf>>>()?;
+    let files: Vec<PathBuf> =
+        entries.into_iter().filter(|path| path.extension().is_some_and(|e| e == "java")).collect();
+    once(folder, &files, "our Java program", || {
+        let classes = folder.join("classes");
+        shell::run(Command::new("javac").args(["-nowarn", "-cp", jars, "-d"]).arg(classes).args(&files))
+    })
+}
+
+fn install_python(folder: &Path, requirements: &Path) -> Result<()> {
+    once(folder, &[requirements.to_owned()], "Python clients from PyPI", || {
+        shell::run(Command::new("python3").args(["-m", "venv"]).arg(folder))?;
+        let pip = ["-m", "pip", "install", "-q", "--disable-pip-version-check", "-r"];
+        shell::fetch(Command::new(folder.join("bin/python")).args(pip).arg(requirements))
+    })
+}
+
+/// Rebuilds `folder` unless its stamp equals these inputs. A lock keeps parallel runs apart.
+pub(crate) fn once(
+    folder: &Path,
+    inputs: &[PathBuf],
+    what: &str,
+    make: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let mut stamp = String::new();
+    for input in inputs {
+        stamp += &fs::read_to_string(input).with_context(|| format!("cannot read {}", input.display()))?;
+    }
+    fs::create_dir_all(folder.parent().context("the cache folder has a parent")?)?;
+    let lock = fs::File::create(folder.with_extension("lock"))?;
+    lock.lock()?;
+    let mark = folder.join("made-from");
+    if fs::read_to_string(&mark).is_ok_and(|made| made == stamp) {
+        return Ok(());
+    }
+    println!("   installing {what}");
+    if folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    fs::create_dir_all(folder)?;
+    make().with_context(|| format!("cannot install {what}"))?;
+    Ok(fs::write(mark, stamp)?)
+}
