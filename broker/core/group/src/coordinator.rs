@@ -1,44 +1,79 @@
 //! The coordinator of the groups in one partition of `__consumer_offsets`.
 //!
 //! It owns the groups, the order of events and the deadlines. It knows no logs and sockets: events report what is committed,
-//! and effects contain the records to append and the responses to send. Groups of the newer protocols (KIP-848, KIP-932) will
-//! be stored next to the classic ones in `groups`, with the same log.
+//! and effects contain the records to append and the responses to send.
 
 use crate::{
-    classic::{FailedReplacement, Group, State},
+    classic::{ClassicGroup, FailedReplacement, State},
     config::GroupConfig,
-    event::{AppendId, Effect, Event, GroupView, LogRecord},
+    event::{AppendId, Context, Effect, Event, GroupView, Notice, Request, Response},
     failure::client_error,
+    group::Group,
     in_flight::{Append, InFlight, Purpose, Turn},
-    offsets::{DeferredFetches, OpenOffsets},
-    records::{self, Change},
+    offsets::{DeferredFetches, OffsetChange, OpenTransactions},
     request,
     stats::{GroupStats, Phase, Tally, TopicOffsets},
 };
+use klamm_coordinator::{Entry, Load, Machine};
 use klamm_protocol::ErrorCode;
-use klamm_types::{Mono, Mutant, Now, Str};
-use std::collections::{BTreeMap, BTreeSet};
+use klamm_types::{Mono, Mutant, Now, Str, invariant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+};
 
 /// A pure state machine. See [`Event`] and [`Effect`].
 #[derive(Debug)]
 pub struct GroupCoordinator {
     pub(crate) config: GroupConfig,
-    phase: Phase,
+    pub(crate) phase: Phase,
     groups: BTreeMap<Str, Group>,
     pub(crate) in_flight: InFlight,
     pub(crate) deferred_fetches: DeferredFetches,
-    pub(crate) open_offsets: OpenOffsets,
+    pub(crate) transactions: OpenTransactions,
     /// Time of the next tick of each group with a deadline.
     wakes: BTreeSet<(Mono, Str)>,
     /// Time of the next search for expired offsets.
     next_expiry: Mono,
     /// Number of records that could not be decoded. They stay in the log.
-    unreadable: u64,
+    pub(crate) unreadable: u64,
     tally: Tally,
 }
 
+impl Machine for GroupCoordinator {
+    type Request = (Context, Box<Request>);
+    type Response = Response;
+    type Notice = Notice;
+    type Message = Infallible;
+    type Reply = Infallible;
+
+    fn load(&mut self, now: Now, step: Load, out: &mut Vec<Effect>) {
+        match step {
+            Load::Begin => {
+                self.forget_all(now, out);
+                self.phase = Phase::Loading;
+            }
+            Load::Entries(entries) => entries.into_iter().for_each(|entry| self.replay(now, entry)),
+            Load::Done => self.loaded(now, out),
+        }
+        self.finish_event(now, out);
+    }
+
+    fn on_event(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) {
+        self.handle(now, event, out);
+        self.finish_event(now, out);
+    }
+
+    fn deadline(&self) -> Option<Mono> {
+        let wake = self.wakes.first().map(|(wake, _)| *wake);
+        let expiry = (self.phase == Phase::Active).then_some(self.next_expiry);
+        let requests = [self.in_flight.next_deadline(), self.deferred_fetches.next_deadline()];
+        [wake, expiry].into_iter().chain(requests).flatten().min()
+    }
+}
+
 impl GroupCoordinator {
-    /// An inactive coordinator. [`Event::Load`] starts it.
+    /// An inactive coordinator. [`Load::Begin`] starts it.
     #[must_use]
     pub fn new(config: GroupConfig) -> Self {
         Self {
@@ -47,7 +82,7 @@ impl GroupCoordinator {
             groups: BTreeMap::new(),
             in_flight: InFlight::default(),
             deferred_fetches: DeferredFetches::default(),
-            open_offsets: OpenOffsets::default(),
+            transactions: OpenTransactions::default(),
             wakes: BTreeSet::new(),
             next_expiry: Mono(u64::MAX),
             unreadable: 0,
@@ -58,15 +93,6 @@ impl GroupCoordinator {
     /// Changes the settings. They apply from the next event on.
     pub fn reconfigure(&mut self, config: GroupConfig) {
         self.config = config;
-    }
-
-    /// Time of the next [`Event::Tick`].
-    #[must_use]
-    pub fn next_deadline(&self) -> Option<Mono> {
-        let wake = self.wakes.first().map(|(wake, _)| *wake);
-        let expiry = (self.phase == Phase::Active).then_some(self.next_expiry);
-        let requests = [self.in_flight.next_deadline(), self.deferred_fetches.next_deadline()];
-        [wake, expiry].into_iter().chain(requests).flatten().min()
     }
 
     /// Number of records in the log that could not be decoded.
@@ -84,7 +110,7 @@ impl GroupCoordinator {
     #[must_use]
     pub fn stats(&self) -> GroupStats {
         let mut stats = GroupStats::new(self.phase);
-        self.groups.values().for_each(|group| stats.count(group.state, group.offsets.count()));
+        self.groups.values().for_each(|group| stats.count(group.classic().state, group.offsets.count()));
         stats
     }
 
@@ -98,11 +124,13 @@ impl GroupCoordinator {
             {
                 let offset = (partition, committed.offset);
                 match all.last_mut() {
-                    Some(last) if last.group == group.id && last.topic == *topic => last.offsets.push(offset),
+                    Some(last) if last.group == *group.id() && last.topic == *topic => {
+                        last.offsets.push(offset)
+                    }
                     _ => all.push(TopicOffsets {
-                        group: group.id.clone(),
+                        group: group.id().clone(),
                         topic: topic.clone(),
-                        has_members: !group.members.is_empty(),
+                        has_members: !group.classic().members.is_empty(),
                         offsets: vec![offset],
                     }),
                 }
@@ -116,26 +144,29 @@ impl GroupCoordinator {
         std::mem::take(&mut self.tally)
     }
 
-    /// Handles an event and adds the resulting effects to `out`.
-    pub fn on_event(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) {
-        self.handle(now, event, out);
+    fn finish_event(&mut self, now: Now, out: &mut Vec<Effect>) {
         while let Some(id) = self.in_flight.pop_unwritable() {
             self.failed(now, id, ErrorCode::UnknownServerError, out);
         }
         self.answer_deferred_fetches(now, out);
+        if cfg!(debug_assertions) {
+            self.check_invariants();
+        }
+    }
+
+    /// Each group that an event touches is checked in [`Self::with`].
+    fn check_invariants(&self) {
+        invariant("appends_wait_for_the_load", self.phase == Phase::Active || self.in_flight.is_empty());
+        invariant(
+            "former_coordinator_keeps_nothing",
+            self.phase != Phase::Elsewhere || self.groups.is_empty(),
+        );
     }
 
     fn handle(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::Load => {
-                self.forget_all(now, out);
-                self.phase = Phase::Loading;
-            }
-            Event::Replay(records) => records.iter().for_each(|record| self.replay(now, record)),
-            Event::ReplayOpen(records) => records.iter().for_each(|record| self.open_offsets.add(record)),
-            Event::Loaded => self.loaded(now, out),
             Event::Unload => self.forget_all(now, out),
-            Event::Request { caller, context, request } => match self.phase {
+            Event::Request { caller, request: (context, request) } => match self.phase {
                 Phase::Elsewhere => {
                     request::answer_error(caller, &context, &request, ErrorCode::NotCoordinator, out)
                 }
@@ -152,10 +183,11 @@ impl GroupCoordinator {
             },
             Event::Committed(id) => self.committed(now, id, out),
             Event::Failed(id, error) => self.failed(now, id, error, out),
-            Event::TopicsDeleted(topics) if self.phase == Phase::Active => {
+            Event::Notice(Notice::TopicsDeleted(topics)) if self.phase == Phase::Active => {
                 self.for_all(now, out, |group, turn| group.forget_topics(turn, &topics));
             }
-            Event::TopicsDeleted(_) => {}
+            Event::Notice(_) => {}
+            Event::Marker(marker) => self.replay(now, Entry::Marker(marker)),
             Event::Tick => self.tick(now, out),
         }
     }
@@ -169,20 +201,31 @@ impl GroupCoordinator {
         act: impl FnOnce(&mut Group, &mut Turn<'_>) -> T,
     ) -> Option<T> {
         let group = self.groups.get_mut(id)?;
-        let before = group.wake;
-        let generation = (self.phase == Phase::Active).then_some(group.generation);
+        let before = group.wake();
+        let generation = (self.phase == Phase::Active).then_some(group.classic().generation);
         let mut turn = Turn { now, config: &self.config, in_flight: &mut self.in_flight, out };
         let result = act(group, &mut turn);
         if cfg!(debug_assertions) {
-            group.check_invariants(generation);
+            group.classic().check_invariants(generation);
         }
-        let (after, id) = (group.wake, group.id.clone());
+        let (after, id) = (group.wake(), group.id().clone());
         if group.is_unused() {
             self.remove(&id, before);
         } else {
             self.rewake(&id, before, after);
         }
         Some(result)
+    }
+
+    /// As [`Self::with`], for the membership of a classic group.
+    pub(crate) fn with_classic<T>(
+        &mut self,
+        now: Now,
+        out: &mut Vec<Effect>,
+        id: &str,
+        act: impl FnOnce(&mut ClassicGroup, &mut Turn<'_>) -> T,
+    ) -> Option<T> {
+        self.with(now, out, id, |group, turn| act(group.classic_mut(), turn))
     }
 
     fn rewake(&mut self, id: &Str, before: Option<Mono>, after: Option<Mono>) {
@@ -223,46 +266,25 @@ impl GroupCoordinator {
         }
     }
 
-    fn replay(&mut self, now: Now, record: &LogRecord) {
-        match records::read(record) {
-            Ok(Change::Offset(id, change)) => {
-                if change.offset.is_some() {
-                    self.create(now, &id);
-                }
-                self.with(now, &mut Vec::new(), &id, |group, _| group.offsets.replay(change));
-            }
-            Ok(Change::Group(id, Some(value))) => {
-                self.create(now, &id);
-                self.with(now, &mut Vec::new(), &id, |group, _| group.replay(now, value));
-            }
-            // later offsets belong to a new group without members; earlier ones have their own tombstones
-            Ok(Change::Group(id, None)) => {
-                self.with(now, &mut Vec::new(), &id, |group, _| group.replay_tombstone(now));
-            }
-            Ok(Change::Other) => {}
-            Err(_) => self.unreadable += 1,
-        }
-    }
-
     fn loaded(&mut self, now: Now, out: &mut Vec<Effect>) {
         if self.phase == Phase::Loading {
             self.phase = Phase::Active;
             self.next_expiry = now.mono.plus(self.config.offsets_retention_check_interval);
-            self.for_all(now, out, |group, turn| group.loaded(turn));
+            self.for_all(now, out, |group, turn| group.classic_mut().loaded(turn));
         }
     }
 
     fn forget_all(&mut self, now: Now, out: &mut Vec<Effect>) {
         self.phase = Phase::Elsewhere;
         self.refuse_deferred_fetches(now, out);
-        self.open_offsets = OpenOffsets::default();
+        self.transactions = OpenTransactions::default();
         let appends: Vec<Append> = self.in_flight.drain().collect();
         let mut turn = Turn { now, config: &self.config, in_flight: &mut self.in_flight, out };
         for (caller, response) in appends.into_iter().filter_map(|append| append.answer) {
             turn.answer(caller, response.failed(ErrorCode::NotCoordinator));
         }
         for mut group in std::mem::take(&mut self.groups).into_values() {
-            group.reject_waiting_requests(&mut turn, ErrorCode::NotCoordinator);
+            group.classic_mut().reject_waiting_requests(&mut turn, ErrorCode::NotCoordinator);
         }
         self.wakes.clear();
     }
@@ -271,14 +293,14 @@ impl GroupCoordinator {
         let Some(append) = self.in_flight.remove(id) else { return };
         match append.purpose {
             Purpose::Assignment { generation, assignment } => {
-                let stable = self.with(now, out, &append.group, |group, turn| {
+                let stable = self.with_classic(now, out, &append.group, |group, turn| {
                     group.stale = false;
                     group.assignment_committed(turn, generation, assignment)
                 });
                 self.tally.rebalances += u64::from(stable == Some(true));
             }
             Purpose::Replacement { old_id, new_id, .. } => {
-                self.with(now, out, &append.group, |group, turn| {
+                self.with_classic(now, out, &append.group, |group, turn| {
                     group.stale = false;
                     group.replacement_committed(turn, &old_id, &new_id);
                 });
@@ -289,18 +311,26 @@ impl GroupCoordinator {
                 self.tally.removals += (changes.len() - commits) as u64;
                 self.with(now, out, &append.group, |group, _| group.offsets.commit(changes));
             }
-            Purpose::Deletion => {
-                let group = self.groups.get(&append.group);
-                self.tally.removals += group.map_or(0, |group| group.offsets.count());
-                let wake = group.and_then(|group| group.wake);
-                self.remove(&append.group, wake);
-            }
+            Purpose::Deletion(changes) => self.deleted(now, &append.group, changes),
             Purpose::Empty => {
-                self.with(now, out, &append.group, |group, _| group.stale = false);
+                self.with_classic(now, out, &append.group, |group, _| group.stale = false);
             }
         }
         if let Some((caller, response)) = append.answer {
             self.turn(now, out).answer(caller, response);
+        }
+    }
+
+    /// Completes a deletion. A marker just before it may have added offsets for which it has no tombstones. They stay
+    /// in the log, so they stay here too, as those of a new group.
+    fn deleted(&mut self, now: Now, id: &Str, tombstones: Vec<OffsetChange>) {
+        let Some(mut group) = self.groups.remove(id) else { return };
+        self.rewake(id, group.wake(), None);
+        let before = group.offsets.count();
+        tombstones.into_iter().for_each(|tombstone| group.offsets.replay(tombstone));
+        self.tally.removals += before - group.offsets.count();
+        if !group.offsets.is_empty() {
+            self.groups.insert(id.clone(), Group { offsets: group.offsets, ..Group::new(id.clone(), now) });
         }
     }
 
@@ -309,20 +339,22 @@ impl GroupCoordinator {
         let error = client_error(error);
         self.with(now, out, &append.group, |group, turn| match append.purpose {
             Purpose::Assignment { generation, .. } => {
+                let group = group.classic_mut();
                 group.stale = true;
                 group.assignment_failed(turn, generation, error);
             }
             Purpose::Replacement { instance, old_id, new_id, before } => {
+                let group = group.classic_mut();
                 group.stale = true;
                 let change =
                     FailedReplacement { instance: &instance, old: &old_id, new: &new_id, before: &before };
                 group.replacement_failed(turn, change, error);
             }
             Purpose::Offsets(changes) => group.offsets.abandon(changes),
-            Purpose::Deletion => group.enter(State::Empty, turn.now),
+            Purpose::Deletion(_) => group.classic_mut().enter(State::Empty, turn.now),
             // The log still contains the last generation. A coordinator that loads it removes the members when their sessions
             // expire. The next search for expired offsets appends the record again.
-            Purpose::Empty => group.stale = true,
+            Purpose::Empty => group.classic_mut().stale = true,
         });
         if let Some((caller, response)) = append.answer {
             self.turn(now, out).answer(caller, response.failed(error));
@@ -337,7 +369,7 @@ impl GroupCoordinator {
         let due: Vec<Str> =
             self.wakes.iter().take_while(|(wake, _)| *wake <= now.mono).map(|(_, id)| id.clone()).collect();
         for id in due {
-            self.with(now, out, &id, |group, turn| group.tick(turn));
+            self.with_classic(now, out, &id, |group, turn| group.tick(turn));
         }
         if self.phase == Phase::Active && self.next_expiry <= now.mono {
             self.next_expiry = now.mono.plus(self.config.offsets_retention_check_interval);
@@ -353,7 +385,7 @@ impl GroupCoordinator {
             Purpose::Assignment { .. } | Purpose::Replacement { .. } => {
                 self.failed(now, id, ErrorCode::RequestTimedOut, out);
             }
-            Purpose::Offsets(_) | Purpose::Deletion | Purpose::Empty => {
+            Purpose::Offsets(_) | Purpose::Deletion(_) | Purpose::Empty => {
                 if let Some((caller, response)) = append.answer.take() {
                     let response = response.failed(client_error(ErrorCode::RequestTimedOut));
                     self.turn(now, out).answer(caller, response);

@@ -1,6 +1,6 @@
 //! Events that a coordinator handles, and the effects that it returns.
 
-use crate::offsets::CommittedOffset;
+use crate::{coordinator::GroupCoordinator, offsets::CommittedOffset};
 use klamm_protocol::{
     ErrorCode, describe_groups_response::DescribedGroup, heartbeat_request::HeartbeatRequest,
     join_group_request::JoinGroupRequest, join_group_response::JoinGroupResponse,
@@ -13,56 +13,16 @@ use klamm_protocol::{
 };
 use klamm_types::{Bytes, Str, Uuid};
 
-/// Identifies a request that waits for a response. The driver chooses the numbers. Each request is answered exactly once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Caller(pub u64);
+pub use klamm_coordinator::{AppendId, Caller, LogRecord};
 
-/// Identifies an append to the partition's log. The ids rise in the order of the log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct AppendId(pub u64);
+pub type Event = klamm_coordinator::Event<GroupCoordinator>;
+pub type Effect = klamm_coordinator::Effect<GroupCoordinator>;
 
-/// A record of `__consumer_offsets`. Without a value it is a tombstone.
+/// News from the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LogRecord {
-    /// Starts with the two bytes of the key type.
-    pub key: Bytes,
-    /// Starts with the two bytes of the version.
-    pub value: Option<Bytes>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Event {
-    /// This broker has become the leader of the partition. [`Event::Replay`] will supply the log.
-    Load,
-    /// The next committed records of the log.
-    Replay(Vec<LogRecord>),
-    /// Records of transactions that have not ended. A later load replays those that are committed.
-    ReplayOpen(Vec<LogRecord>),
-    /// The whole log was replayed. Requests are served from now on.
-    Loaded,
-    /// This broker no longer leads the partition. All waiting requests fail.
-    Unload,
-    Request {
-        caller: Caller,
-        context: Context,
-        request: Box<Request>,
-    },
-    /// The high watermark has passed the append.
-    Committed(AppendId),
-    /// The records were not appended.
-    Failed(AppendId, ErrorCode),
+pub enum Notice {
     /// Topics were deleted. Their offsets are deleted, too.
     TopicsDeleted(Vec<Str>),
-    /// [`crate::GroupCoordinator::next_deadline`] has passed.
-    Tick,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Effect {
-    /// Append the records as one batch. Then report [`Event::Committed`] or [`Event::Failed`].
-    Append { id: AppendId, records: Vec<LogRecord> },
-    /// Send a response.
-    Answer { caller: Caller, response: Response },
 }
 
 /// Header data of a request.

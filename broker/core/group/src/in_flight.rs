@@ -21,8 +21,8 @@ pub(crate) enum Purpose {
     Replacement { instance: Str, old_id: Str, new_id: Str, before: FormerSettings },
     /// Offsets were committed or deleted.
     Offsets(Vec<OffsetChange>),
-    /// The group and all its offsets are deleted.
-    Deletion,
+    /// The group and these offsets, all that it had, are deleted.
+    Deletion(Vec<OffsetChange>),
 }
 
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct Append {
 
 impl Append {
     fn changes_offsets(&self, group: &str) -> bool {
-        self.group == *group && matches!(self.purpose, Purpose::Offsets(_) | Purpose::Deletion)
+        self.group == *group && matches!(self.purpose, Purpose::Offsets(_) | Purpose::Deletion(_))
     }
 }
 
@@ -51,6 +51,10 @@ pub(crate) struct InFlight {
 }
 
 impl InFlight {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.appends.is_empty()
+    }
+
     pub(crate) fn remove(&mut self, id: AppendId) -> Option<Append> {
         self.appends.remove(&id)
     }

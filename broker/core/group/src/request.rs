@@ -29,14 +29,17 @@ impl GroupCoordinator {
             Request::Sync(sync) => {
                 let served = !sync.group_id.is_empty()
                     && self
-                        .with(now, out, &sync.group_id, |group, turn| group.sync(turn, caller, context, sync))
+                        .with_classic(now, out, &sync.group_id, |group, turn| {
+                            group.sync(turn, caller, context, sync)
+                        })
                         .is_some();
                 if !served {
                     answer_error(caller, context, request, unknown_member_error(&sync.group_id), out);
                 }
             }
             Request::Heartbeat(beat) => {
-                let result = self.with(now, out, &beat.group_id, |group, turn| group.heartbeat(turn, beat));
+                let result =
+                    self.with_classic(now, out, &beat.group_id, |group, turn| group.heartbeat(turn, beat));
                 let error = match result {
                     Some(result) => result.err().unwrap_or_default(),
                     None => unknown_member_error(&beat.group_id),
@@ -45,13 +48,13 @@ impl GroupCoordinator {
             }
             Request::Describe(id) => {
                 let group = match self.group(id) {
-                    Some(group) => group.describe(),
+                    Some(group) => group.classic().describe(),
                     None => classic::describe_absent(id, context.api_version),
                 };
                 self.turn(now, out).answer(caller, Response::Describe(group));
             }
             Request::List { states, types } => {
-                let list = self.groups().filter_map(|group| group.list(states, types)).collect();
+                let list = self.groups().filter_map(|group| group.classic().list(states, types)).collect();
                 self.turn(now, out).answer(caller, Response::List(Ok(list)));
             }
             Request::Delete(id) => {
@@ -92,20 +95,20 @@ impl GroupCoordinator {
         if request.member_id.is_empty() {
             self.create(now, &request.group_id);
         }
-        if self.with(now, out, &request.group_id, |group, turn| group.join(turn, &join)).is_none() {
+        if self.with_classic(now, out, &request.group_id, |group, turn| group.join(turn, &join)).is_none() {
             join.answer_error(&mut self.turn(now, out), &request.member_id, ErrorCode::UnknownMemberId);
         }
     }
 
     fn leave(&mut self, now: Now, caller: Caller, request: &LeaveGroupRequest, out: &mut Vec<Effect>) {
-        let response = match self.with(now, out, &request.group_id, |group, turn| group.leave(turn, request))
-        {
-            Some(response) => response,
-            None if request.group_id.is_empty() => {
-                LeaveGroupResponse { error_code: ErrorCode::InvalidGroupId.code(), ..Default::default() }
-            }
-            None => classic::leave_absent(request),
-        };
+        let response =
+            match self.with_classic(now, out, &request.group_id, |group, turn| group.leave(turn, request)) {
+                Some(response) => response,
+                None if request.group_id.is_empty() => {
+                    LeaveGroupResponse { error_code: ErrorCode::InvalidGroupId.code(), ..Default::default() }
+                }
+                None => classic::leave_absent(request),
+            };
         self.turn(now, out).answer(caller, Response::Leave(response));
     }
 

@@ -87,7 +87,8 @@ fn waits_for_disk(effect: &Effect) -> bool {
     }
 }
 
-#[cfg(all(test, debug_assertions))]
+#[cfg(test)]
+#[cfg(debug_assertions)]
 mod tests {
     use crate::*;
     use klamm_types::{BrokerId, DirectoryId, LeaderEpoch, Now, Offset};

@@ -81,7 +81,7 @@ impl Call {
             return not_coordinator();
         };
         if matches!(request, klamm_group::Request::FetchOffsets { .. })
-            && let Some(log) = broker.groups.log(index)
+            && let Some(log) = broker.groups.coordinators.log(index)
             && !confirm_leadership(broker, &log).await
         {
             return not_coordinator();

@@ -1,179 +1,124 @@
-//! The group coordinators of this broker: one task for each partition of `__consumer_offsets` that it leads. Each drives the state
-//! machine of `core/group`.
-//!
-//! A coordinator belongs to one leader epoch. It loads the log, serves requests, and stops when the leader epoch ends. It must never
-//! serve a later epoch.
+//! The group coordinators of this broker: the machine of `core/group` on the partitions of `__consumer_offsets`.
 
-mod driver;
-mod leadership;
-mod load;
+mod witness;
 
-pub use leadership::confirm_leadership;
-pub use load::GroupLog;
+pub use witness::confirm_leadership;
 
 use crate::metrics::GroupCounters;
-use driver::{Driver, Mail};
-use klamm_group::{Context, GroupConfig, GroupStats, Request, Response, TopicOffsets, partition_for};
+use klamm_coordinator_runtime::{CoordinatorLog, Coordinators, Service};
+use klamm_group::{
+    Context, GroupConfig, GroupCoordinator, GroupStats, Notice, Request, Response, TopicOffsets,
+    partition_for,
+};
 use klamm_metadata::{Delta, Image, decide::CONSUMER_OFFSETS};
 use klamm_partition::Shards;
 use klamm_protocol::ErrorCode;
 use klamm_settings::Settings;
-use klamm_types::{BrokerId, PartitionIndex, Str, TopicIdPartition};
+use klamm_types::{BrokerId, PartitionIndex, Str};
 use klamm_world::World;
-use load::Loader;
-use parking_lot::RwLock;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use std::{convert::Infallible, time::Duration};
 
-/// The maximum number of logs that are loaded at once. Each load has a buffer of its own.
-const LOADS_MAX: usize = 2;
-
-/// A running coordinator. Its task ends when this is dropped.
-struct Coordinator {
-    log: GroupLog,
-    mailbox: mpsc::UnboundedSender<Mail>,
+pub struct GroupService {
+    config: GroupConfig,
+    counters: GroupCounters,
 }
 
-/// The coordinators of this broker.
+impl Service for GroupService {
+    type Machine = GroupCoordinator;
+    const TOPIC: &'static str = CONSUMER_OFFSETS;
+
+    fn create_machine(&self, _: &CoordinatorLog) -> GroupCoordinator {
+        GroupCoordinator::new(self.config.clone())
+    }
+
+    fn send(&self, message: Infallible) -> impl Future<Output = Infallible> + Send + 'static {
+        std::future::ready(message)
+    }
+
+    fn observe_event(&self, machine: &mut GroupCoordinator) {
+        self.counters.add(machine.take_tally());
+    }
+
+    fn observe_load(&self, log: &CoordinatorLog, machine: &GroupCoordinator, took: Duration) {
+        self.counters.record_load(took);
+        let (partition, unreadable) = (log.id.partition, machine.unreadable_records());
+        if unreadable > 0 {
+            tracing::warn!(%partition, unreadable, "unreadable records of __consumer_offsets are ignored");
+        }
+    }
+
+    fn observe_failed_load(&self) {
+        self.counters.count_load_failure();
+    }
+}
+
+/// The groups that this broker coordinates.
 pub struct Groups {
-    world: World,
-    config: GroupConfig,
-    load_bytes: u32,
-    loads: Arc<Semaphore>,
-    counters: GroupCounters,
-    coordinators: RwLock<BTreeMap<PartitionIndex, Coordinator>>,
+    pub coordinators: Coordinators<GroupService>,
 }
 
 impl Groups {
     /// Creates the state of a broker that coordinates no groups.
     #[must_use]
     pub fn new(world: World, settings: &Settings, counters: GroupCounters) -> Self {
-        Self {
-            world,
-            config: config(settings),
-            load_bytes: settings.number("offsets.load.buffer.size").unwrap_or(1 << 20),
-            loads: Arc::new(Semaphore::new(LOADS_MAX)),
-            counters,
-            coordinators: RwLock::default(),
-        }
+        let service = GroupService { config: config(settings), counters };
+        let load_bytes = settings.number("offsets.load.buffer.size").unwrap_or(1 << 20);
+        Self { coordinators: Coordinators::new(world, service, load_bytes) }
     }
 
-    /// Starts and stops coordinators so that they match the partitions that this broker leads. Must run after the log threads have
-    /// applied the same metadata, and before clients see it.
+    /// See [`Coordinators::apply_metadata`]. Also deletes the offsets of deleted topics.
     pub fn apply_metadata(&self, me: BrokerId, shards: &Shards, image: &Image, delta: &Delta) {
-        let led = led_partitions(me, shards, image);
-        let mut coordinators = self.coordinators.write();
-        coordinators.retain(|index, coordinator| {
-            led.get(index)
-                .is_some_and(|log| (log.id, log.epoch) == (coordinator.log.id, coordinator.log.epoch))
-        });
-        for (index, log) in led {
-            coordinators.entry(index).or_insert_with(|| self.start(log));
-        }
+        self.coordinators.apply_metadata(me, shards, image);
         let deleted: Vec<Str> = delta.deleted.values().map(|topic| topic.name.clone()).collect();
         if !deleted.is_empty() {
-            for coordinator in coordinators.values() {
-                let _ = coordinator.mailbox.send(Mail::TopicsDeleted(deleted.clone()));
-            }
+            self.coordinators.notify_all(&Notice::TopicsDeleted(deleted));
         }
     }
 
-    /// Stops all coordinators. Members that wait in a rebalance get an error at once, so that they do not delay the shutdown.
+    /// Stops all coordinators. Members that wait in a rebalance get an error at once.
     pub fn stop(&self) {
-        self.coordinators.write().clear();
+        self.coordinators.stop();
     }
 
-    fn start(&self, log: GroupLog) -> Coordinator {
-        let (mailbox, incoming) = mpsc::unbounded_channel();
-        let loader = Loader {
-            world: self.world.clone(),
-            log: log.clone(),
-            bytes_max: self.load_bytes,
-            loads: Arc::clone(&self.loads),
-        };
-        let driver = Driver::new(self.config.clone(), loader, self.counters.clone());
-        self.world.spawn.spawn("group-coordinator", Box::pin(driver.run(incoming)));
-        Coordinator { log, mailbox }
-    }
-
-    /// Loads the groups of a partition again, after a marker of a transaction was committed to it. The transaction may have offsets, which apply
-    /// from now on.
-    pub fn reload(&self, index: PartitionIndex) {
-        self.send(index, Mail::Reload);
-    }
-
-    /// The partition of `__consumer_offsets` to which a group belongs. `None` if the image lacks the topic: its coordinators start before the
-    /// image is published.
+    /// The partition of `__consumer_offsets` to which a group belongs. `None` if the image lacks the topic: its
+    /// coordinators start before the image is published.
     #[must_use]
     pub fn partition_of(image: &Image, group: &str) -> Option<PartitionIndex> {
         let partitions = image.topic(CONSUMER_OFFSETS)?.partitions.len();
         Some(partition_for(group, i32::try_from(partitions).ok()?))
     }
 
-    /// The log of a coordinator. `None` if this broker does not coordinate the partition.
-    #[must_use]
-    pub fn log(&self, index: PartitionIndex) -> Option<GroupLog> {
-        let coordinators = self.coordinators.read();
-        coordinators.get(&index).map(|coordinator| coordinator.log.clone())
-    }
-
-    /// Asks the coordinator of a partition of `__consumer_offsets`. Answers `NOT_COORDINATOR` if this broker does not coordinate it.
+    /// Asks the coordinator of a partition. Answers `NOT_COORDINATOR` if this broker does not coordinate it.
     pub async fn ask_partition<A>(&self, index: PartitionIndex, context: Context, request: Request) -> A
     where
         A: TryFrom<Response, Error = Response>,
     {
         let refusal = request.error_response(&context, ErrorCode::NotCoordinator);
-        let (reply, answer) = oneshot::channel();
-        self.send(index, Mail::Ask { context, request: Box::new(request), reply });
-        A::try_from(answer.await.unwrap_or(refusal)).expect("each kind of request has its own kind of answer")
-    }
-
-    /// Sends a message to a coordinator. Without one the message is dropped, and with it the sender of its reply.
-    fn send(&self, index: PartitionIndex, mail: Mail) {
-        let coordinators = self.coordinators.read();
-        if let Some(coordinator) = coordinators.get(&index) {
-            let _ = coordinator.mailbox.send(mail);
-        }
+        let response = self.coordinators.ask(index, (context, Box::new(request))).await;
+        A::try_from(response.unwrap_or(refusal)).expect("each kind of request has its own kind of answer")
     }
 
     /// The statistics of each coordinator.
     pub async fn group_stats(&self) -> Vec<GroupStats> {
-        let mut answers = Vec::new();
-        {
-            let coordinators = self.coordinators.read();
-            for coordinator in coordinators.values() {
-                let (reply, answer) = oneshot::channel();
-                let _ = coordinator.mailbox.send(Mail::GroupStats(reply));
-                answers.push(answer);
-            }
-        }
+        let stats = |index| self.coordinators.inspect(index, GroupCoordinator::stats);
         // coordinators that have stopped meanwhile do not reply
-        futures::future::join_all(answers).await.into_iter().flatten().collect()
+        futures::future::join_all(self.partitions().into_iter().map(stats))
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// The committed offsets of one coordinator's groups.
     pub async fn topic_offsets(&self, index: PartitionIndex) -> Vec<TopicOffsets> {
-        let (reply, answer) = oneshot::channel();
-        self.send(index, Mail::TopicOffsets(reply));
-        answer.await.unwrap_or_default()
+        self.coordinators.inspect(index, GroupCoordinator::topic_offsets).await.unwrap_or_default()
     }
 
     /// The partitions of `__consumer_offsets` that this broker coordinates.
     #[must_use]
     pub fn partitions(&self) -> Vec<PartitionIndex> {
-        self.coordinators.read().keys().copied().collect()
+        self.coordinators.partitions()
     }
-}
-
-fn led_partitions(me: BrokerId, shards: &Shards, image: &Image) -> BTreeMap<PartitionIndex, GroupLog> {
-    let Some(topic) = image.topic(CONSUMER_OFFSETS) else { return BTreeMap::new() };
-    let led = topic.indexed().filter(|(_, partition)| partition.leader == me);
-    led.map(|(index, partition)| {
-        let id = TopicIdPartition { topic: topic.id, partition: index };
-        let shard = shards.get(shards.index_of(id)).clone();
-        (index, GroupLog { shard, id, epoch: partition.leader_epoch })
-    })
-    .collect()
 }
 
 fn config(settings: &Settings) -> GroupConfig {

@@ -68,7 +68,8 @@ impl Log {
     }
 }
 
-#[cfg(all(test, debug_assertions))]
+#[cfg(test)]
+#[cfg(debug_assertions)]
 mod tests {
     use super::*;
     use crate::{LogDir, MetaProperties, Origin};

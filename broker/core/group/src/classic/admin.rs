@@ -1,10 +1,7 @@
-//! DescribeGroups, ListGroups and DeleteGroups.
+//! DescribeGroups and ListGroups.
 
-use super::{Group, State, member::Member};
-use crate::{
-    event::{Caller, GroupView, Response},
-    in_flight::Turn,
-};
+use super::{ClassicGroup, State, member::Member};
+use crate::{event::GroupView, offsets::CommittedOffset};
 use klamm_protocol::{
     ErrorCode,
     describe_groups_response::{DescribedGroup, DescribedGroupMember},
@@ -15,7 +12,7 @@ use klamm_types::Str;
 /// Kafka's name of this group type (KIP-848).
 const GROUP_TYPE: Str = Str::from_static("classic");
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn describe(&self) -> DescribedGroup {
         // as in Kafka: during a rebalance there is no protocol yet, but members still have their previous assignment
         let settled = (self.state == State::Stable).then(|| self.protocol.clone().unwrap_or_default());
@@ -50,18 +47,8 @@ impl Group {
         })
     }
 
-    /// Deletes the group on request, if it has no members.
-    pub(crate) fn delete_on_request(&mut self, turn: &mut Turn<'_>, caller: Caller) {
-        match self.state {
-            State::Empty => self.delete(turn, Some((caller, Response::Delete(ErrorCode::None)))),
-            State::Dead => turn.answer(caller, Response::Delete(ErrorCode::GroupIdNotFound)),
-            _ => turn.answer(caller, Response::Delete(ErrorCode::NonEmptyGroup)),
-        }
-    }
-
-    pub(crate) fn view(&self, in_flight: bool) -> GroupView {
+    pub(crate) fn view(&self, offsets: Vec<(Str, i32, CommittedOffset)>, in_flight: bool) -> GroupView {
         let members = self.members.values();
-        let offsets = self.offsets.committed();
         GroupView {
             state: self.state.name(),
             generation: self.generation,
@@ -71,9 +58,7 @@ impl Group {
             members: members
                 .map(|one| (one.id.clone(), one.instance.clone(), one.assignment.clone()))
                 .collect(),
-            offsets: offsets
-                .map(|(topic, partition, offset)| (topic.clone(), partition, offset.clone()))
-                .collect(),
+            offsets,
             settled: !in_flight && !self.stale,
         }
     }

@@ -4,7 +4,6 @@ use super::member::{Member, Waiter};
 use crate::{
     event::{Context, Response},
     in_flight::Turn,
-    offsets::Offsets,
 };
 use klamm_protocol::{
     ErrorCode, join_group_response::JoinGroupResponse, sync_group_response::SyncGroupResponse,
@@ -63,9 +62,9 @@ impl JoinPhase {
 /// A client may send a rebalance timeout of zero.
 const SHORTEST_WAIT: Duration = Duration::from_millis(1);
 
-/// A classic group.
+/// The membership of a classic group.
 #[derive(Debug)]
-pub(crate) struct Group {
+pub(crate) struct ClassicGroup {
     pub(crate) id: Str,
     pub(crate) state: State,
     /// Time of the last change of the state. `None` if an old record did not contain it.
@@ -87,7 +86,6 @@ pub(crate) struct Group {
     /// Topics that the members are subscribed to. `None` if this is no group of consumers or the subscriptions cannot be
     /// decoded.
     pub(crate) subscribed: Option<BTreeSet<Str>>,
-    pub(crate) offsets: Offsets,
     /// The log has, or may have, a record of the membership.
     pub(crate) stored: bool,
     /// The latest record of the membership could not be written.
@@ -96,7 +94,7 @@ pub(crate) struct Group {
     pub(crate) wake: Option<Mono>,
 }
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn new(id: Str, now: Now) -> Self {
         Self {
             id,
@@ -113,16 +111,10 @@ impl Group {
             join_phase: None,
             sync_deadline: None,
             subscribed: None,
-            offsets: Offsets::default(),
             stored: false,
             stale: false,
             wake: None,
         }
-    }
-
-    /// The group can be removed: it has no members and no offsets, and the log does not contain it.
-    pub(crate) fn is_unused(&self) -> bool {
-        self.state == State::Empty && !self.stored && self.pending_join.is_empty() && self.offsets.is_empty()
     }
 
     pub(crate) fn enter(&mut self, state: State, now: Now) {

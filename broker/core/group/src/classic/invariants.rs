@@ -3,10 +3,10 @@
 //! They hold for every record that a coordinator may load, too. So none of them says that the leader of a stable group
 //! is one of its members.
 
-use super::{Group, State, rebalance::generation_after};
+use super::{ClassicGroup, State, rebalance::generation_after};
 use klamm_types::invariant;
 
-impl Group {
+impl ClassicGroup {
     /// Checks the group after an event. `generation` is the one before, or `None` if the log has replaced the group.
     pub(crate) fn check_invariants(&self, generation: Option<i32>) {
         let is_next = |before| self.generation == before || self.generation == generation_after(before);

@@ -1,7 +1,7 @@
 //! JoinGroup.
 
 use super::{
-    Group, State,
+    ClassicGroup, State,
     group::{answer_join, answer_join_error, for_version, join_error, member_id},
     member::{Member, Waiter, millis, protocols_of, rebalance_timeout},
 };
@@ -51,7 +51,7 @@ pub(crate) fn check_request(request: &JoinGroupRequest, turn: &Turn<'_>) -> Resu
     }
 }
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn join(&mut self, turn: &mut Turn<'_>, join: &Join<'_>) {
         let id = &join.request.member_id;
         let names = join.request.protocols.iter().map(|protocol| protocol.name.as_str());

@@ -1,6 +1,6 @@
 //! LeaveGroup: members leave, or an administrator removes them.
 
-use super::{Group, JoinPhase, State};
+use super::{ClassicGroup, JoinPhase, State};
 use crate::in_flight::Turn;
 use klamm_protocol::{
     ErrorCode,
@@ -8,7 +8,7 @@ use klamm_protocol::{
     leave_group_response::{LeaveGroupResponse, MemberResponse},
 };
 
-impl Group {
+impl ClassicGroup {
     /// Removes the members. The response contains a result for each.
     pub(crate) fn leave(&mut self, turn: &mut Turn<'_>, request: &LeaveGroupRequest) -> LeaveGroupResponse {
         if self.state == State::Dead {

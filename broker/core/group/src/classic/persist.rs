@@ -1,10 +1,14 @@
 //! Conversion between a group's membership and its record in the log.
 
 use super::{
-    Group, State,
+    ClassicGroup, State,
     member::{Member, Protocol, millis},
 };
-use crate::{event::LogRecord, in_flight::Turn, records};
+use crate::{
+    event::LogRecord,
+    in_flight::{Purpose, Turn},
+    records,
+};
 use klamm_protocol::{
     EncodeError,
     group_metadata_value::{GroupMetadataValue, MemberMetadata},
@@ -12,7 +16,7 @@ use klamm_protocol::{
 use klamm_types::{Bytes, Now, Str, Wall};
 use std::{collections::BTreeMap, time::Duration};
 
-impl Group {
+impl ClassicGroup {
     /// The record of the membership, with `assignment` or else with the present assignments.
     pub(crate) fn membership_records(
         &self,
@@ -63,10 +67,15 @@ impl Group {
         self.subscribed = self.subscription();
     }
 
-    /// Removes the membership. Offsets are kept as those of a group without members.
+    /// Removes the membership.
     pub(crate) fn replay_tombstone(&mut self, now: Now) {
-        let offsets = std::mem::take(&mut self.offsets);
-        *self = Group { offsets, ..Group::new(self.id.clone(), now) };
+        *self = Self::new(self.id.clone(), now);
+    }
+
+    pub(crate) fn store_if_stale(&mut self, turn: &mut Turn<'_>) {
+        if self.state == State::Empty && self.stale {
+            turn.append(&self.id, self.membership_records(None), Purpose::Empty, None);
+        }
     }
 
     fn replay_member(&mut self, stored: &MemberMetadata) {

@@ -1,13 +1,13 @@
 //! The protocol of a group, and the topics that its members are subscribed to.
 
-use super::{Group, State};
+use super::{ClassicGroup, State};
 use klamm_types::{Buf, Bytes, Str};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Protocol type of consumers. Their subscriptions can be decoded (KIP-496).
 const CONSUMER: &str = "consumer";
 
-impl Group {
+impl ClassicGroup {
     /// A member with this protocol type and these protocols is compatible with the present members.
     pub(crate) fn supports_protocols<'a>(
         &self,

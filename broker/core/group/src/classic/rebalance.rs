@@ -1,7 +1,7 @@
 //! Rebalances: from the first JoinGroup to the next generation.
 
 use super::{
-    Group, JoinPhase, State,
+    ClassicGroup, JoinPhase, State,
     group::{answer_join, answer_sync_error},
 };
 use crate::in_flight::{Purpose, Turn};
@@ -13,7 +13,7 @@ pub(super) fn generation_after(generation: i32) -> i32 {
     if generation == i32::MAX { 1 } else { generation + 1 }
 }
 
-impl Group {
+impl ClassicGroup {
     /// Starts a rebalance, or completes the join phase if all members have joined.
     pub(super) fn rebalance_or_complete(&mut self, turn: &mut Turn<'_>) {
         match self.state {

@@ -1,11 +1,11 @@
 //! Heartbeats and expired sessions.
 
-use super::{Group, State};
+use super::{ClassicGroup, State};
 use crate::in_flight::Turn;
 use klamm_protocol::{ErrorCode, heartbeat_request::HeartbeatRequest};
 use klamm_types::{Mono, Str};
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn heartbeat(&mut self, turn: &Turn<'_>, request: &HeartbeatRequest) -> Result<(), ErrorCode> {
         if self.state == State::Dead {
             return Err(ErrorCode::CoordinatorNotAvailable);

@@ -1,7 +1,7 @@
 //! Static members that restart and join without their member id (KIP-345).
 
 use super::{
-    Group, State,
+    ClassicGroup, State,
     group::{answer_join, answer_join_error, answer_sync_error, join_error},
     join::Join,
     member::{Member, Protocol, Waiter},
@@ -19,7 +19,7 @@ pub(crate) struct FormerSettings {
     session_timeout: Duration,
 }
 
-impl Group {
+impl ClassicGroup {
     /// Gives the instance a new member id, which fences the old one. A stable group stays stable if its protocol does not
     /// change, and the member keeps its assignment.
     pub(super) fn replace_static_member(

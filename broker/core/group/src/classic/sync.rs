@@ -1,6 +1,6 @@
 //! SyncGroup: the leader's assignment is committed to the log, then sent to all members.
 
-use super::{Group, State, member::Waiter};
+use super::{ClassicGroup, State, member::Waiter};
 use crate::{
     event::{Caller, Context, Response},
     in_flight::{Purpose, Turn},
@@ -11,7 +11,7 @@ use klamm_protocol::{
 use klamm_types::{Bytes, Str};
 use std::collections::BTreeMap;
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn sync(
         &mut self,
         turn: &mut Turn<'_>,

@@ -2,8 +2,8 @@
 
 use super::{CommittedOffset, OffsetChange};
 use crate::{
-    classic::{Group, State},
     event::{Caller, Response},
+    group::Group,
     in_flight::{Purpose, Turn},
     records,
 };
@@ -23,12 +23,8 @@ impl Group {
         caller: Caller,
         request: &OffsetCommitRequest,
     ) {
-        if let Err(error) = self.check_commit(request) {
+        if let Err(error) = self.kind.admit_commit(turn.now, request) {
             return turn.answer(caller, error_response(request, error));
-        }
-        if matches!(self.state, State::Stable | State::PreparingRebalance) {
-            // a commit extends the session like a heartbeat
-            self.extend_session(turn.now, &request.member_id);
         }
         let (changes, response) = validate_offsets(turn, request);
         if changes.is_empty() {
@@ -44,32 +40,9 @@ impl Group {
         changes: Vec<OffsetChange>,
         answer: Option<(Caller, Response)>,
     ) {
-        let records = changes.iter().map(|change| records::offset(&self.id, change)).collect();
+        let records = changes.iter().map(|change| records::offset(self.id(), change)).collect();
         self.offsets.begin(&changes);
-        turn.append(&self.id, records, Purpose::Offsets(changes), answer);
-    }
-
-    fn check_commit(&self, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
-        let generation = request.generation_id_or_member_epoch;
-        if self.state == State::Dead {
-            return Err(ErrorCode::CoordinatorNotAvailable);
-        }
-        if generation < 0 && self.state == State::Empty {
-            // a consumer without a group, or an administrator: both may commit while the group has no members
-            return Ok(());
-        }
-        if generation < 0 && request.member_id.is_empty() && request.group_instance_id.is_none() {
-            return Err(ErrorCode::UnknownMemberId);
-        }
-        self.check_member(&request.member_id, request.group_instance_id.as_ref())?;
-        if generation != self.generation {
-            return Err(ErrorCode::IllegalGeneration);
-        }
-        match self.state {
-            // the partitions may already be assigned to another member
-            State::CompletingRebalance => Err(ErrorCode::RebalanceInProgress),
-            _ => Ok(()),
-        }
+        turn.append(self.id(), records, Purpose::Offsets(changes), answer);
     }
 }
 

@@ -2,8 +2,8 @@
 
 use super::OffsetChange;
 use crate::{
-    classic::{Group, State},
     event::{Caller, Response},
+    group::Group,
     in_flight::Turn,
 };
 use klamm_protocol::{
@@ -22,13 +22,13 @@ impl Group {
         caller: Caller,
         request: &OffsetDeleteRequest,
     ) {
-        if let Err(error) = self.check_delete_offsets() {
+        if let Err(error) = self.kind.check_delete_offsets() {
             return turn.answer(caller, error_response(error));
         }
         let mut changes = Vec::new();
         let mut response = OffsetDeleteResponse::default();
         for topic in &request.topics {
-            let subscribed = self.is_subscribed_to(&topic.name);
+            let subscribed = self.kind.is_subscribed_to(&topic.name);
             let mut partitions = Vec::new();
             for partition in &topic.partitions {
                 let partition_index = partition.partition_index;
@@ -47,21 +47,11 @@ impl Group {
         }
     }
 
-    fn check_delete_offsets(&self) -> Result<(), ErrorCode> {
-        match self.state {
-            State::Dead => Err(ErrorCode::GroupIdNotFound),
-            State::Empty => Ok(()),
-            // for consumers the subscribed topics are known
-            _ if self.is_of_consumers() => Ok(()),
-            _ => Err(ErrorCode::NonEmptyGroup),
-        }
-    }
-
     /// Deletes the offsets of deleted topics.
     pub(crate) fn forget_topics(&mut self, turn: &mut Turn<'_>, topics: &[Str]) {
         let gone = self.offsets.partitions().filter(|(topic, _)| topics.contains(topic));
         let changes: Vec<OffsetChange> = gone.map(|(topic, partition)| forget(topic, partition)).collect();
-        if !changes.is_empty() && self.state != State::Dead {
+        if !changes.is_empty() && !self.kind.is_being_deleted() {
             self.change_offsets(turn, changes, None);
         }
     }

@@ -2,10 +2,12 @@
 
 use super::{CommittedOffset, OffsetChange, delete::forget};
 use crate::{
-    classic::{Group, State},
+    event::{Caller, Response},
+    group::Group,
     in_flight::{Purpose, Turn},
     records,
 };
+use klamm_protocol::ErrorCode;
 use klamm_types::Wall;
 use std::time::Duration;
 
@@ -17,17 +19,16 @@ impl Group {
             .slots()
             .filter(|(_, _, slot)| slot.pending == 0)
             .filter_map(|(topic, partition, slot)| Some((topic, partition, slot.committed.as_ref()?)))
-            .filter(|(topic, _, offset)| !self.is_subscribed_to(topic) && self.is_expired(offset, turn))
+            .filter(|(topic, _, offset)| !self.kind.is_subscribed_to(topic) && self.is_expired(offset, turn))
             .map(|(topic, partition, _)| forget(topic, partition))
             .collect();
         let all = expired.len() == self.offsets.partitions().count();
-        if all && self.state == State::Empty && self.pending_join.is_empty() {
+        if all && self.kind.is_vacant() {
             self.delete(turn, None);
         } else if !expired.is_empty() {
             self.change_offsets(turn, expired, None);
-        } else if self.state == State::Empty && self.stale {
-            let records = self.membership_records(None);
-            turn.append(&self.id, records, Purpose::Empty, None);
+        } else {
+            self.kind.store_if_stale(turn);
         }
     }
 
@@ -36,22 +37,26 @@ impl Group {
         if let Some(end) = offset.expires_at {
             return now >= end;
         }
-        let since = match self.state {
-            _ if self.protocol_type.is_none() => offset.committed_at,
-            State::Empty => self.since.unwrap_or(offset.committed_at),
-            State::Stable if self.subscribed.is_some() => offset.committed_at,
-            _ => return false,
-        };
-        age(since, now) >= turn.config.offsets_retention
+        let since = self.kind.retention_start(offset);
+        since.is_some_and(|since| age(since, now) >= turn.config.offsets_retention)
+    }
+
+    /// Deletes the group on request, if it has no members.
+    pub(crate) fn delete_on_request(&mut self, turn: &mut Turn<'_>, caller: Caller) {
+        match self.kind.check_delete() {
+            Ok(()) => self.delete(turn, Some((caller, Response::Delete(ErrorCode::None)))),
+            Err(error) => turn.answer(caller, Response::Delete(error)),
+        }
     }
 
     /// Appends the tombstones of the group and of all its offsets.
-    pub(crate) fn delete(&mut self, turn: &mut Turn<'_>, answer: Option<(crate::Caller, crate::Response)>) {
-        let offsets = self.offsets.partitions().map(|(topic, partition)| forget(topic, partition));
-        let offsets = offsets.map(|change| records::offset(&self.id, &change));
-        let records = offsets.chain([records::no_group(&self.id)]).collect();
-        self.enter(State::Dead, turn.now);
-        turn.append(&self.id, records, Purpose::Deletion, answer);
+    fn delete(&mut self, turn: &mut Turn<'_>, answer: Option<(Caller, Response)>) {
+        let changes: Vec<_> =
+            self.offsets.partitions().map(|(topic, partition)| forget(topic, partition)).collect();
+        let offsets = changes.iter().map(|change| records::offset(self.id(), change));
+        let records = offsets.chain([records::no_group(self.id())]).collect();
+        self.kind.begin_deletion(turn.now);
+        turn.append(self.id(), records, Purpose::Deletion(changes), answer);
     }
 }
 

@@ -1,7 +1,7 @@
 //! OffsetFetch: only committed offsets are returned.
 
 use super::CommittedOffset;
-use crate::{classic::Group, event::Response};
+use crate::{event::Response, group::Group};
 use klamm_protocol::{
     ErrorCode,
     offset_fetch_request::OffsetFetchRequestGroup,

@@ -7,10 +7,12 @@ mod delete;
 mod expire;
 mod fetch;
 mod stable;
+mod transactions;
 pub(crate) use commit::error_response as commit_error_response;
 pub(crate) use delete::error_response as delete_error_response;
 pub(crate) use fetch::{error_response as fetch_error_response, fetch};
-pub(crate) use stable::{DeferredFetches, OpenOffsets};
+pub(crate) use stable::DeferredFetches;
+pub(crate) use transactions::OpenTransactions;
 
 use klamm_types::{Offset, Str, Uuid, Wall};
 use std::collections::BTreeMap;

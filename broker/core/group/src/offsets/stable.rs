@@ -5,13 +5,11 @@
 use super::{fetch, fetch_error_response};
 use crate::{
     coordinator::GroupCoordinator,
-    event::{AppendId, Caller, Effect, LogRecord, Response},
+    event::{AppendId, Caller, Effect, Response},
     failure::client_error,
-    records::{self, Change},
 };
 use klamm_protocol::{ErrorCode, offset_fetch_request::OffsetFetchRequestGroup};
 use klamm_types::{Mono, Now, Str};
-use std::collections::BTreeSet;
 
 /// The fetches that wait for appends, in the order of their arrival.
 #[derive(Debug, Default)]
@@ -34,22 +32,6 @@ impl DeferredFetches {
     }
 }
 
-/// The partitions with an offset in an open transaction: group, topic, partition. Such transactions began on one of Apache Kafka's brokers.
-#[derive(Debug, Default)]
-pub(crate) struct OpenOffsets(BTreeSet<(Str, Str, i32)>);
-
-impl OpenOffsets {
-    pub(crate) fn add(&mut self, record: &LogRecord) {
-        if let Ok(Change::Offset(group, change)) = records::read(record) {
-            self.0.insert((group, change.topic, change.partition));
-        }
-    }
-
-    fn contains(&self, group: &Str, topic: &Str, partition: i32) -> bool {
-        !self.0.is_empty() && self.0.contains(&(group.clone(), topic.clone(), partition))
-    }
-}
-
 impl GroupCoordinator {
     pub(crate) fn answer_fetch(
         &mut self,
@@ -59,7 +41,7 @@ impl GroupCoordinator {
         out: &mut Vec<Effect>,
     ) {
         let is_open = |topic: &Str, partition| {
-            require_stable && self.open_offsets.contains(&request.group_id, topic, partition)
+            require_stable && self.transactions.contains(&request.group_id, topic, partition)
         };
         let response = fetch(self.group(&request.group_id), request, is_open);
         self.turn(now, out).answer(caller, Response::FetchOffsets(response));

@@ -9,8 +9,10 @@
 //!   `delete`, `state`, `max 2` (group.max.size).
 
 use crate::{
-    AppendId, Caller, Context, Effect, Event, GroupConfig, GroupCoordinator, LogRecord, Request, Response,
+    AppendId, Caller, Context, Effect, Event, GroupConfig, GroupCoordinator, LogRecord, Notice, Request,
+    Response,
 };
+use klamm_coordinator::{Entry, Load, Machine};
 use klamm_protocol::{
     ErrorCode,
     heartbeat_request::HeartbeatRequest,
@@ -99,8 +101,8 @@ impl Harness {
             output: Vec::new(),
             history: String::new(),
         };
-        harness.handle_event(Event::Load);
-        harness.handle_event(Event::Loaded);
+        harness.load(Load::Begin);
+        harness.load(Load::Done);
         harness
     }
 
@@ -122,10 +124,12 @@ impl Harness {
             ["wait", millis] => self.wait(Duration::from_millis(millis.parse().unwrap())),
             ["days", days] => self.wait(Duration::from_secs(86_400 * days.parse::<u64>().unwrap())),
             ["reload"] => self.reload(),
-            ["load"] => self.handle_event(Event::Load),
-            ["loaded"] => self.handle_event(Event::Loaded),
+            ["load"] => self.load(Load::Begin),
+            ["loaded"] => self.load(Load::Done),
             ["unload"] => self.handle_event(Event::Unload),
-            ["delete-topic", topic] => self.handle_event(Event::TopicsDeleted(vec![Str::from(*topic)])),
+            ["delete-topic", topic] => {
+                self.handle_event(Event::Notice(Notice::TopicsDeleted(vec![Str::from(*topic)])))
+            }
             ["state"] => self.print_state(),
             ["max", size] => {
                 self.config.max_size = size.parse().unwrap();
@@ -303,12 +307,22 @@ impl Harness {
         self.waiting.insert(caller, (name.to_owned(), what));
         let context =
             Context { api_version, client_id: Str::from(name), client_host: Str::from("/127.0.0.1") };
-        self.handle_event(Event::Request { caller, context, request: Box::new(request) });
+        self.handle_event(Event::Request { caller, request: (context, Box::new(request)) });
     }
 
     pub(super) fn handle_event(&mut self, event: Event) {
         let mut effects = Vec::new();
         self.coordinator.on_event(self.now, event, &mut effects);
+        self.execute(effects);
+    }
+
+    pub(super) fn load(&mut self, step: Load) {
+        let mut effects = Vec::new();
+        self.coordinator.load(self.now, step, &mut effects);
+        self.execute(effects);
+    }
+
+    fn execute(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Append { id, records } => self.appends.push_back((id, records)),
@@ -345,7 +359,7 @@ impl Harness {
     /// Advances the time, with a tick at each deadline.
     pub(super) fn wait(&mut self, duration: Duration) {
         let until = self.now.mono.plus(duration);
-        while let Some(deadline) = self.coordinator.next_deadline().filter(|deadline| *deadline <= until) {
+        while let Some(deadline) = self.coordinator.deadline().filter(|deadline| *deadline <= until) {
             self.advance(deadline.max(self.now.mono));
             self.handle_event(Event::Tick);
         }
@@ -361,9 +375,9 @@ impl Harness {
     pub(super) fn reload(&mut self) {
         self.handle_event(Event::Unload);
         self.appends.clear();
-        self.handle_event(Event::Load);
-        self.handle_event(Event::Replay(self.log.clone()));
-        self.handle_event(Event::Loaded);
+        self.load(Load::Begin);
+        self.load(Load::Entries(vec![Entry::Records(self.log.clone())]));
+        self.load(Load::Done);
     }
 
     fn print_state(&mut self) {

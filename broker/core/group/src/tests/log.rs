@@ -2,6 +2,7 @@
 
 use super::harness::{GROUP, Harness};
 use crate::{Caller, Context, Effect, Event, LogRecord, Request, Response, records};
+use klamm_coordinator::Machine;
 use klamm_protocol::{
     join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol},
     offset_commit_request::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic},
@@ -72,7 +73,7 @@ fn unknown_records_are_ignored() {
 fn send_request(harness: &mut Harness, request: Request) -> (Option<Response>, bool) {
     let mut effects = Vec::new();
     let context = Context { api_version: 9, ..Context::default() };
-    let event = Event::Request { caller: Caller(u64::MAX), context, request: Box::new(request) };
+    let event = Event::Request { caller: Caller(u64::MAX), request: (context, Box::new(request)) };
     harness.coordinator.on_event(harness.now, event, &mut effects);
     let mut answer = (None, false);
     for effect in effects {

@@ -11,6 +11,7 @@ mod offsets;
 mod property;
 mod static_members;
 mod stats;
+mod transactions;
 
 use harness::Harness;
 

@@ -40,7 +40,8 @@ impl<T> Replica<T> {
     }
 }
 
-#[cfg(all(test, debug_assertions))]
+#[cfg(test)]
+#[cfg(debug_assertions)]
 mod tests {
     use super::*;
     use crate::{Leadership, Member, PartitionEpoch};

@@ -4,6 +4,7 @@
 //! Klamm has no transaction coordinator. A transaction that began while one of Apache Kafka's brokers led the partition ends here.
 
 use crate::{api::call::Call, state::RequiredRole};
+use futures::future::BoxFuture;
 use klamm_log::ProducerEntry;
 use klamm_metadata::decide::CONSUMER_OFFSETS;
 use klamm_partition::{LocalPartition, PendingProduce, ProduceItem, ProduceWork, Shard};
@@ -14,7 +15,7 @@ use klamm_protocol::{
         WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
     },
 };
-use klamm_records::{BatchBuilder, ControlKind, Producer, ValidatedBatch};
+use klamm_records::{Batch, BatchBuilder, ControlKind, Producer, ValidatedBatch};
 use klamm_security::acl::Operation;
 use klamm_storage::Origin;
 use klamm_types::{
@@ -66,24 +67,22 @@ async fn write(call: &Call, marker: &WritableTxnMarker) -> WritableTxnMarkerResu
     let found: Vec<Result<LocalPartition, ErrorCode>> = partitions.iter().map(local).collect();
     let items = found.iter().map(|partition| (*partition, ending)).collect();
     let checked = call.broker.shards.run_on_partitions(items, check).await;
-    let pending = PendingProduce::new(partitions.len());
-    for (slot, (partition, checked)) in found.into_iter().zip(checked).enumerate() {
+    let appends = partitions.iter().zip(found).zip(checked).map(|(((name, _), partition), checked)| {
         match partition.and_then(|partition| checked.map(|()| partition)) {
-            Ok(partition) => append(call, partition, batch(call, marker), (slot, &pending)),
-            Err(error) => pending.complete(slot, Err(error.into())),
+            Ok(partition) => append(call, name, partition, batch(call, marker)),
+            Err(error) => Box::pin(std::future::ready(Err(error))),
         }
-    }
+    });
+    let appends: Vec<_> = appends.collect(); // all of them start before the first wait
     let deadline = call.broker.node.now().plus(COMMIT_MAX);
-    let _ = call.broker.node.world.deadline(deadline, pending.clone()).await;
-    let outcomes = pending.outcomes_or(ErrorCode::RequestTimedOut);
-    let codes =
-        outcomes.iter().map(|outcome| outcome.as_ref().err().map_or(ErrorCode::None, |error| error.code));
-    let codes: Vec<ErrorCode> = codes.collect();
-    for ((name, index), code) in partitions.iter().zip(&codes) {
-        if **name == *CONSUMER_OFFSETS && !code.is_error() {
-            call.broker.groups.reload(*index);
+    let code = |append| async move {
+        match call.broker.node.world.deadline(deadline, append).await {
+            Ok(Ok(())) => ErrorCode::None,
+            Ok(Err(error)) => error,
+            Err(_) => ErrorCode::RequestTimedOut,
         }
-    }
+    };
+    let codes = futures::future::join_all(appends.into_iter().map(code)).await;
     result(marker, codes.into_iter())
 }
 
@@ -104,23 +103,33 @@ fn result(marker: &WritableTxnMarker, mut codes: impl Iterator<Item = ErrorCode>
     WritableTxnMarkerResult { producer_id: marker.producer_id, topics: topics.collect() }
 }
 
+/// Starts the append. The future completes when the marker is committed.
 fn append(
     call: &Call,
+    topic: &str,
     partition: LocalPartition,
-    batch: ValidatedBatch,
-    (slot, pending): (usize, &PendingProduce),
-) {
+    batch: Batch,
+) -> BoxFuture<'static, Result<(), ErrorCode>> {
+    if topic == CONSUMER_OFFSETS {
+        return Box::pin(call.broker.groups.coordinators.append_marker(partition.id.partition, batch));
+    }
+    let (pending, batch) = (PendingProduce::new(1), ValidatedBatch::own(batch));
     call.broker.shards.get(partition.shard).append(ProduceWork {
-        items: vec![ProduceItem { slot, partition: partition.id, epoch: LeaderEpoch::NONE, batch }],
+        items: vec![ProduceItem { slot: 0, partition: partition.id, epoch: LeaderEpoch::NONE, batch }],
         origin: Origin::Broker,
         wait_for_all: true,
         cut_off: false,
         pending: pending.clone(),
         reservation: None,
     });
+    Box::pin(async move {
+        pending.clone().await;
+        let mut outcomes = pending.outcomes_or(ErrorCode::UnknownServerError).into_iter();
+        outcomes.try_for_each(|outcome| outcome.map(drop).map_err(|refused| refused.code))
+    })
 }
 
-fn batch(call: &Call, marker: &WritableTxnMarker) -> ValidatedBatch {
+fn batch(call: &Call, marker: &WritableTxnMarker) -> Batch {
     let kind = if marker.transaction_result { ControlKind::Commit } else { ControlKind::Abort };
     let producer = Producer {
         id: ProducerId(marker.producer_id),
@@ -131,7 +140,7 @@ fn batch(call: &Call, marker: &WritableTxnMarker) -> ValidatedBatch {
     let now: Wall = call.broker.node.world.clock.now().wall;
     // version 0, and the epoch of the transaction coordinator
     let value = [&0_i16.to_be_bytes()[..], &marker.coordinator_epoch.to_be_bytes()].concat();
-    ValidatedBatch::own(BatchBuilder::control_batch(Offset(0), now, kind, &value).producer(producer).build())
+    BatchBuilder::control_batch(Offset(0), now, kind, &value).producer(producer).build()
 }
 
 fn check(shard: &mut Shard, partition: TopicIdPartition, ending: Ending) -> Result<(), ErrorCode> {

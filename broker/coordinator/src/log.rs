@@ -1,0 +1,62 @@
+//! Access to the partition of one coordinator.
+
+use klamm_coordinator::Rivals;
+use klamm_partition::{Partition, PendingProduce, ProduceItem, ProduceWork, ShardHandle};
+use klamm_protocol::ErrorCode;
+use klamm_records::{Batch, ValidatedBatch};
+use klamm_storage::Origin;
+use klamm_types::{LeaderEpoch, Now, Offset, TopicIdPartition};
+
+/// A led partition of a coordinator's topic in one leader epoch. Each operation fails in a later epoch.
+#[derive(Clone)]
+pub struct CoordinatorLog {
+    /// The partition's log thread.
+    pub shard: ShardHandle,
+    pub id: TopicIdPartition,
+    pub epoch: LeaderEpoch,
+}
+
+impl CoordinatorLog {
+    /// Runs `work` on the log thread, if this broker still leads in the epoch.
+    pub(crate) async fn ask<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Partition) -> T + Send + 'static,
+    ) -> Result<T, ErrorCode> {
+        let (id, epoch) = (self.id, self.epoch);
+        let result = self.shard.ask(move |shard| shard.leader(id, epoch).map(work));
+        result.await.unwrap_or(Err(ErrorCode::NotLeaderOrFollower))
+    }
+
+    /// Appends a batch. It is committed when all in-sync replicas have it.
+    pub(crate) fn append(&self, batch: Batch) -> PendingProduce {
+        let (pending, batch) = (PendingProduce::new(1), ValidatedBatch::own(batch));
+        self.shard.append(ProduceWork {
+            // The batch must not be appended in a later leader epoch: its coordinator has already read the log.
+            items: vec![ProduceItem { slot: 0, partition: self.id, epoch: self.epoch, batch }],
+            origin: Origin::Broker,
+            wait_for_all: true,
+            cut_off: false,
+            pending: pending.clone(),
+            reservation: None,
+        });
+        pending
+    }
+
+    /// Waits until all records before `end` are committed.
+    pub(crate) async fn wait_for_commit(&self, now: Now, end: Offset) -> Result<(), ErrorCode> {
+        let pending = self.ask(move |partition| partition.wait_for_commit(now, end)).await?;
+        pending.clone().await;
+        outcome_of(&pending)
+    }
+
+    pub(crate) async fn rivals(&self, session_expired: bool) -> Result<Rivals, ErrorCode> {
+        let (followers, silence_max) = self.ask(move |partition| partition.rivals(session_expired)).await?;
+        Ok(Rivals { followers, silence_max })
+    }
+}
+
+/// The result of a completed append of one batch.
+pub(crate) fn outcome_of(pending: &PendingProduce) -> Result<(), ErrorCode> {
+    let mut outcomes = pending.outcomes_or(ErrorCode::UnknownServerError).into_iter();
+    outcomes.try_for_each(|outcome| outcome.map(drop).map_err(|refused| refused.code))
+}

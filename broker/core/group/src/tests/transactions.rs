@@ -1,0 +1,81 @@
+//! Offsets of transactions, which apply at their marker.
+
+use super::harness::Harness;
+use crate::Event;
+use klamm_coordinator::{Entry, Load, Marker};
+use klamm_types::ProducerId;
+
+const PRODUCER: ProducerId = ProducerId(7);
+
+/// A coordinator whose log has the offset 5 for `t/0`, then an open transaction with 9 for `t/0` and `t/1`, then `rest`.
+fn loaded(rest: &[Entry]) -> Harness {
+    let mut harness = Harness::new();
+    for command in ["a alone t/0=5", "a alone t/0=9", "a alone t/1=9"] {
+        harness.run(command);
+    }
+    let open = Entry::Transactional(PRODUCER, harness.log.split_off(1));
+    let entries = [&[Entry::Records(harness.log.clone()), open], rest].concat();
+    for step in [Load::Begin, Load::Entries(entries), Load::Done] {
+        harness.load(step);
+    }
+    harness
+}
+
+fn marker(commits: bool) -> Marker {
+    Marker { producer: PRODUCER, commits }
+}
+
+fn offsets(harness: &Harness) -> Vec<(i32, i64)> {
+    let offsets = harness.coordinator.view().into_values().flat_map(|group| group.offsets);
+    offsets.map(|(_, partition, committed)| (partition, committed.offset.0)).collect()
+}
+
+/// The committed offset of `t/0` is withheld from a fetch with `require_stable`.
+fn is_unstable(harness: &mut Harness) -> bool {
+    harness.run("a fetch-stable t/0") == ["a: t/0=-1"]
+}
+
+#[test]
+fn a_marker_has_the_same_effect_in_the_log_and_as_an_event() {
+    for (commits, expected) in [(true, &[(0, 9), (1, 9)][..]), (false, &[(0, 5)])] {
+        let mut served = loaded(&[]);
+        served.handle_event(Event::Marker(Marker { producer: ProducerId(8), commits }));
+        assert_eq!((offsets(&served), is_unstable(&mut served)), (vec![(0, 5)], true));
+        for mut harness in [served, loaded(&[Entry::Marker(marker(commits))])] {
+            harness.handle_event(Event::Marker(marker(commits)));
+            assert_eq!((offsets(&harness), is_unstable(&mut harness)), (expected.to_vec(), false));
+        }
+    }
+}
+
+#[test]
+fn a_commit_after_the_marker_wins_and_a_repeated_marker_changes_nothing() {
+    let mut harness = loaded(&[]);
+    harness.run("hold");
+    harness.run("a alone t/0=11");
+    harness.handle_event(Event::Marker(marker(true)));
+    harness.run("commit");
+    harness.handle_event(Event::Marker(marker(true)));
+    assert_eq!(offsets(&harness), [(0, 11), (1, 9)]);
+}
+
+#[test]
+fn a_marker_does_not_disturb_a_rebalance() {
+    let mut harness = loaded(&[]);
+    harness.run("a join");
+    harness.run("a join");
+    harness.handle_event(Event::Marker(marker(true)));
+    assert_eq!(harness.waiting.len(), 1);
+    harness.run("wait 3000");
+    assert_eq!(harness.clients["a"].generation, 1);
+}
+
+#[test]
+fn a_deletion_keeps_the_offsets_for_which_it_has_no_tombstones() {
+    let mut harness = loaded(&[]);
+    harness.run("hold");
+    harness.run("delete");
+    harness.handle_event(Event::Marker(marker(true)));
+    harness.run("commit");
+    assert_eq!(offsets(&harness), [(1, 9)]);
+}
