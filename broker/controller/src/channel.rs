@@ -10,7 +10,7 @@ use klamm_protocol::{
     AllocateProducerIdsRequest, AlterPartitionRequest, AssignReplicasToDirsRequest, BrokerHeartbeatRequest,
     BrokerRegistrationRequest, ControllerRegistrationRequest, ErrorCode, Refused, Request,
 };
-use klamm_settings::{Settings, elements};
+use klamm_settings::{Settings, elements, keys};
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Str};
 use klamm_world::World;
 use parking_lot::Mutex;
@@ -126,14 +126,14 @@ impl ControllerChannel {
     /// Creates a channel without connections.
     #[must_use]
     pub fn new(world: World, settings: &Settings, controller: Controller, peers: Peers) -> Self {
-        let listeners = settings.get("controller.listener.names").unwrap_or_default();
-        let backoff = settings.number("controller.quorum.retry.backoff.ms").unwrap_or(20);
+        let listeners = settings.read(keys::CONTROLLER_LISTENER_NAMES);
+        let backoff = settings.read(keys::CONTROLLER_QUORUM_RETRY_BACKOFF_MS);
         Self {
             world,
             controller,
             peers,
             listeners: elements(&listeners).map(Str::from).collect(),
-            backoff: Duration::from_millis(backoff),
+            backoff,
             idle: Mutex::default(),
         }
     }

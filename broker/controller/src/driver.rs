@@ -18,7 +18,7 @@ use klamm_protocol::AbortTransactionRecord;
 use klamm_quorum::{
     CallId, Endpoint, Event, Quorum, ReplicaKey, Request, SnapshotId, SnapshotPolicy, Start, Timeouts,
 };
-use klamm_settings::{Settings, Values};
+use klamm_settings::{Settings, Values, keys};
 use klamm_storage::LogDir;
 use klamm_types::{Bytes, LeaderEpoch, Str};
 use klamm_world::World;
@@ -27,7 +27,6 @@ use std::{
     collections::{BTreeMap, VecDeque},
     path::PathBuf,
     sync::Arc,
-    time::Duration,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -133,24 +132,19 @@ impl Controller {
 }
 
 fn timeouts(settings: &Settings) -> Timeouts {
-    let of = |name: &str| {
-        let millis = settings.number::<u64>(&format!("controller.quorum.{name}.ms"));
-        millis.map(Duration::from_millis).unwrap_or_default()
-    };
     Timeouts::new(
-        of("election.timeout"),
-        of("fetch.timeout"),
-        of("election.backoff.max"),
-        of("retry.backoff"),
+        settings.read(keys::CONTROLLER_QUORUM_ELECTION_TIMEOUT_MS),
+        settings.read(keys::CONTROLLER_QUORUM_FETCH_TIMEOUT_MS),
+        settings.read(keys::CONTROLLER_QUORUM_ELECTION_BACKOFF_MAX_MS),
+        settings.read(keys::CONTROLLER_QUORUM_RETRY_BACKOFF_MS),
     )
 }
 
 fn policy(settings: &Settings) -> SnapshotPolicy {
-    let interval =
-        settings.number::<u64>("metadata.log.max.snapshot.interval.ms").filter(|millis| *millis > 0);
+    let interval = settings.read(keys::METADATA_LOG_MAX_SNAPSHOT_INTERVAL_MS);
     SnapshotPolicy {
-        bytes: settings.number("metadata.log.max.record.bytes.between.snapshots").unwrap_or(u64::MAX),
-        interval: interval.map(Duration::from_millis),
+        bytes: settings.read(keys::METADATA_LOG_MAX_RECORD_BYTES_BETWEEN_SNAPSHOTS),
+        interval: Some(interval).filter(|interval| !interval.is_zero()),
     }
 }
 

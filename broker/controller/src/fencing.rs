@@ -11,7 +11,7 @@ use klamm_metadata::{
     sessions::{SessionEffect, SessionEvent, SessionSettings, Sessions},
 };
 use klamm_net::ShutdownSignal;
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_types::{BrokerEpoch, BrokerId, LeaderEpoch, Mono, Offset};
 use klamm_world::World;
 use parking_lot::{Mutex, MutexGuard};
@@ -82,12 +82,10 @@ pub(super) struct HeartbeatState {
 impl BrokerSessions {
     pub(super) fn new(world: World, settings: &Settings) -> Self {
         let (effects, pending_effects) = mpsc::unbounded_channel();
-        let millis =
-            |name: &str, otherwise| Duration::from_millis(settings.number(name).unwrap_or(otherwise));
         let sessions = Sessions::new(SessionSettings {
             me: settings.node_id(),
-            interval: millis("broker.heartbeat.interval.ms", 150),
-            timeout: millis("broker.session.timeout.ms", 600),
+            interval: settings.read(keys::BROKER_HEARTBEAT_INTERVAL_MS),
+            timeout: settings.read(keys::BROKER_SESSION_TIMEOUT_MS),
         });
         let state = State { sessions, image: Arc::default(), leads: None, hosts: BTreeMap::new() };
         Self {

@@ -8,7 +8,7 @@ use klamm_metadata::{
 };
 use klamm_quorum::{Endpoint, ReplicaKey, SnapshotId, Voter, Voters};
 use klamm_security::scram::NewUser;
-use klamm_settings::{Settings, elements, parse_listeners};
+use klamm_settings::{Settings, elements, keys, parse_listeners};
 use klamm_storage::{LogDir, Sync, replace_file};
 use klamm_types::{DirectoryId, LeaderEpoch, Str, TopicId, Uuid};
 use klamm_world::World;
@@ -80,7 +80,7 @@ pub fn format_with_users(
 /// All log directories, including the one of the metadata log.
 #[must_use]
 pub fn directories(settings: &Settings) -> Vec<PathBuf> {
-    let list = settings.get("log.dirs").or_else(|| settings.get("log.dir")).unwrap_or_default();
+    let list = settings.read(keys::LOG_DIRS).unwrap_or_else(|| settings.read(keys::LOG_DIR));
     let mut all: Vec<PathBuf> = elements(&list).map(PathBuf::from).collect();
     let metadata = metadata_directory(settings);
     if !all.contains(&metadata) {
@@ -92,8 +92,8 @@ pub fn directories(settings: &Settings) -> Vec<PathBuf> {
 /// The directory of the metadata log.
 #[must_use]
 pub fn metadata_directory(settings: &Settings) -> PathBuf {
-    let own = settings.get("metadata.log.dir");
-    let list = settings.get("log.dirs").or_else(|| settings.get("log.dir")).unwrap_or_default();
+    let own = settings.read(keys::METADATA_LOG_DIR);
+    let list = settings.read(keys::LOG_DIRS).unwrap_or_else(|| settings.read(keys::LOG_DIR));
     own.map_or_else(
         || elements(&list).map(PathBuf::from).next().unwrap_or_default(),
         |own| PathBuf::from(own.as_str()),
@@ -172,9 +172,9 @@ fn voter(settings: &Settings, directory: DirectoryId) -> Voter {
 /// The advertised addresses of this node's controller listeners (`controller.listener.names`). A single controller may have none. The
 /// first listener is used then, and nobody connects to it.
 pub(super) fn controller_endpoints(settings: &Settings) -> Vec<Endpoint> {
-    let names = settings.get("controller.listener.names").unwrap_or_default();
-    let text = |key| settings.get(key).unwrap_or_default();
-    let (listeners, advertised) = (text("listeners"), text("advertised.listeners"));
+    let names = settings.read(keys::CONTROLLER_LISTENER_NAMES);
+    let listeners = settings.read(keys::LISTENERS);
+    let advertised = settings.read(keys::ADVERTISED_LISTENERS).unwrap_or_default();
     let (listeners, advertised) =
         (parse_listeners(&listeners).unwrap_or_default(), parse_listeners(&advertised).unwrap_or_default());
     let mut chosen: Vec<_> =

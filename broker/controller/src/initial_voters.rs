@@ -3,7 +3,7 @@
 
 use super::ControllerError;
 use klamm_quorum::{Endpoint, ReplicaKey, Voter, Voters};
-use klamm_settings::{Settings, elements};
+use klamm_settings::{Settings, elements, keys};
 use klamm_types::{BrokerId, DirectoryId, Str, Uuid};
 use thiserror::Error;
 
@@ -41,7 +41,7 @@ impl InitialVoters {
         if !settings.is_controller() {
             return Ok(Self::None);
         }
-        let voters = settings.get("controller.quorum.voters").unwrap_or_default();
+        let voters = settings.read(keys::CONTROLLER_QUORUM_VOTERS);
         let own = settings.node_id().to_string();
         let others = elements(&voters).filter(|voter| voter.split_once('@').is_none_or(|(id, _)| id != own));
         match others.collect::<Vec<_>>() {
@@ -55,7 +55,7 @@ impl InitialVoters {
     /// # Errors
     /// [`BadVoters`] for the first invalid element.
     pub fn parse(settings: &Settings, list: &str) -> Result<Self, BadVoters> {
-        let names = settings.get("controller.listener.names").unwrap_or_default();
+        let names = settings.read(keys::CONTROLLER_LISTENER_NAMES);
         let listener = elements(&names).next().unwrap_or_default();
         let mut voters = Voters::default();
         for entry in elements(list) {

@@ -7,13 +7,13 @@ use klamm_metadata::{
     decide::{Rules, elect_where_leaderless, rebalance_leaders},
 };
 use klamm_net::ShutdownSignal;
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_world::World;
 use std::time::Duration;
 
 /// Runs until `shutdown`. Has no effect while this node is not the active controller.
 pub async fn run(world: World, settings: Settings, controller: Controller, shutdown: ShutdownSignal) {
-    let seconds = settings.number("leader.imbalance.check.interval.seconds").unwrap_or(300).max(1);
+    let seconds = settings.read(keys::LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS).max(1);
     let interval = Duration::from_secs(seconds);
     let mut balance_at = world.clock.now().mono.plus(interval);
     loop {
@@ -32,7 +32,7 @@ pub async fn run(world: World, settings: Settings, controller: Controller, shutd
 }
 
 fn rebalance(rules: Rules<'_>) -> Vec<Record> {
-    match rules.layers().flag("auto.leader.rebalance.enable") {
+    match rules.layers().read(keys::AUTO_LEADER_REBALANCE_ENABLE) {
         true => rebalance_leaders(rules),
         false => Vec::new(),
     }

@@ -8,7 +8,7 @@ use super::{
 use klamm_metadata::{Record, Release, Replay, decide::METADATA_TOPIC};
 use klamm_quorum::{ControlRecord, ElectionState, FetchedBatch, LogShape, Payload, SnapshotId, VoterHistory};
 use klamm_records::{Batch, BatchBuilder, Batches, Compression, ValidatedBatch};
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_storage::{
     AppendError, FlushDepth, Limit, Log, LogConfig, LogDir, Origin, StorageError, is_no_space, read_slice,
 };
@@ -318,8 +318,8 @@ fn batch(now: Now, epoch: LeaderEpoch, base: Offset, payload: &Payload) -> Batch
 /// The settings of the log. There is no retention: only records before a snapshot are deleted.
 fn config(settings: &Settings) -> LogConfig {
     LogConfig {
-        segment_bytes: settings.number("metadata.log.segment.bytes").unwrap_or(1 << 30),
-        segment_ms: settings.number("metadata.log.segment.ms").unwrap_or(i64::MAX),
+        segment_bytes: settings.read(keys::METADATA_LOG_SEGMENT_BYTES),
+        segment_ms: settings.read(keys::METADATA_LOG_SEGMENT_MS).as_millis() as i64,
         retention_ms: -1,
         retention_bytes: -1,
         max_message_bytes: u32::MAX,

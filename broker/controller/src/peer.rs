@@ -5,7 +5,7 @@ use klamm_auth::{
     tls::{self, SslSettings, Stores, TlsError},
 };
 use klamm_client::{ClientError, Connection, TlsConnector};
-use klamm_settings::{Layers, Settings, elements};
+use klamm_settings::{Layers, Settings, elements, keys};
 use klamm_types::Str;
 use klamm_world::World;
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
@@ -33,7 +33,7 @@ impl Peers {
     /// # Errors
     /// [`TlsError`].
     pub fn new(world: &World, settings: &Settings) -> Result<Self, TlsError> {
-        let controllers = settings.get("controller.listener.names").unwrap_or_default();
+        let controllers = settings.read(keys::CONTROLLER_LISTENER_NAMES);
         let brokers = settings.inter_broker_listener();
         let (mut tls, mut logins) = (BTreeMap::new(), BTreeMap::new());
         for name in elements(&controllers).chain([brokers.as_str()]) {
@@ -51,7 +51,7 @@ impl Peers {
             client_id: Str::from(format!("broker-{}", settings.node_id()).as_str()),
             tls,
             logins: Arc::new(logins),
-            request_max: Duration::from_millis(settings.number("request.timeout.ms").unwrap_or(30_000)),
+            request_max: settings.read(keys::REQUEST_TIMEOUT_MS),
         })
     }
 

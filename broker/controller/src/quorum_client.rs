@@ -5,7 +5,7 @@ use super::{Command, wire};
 use crate::Peers;
 use klamm_client::{ClientError, Connection};
 use klamm_quorum::{Answer, Endpoint, Failure, Quorum, Request, RequestId, Target};
-use klamm_settings::{Settings, elements};
+use klamm_settings::{Settings, elements, keys};
 use klamm_types::{Mono, Str};
 use klamm_world::World;
 use std::{collections::BTreeMap, io, time::Duration};
@@ -62,26 +62,27 @@ impl QuorumClients {
         cluster_id: &str,
         driver: mpsc::WeakUnboundedSender<Command>,
     ) -> Self {
-        let names = settings.get("controller.listener.names").unwrap_or_default();
+        let names = settings.read(keys::CONTROLLER_LISTENER_NAMES);
         let listeners: Vec<Str> = elements(&names).map(Str::from).collect();
         let listener = listeners.first().cloned().unwrap_or_default();
-        let servers =
-            settings.get("controller.quorum.bootstrap.servers").filter(|servers| !servers.is_empty());
-        let servers = servers.or_else(|| settings.get("controller.quorum.voters")).unwrap_or_default();
+        let servers = Some(settings.read(keys::CONTROLLER_QUORUM_BOOTSTRAP_SERVERS))
+            .filter(|servers| !servers.is_empty());
+        let servers = servers.unwrap_or_else(|| settings.read(keys::CONTROLLER_QUORUM_VOTERS));
         let bootstrap = elements(&servers).filter_map(|server| {
             let server = server.split_once('@').map_or(server, |(_, address)| address);
             let (host, port) = server.rsplit_once(':')?;
             let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
             Some(Address { host: Str::from(host), port: port.parse().ok()?, listener: listener.clone() })
         });
-        let millis = |name: &str| {
-            let millis = settings.number::<u64>(&format!("controller.quorum.{name}.timeout.ms"));
-            Duration::from_millis(millis.unwrap_or_default())
-        };
-        let other = millis("request").min(millis("fetch"));
+        let other = settings
+            .read(keys::CONTROLLER_QUORUM_REQUEST_TIMEOUT_MS)
+            .min(settings.read(keys::CONTROLLER_QUORUM_FETCH_TIMEOUT_MS));
         Self {
             bootstrap: bootstrap.collect(),
-            timeouts: Timeouts { vote: other.min(millis("election")), other },
+            timeouts: Timeouts {
+                vote: other.min(settings.read(keys::CONTROLLER_QUORUM_ELECTION_TIMEOUT_MS)),
+                other,
+            },
             cluster_id: Str::from(cluster_id),
             lanes: BTreeMap::new(),
             world,

@@ -3,9 +3,6 @@
 use klamm_settings::{Support, TOPIC, broker_definitions};
 use std::{collections::BTreeSet, fs, path::Path};
 
-/// Prefixes and suffixes of setting names that the code composes.
-const BUILT: &[(&str, &str)] = &[("controller.quorum.", ".ms"), ("controller.quorum.", ".timeout.ms")];
-
 /// The source text of the broker, without tests and without the table of settings.
 fn source() -> String {
     let mut text = String::new();
@@ -14,8 +11,8 @@ fn source() -> String {
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).expect("the folder exists") {
             let path = entry.expect("the folder is readable").path();
-            let excluded = ["sim", "tests", "examples", "tests.rs", "topic.rs"];
-            if excluded.iter().any(|name| path.ends_with(name)) || path.ends_with("src/config/broker") {
+            let excluded = ["sim", "tests", "examples", "tests.rs", "topic.rs", "generated_keys.rs"];
+            if excluded.iter().any(|name| path.ends_with(name)) || path.ends_with("settings/src/broker") {
                 continue;
             }
             if path.is_dir() {
@@ -36,12 +33,9 @@ fn code(path: &Path) -> String {
 }
 
 fn is_read(source: &str, name: &str) -> bool {
-    let has_literal = |text: &str| source.contains(&format!("\"{text}\""));
-    let is_composed = |(before, after): &(&str, &str)| {
-        let part = name.strip_prefix(before).and_then(|rest| rest.strip_suffix(after));
-        part.is_some_and(|part| has_literal(part) && has_literal(&format!("{before}{{name}}{after}")))
-    };
-    has_literal(name) || BUILT.iter().any(is_composed)
+    let key = format!("keys::{}", name.to_uppercase().replace('.', "_"));
+    let is_whole = |(at, _): (usize, _)| !source[at + key.len()..].starts_with('_');
+    source.match_indices(&key).any(is_whole) || source.contains(&format!("\"{name}\""))
 }
 
 #[test]

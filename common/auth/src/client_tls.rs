@@ -2,7 +2,7 @@
 
 use crate::tls::{SslSettings, Stores, TlsError, ssl_client_config};
 use klamm_client::TlsConnector;
-use klamm_settings::{Layers, Values, broker_def};
+use klamm_settings::{Layers, Values, broker_def, keys};
 use klamm_types::Str;
 use klamm_world::Disk;
 use std::{collections::BTreeMap, path::Path, sync::Arc};
@@ -22,12 +22,15 @@ pub fn config(pairs: &BTreeMap<String, String>, disk: &dyn Disk) -> Result<rustl
             file.insert(Str::from(name.as_str()), Str::from(value.as_str()));
         }
     }
-    let has_store = ["ssl.truststore.location", "ssl.truststore.certificates"]
+    let has_store = [keys::SSL_TRUSTSTORE_LOCATION.name, keys::SSL_TRUSTSTORE_CERTIFICATES.name]
         .iter()
         .any(|name| file.contains_key(*name));
     if !has_store && disk.open_to_read(Path::new(SYSTEM_AUTHORITIES)).is_ok() {
-        file.insert(Str::from_static("ssl.truststore.type"), Str::from_static("PEM"));
-        file.insert(Str::from_static("ssl.truststore.location"), Str::from_static(SYSTEM_AUTHORITIES));
+        file.insert(Str::from_static(keys::SSL_TRUSTSTORE_TYPE.name), Str::from_static("PEM"));
+        file.insert(
+            Str::from_static(keys::SSL_TRUSTSTORE_LOCATION.name),
+            Str::from_static(SYSTEM_AUTHORITIES),
+        );
     }
     let none = Values::new();
     let ssl = SslSettings::of(Layers { broker: &none, all_brokers: &none, file: &file }, "CLIENT");

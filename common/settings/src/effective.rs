@@ -2,7 +2,7 @@
 
 use super::{ConfigDef, ConfigError, TOPIC, broker_definitions, definition::CUSTOM};
 use klamm_types::Str;
-use std::{collections::BTreeMap, str::FromStr};
+use std::collections::BTreeMap;
 
 /// Explicitly set values, by the name of the setting.
 pub type Values = BTreeMap<Str, Str>;
@@ -134,21 +134,6 @@ impl Layers<'_> {
     fn set_value(&self, name: &str) -> Option<Str> {
         let value = self.in_order().into_iter().find_map(|(_, values)| values.get(name))?;
         Some(super::broker_def(name).ok()?.normal(value))
-    }
-
-    /// Effective value of a boolean broker setting.
-    #[must_use]
-    pub fn flag(&self, name: &str) -> bool {
-        let value = super::broker_def(name).ok().and_then(|definition| self.broker_value(definition));
-        value.is_some_and(|value| value == "true")
-    }
-
-    /// Effective value of a numeric broker setting.
-    #[must_use]
-    pub fn number<T: FromStr>(&self, name: &str) -> Option<T> {
-        let definition = super::broker_def(name).ok()?;
-        // an invalid value, which another version of Kafka may have written, counts as the default
-        self.broker_value(definition)?.parse().ok().or_else(|| definition.default?.parse().ok())
     }
 
     /// All topic settings.

@@ -10,6 +10,10 @@ mod check;
 mod definition;
 mod effective;
 mod features;
+mod key;
+#[rustfmt::skip]
+#[path = "generated_keys.rs"]
+pub mod keys;
 mod listener_checks;
 mod listeners;
 mod properties;
@@ -31,6 +35,7 @@ pub use features::{
     ELR_VERSION, Features, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_4_0, METADATA_VERSION_4_3,
     SUPPORTED as SUPPORTED_FEATURES, SupportedFeature,
 };
+pub use key::{FromSetting, Key};
 pub use properties::{parse as parse_properties_text, parse_properties};
 pub use release::{Release, UnsupportedFeature};
 pub use settings::Settings;

@@ -1,6 +1,7 @@
 //! Checks of the settings of listeners against each other.
 
 use super::{ConfigError, Settings, elements, parse_listeners};
+use crate::keys;
 
 /// The settings that these checks read.
 pub(super) const LISTENER_SETTINGS: &[&str] = &[
@@ -16,10 +17,10 @@ pub(super) const LISTENER_SETTINGS: &[&str] = &[
 impl Settings {
     /// The contradictions between the settings of listeners.
     pub(super) fn listener_errors(&self) -> Vec<ConfigError> {
-        let listeners = self.get("listeners").unwrap_or_default();
+        let listeners = self.read(keys::LISTENERS);
         let names: Vec<&str> =
             parse_listeners(&listeners).unwrap_or_default().iter().map(|one| one.name).collect();
-        let controllers = self.get("controller.listener.names").unwrap_or_default();
+        let controllers = self.read(keys::CONTROLLER_LISTENER_NAMES);
         let texts = [
             self.advertised_error(&names),
             self.role_error(&names, &controllers),
@@ -30,7 +31,7 @@ impl Settings {
     }
 
     fn advertised_error(&self, names: &[&str]) -> Option<String> {
-        let advertised = self.get("advertised.listeners").unwrap_or_default();
+        let advertised = self.read(keys::ADVERTISED_LISTENERS).unwrap_or_default();
         let advertised = parse_listeners(&advertised).unwrap_or_default();
         let unknown = advertised.iter().find(|one| !names.contains(&one.name))?;
         Some(format!(
@@ -76,7 +77,7 @@ impl Settings {
 
     /// Every listener needs a security protocol that Klamm supports. Without an explicit map, controller listeners are PLAINTEXT (KIP-631).
     fn protocol_error(&self, names: &[&str], controllers: &str) -> Option<String> {
-        let map = self.get("listener.security.protocol.map").unwrap_or_default();
+        let map = self.read(keys::LISTENER_SECURITY_PROTOCOL_MAP);
         let is_map_set = self.values().contains_key("listener.security.protocol.map");
         names.iter().find_map(|name| {
             let mut pairs = elements(&map).filter_map(|pair| pair.split_once(':'));

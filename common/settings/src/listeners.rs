@@ -1,6 +1,6 @@
 //! The protocols and roles of a broker's listeners.
 
-use crate::{Settings, elements, parse_listeners};
+use crate::{Settings, elements, keys, parse_listeners};
 use klamm_types::{SecurityProtocol, Str};
 
 /// The protocol and the listener that brokers use if no setting names another.
@@ -10,7 +10,7 @@ impl Settings {
     /// The security protocol of a listener, by `listener.security.protocol.map`.
     #[must_use]
     pub fn listener_protocol(&self, name: &str) -> SecurityProtocol {
-        let map = self.get("listener.security.protocol.map").unwrap_or_default();
+        let map = self.read(keys::LISTENER_SECURITY_PROTOCOL_MAP);
         let found =
             elements(&map).filter_map(|pair| pair.split_once(':')).find(|(listener, _)| *listener == name);
         found.and_then(|(_, protocol)| SecurityProtocol::of_name(protocol)).unwrap_or_default()
@@ -19,8 +19,9 @@ impl Settings {
     /// The value of `inter.broker.listener.name`, or of `security.inter.broker.protocol` if it is not the default.
     #[must_use]
     pub fn named_inter_broker_listener(&self) -> Option<Str> {
-        let protocol = || self.get("security.inter.broker.protocol").filter(|name| *name != PLAINTEXT);
-        self.get("inter.broker.listener.name").filter(|name| !name.is_empty()).or_else(protocol)
+        let protocol =
+            || Some(self.read(keys::SECURITY_INTER_BROKER_PROTOCOL)).filter(|name| *name != PLAINTEXT);
+        self.read(keys::INTER_BROKER_LISTENER_NAME).filter(|name| !name.is_empty()).or_else(protocol)
     }
 
     /// The listener for requests between brokers. If no setting names it, it is PLAINTEXT, as in Kafka, or the first
@@ -30,8 +31,8 @@ impl Settings {
         if let Some(name) = self.named_inter_broker_listener() {
             return name;
         }
-        let controllers = self.get("controller.listener.names").unwrap_or_default();
-        let text = self.get("listeners").unwrap_or_default();
+        let controllers = self.read(keys::CONTROLLER_LISTENER_NAMES);
+        let text = self.read(keys::LISTENERS);
         let all = parse_listeners(&text).unwrap_or_default();
         let mut names =
             all.iter().map(|one| one.name).filter(|name| elements(&controllers).all(|one| one != *name));

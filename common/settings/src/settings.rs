@@ -4,9 +4,9 @@ use super::{
     ConfigError, ConfigErrors, Layers, broker_def, check::is_idle, effective::Values, elements,
     listener_checks::LISTENER_SETTINGS,
 };
-use crate::Release;
+use crate::{Release, keys};
 use klamm_types::Str;
-use std::{fmt, str::FromStr};
+use std::fmt;
 
 static NONE: Values = Values::new();
 
@@ -58,8 +58,8 @@ impl Settings {
 
     fn check_node_id(&self) -> Option<ConfigError> {
         let definition = broker_def("node.id").expect("a test reads it");
-        let older: Option<i32> = self.number("broker.id").filter(|id| *id >= 0);
-        match (self.number::<i32>("node.id"), older) {
+        let older = u32::try_from(self.read(keys::BROKER_ID)).ok();
+        match (self.read(keys::NODE_ID), older) {
             (None, None) => Some(ConfigError::Missing { name: definition.name, takes: definition.takes() }),
             (Some(node), Some(broker)) if node != broker => Some(ConfigError::Together(format!(
                 "node.id is {node} and broker.id is {broker}: they must be equal"
@@ -80,29 +80,10 @@ impl Settings {
         Layers { broker: &NONE, all_brokers: &NONE, file: &self.values }
     }
 
-    /// Value of a setting, or its default.
-    #[must_use]
-    pub fn get(&self, name: &str) -> Option<Str> {
-        let set = self.values.get(name).cloned();
-        set.or_else(|| broker_def(name).ok()?.default.map(Str::from_static))
-    }
-
-    /// Value of a numeric setting, or its default.
-    #[must_use]
-    pub fn number<T: FromStr>(&self, name: &str) -> Option<T> {
-        self.get(name)?.parse().ok()
-    }
-
-    /// Value of a boolean setting, or its default.
-    #[must_use]
-    pub fn flag(&self, name: &str) -> bool {
-        self.get(name).is_some_and(|value| value == "true")
-    }
-
     /// `process.roles` contains `controller`.
     #[must_use]
     pub fn is_controller(&self) -> bool {
-        elements(&self.get("process.roles").unwrap_or_default()).any(|role| role == "controller")
+        elements(&self.read(keys::PROCESS_ROLES)).any(|role| role == "controller")
     }
 
     /// `node.id`, or `broker.id` in older files.
@@ -111,7 +92,7 @@ impl Settings {
     /// Never: [`Settings::new`] refuses a file without an id.
     #[must_use]
     pub fn node_id(&self) -> klamm_types::BrokerId {
-        let id = self.values.get("node.id").or_else(|| self.values.get("broker.id"));
+        let id = self.values.get(keys::NODE_ID.name).or_else(|| self.values.get(keys::BROKER_ID.name));
         klamm_types::BrokerId(id.and_then(|id| id.parse().ok()).expect("checked when it was made"))
     }
 }
@@ -194,14 +175,8 @@ mod tests {
     }
 
     #[test]
-    fn values_are_read_in_their_type() {
-        let settings = Settings::new([("broker.id", "7"), ("num.partitions", " 12 ")]).expect("valid");
-        assert_eq!(settings.node_id(), klamm_types::BrokerId(7));
-        assert_eq!(settings.number("num.partitions"), Some(12));
-        assert_eq!(settings.number::<i64>("log.retention.ms"), None);
-        assert!(settings.flag("auto.create.topics.enable"));
-        let settings = Settings::new([("node.id", "1"), ("delete.topic.enable", "False ")]).expect("valid");
-        assert!(!settings.flag("delete.topic.enable"));
+    fn older_files_have_a_broker_id() {
+        assert_eq!(Settings::new([("broker.id", "7")]).expect("valid").node_id(), klamm_types::BrokerId(7));
     }
 
     #[test]
@@ -221,7 +196,7 @@ mod tests {
     fn a_listener_can_have_its_own_value() {
         let name = "listener.name.plaintext.ssl.client.auth";
         let settings = Settings::new([("node.id", "1"), (name, "required")]).expect("valid");
-        assert_eq!(settings.get("ssl.client.auth").as_deref(), Some("none"));
+        assert_eq!(settings.read(keys::SSL_CLIENT_AUTH), "none");
         let layers = settings.layers();
         assert_eq!(layers.listener_value("PLAINTEXT", "ssl.client.auth").as_deref(), Some("required"));
         assert_eq!(layers.listener_value("OTHER", "ssl.client.auth").as_deref(), Some("none"));

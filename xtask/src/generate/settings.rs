@@ -23,5 +23,6 @@ The column *Klamm* shows the effect of a setting:
 
 pub fn generate() -> Result<Generated> {
     let page = format!("{HEAD}{}", shell::run_example("settings")?);
-    Ok(Generated { files: vec![(PathBuf::from("docs/reference/settings.md"), page)], folder: None })
+    let keys = (PathBuf::from("common/settings/src/generated_keys.rs"), shell::run_example("setting_keys")?);
+    Ok(Generated { files: vec![(PathBuf::from("docs/reference/settings.md"), page), keys], folder: None })
 }

@@ -10,7 +10,7 @@ use klamm_broker_controller::HeartbeatConnection;
 use klamm_net::{Answer, Peer, PendingAnswer, Reservation};
 use klamm_protocol::{ApiKey, ErrorCode, Request, RequestFrame, encode_response};
 use klamm_security::acl::Operation;
-use klamm_settings::elements;
+use klamm_settings::{elements, keys};
 use klamm_types::{Mono, Str};
 use std::{
     future::Future,
@@ -52,7 +52,7 @@ impl Call {
         let node = &self.broker.node;
         let is_used = |name: &str| self.peer.listener.eq_ignore_ascii_case(name);
         let is_allowed = is_used(&node.peers.inter_broker_listener())
-            || elements(&node.settings.get("klamm.replica.listener.names").unwrap_or_default()).any(is_used)
+            || elements(&node.settings.read(keys::KLAMM_REPLICA_LISTENER_NAMES)).any(is_used)
             || self.is_granted_on_cluster(Operation::ClusterAction);
         if !is_allowed {
             node.metrics.count_refused_replica();

@@ -4,7 +4,7 @@ use crate::{listeners::dynamic as dynamic_listeners, state::Broker, status::proc
 use klamm_metadata::decide::Refused;
 use klamm_net::ShutdownSignal;
 use klamm_protocol::ErrorCode;
-use klamm_settings::{Layers, Settings};
+use klamm_settings::{Layers, Settings, keys};
 use klamm_types::Str;
 use klamm_world::World;
 use std::{sync::Arc, time::Duration};
@@ -20,7 +20,7 @@ pub fn start_for_node(
     status: &Arc<ProcessStatus>,
     shutdown: &ShutdownSignal,
 ) {
-    if settings.get("klamm.tls.certificate.file").is_none() {
+    if settings.read(keys::KLAMM_TLS_CERTIFICATE_FILE).is_none() {
         return;
     }
     let spawn = Arc::clone(&world.spawn);

@@ -10,11 +10,11 @@ use futures::StreamExt;
 use klamm_net::ShutdownSignal;
 use klamm_partition::{CompactedLog, Shard, ShardHandle};
 use klamm_replication::Throttle;
-use klamm_settings::broker_def;
+use klamm_settings::keys;
 use klamm_storage::{Compaction, CompactionLimits, CompactionStep, StorageError};
 use klamm_types::TopicIdPartition;
 use parking_lot::Mutex;
-use std::{collections::BTreeSet, str::FromStr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// The key map may use one part in this many of the memory budget for requests, which is a quarter of the process's memory.
 const KEYS_SHARE: usize = 2;
@@ -30,34 +30,30 @@ struct CleanerSettings {
 
 impl CleanerSettings {
     fn of(broker: &Broker) -> Self {
-        let threads = setting::<usize>(broker, "log.cleaner.threads").unwrap_or(1);
-        let keys_bytes = setting(broker, "log.cleaner.dedupe.buffer.size").unwrap_or(usize::MAX);
+        let image = broker.metadata.image();
+        let layers = image.layers(broker.node.id, broker.node.settings.values());
+        let threads = layers.read(keys::LOG_CLEANER_THREADS) as usize;
+        let keys_bytes =
+            usize::try_from(layers.read(keys::LOG_CLEANER_DEDUPE_BUFFER_SIZE)).unwrap_or(usize::MAX);
         let keys_bytes = keys_bytes.min(broker.budget.total_bytes() / KEYS_SHARE);
-        let buffer_bytes: usize = setting(broker, "log.cleaner.io.buffer.size").unwrap_or(0);
-        let rate = setting::<f64>(broker, "log.cleaner.io.max.bytes.per.second");
+        let buffer_bytes = layers.read(keys::LOG_CLEANER_IO_BUFFER_SIZE) as usize;
+        let rate = layers.read(keys::LOG_CLEANER_IO_MAX_BYTES_PER_SECOND);
         Self {
             threads,
             limits: CompactionLimits {
                 keys_bytes: keys_bytes / threads.max(1),
-                load_factor: setting(broker, "log.cleaner.io.buffer.load.factor").unwrap_or(0.9),
+                load_factor: layers.read(keys::LOG_CLEANER_IO_BUFFER_LOAD_FACTOR),
                 buffer_bytes: buffer_bytes / threads.max(1),
             },
-            bytes_per_second: rate
-                .map_or(Throttle::UNLIMITED, |rate| (rate as u64).clamp(1, Throttle::UNLIMITED)),
-            backoff: Duration::from_millis(setting(broker, "log.cleaner.backoff.ms").unwrap_or(15_000)),
+            bytes_per_second: (rate as u64).clamp(1, Throttle::UNLIMITED),
+            backoff: layers.read(keys::LOG_CLEANER_BACKOFF_MS),
         }
     }
 }
 
-fn setting<T: FromStr>(broker: &Broker, name: &'static str) -> Option<T> {
-    let (image, node) = (broker.metadata.image(), &broker.node);
-    let layers = image.layers(node.id, node.settings.values());
-    layers.broker_value(broker_def(name).ok()?)?.trim().parse().ok()
-}
-
 /// Starts the log cleaner, unless `log.cleaner.enable` is false. It ends with the shutdown signal.
 pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
-    if !broker.node.settings.flag("log.cleaner.enable") {
+    if !broker.node.settings.read(keys::LOG_CLEANER_ENABLE) {
         return;
     }
     let cleaner =

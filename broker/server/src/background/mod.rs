@@ -12,16 +12,14 @@ use klamm_metadata::{
 };
 use klamm_net::ShutdownSignal;
 use klamm_partition::{Checkpoints, Shard};
+use klamm_settings::keys;
 use klamm_storage::{Checkpoint, Device, FlushDepth, FlushWork, StorageError, flush_round, pick_for_round};
 use klamm_types::{Mutant, Offset, TopicIdPartition, TopicPartition};
 use std::{collections::BTreeMap, future::Future, path::PathBuf, sync::Arc, time::Duration};
 
-/// The default of `klamm.unflushed.bytes`: the bytes after the recovery points of a device's logs that a recovery has to read. Producers
-/// do not wait for it.
-const UNFLUSHED_BYTES_TARGET: u64 = 256 << 20;
-
+/// The bytes after the recovery points of a device's logs that a recovery has to read. Producers do not wait for it.
 fn unflushed_target(broker: &Broker) -> u64 {
-    broker.node.settings.number("klamm.unflushed.bytes").unwrap_or(UNFLUSHED_BYTES_TARGET)
+    broker.node.settings.read(keys::KLAMM_UNFLUSHED_BYTES)
 }
 
 /// The interval between two write-backs, and between two comparisons with the target.
@@ -41,13 +39,11 @@ const DIRECTORY_CHECK: Duration = Duration::from_millis(500);
 
 /// Starts the periodic work. It ends with the shutdown signal.
 pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
-    let millis = |name: &str, default: u64| {
-        Duration::from_millis(broker.node.settings.number::<u64>(name).unwrap_or(default).max(1))
-    };
-    let retention = millis("log.retention.check.interval.ms", 300_000);
-    let high_watermarks = millis("replica.high.watermark.checkpoint.interval.ms", 5_000);
-    let log_starts = millis("log.flush.start.offset.checkpoint.interval.ms", 60_000);
-    let lag = millis("replica.lag.time.max.ms", 30_000);
+    let millis = |key| Duration::max(broker.node.settings.read(key), Duration::from_millis(1));
+    let retention = millis(keys::LOG_RETENTION_CHECK_INTERVAL_MS);
+    let high_watermarks = millis(keys::REPLICA_HIGH_WATERMARK_CHECKPOINT_INTERVAL_MS);
+    let log_starts = millis(keys::LOG_FLUSH_START_OFFSET_CHECKPOINT_INTERVAL_MS);
+    let lag = millis(keys::REPLICA_LAG_TIME_MAX_MS);
     every(broker, shutdown, "retention", retention, apply_retention);
     every(broker, shutdown, "lag", lag / 2, check_lag);
     start_fsync(broker, shutdown);
@@ -64,7 +60,7 @@ pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     }
     every(broker, shutdown, "log starts", log_starts, |broker| checkpoint(broker, Checkpoint::LogStarts));
     if TokenRules::of(&broker.node.settings).is_ok() {
-        let interval = millis("delegation.token.expiry.check.interval.ms", 3_600_000);
+        let interval = millis(keys::DELEGATION_TOKEN_EXPIRY_CHECK_INTERVAL_MS);
         every(broker, shutdown, "delegation tokens", interval, expire_tokens);
     }
 }

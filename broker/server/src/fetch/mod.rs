@@ -4,7 +4,7 @@ mod session;
 
 pub use session::{DuePartition, FetchSessions, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest};
 
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use parking_lot::{Mutex, MutexGuard};
 
 /// The fetch sessions, and the settings for fetches.
@@ -20,11 +20,11 @@ impl FetchContext {
     /// Creates the context without sessions.
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
-        let slots = settings.number("max.incremental.fetch.session.cache.slots").unwrap_or(0);
+        let slots = settings.read(keys::MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS) as usize;
         Self {
             sessions: Mutex::new(FetchSessions::new(slots)),
-            bytes_max: settings.number("fetch.max.bytes").unwrap_or(u32::MAX),
-            rack_aware: settings.get("replica.selector.class").is_some(),
+            bytes_max: settings.read(keys::FETCH_MAX_BYTES),
+            rack_aware: settings.read(keys::REPLICA_SELECTOR_CLASS).is_some(),
         }
     }
 

@@ -13,7 +13,7 @@ use klamm_group::{
 use klamm_metadata::{Delta, Image, decide::CONSUMER_OFFSETS};
 use klamm_partition::Shards;
 use klamm_protocol::ErrorCode;
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_types::{BrokerId, PartitionIndex, Str};
 use klamm_world::World;
 use std::{convert::Infallible, time::Duration};
@@ -62,7 +62,7 @@ impl Groups {
     #[must_use]
     pub fn new(world: World, settings: &Settings, counters: GroupCounters) -> Self {
         let service = GroupService { config: config(settings), counters };
-        let load_bytes = settings.number("offsets.load.buffer.size").unwrap_or(1 << 20);
+        let load_bytes = settings.read(keys::OFFSETS_LOAD_BUFFER_SIZE);
         Self { coordinators: Coordinators::new(world, service, load_bytes) }
     }
 
@@ -122,24 +122,17 @@ impl Groups {
 }
 
 fn config(settings: &Settings) -> GroupConfig {
-    let default = GroupConfig::default();
-    let millis = |name, default| settings.number(name).map_or(default, Duration::from_millis);
     GroupConfig {
-        min_session_timeout: millis("group.min.session.timeout.ms", default.min_session_timeout),
-        max_session_timeout: millis("group.max.session.timeout.ms", default.max_session_timeout),
-        initial_rebalance_delay: millis("group.initial.rebalance.delay.ms", default.initial_rebalance_delay),
-        max_size: settings.number("group.max.size").unwrap_or(default.max_size),
-        offset_metadata_max_size: settings
-            .number("offset.metadata.max.bytes")
-            .unwrap_or(default.offset_metadata_max_size),
-        offsets_retention: settings
-            .number("offsets.retention.minutes")
-            .map_or(default.offsets_retention, |minutes: u64| Duration::from_secs(60 * minutes)),
-        offsets_retention_check_interval: millis(
-            "offsets.retention.check.interval.ms",
-            default.offsets_retention_check_interval,
+        min_session_timeout: settings.read(keys::GROUP_MIN_SESSION_TIMEOUT_MS),
+        max_session_timeout: settings.read(keys::GROUP_MAX_SESSION_TIMEOUT_MS),
+        initial_rebalance_delay: settings.read(keys::GROUP_INITIAL_REBALANCE_DELAY_MS),
+        max_size: settings.read(keys::GROUP_MAX_SIZE) as usize,
+        offset_metadata_max_size: settings.read(keys::OFFSET_METADATA_MAX_BYTES) as usize,
+        offsets_retention: Duration::from_secs(
+            60 * u64::from(settings.read(keys::OFFSETS_RETENTION_MINUTES)),
         ),
-        commit_timeout: millis("offsets.commit.timeout.ms", default.commit_timeout),
+        offsets_retention_check_interval: settings.read(keys::OFFSETS_RETENTION_CHECK_INTERVAL_MS),
+        commit_timeout: settings.read(keys::OFFSETS_COMMIT_TIMEOUT_MS),
     }
 }
 

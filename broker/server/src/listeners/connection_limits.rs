@@ -4,7 +4,7 @@ use crate::listeners::is_internal;
 use futures::future::join_all;
 use klamm_net::{ConnectionLimits, ListenerContext};
 use klamm_security::quota::IpLimits;
-use klamm_settings::{Layers, Settings, broker_def, parse_address_limits};
+use klamm_settings::{Layers, Settings, keys, parse_address_limits};
 use klamm_world::World;
 use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 
@@ -19,12 +19,12 @@ pub(crate) async fn limit_connections(
     layers: Layers<'_>,
     listeners: &[Arc<ListenerContext>],
 ) {
-    let number = |name| layers.number(name).unwrap_or(u64::MAX);
+    let number = |key| u64::from(layers.read::<u32>(key));
     let limits = ConnectionLimits {
-        max: number("max.connections"),
-        per_address_max: number("max.connections.per.ip"),
+        max: number(keys::MAX_CONNECTIONS),
+        per_address_max: number(keys::MAX_CONNECTIONS_PER_IP),
         overrides: overrides(world, layers).await,
-        rate: number("max.connection.creation.rate"),
+        rate: number(keys::MAX_CONNECTION_CREATION_RATE),
     };
     let names: Vec<&str> = listeners.iter().map(|listener| listener.name.as_str()).collect();
     for listener in listeners {
@@ -47,8 +47,7 @@ pub(crate) fn limit_address_rates(
 
 /// The limits of single addresses. Hosts are resolved once, as in Kafka.
 async fn overrides(world: &World, layers: Layers<'_>) -> HashMap<IpAddr, u64> {
-    let definition = broker_def("max.connections.per.ip.overrides").expect("it is defined");
-    let value = layers.broker_value(definition).unwrap_or_default();
+    let value = layers.read(keys::MAX_CONNECTIONS_PER_IP_OVERRIDES);
     let deadline = world.clock.now().mono.plus(RESOLVE_MAX);
     let limits = parse_address_limits(&value).unwrap_or_default().into_iter();
     let resolved = limits.map(|(host, max)| async move {

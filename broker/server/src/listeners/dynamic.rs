@@ -6,7 +6,7 @@ use crate::{
 };
 use klamm_auth::tls::reload::ListenerCertificates;
 use klamm_net::{ListenerContext, ShutdownSignal};
-use klamm_settings::{Layers, Settings, broker_def, parse_listeners};
+use klamm_settings::{Layers, Settings, broker_def, keys, parse_listeners};
 use klamm_types::SecurityProtocol;
 use std::{sync::Arc, time::Duration};
 
@@ -52,7 +52,7 @@ pub(crate) fn effective_settings(file: &Settings, layers: Layers<'_>) -> Result<
 }
 
 fn definitions(settings: &Settings) -> Vec<Definition> {
-    let text = settings.get("listeners").unwrap_or_default();
+    let text = settings.read(keys::LISTENERS);
     let definitions = parse_listeners(&text).into_iter().flatten().map(|one| Definition {
         name: one.name.to_owned(),
         address: (one.host.to_owned(), one.port),

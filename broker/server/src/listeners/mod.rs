@@ -13,10 +13,10 @@ use klamm_metadata::Endpoint;
 use klamm_net::{
     Budget, ConnectionQuota, Counters, Limits, ListenerContext, LoginLimits, ShutdownSignal, tls::TlsAcceptor,
 };
-use klamm_settings::{Settings, elements, parse_listeners};
+use klamm_settings::{Settings, elements, keys, parse_listeners};
 use klamm_types::Str;
 use klamm_world::{Listener, World};
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc};
 
 /// The maximum number of requests of one connection that are in progress.
 const UNANSWERED_MAX: usize = 64;
@@ -82,10 +82,10 @@ pub(crate) async fn bind_selected(
     shutdown: &ShutdownSignal,
     name: Option<&str>,
 ) -> Result<Vec<BoundListener>, ListenError> {
-    let text = settings.get("listeners").unwrap_or_default();
-    let advertised = settings.get("advertised.listeners").unwrap_or_default();
+    let text = settings.read(keys::LISTENERS);
+    let advertised = settings.read(keys::ADVERTISED_LISTENERS).unwrap_or_default();
     let advertised = parse_listeners(&advertised).unwrap_or_default();
-    let controllers = settings.get("controller.listener.names").unwrap_or_default();
+    let controllers = settings.read(keys::CONTROLLER_LISTENER_NAMES);
     let mut node_tls: Option<TlsAcceptor> = None;
     let mut bound = Vec::new();
     let listeners = parse_listeners(&text).unwrap_or_default();
@@ -156,7 +156,7 @@ fn own_tls(world: &World, settings: &Settings, name: &str) -> Result<Option<TlsA
 
 /// Returns true if only nodes use the listener `name`: controllers, or brokers if there is another listener for clients.
 pub(crate) fn is_internal(settings: &Settings, names: &[&str], name: &str) -> bool {
-    let controllers = settings.get("controller.listener.names").unwrap_or_default();
+    let controllers = settings.read(keys::CONTROLLER_LISTENER_NAMES);
     let controller = |name: &str| elements(&controllers).any(|controller| controller == name);
     let brokers = settings.named_inter_broker_listener().unwrap_or_default();
     let others = names.iter().any(|one| *one != name && !controller(one));
@@ -164,20 +164,19 @@ pub(crate) fn is_internal(settings: &Settings, names: &[&str], name: &str) -> bo
 }
 
 fn limits(settings: &Settings, budget: &Budget, host_info: &HostInfo) -> Limits {
-    let idle = settings.number("connections.max.idle.ms").unwrap_or(600_000);
     Limits {
-        frame_bytes_max: settings.number("socket.request.max.bytes").unwrap_or(100 << 20),
+        frame_bytes_max: settings.read(keys::SOCKET_REQUEST_MAX_BYTES) as usize,
         connections: ConnectionQuota::new(host_info.files_max / 2), // the other half is for logs
         unanswered_max: UNANSWERED_MAX,
-        idle_max: Duration::from_millis(idle),
+        idle_max: settings.read(keys::CONNECTIONS_MAX_IDLE_MS),
         budget: budget.clone(),
         login: login_limits(settings, host_info),
     }
 }
 
 fn login_limits(settings: &Settings, host_info: &HostInfo) -> LoginLimits {
-    let connections = settings.number("max.connections").unwrap_or(u64::MAX).min(host_info.files_max / 2);
-    LoginLimits::new(settings.number("sasl.server.max.receive.size").unwrap_or(512 << 10), connections)
+    let connections = u64::from(settings.read(keys::MAX_CONNECTIONS)).min(host_info.files_max / 2);
+    LoginLimits::new(settings.read(keys::SASL_SERVER_MAX_RECEIVE_SIZE) as usize, connections)
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use klamm_protocol::{
     BrokerHeartbeatRequest, BrokerRegistrationRequest, ControllerRegistrationRequest, ErrorCode,
     broker_registration_request, controller_registration_request,
 };
+use klamm_settings::keys;
 use klamm_types::{BrokerEpoch, BrokerId, Mono, Str};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::{Notify, mpsc, watch};
@@ -61,8 +62,7 @@ pub fn start(
     let (state_sender, state) = watch::channel(RegistrationState::Member(membership));
     let leave = Arc::new(Notify::new());
     let settings = &broker.node.settings;
-    let millis =
-        |name: &str, default: u64| Duration::from_millis(settings.number(name).unwrap_or(default).max(1));
+    let millis = |key| Duration::max(settings.read(key), Duration::from_millis(1));
     let task = RegistrationTask {
         broker: Arc::clone(broker),
         channel,
@@ -72,9 +72,9 @@ pub fn start(
         leave: Arc::clone(&leave),
         fail,
         metadata: metadata_directory(settings),
-        interval: millis("broker.heartbeat.interval.ms", 150),
-        session: millis("broker.session.timeout.ms", 600),
-        register_within: millis("initial.broker.registration.timeout.ms", 60_000),
+        interval: millis(keys::BROKER_HEARTBEAT_INTERVAL_MS),
+        session: millis(keys::BROKER_SESSION_TIMEOUT_MS),
+        register_within: millis(keys::INITIAL_BROKER_REGISTRATION_TIMEOUT_MS),
     };
     let shutdown = shutdown.clone();
     let running = async move {

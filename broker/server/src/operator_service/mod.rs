@@ -20,7 +20,7 @@ use klamm_net::{
     Duplex, ShutdownSignal,
     tls::{ClientNames, TlsAcceptor},
 };
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_storage::{Device, LogDir};
 use klamm_world::{Connection, Listener, World};
 use std::{
@@ -77,7 +77,11 @@ impl ControlService {
             certificates,
             metadata: self.status.broker().map(|broker| operations::metadata_state(broker)),
             disruption: serving.and_then(|broker| operations::disruption(broker)),
-            advertised_listeners: self.settings.get("advertised.listeners").unwrap_or_default().to_string(),
+            advertised_listeners: self
+                .settings
+                .read(keys::ADVERTISED_LISTENERS)
+                .unwrap_or_default()
+                .to_string(),
             node_id: self.status.id.0,
             state: state.into(),
             cluster_id: meta.as_ref().map(|meta| meta.cluster_id.clone()).unwrap_or_default(),

@@ -5,12 +5,11 @@ use klamm_log::{CleanupPolicy, LogConfig};
 use klamm_metadata::{Delta, Image, Partition, Resource, ResourceKind, Topic};
 use klamm_partition::{ReplicaSpec, Role};
 use klamm_replication::{Durability, Leadership, Member, PartitionEpoch, ReplicaSettings};
-use klamm_settings::{TimestampType, TopicSettings};
+use klamm_settings::{TimestampType, TopicSettings, keys};
 use klamm_types::{BrokerId, Mutant, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 /// The replicas of this broker in one image.
@@ -95,14 +94,11 @@ impl LocalReplicas<'_> {
     }
 
     fn replica_settings(&self, settings: &TopicSettings, partition: PartitionIndex) -> ReplicaSettings {
-        let default = ReplicaSettings::default();
-        let millis =
-            |name: &str, otherwise| self.node.settings.number(name).map_or(otherwise, Duration::from_millis);
         ReplicaSettings {
             min_in_sync: u32::try_from(settings.min_insync_replicas).unwrap_or(1),
             durability: if settings.fsync { Durability::Fsync } else { Durability::Replicated },
-            lag_max: millis("replica.lag.time.max.ms", default.lag_max),
-            fetch_wait_max: millis("replica.fetch.wait.max.ms", default.fetch_wait_max),
+            lag_max: self.node.settings.read(keys::REPLICA_LAG_TIME_MAX_MS),
+            fetch_wait_max: self.node.settings.read(keys::REPLICA_FETCH_WAIT_MAX_MS),
             throttled_leader: settings.throttled_leaders.names(partition, self.node.id),
             throttled_follower: settings.throttled_followers.names(partition, self.node.id),
         }
@@ -137,8 +133,8 @@ impl LocalReplicas<'_> {
             producer_id_expiration_ms: self
                 .image
                 .layers(self.node.id, self.node.settings.values())
-                .number("producer.id.expiration.ms")
-                .unwrap_or(i64::MAX),
+                .read(keys::PRODUCER_ID_EXPIRATION_MS)
+                .as_millis() as i64,
         }
     }
 }

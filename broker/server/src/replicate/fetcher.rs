@@ -15,6 +15,7 @@ use klamm_protocol::{
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
 use klamm_replication::{EpochEnd, ThrottleEffect};
+use klamm_settings::keys;
 use klamm_types::{Backoff, BrokerEpoch, LeaderEpoch, Mono, Offset, TopicIdPartition};
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
@@ -50,18 +51,18 @@ pub(super) struct Fetcher {
 
 impl Fetcher {
     pub(super) fn new(broker: Arc<Broker>, partitions: Arc<FetcherPartitions>) -> Self {
-        let number = |name: &str, default: u64| broker.node.settings.number::<u64>(name).unwrap_or(default);
-        let bytes = |name: &str, default| i32::try_from(number(name, default)).unwrap_or(i32::MAX);
+        let settings = &broker.node.settings;
+        let bytes = |key| i32::try_from(settings.read::<u32>(key)).unwrap_or(i32::MAX);
         let template = FetchRequest {
-            min_bytes: bytes("replica.fetch.min.bytes", 1),
-            max_bytes: bytes("replica.fetch.response.max.bytes", 10 << 20),
+            min_bytes: bytes(keys::REPLICA_FETCH_MIN_BYTES),
+            max_bytes: bytes(keys::REPLICA_FETCH_RESPONSE_MAX_BYTES),
             ..Default::default()
         };
-        let backoff_max = Duration::from_millis(number("replica.fetch.backoff.ms", 1000));
+        let backoff_max = settings.read(keys::REPLICA_FETCH_BACKOFF_MS);
         Self {
             schedule: FetchSchedule::new(partitions.key.leader, backoff_max),
-            wait_max: Duration::from_millis(number("replica.fetch.wait.max.ms", 500)),
-            partition_bytes_max: bytes("replica.fetch.max.bytes", 1 << 20),
+            wait_max: settings.read(keys::REPLICA_FETCH_WAIT_MAX_MS),
+            partition_bytes_max: bytes(keys::REPLICA_FETCH_MAX_BYTES),
             template,
             broker,
             partitions,

@@ -27,7 +27,7 @@ use klamm_broker_controller::{self as controller, Controller, ControllerChannel,
 use klamm_metadata::decide::Registration;
 use klamm_net::{Budget, Service, ShutdownSignal, serve};
 use klamm_partition::{LogDirs, Shards, trace::FirstBytes};
-use klamm_settings::Settings;
+use klamm_settings::{Key, Settings, keys};
 use klamm_storage::LogDir;
 use klamm_types::{BrokerEpoch, Str};
 use klamm_world::World;
@@ -51,7 +51,7 @@ const ALTER_MAX: Duration = Duration::from_secs(2);
 pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Result<Running, StartError> {
     let (shutdown, admin_shutdown) = (ShutdownSignal::default(), ShutdownSignal::default());
     let status = ProcessStatus::new(settings.node_id());
-    if let Some(listener) = bind_admin_listener(&world, &settings, "klamm.http.listener").await? {
+    if let Some(listener) = bind_admin_listener(&world, &settings, keys::KLAMM_HTTP_LISTENER).await? {
         let health = Arc::new(BrokerHealth::new(Arc::clone(&status)));
         let serving = http::serve(world.clone(), listener, health, admin_shutdown.clone());
         world.spawn.spawn("http", Box::pin(serving));
@@ -145,7 +145,7 @@ fn start_isr_changes(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
 }
 
 fn budget_bytes(settings: &Settings, host_info: &HostInfo) -> usize {
-    let configured = settings.number::<u64>("klamm.memory.budget.bytes").filter(|bytes| *bytes > 0);
+    let configured = Some(settings.read(keys::KLAMM_MEMORY_BUDGET_BYTES)).filter(|bytes| *bytes > 0);
     let bytes = configured.unwrap_or_else(|| (host_info.memory_bytes / BUDGET_SHARE).min(BUDGET_BYTES_MAX));
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
@@ -154,9 +154,10 @@ fn budget_bytes(settings: &Settings, host_info: &HostInfo) -> usize {
 async fn bind_admin_listener(
     world: &World,
     settings: &Settings,
-    setting: &'static str,
+    key: Key<Option<Str>>,
 ) -> Result<Option<Box<dyn klamm_world::Listener>>, StartError> {
-    let Some(text) = settings.get(setting) else { return Ok(None) };
+    let Some(text) = settings.read(key) else { return Ok(None) };
+    let setting = key.name;
     let (host, port) = text.rsplit_once(':').unwrap_or((text.as_str(), ""));
     let host = host.trim_start_matches('[').trim_end_matches(']');
     let address = world.network.resolve(host, port.parse().unwrap_or_default()).await;
@@ -172,11 +173,11 @@ async fn wait_for_format(
     members: Option<Members>,
     shutdown: &ShutdownSignal,
 ) -> Result<(), StartError> {
-    let Some(listener) = bind_admin_listener(world, settings, "klamm.control.listener").await? else {
+    let Some(listener) = bind_admin_listener(world, settings, keys::KLAMM_CONTROL_LISTENER).await? else {
         return Ok(());
     };
     let members = members.ok_or(StartError::NoIdentity)?;
-    if settings.get("klamm.tls.trust.file").is_none() {
+    if settings.read(keys::KLAMM_TLS_TRUST_FILE).is_none() {
         return Err(StartError::NoIdentity);
     }
     let acceptor = tls::acceptor(world.disk.as_ref(), settings)?;
@@ -214,7 +215,7 @@ fn node_registrations(
         id: settings.node_id(),
         incarnation,
         endpoints: endpoints(false),
-        rack: settings.get("broker.rack").filter(|rack| !rack.is_empty()),
+        rack: settings.read(keys::BROKER_RACK).filter(|rack| !rack.is_empty()),
         directories: dirs.iter().map(|dir| dir.meta().directory_id).collect(),
         previous_epoch: clean_shutdown_epoch(dirs),
         ..Registration::of(settings.release)

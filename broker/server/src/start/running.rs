@@ -8,6 +8,7 @@ use crate::{
 };
 use klamm_metadata::decide::RestartTicket;
 use klamm_net::ShutdownSignal;
+use klamm_settings::keys;
 use klamm_types::{Mutant, Str};
 use std::{
     collections::BTreeMap,
@@ -59,7 +60,7 @@ impl Running {
     pub async fn stop(mut self) -> bool {
         self.status.set_stage(Stage::Stopping);
         let (broker, node) = (&self.broker, &self.broker.node);
-        let controlled = node.settings.flag("controlled.shutdown.enable");
+        let controlled = node.settings.read(keys::CONTROLLED_SHUTDOWN_ENABLE);
         if controlled && others_are_active(&broker.metadata.image(), node.id) {
             hand_over(broker, &mut self.registration).await;
         }

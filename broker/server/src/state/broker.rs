@@ -18,7 +18,7 @@ use klamm_net::{Budget, ListenerContext};
 use klamm_partition::{LocalPartition, Shards};
 use klamm_protocol::ErrorCode;
 use klamm_security::acl::Authorizer;
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_types::{PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
@@ -66,10 +66,10 @@ pub enum RequiredRole {
 
 /// The rules of `authorizer.class.name`.
 fn authorizer(settings: &Settings) -> Option<Authorizer> {
-    let super_users = settings.get("super.users").unwrap_or_default();
-    let is_set = settings.get("authorizer.class.name").is_some_and(|class| !class.is_empty());
+    let super_users = settings.read(keys::SUPER_USERS);
+    let is_set = !settings.read(keys::AUTHORIZER_CLASS_NAME).is_empty();
     // the settings were validated
-    Authorizer::new(&super_users, settings.flag("allow.everyone.if.no.acl.found")).ok().filter(|_| is_set)
+    Authorizer::new(&super_users, settings.read(keys::ALLOW_EVERYONE_IF_NO_ACL_FOUND)).ok().filter(|_| is_set)
 }
 
 /// The certificates of the listeners with Kafka's `ssl.*` settings, so that they can be replaced.

@@ -2,7 +2,7 @@
 
 use klamm_metadata::Image;
 use klamm_security::quota::{ClientUsage, Entity, IpLimits, Kind, Window};
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_types::Str;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,16 +20,13 @@ pub struct ClientQuotas {
 impl ClientQuotas {
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
-        let window = |samples, seconds| {
-            let number = |name| settings.number::<u32>(name);
-            let default = Window::default();
-            Window {
-                samples: number(samples).unwrap_or(default.samples),
-                sample_seconds: number(seconds).unwrap_or(default.sample_seconds),
-            }
+        let window = |samples, seconds| Window {
+            samples: settings.read(samples),
+            sample_seconds: settings.read(seconds),
         };
-        let requests = window("quota.window.num", "quota.window.size.seconds");
-        let partition_changes = window("controller.quota.window.num", "controller.quota.window.size.seconds");
+        let requests = window(keys::QUOTA_WINDOW_NUM, keys::QUOTA_WINDOW_SIZE_SECONDS);
+        let partition_changes =
+            window(keys::CONTROLLER_QUOTA_WINDOW_NUM, keys::CONTROLLER_QUOTA_WINDOW_SIZE_SECONDS);
         let usage = ClientUsage::new(requests, partition_changes);
         Self { is_active: AtomicBool::new(false), usage: Mutex::new(usage) }
     }

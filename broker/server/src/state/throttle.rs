@@ -2,13 +2,10 @@
 //! its own. The replica's state machine decides which replicas are throttled.
 
 use klamm_replication::Throttle;
-use klamm_settings::{Layers, Settings, Values};
+use klamm_settings::{Layers, Settings, keys};
 use klamm_types::Mono;
 use parking_lot::{Mutex, MutexGuard};
 use std::time::Duration;
-
-const LEADER_RATE: &str = "leader.replication.throttled.rate";
-const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 
 /// A follower copies its burst at full speed, which delays producers. A leader needs a long burst, because a throttled fetch is only read
 /// again after `replica.fetch.wait.max.ms`.
@@ -57,20 +54,16 @@ impl Throttles {
     /// Creates the throttles with the rates of the configuration file.
     #[must_use]
     pub fn new(now: Mono, settings: &Settings) -> Self {
-        let none = Values::new();
-        let layers = Layers { broker: &none, all_brokers: &none, file: settings.values() };
-        let leader = Throttle::new(now, rate(layers, LEADER_RATE));
-        let follower = Throttle::new(now, rate(layers, FOLLOWER_RATE)).with_burst(FOLLOWER_BURST);
+        let layers = settings.layers();
+        let leader = Throttle::new(now, layers.read(keys::LEADER_REPLICATION_THROTTLED_RATE));
+        let follower = Throttle::new(now, layers.read(keys::FOLLOWER_REPLICATION_THROTTLED_RATE))
+            .with_burst(FOLLOWER_BURST);
         Self { leader: SharedThrottle(Mutex::new(leader)), follower: SharedThrottle(Mutex::new(follower)) }
     }
 
     /// Sets the rates to those in force.
     pub fn set_rates(&self, now: Mono, layers: Layers<'_>) {
-        self.leader.throttle().set_rate(now, rate(layers, LEADER_RATE));
-        self.follower.throttle().set_rate(now, rate(layers, FOLLOWER_RATE));
+        self.leader.throttle().set_rate(now, layers.read(keys::LEADER_REPLICATION_THROTTLED_RATE));
+        self.follower.throttle().set_rate(now, layers.read(keys::FOLLOWER_REPLICATION_THROTTLED_RATE));
     }
-}
-
-fn rate(layers: Layers<'_>, name: &str) -> u64 {
-    layers.number(name).unwrap_or(Throttle::UNLIMITED)
 }

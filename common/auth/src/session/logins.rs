@@ -6,7 +6,7 @@ use super::{
 };
 use klamm_client::Login;
 use klamm_security::Mechanism;
-use klamm_settings::{Layers, Settings, elements};
+use klamm_settings::{Layers, Settings, elements, keys};
 use klamm_types::Str;
 use parking_lot::Mutex;
 
@@ -48,12 +48,12 @@ pub struct NodeLogin {
 
 impl NodeLogin {
     pub fn new(settings: &Settings, listener: &str) -> Self {
-        let controllers = settings.get("controller.listener.names").unwrap_or_default();
+        let controllers = settings.read(keys::CONTROLLER_LISTENER_NAMES);
         let setting = match elements(&controllers).any(|name| name == listener) {
-            true => "sasl.mechanism.controller.protocol",
-            false => "sasl.mechanism.inter.broker.protocol",
+            true => keys::SASL_MECHANISM_CONTROLLER_PROTOCOL,
+            false => keys::SASL_MECHANISM_INTER_BROKER_PROTOCOL,
         };
-        let mechanism = parse_mechanism(setting, &settings.get(setting).unwrap_or_default());
+        let mechanism = parse_mechanism(setting.name, &settings.read(setting));
         let layers = settings.layers();
         let of_file = mechanism
             .clone()

@@ -1,11 +1,11 @@
 //! The settings of one SASL mechanism, from a broker's configuration or from a `client.properties`.
 
 use klamm_security::{Mechanism, jaas::LoginModule};
-use klamm_settings::{Layers, broker_def};
+use klamm_settings::{FromSetting, Key, Layers, broker_def, keys};
 use klamm_types::Str;
-use std::{collections::BTreeMap, fmt::Display, str::FromStr, time::Duration};
+use std::{collections::BTreeMap, fmt::Display};
 
-pub(super) const JAAS: &str = "sasl.jaas.config";
+pub(super) const JAAS: &str = keys::SASL_JAAS_CONFIG.name;
 
 /// The settings of one mechanism. Errors name the setting and contain no password.
 #[derive(Clone, Copy)]
@@ -30,13 +30,8 @@ impl Options<'_> {
         value.filter(|value| !value.is_empty())
     }
 
-    pub(super) fn number<T: FromStr>(self, name: &str) -> Option<T> {
-        self.get(name)?.parse().ok()
-    }
-
-    /// The value of a setting in milliseconds, if it is positive.
-    pub(super) fn duration(self, name: &str) -> Option<Duration> {
-        self.number(name).filter(|millis| *millis > 0).map(Duration::from_millis)
+    pub(super) fn read<T: FromSetting>(self, key: Key<T>) -> T {
+        key.or_default(self.get(key.name))
     }
 
     pub(super) fn login_module(self) -> Result<LoginModule, String> {

@@ -11,7 +11,7 @@ use klamm_security::{
     Mechanism, Principal,
     principal::{InvalidRule, MappingRules, NoMatchingRule},
 };
-use klamm_settings::{Layers, elements};
+use klamm_settings::{Layers, elements, keys};
 use klamm_types::SecurityProtocol;
 use klamm_world::World;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -42,7 +42,7 @@ impl ListenerAuthentication {
         name: &str,
         protocol: SecurityProtocol,
     ) -> Result<Self, AuthenticationSettingsError> {
-        let rules = layers.listener_value(name, "ssl.principal.mapping.rules").unwrap_or_default();
+        let rules = layers.listener_value(name, keys::SSL_PRINCIPAL_MAPPING_RULES.name).unwrap_or_default();
         let sasl = protocol.has_sasl().then(|| SaslListener::new(world, layers, name)).transpose();
         let sasl = sasl
             .map_err(|reason| AuthenticationSettingsError::Sasl { listener: name.to_lowercase(), reason })?;
@@ -79,7 +79,7 @@ pub(super) struct Offer {
 
 impl SaslListener {
     fn new(world: &World, layers: Layers<'_>, listener: &str) -> Result<Self, String> {
-        let setting = "sasl.enabled.mechanisms";
+        let setting = keys::SASL_ENABLED_MECHANISMS.name;
         let mut offers = BTreeMap::new();
         for name in elements(&layers.listener_value(listener, setting).unwrap_or_default()) {
             let mechanism = parse_mechanism(setting, name)?;
@@ -87,10 +87,14 @@ impl SaslListener {
             let server = Server::new(world, listener, mechanism, options)?;
             offers.insert(
                 mechanism,
-                Offer { server, session_max: options.duration("connections.max.reauth.ms") },
+                Offer {
+                    server,
+                    session_max: Some(options.read(keys::CONNECTIONS_MAX_REAUTH_MS))
+                        .filter(|time| !time.is_zero()),
+                },
             );
         }
-        let delay = layers.number("connection.failed.authentication.delay.ms").unwrap_or_default();
-        Ok(Self { offers, workers: Workers::new(world), failure_delay: Duration::from_millis(delay) })
+        let delay = layers.read(keys::CONNECTION_FAILED_AUTHENTICATION_DELAY_MS);
+        Ok(Self { offers, workers: Workers::new(world), failure_delay: delay })
     }
 }

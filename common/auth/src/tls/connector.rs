@@ -5,7 +5,7 @@ use super::{
     server_verifier::{NameCheck, ServerVerifier},
 };
 use klamm_net::tls::TlsConnector;
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_world::Disk;
 use rustls::{
     ClientConfig,
@@ -29,8 +29,8 @@ pub fn connector(disk: &dyn Disk, settings: &Settings) -> Result<TlsConnector, T
 
 pub(super) fn client_config(disk: &dyn Disk, settings: &Settings) -> Result<ClientConfig, TlsError> {
     let unusable = |error: &dyn std::fmt::Display| TlsError::Unusable(error.to_string());
-    let chain = certificates(disk, settings, "klamm.tls.certificate.file")?;
-    let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, "klamm.tls.key.file")?)
+    let chain = certificates(disk, settings, keys::KLAMM_TLS_CERTIFICATE_FILE)?;
+    let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, keys::KLAMM_TLS_KEY_FILE)?)
         .map_err(|e| unusable(&e))?;
     let roots = authorities(disk, settings)?;
     let provider = Arc::new(ring::default_provider());

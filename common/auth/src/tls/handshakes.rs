@@ -120,7 +120,7 @@ async fn hosts_are_checked_as_the_algorithm_says() {
     let (world, folder) = (real::world(), Folder::new("ssl"));
     let ours = Authority::new();
     let files = folder.node("me", &["one.example"], &ours);
-    let file = |setting: &str| files.get(setting).expect("node() has set it").to_string();
+    let file = |setting: &str| files.values().get(setting).expect("node() has set it").to_string();
     let read = |setting: &str| std::fs::read_to_string(file(setting)).expect("node() has written it");
     let key_store = folder.0.join("store.pem");
     std::fs::write(&key_store, read("klamm.tls.key.file") + &read("klamm.tls.certificate.file"))

@@ -18,7 +18,7 @@ pub use ssl_settings::SslSettings;
 pub use stores::Stores;
 
 use klamm_net::tls::{TlsAcceptor, identity};
-use klamm_settings::Settings;
+use klamm_settings::{Key, Settings, keys};
 use klamm_types::Str;
 use klamm_world::Disk;
 use rustls::{
@@ -69,14 +69,14 @@ pub fn acceptor(disk: &dyn Disk, settings: &Settings) -> Result<TlsAcceptor, Tls
 /// See [`TlsError`].
 pub fn server_config(disk: &dyn Disk, settings: &Settings) -> Result<ServerConfig, TlsError> {
     let unusable = |error: &dyn std::fmt::Display| TlsError::Unusable(error.to_string());
-    let chain = certificates(disk, settings, "klamm.tls.certificate.file")?;
-    let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, "klamm.tls.key.file")?)
+    let chain = certificates(disk, settings, keys::KLAMM_TLS_CERTIFICATE_FILE)?;
+    let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, keys::KLAMM_TLS_KEY_FILE)?)
         .map_err(|e| unusable(&e))?;
     let provider = Arc::new(ring::default_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|e| unusable(&e))?;
-    let builder = if settings.get("klamm.tls.trust.file").is_none() {
+    let builder = if settings.read(keys::KLAMM_TLS_TRUST_FILE).is_none() {
         builder.with_no_client_auth()
     } else {
         let roots = Arc::new(authorities(disk, settings)?);
@@ -89,7 +89,7 @@ pub fn server_config(disk: &dyn Disk, settings: &Settings) -> Result<ServerConfi
 /// The authorities in `klamm.tls.trust.file`.
 fn authorities(disk: &dyn Disk, settings: &Settings) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
-    for authority in certificates(disk, settings, "klamm.tls.trust.file")? {
+    for authority in certificates(disk, settings, keys::KLAMM_TLS_TRUST_FILE)? {
         roots.add(authority).map_err(|error| TlsError::Unusable(error.to_string()))?;
     }
     Ok(roots)
@@ -106,10 +106,10 @@ impl Members {
     /// # Errors
     /// See [`TlsError`].
     pub fn of_certificate(disk: &dyn Disk, settings: &Settings) -> Result<Option<Self>, TlsError> {
-        if settings.get("klamm.tls.certificate.file").is_none() {
+        if settings.read(keys::KLAMM_TLS_CERTIFICATE_FILE).is_none() {
             return Ok(None);
         }
-        let chain = certificates(disk, settings, "klamm.tls.certificate.file")?;
+        let chain = certificates(disk, settings, keys::KLAMM_TLS_CERTIFICATE_FILE)?;
         Ok(chain.first().and_then(identity).and_then(|own| Self::of_identity(&own)))
     }
 
@@ -139,13 +139,13 @@ fn is_broker(role: &str) -> bool {
 fn certificates(
     disk: &dyn Disk,
     settings: &Settings,
-    setting: &'static str,
+    key: Key<Option<Str>>,
 ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let pem = read(disk, settings, setting)?;
+    let pem = read(disk, settings, key)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
     let file = |error: String| TlsError::File {
-        setting,
-        path: settings.get(setting).unwrap_or_default().to_string(),
+        setting: key.name,
+        path: settings.read(key).unwrap_or_default().to_string(),
         error,
     };
     match all {
@@ -155,8 +155,9 @@ fn certificates(
     }
 }
 
-fn read(disk: &dyn Disk, settings: &Settings, setting: &'static str) -> Result<Vec<u8>, TlsError> {
-    let path = settings.get(setting).ok_or(TlsError::Missing(setting))?;
+fn read(disk: &dyn Disk, settings: &Settings, key: Key<Option<Str>>) -> Result<Vec<u8>, TlsError> {
+    let setting = key.name;
+    let path = settings.read(key).ok_or(TlsError::Missing(setting))?;
     let file =
         |error: io::Error| TlsError::File { setting, path: path.to_string(), error: error.to_string() };
     read_file(disk, &path).map_err(file)

@@ -2,14 +2,15 @@
 
 use super::{TlsError, certificates, connector::client_config, read, server_config};
 use klamm_net::tls::{TlsAcceptor, TlsConnector};
-use klamm_settings::Settings;
+use klamm_settings::{Key, Settings, keys};
+use klamm_types::Str;
 use klamm_world::Disk;
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::Arc;
 
-const CHAIN: &str = "klamm.tls.certificate.file";
-const KEY: &str = "klamm.tls.key.file";
-const TRUST: &str = "klamm.tls.trust.file";
+const CHAIN: Key<Option<Str>> = keys::KLAMM_TLS_CERTIFICATE_FILE;
+const KEY: Key<Option<Str>> = keys::KLAMM_TLS_KEY_FILE;
+const TRUST: Key<Option<Str>> = keys::KLAMM_TLS_TRUST_FILE;
 
 /// The acceptors and connectors that use this node's certificate.
 #[derive(Default)]
@@ -67,7 +68,7 @@ impl State {
     fn load(&mut self, disk: &dyn Disk, settings: &Settings) -> Result<(), TlsError> {
         // The list is read first, so that it is never newer than the configurations.
         let mut all = certificates(disk, settings, CHAIN)?;
-        if settings.get(TRUST).is_some() {
+        if settings.read(TRUST).is_some() {
             all.extend(certificates(disk, settings, TRUST)?);
         }
         let server = Arc::new(server_config(disk, settings)?);

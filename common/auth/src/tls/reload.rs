@@ -3,7 +3,7 @@
 use super::{SslSettings, Stores, TlsError, ssl_client_config, ssl_server_config, stores::version_of_files};
 use klamm_certificates::CertificateNames;
 use klamm_net::tls::{TlsAcceptor, TlsConnector};
-use klamm_settings::Layers;
+use klamm_settings::{Layers, keys};
 use klamm_types::Str;
 use klamm_world::Disk;
 use parking_lot::Mutex;
@@ -135,8 +135,8 @@ fn read(
     let stores = Stores::read(disk, settings)?;
     let server = ssl_server_config(settings, &stores)?;
     if let (Some(present), Some(new)) = (present, stores.names()) {
-        let [dn_changes, san_changes] =
-            ["ssl.allow.dn.changes", "ssl.allow.san.changes"].map(|name| settings.flag(name));
+        let [dn_changes, san_changes] = [keys::SSL_ALLOW_DN_CHANGES.name, keys::SSL_ALLOW_SAN_CHANGES.name]
+            .map(|name| settings.flag(name));
         let allowed = present.check_replacement(&new, dn_changes, san_changes);
         allowed.map_err(|reason| TlsError::Listener { listener: settings.listener.clone(), reason })?;
     }

@@ -7,7 +7,7 @@ use super::{
     stores::failure,
 };
 use klamm_certificates::KeyEntry;
-use klamm_settings::elements;
+use klamm_settings::{elements, keys};
 use rustls::{
     ClientConfig, Error, InconsistentKeys, RootCertStore, ServerConfig, SupportedProtocolVersion,
     crypto::{CryptoProvider, ring},
@@ -32,7 +32,7 @@ pub fn server_config(settings: &SslSettings, stores: &Stores) -> Result<ServerCo
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&versions(settings)?)
         .map_err(|error| fail(format!("ssl.enabled.protocols and ssl.cipher.suites: {error}")))?;
-    let builder = match settings.get("ssl.client.auth") {
+    let builder = match settings.get(keys::SSL_CLIENT_AUTH.name) {
         None | Some("none") => builder.with_no_client_auth(),
         Some(_) if stores.trusted.is_empty() => {
             return Err(fail("ssl.client.auth needs the certificates in ssl.truststore.location".to_owned()));
@@ -58,7 +58,7 @@ pub fn client_config(settings: &SslSettings, stores: &Stores) -> Result<ClientCo
         ));
     }
     let provider = Arc::new(provider(settings)?);
-    let checks_hosts = settings.get("ssl.endpoint.identification.algorithm").is_some();
+    let checks_hosts = settings.get(keys::SSL_ENDPOINT_IDENTIFICATION_ALGORITHM.name).is_some();
     let verifier = ServerVerifier {
         names: if checks_hosts { NameCheck::Host } else { NameCheck::None },
         roots: roots(settings, stores)?,
@@ -77,7 +77,7 @@ pub fn client_config(settings: &SslSettings, stores: &Stores) -> Result<ClientCo
 
 /// The versions in `ssl.enabled.protocols` that rustls has.
 fn versions(settings: &SslSettings) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
-    let enabled = settings.get("ssl.enabled.protocols").unwrap_or_default();
+    let enabled = settings.get(keys::SSL_ENABLED_PROTOCOLS.name).unwrap_or_default();
     let known = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)];
     let versions = known.into_iter().filter(|(name, _)| elements(enabled).any(|one| one == *name));
     let versions: Vec<_> = versions.map(|(_, version)| version).collect();
@@ -90,7 +90,7 @@ fn versions(settings: &SslSettings) -> Result<Vec<&'static SupportedProtocolVers
 /// The cryptography of ring with the suites in `ssl.cipher.suites`.
 fn provider(settings: &SslSettings) -> Result<CryptoProvider, TlsError> {
     let mut provider = ring::default_provider();
-    let Some(allowed) = settings.get("ssl.cipher.suites") else { return Ok(provider) };
+    let Some(allowed) = settings.get(keys::SSL_CIPHER_SUITES.name) else { return Ok(provider) };
     // rustls writes TLS13_AES_… for TLS_AES_…
     let name =
         |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");

@@ -1,30 +1,30 @@
 //! Kafka's `ssl.*` settings of one listener.
 
-use klamm_settings::{Layers, Settings, broker_def, elements};
+use klamm_settings::{Layers, Settings, elements, keys};
 use klamm_types::Str;
 use std::collections::BTreeMap;
 
 /// The settings of key stores and trust stores that name a certificate or key. A listener without one uses `klamm.tls.certificate.file`.
 const SOURCES: [&str; 5] = [
-    "ssl.keystore.location",
-    "ssl.keystore.key",
-    "ssl.keystore.certificate.chain",
-    "ssl.truststore.location",
-    "ssl.truststore.certificates",
+    keys::SSL_KEYSTORE_LOCATION.name,
+    keys::SSL_KEYSTORE_KEY.name,
+    keys::SSL_KEYSTORE_CERTIFICATE_CHAIN.name,
+    keys::SSL_TRUSTSTORE_LOCATION.name,
+    keys::SSL_TRUSTSTORE_CERTIFICATES.name,
 ];
 
 const OTHERS: [&str; 11] = [
-    "ssl.allow.dn.changes",
-    "ssl.allow.san.changes",
-    "ssl.cipher.suites",
-    "ssl.client.auth",
-    "ssl.enabled.protocols",
-    "ssl.endpoint.identification.algorithm",
-    "ssl.key.password",
-    "ssl.keystore.password",
-    "ssl.keystore.type",
-    "ssl.truststore.password",
-    "ssl.truststore.type",
+    keys::SSL_ALLOW_DN_CHANGES.name,
+    keys::SSL_ALLOW_SAN_CHANGES.name,
+    keys::SSL_CIPHER_SUITES.name,
+    keys::SSL_CLIENT_AUTH.name,
+    keys::SSL_ENABLED_PROTOCOLS.name,
+    keys::SSL_ENDPOINT_IDENTIFICATION_ALGORITHM.name,
+    keys::SSL_KEY_PASSWORD.name,
+    keys::SSL_KEYSTORE_PASSWORD.name,
+    keys::SSL_KEYSTORE_TYPE.name,
+    keys::SSL_TRUSTSTORE_PASSWORD.name,
+    keys::SSL_TRUSTSTORE_TYPE.name,
 ];
 
 /// The settings in force for one listener. It has no `Debug`, because the values contain passwords and keys.
@@ -42,7 +42,7 @@ impl SslSettings {
         let value = |name: &'static str| Some((name, layers.listener_value(listener, name)?));
         let mut values: BTreeMap<_, _> = SOURCES.into_iter().chain(OTHERS).filter_map(value).collect();
         if ignores_client_auth(layers, listener) {
-            values.remove("ssl.client.auth");
+            values.remove(keys::SSL_CLIENT_AUTH.name);
         }
         Self { listener: Str::from(listener), values }
     }
@@ -52,7 +52,7 @@ impl SslSettings {
     #[must_use]
     pub fn own(settings: &Settings, listener: &str) -> Option<Self> {
         let ssl = Self::of(settings.layers(), listener);
-        let is_own = ssl.has_stores() || settings.get("klamm.tls.certificate.file").is_none();
+        let is_own = ssl.has_stores() || settings.read(keys::KLAMM_TLS_CERTIFICATE_FILE).is_none();
         Some(ssl).filter(|_| is_own && settings.listener_protocol(listener).has_tls())
     }
 
@@ -77,10 +77,9 @@ impl SslSettings {
 
 /// A listener with SASL_SSL requests client certificates only with a setting of its own (KIP-684).
 fn ignores_client_auth(layers: Layers<'_>, listener: &str) -> bool {
-    let protocols =
-        broker_def("listener.security.protocol.map").ok().and_then(|one| layers.broker_value(one));
+    let protocols = layers.read(keys::LISTENER_SECURITY_PROTOCOL_MAP);
     let own = format!("listener.name.{}.ssl.client.auth", listener.to_lowercase());
-    elements(&protocols.unwrap_or_default()).any(|pair| pair.split_once(':') == Some((listener, "SASL_SSL")))
+    elements(&protocols).any(|pair| pair.split_once(':') == Some((listener, "SASL_SSL")))
         && [layers.broker, layers.all_brokers, layers.file]
             .iter()
             .all(|values| !values.contains_key(own.as_str()))

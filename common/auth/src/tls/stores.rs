@@ -2,6 +2,7 @@
 
 use super::{SslSettings, TlsError, read_file};
 use klamm_certificates::{CertificateNames, KeyEntry, StoreError, StoreType, read_key, read_trusted};
+use klamm_settings::keys;
 use klamm_world::Disk;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -23,17 +24,17 @@ struct StoreNames {
 }
 
 const KEY_STORE: StoreNames = StoreNames {
-    location: "ssl.keystore.location",
-    kind: "ssl.keystore.type",
-    password: "ssl.keystore.password",
-    texts: &["ssl.keystore.key", "ssl.keystore.certificate.chain"],
+    location: keys::SSL_KEYSTORE_LOCATION.name,
+    kind: keys::SSL_KEYSTORE_TYPE.name,
+    password: keys::SSL_KEYSTORE_PASSWORD.name,
+    texts: &[keys::SSL_KEYSTORE_KEY.name, keys::SSL_KEYSTORE_CERTIFICATE_CHAIN.name],
 };
 
 const TRUST_STORE: StoreNames = StoreNames {
-    location: "ssl.truststore.location",
-    kind: "ssl.truststore.type",
-    password: "ssl.truststore.password",
-    texts: &["ssl.truststore.certificates"],
+    location: keys::SSL_TRUSTSTORE_LOCATION.name,
+    kind: keys::SSL_TRUSTSTORE_TYPE.name,
+    password: keys::SSL_TRUSTSTORE_PASSWORD.name,
+    texts: &[keys::SSL_TRUSTSTORE_CERTIFICATES.name],
 };
 
 /// A store that was read and not yet decoded.
@@ -53,11 +54,12 @@ impl Stores {
         let of_store = |name: String| move |error: StoreError| failure(settings, format!("{name}: {error}"));
         let key = source(disk, settings, &KEY_STORE)?.map(|Source { kind, content, name }| {
             let (password, key_password) =
-                (settings.get("ssl.keystore.password"), settings.get("ssl.key.password"));
+                (settings.get(keys::SSL_KEYSTORE_PASSWORD.name), settings.get(keys::SSL_KEY_PASSWORD.name));
             read_key(&content, kind, password, key_password).map_err(of_store(name))
         });
         let trusted = source(disk, settings, &TRUST_STORE)?.map(|Source { kind, content, name }| {
-            read_trusted(&content, kind, settings.get("ssl.truststore.password")).map_err(of_store(name))
+            read_trusted(&content, kind, settings.get(keys::SSL_TRUSTSTORE_PASSWORD.name))
+                .map_err(of_store(name))
         });
         Ok(Self { key: key.transpose()?, trusted: trusted.transpose()?.unwrap_or_default() })
     }

@@ -1,7 +1,7 @@
 //! Topics that are created automatically: on first use by a client, and `__consumer_offsets`.
 
 use super::{CONSUMER_OFFSETS, NewTopic, is_internal};
-use klamm_settings::{Layers, broker_def};
+use klamm_settings::{Layers, keys};
 use klamm_types::Str;
 
 /// Partitions, replication factor and settings of a topic that is created automatically. Returns `None` for the topics of coordinators
@@ -17,26 +17,22 @@ pub fn auto_topic(name: &Str, layers: Layers<'_>) -> Option<NewTopic> {
     let number = |name| own(name).and_then(|value| value.trim().parse::<i32>().ok()).unwrap_or(-1);
     (!is_internal(name)).then(|| NewTopic {
         name: name.clone(),
-        partitions: number("num.partitions"),
-        replication_factor: factor(number("default.replication.factor")),
+        partitions: number(keys::NUM_PARTITIONS.name),
+        replication_factor: factor(number(keys::DEFAULT_REPLICATION_FACTOR.name)),
         ..NewTopic::default()
     })
 }
 
 fn consumer_offsets(layers: Layers<'_>) -> NewTopic {
-    let value = |name| {
-        broker_def(name).ok().and_then(|definition| layers.broker_value(definition)).unwrap_or_default()
-    };
-    let number = |name| value(name).trim().parse::<i32>().unwrap_or(1);
     let set = |name: &'static str, value: Str| (Str::from_static(name), Some(value));
     NewTopic {
         name: Str::from_static(CONSUMER_OFFSETS),
-        partitions: number("offsets.topic.num.partitions"),
-        replication_factor: factor(number("offsets.topic.replication.factor")),
+        partitions: layers.read(keys::OFFSETS_TOPIC_NUM_PARTITIONS).cast_signed(),
+        replication_factor: factor(layers.read(keys::OFFSETS_TOPIC_REPLICATION_FACTOR).into()),
         configs: vec![
             set("cleanup.policy", Str::from_static("compact")),
             set("compression.type", Str::from_static("producer")),
-            set("segment.bytes", value("offsets.topic.segment.bytes")),
+            set("segment.bytes", layers.read(keys::OFFSETS_TOPIC_SEGMENT_BYTES).to_string().into()),
         ],
         ..NewTopic::default()
     }

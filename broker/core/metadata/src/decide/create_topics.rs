@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{Image, Partition, Record, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ErrorCode, TopicRecord};
-use klamm_settings::{Layers, Values, broker_def, check_topic};
+use klamm_settings::{Layers, Values, check_topic, keys};
 use klamm_types::{BrokerId, LeaderEpoch, PartitionIndex, Str, TopicId};
 use std::collections::BTreeMap;
 
@@ -36,13 +36,12 @@ pub struct TopicDefaults {
 impl TopicDefaults {
     #[must_use]
     pub fn of(layers: Layers<'_>) -> Self {
-        let value = |name| broker_def(name).ok().and_then(|definition| layers.broker_value(definition));
-        let number = |name| value(name).and_then(|value| value.trim().parse::<i32>().ok()).unwrap_or(1);
         Self {
-            partitions: number("num.partitions"),
-            replication_factor: i16::try_from(number("default.replication.factor")).unwrap_or(i16::MAX),
-            excess: match value("klamm.replication.factor.excess").as_deref() {
-                Some("reduce") => Excess::Reduce,
+            partitions: layers.read(keys::NUM_PARTITIONS).cast_signed(),
+            replication_factor: i16::try_from(layers.read(keys::DEFAULT_REPLICATION_FACTOR))
+                .unwrap_or(i16::MAX),
+            excess: match layers.read(keys::KLAMM_REPLICATION_FACTOR_EXCESS).as_str() {
+                "reduce" => Excess::Reduce,
                 _ => Excess::Reject,
             },
         }

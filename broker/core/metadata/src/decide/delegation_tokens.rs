@@ -3,7 +3,7 @@
 use crate::{Image, Record};
 use klamm_protocol::{DelegationTokenRecord, ErrorCode, RemoveDelegationTokenRecord};
 use klamm_security::{Principal, delegation::TokenKey};
-use klamm_settings::Settings;
+use klamm_settings::{Settings, keys};
 use klamm_types::{Str, Wall};
 use std::time::Duration;
 
@@ -42,11 +42,11 @@ impl TokenRules {
     /// Fails if delegation tokens are not enabled.
     pub fn of(settings: &Settings) -> Result<Self, ErrorCode> {
         let secret =
-            settings.get("delegation.token.secret.key").ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
+            settings.read(keys::DELEGATION_TOKEN_SECRET_KEY).ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
         Ok(Self {
             key: TokenKey::new(&secret),
-            period_ms: settings.number("delegation.token.expiry.time.ms").unwrap_or_default(),
-            lifetime_ms: settings.number("delegation.token.max.lifetime.ms").unwrap_or_default(),
+            period_ms: settings.read(keys::DELEGATION_TOKEN_EXPIRY_TIME_MS).as_millis() as i64,
+            lifetime_ms: settings.read(keys::DELEGATION_TOKEN_MAX_LIFETIME_MS).as_millis() as i64,
         })
     }
 

@@ -2,21 +2,20 @@
 
 use super::{CONSUMER_OFFSETS, Change, Load, Rules, TRANSACTION_STATE, minimum::set, reassign::move_to};
 use crate::{Partition, Record, Resource, Topic};
-use klamm_settings::broker_def;
+use klamm_settings::keys;
 
 /// Marker among a topic's settings, with the replication factor that its creator asked for. It is never shown.
 pub(super) const REQUESTED_FACTOR: &str = "klamm.replication.factor.requested";
 
 pub(super) fn add_missing_replicas(rules: Rules<'_>, load: &mut Load) -> Vec<Record> {
     let settings = [
-        (CONSUMER_OFFSETS, "offsets.topic.replication.factor"),
-        (TRANSACTION_STATE, "transaction.state.log.replication.factor"),
+        (CONSUMER_OFFSETS, keys::OFFSETS_TOPIC_REPLICATION_FACTOR),
+        (TRANSACTION_STATE, keys::TRANSACTION_STATE_LOG_REPLICATION_FACTOR),
     ];
     let mut records = Vec::new();
     for (name, setting) in settings {
         let Some(topic) = rules.image.topic(name) else { continue };
-        let value = broker_def(setting).ok().and_then(|definition| rules.layers().broker_value(definition));
-        grow(rules, load, topic, value.and_then(|text| text.trim().parse().ok()).unwrap_or(1), &mut records);
+        grow(rules, load, topic, rules.layers().read(setting).into(), &mut records);
     }
     for topic in rules.image.topics() {
         let resource = Resource::topic(topic.name.clone());

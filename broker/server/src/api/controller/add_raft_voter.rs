@@ -6,7 +6,7 @@ use klamm_broker_controller::{NotController, wire};
 use klamm_client::ClientError;
 use klamm_metadata::decide::Refused;
 use klamm_protocol::{AddRaftVoterRequest, AddRaftVoterResponse, ApiVersionsRequest, ErrorCode};
-use klamm_settings::elements;
+use klamm_settings::{elements, keys};
 use klamm_types::Str;
 use std::{sync::Arc, time::Duration};
 
@@ -48,7 +48,7 @@ async fn add(call: &Call, request: &AddRaftVoterRequest) -> Result<Result<(), Re
 
 /// Asks the new voter for its supported levels of `kraft.version`. A node that cannot be reached must not become a voter.
 async fn kraft_versions(broker: &Broker, request: &AddRaftVoterRequest) -> Result<(i16, i16), Refused> {
-    let names = broker.node.settings.get("controller.listener.names").unwrap_or_default();
+    let names = broker.node.settings.read(keys::CONTROLLER_LISTENER_NAMES);
     let is_controller_listener = |name: &str| elements(&names).any(|one| one == name);
     let listener =
         request.listeners.iter().find(|one| is_controller_listener(&one.name)).ok_or_else(|| {

@@ -7,6 +7,7 @@ use klamm_protocol::{
     ApiKey, CreateTopicsRequest, ErrorCode,
     create_topics_request::{CreatableTopic, CreatableTopicConfig},
 };
+use klamm_settings::keys;
 use klamm_types::Str;
 use std::{sync::Arc, time::Duration};
 
@@ -21,7 +22,7 @@ const LEARN_MAX: Duration = Duration::from_secs(2);
 /// # Errors
 /// `UNKNOWN_TOPIC_OR_PARTITION` if topics are not created automatically, and the errors of CreateTopics.
 pub async fn auto_create(broker: &Arc<Broker>, topic: &Str) -> Result<(), ErrorCode> {
-    match broker.node.settings.flag("auto.create.topics.enable") {
+    match broker.node.settings.read(keys::AUTO_CREATE_TOPICS_ENABLE) {
         true => create_and_wait(broker, topic).await,
         false => Err(ErrorCode::UnknownTopicOrPartition),
     }

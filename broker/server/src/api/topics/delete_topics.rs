@@ -11,6 +11,7 @@ use klamm_protocol::{
     delete_topics_response::DeletableTopicResult,
 };
 use klamm_security::acl::Operation;
+use klamm_settings::keys;
 use klamm_types::{Str, TopicId};
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ pub async fn decide(
     request: DeleteTopicsRequest,
 ) -> Result<DeleteTopicsResponse, NotController> {
     let topics = requested_topics(&request);
-    if let Err(error) = check_deletion_is_enabled(call.broker.node.settings.flag("delete.topic.enable")) {
+    if let Err(error) = check_deletion_is_enabled(call.broker.node.settings.read(keys::DELETE_TOPIC_ENABLE)) {
         // clients do not know TOPIC_DELETION_DISABLED before version 3
         let code = if call.version < 3 { ErrorCode::InvalidRequest } else { error.code };
         return Ok(error_response(&request, &Refused { code, ..error }));

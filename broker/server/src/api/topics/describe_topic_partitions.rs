@@ -9,6 +9,7 @@ use klamm_protocol::{
     },
 };
 use klamm_security::acl::{Operation, ResourceType};
+use klamm_settings::keys;
 use klamm_types::{BrokerId, PartitionIndex, Str};
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -51,7 +52,7 @@ pub async fn handle(
         }));
         checked.is_ok()
     });
-    let limit_max = call.broker.node.settings.number("max.request.partition.size.limit").unwrap_or(2000);
+    let limit_max = call.broker.node.settings.read(keys::MAX_REQUEST_PARTITION_SIZE_LIMIT) as usize;
     let limit = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, limit_max);
     let (mut topics, next_cursor) = page(&image, &names, &start, limit);
     for topic in &mut topics {

@@ -9,6 +9,7 @@ use klamm_protocol::{
     metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic},
 };
 use klamm_security::acl::{Operation, ResourceType};
+use klamm_settings::keys;
 use klamm_types::{BrokerId, Mono, Str, TopicId};
 use std::{sync::Arc, time::Duration};
 
@@ -28,7 +29,7 @@ pub async fn handle(call: Arc<Call>, request: MetadataRequest) -> MetadataRespon
         Some(topics) if topics.is_empty() && call.version == 0 => all(&call),
         Some(topics) => {
             let is_requested = request.allow_auto_topic_creation || call.version < 4;
-            let may_create = is_requested && call.broker.node.settings.flag("auto.create.topics.enable");
+            let may_create = is_requested && call.broker.node.settings.read(keys::AUTO_CREATE_TOPICS_ENABLE);
             find_requested(&call, topics, may_create).await
         }
     };

@@ -61,6 +61,7 @@ fn yaml(text: &str) -> Result<BTreeMap<String, String>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use klamm_settings::keys;
 
     fn check(file: &str, text: &str, expected: &str) {
         let got = match parse(file, text.as_bytes(), &[]) {
@@ -82,7 +83,7 @@ mod tests {
     #[test]
     fn properties_may_be_in_the_encoding_of_java() {
         let settings = parse("a.properties", b"node.id=1\nbroker.rack=\xFC\n", &[]).unwrap();
-        assert_eq!(settings.get("broker.rack").as_deref(), Some("ü"));
+        assert_eq!(settings.read(keys::BROKER_RACK).as_deref(), Some("ü"));
     }
 
     #[test]
@@ -91,8 +92,8 @@ mod tests {
             let overrides = [(key.to_owned(), value.to_owned())];
             parse("a.yaml", b"node.id: 1\nlog.dirs: /a\n", &overrides)
         };
-        assert_eq!(with("broker.rack", "b").unwrap().get("broker.rack").as_deref(), Some("b"));
-        assert_eq!(with("log.dirs", "/c").unwrap().get("log.dirs").as_deref(), Some("/c"));
+        assert_eq!(with("broker.rack", "b").unwrap().read(keys::BROKER_RACK).as_deref(), Some("b"));
+        assert_eq!(with("log.dirs", "/c").unwrap().read(keys::LOG_DIRS).as_deref(), Some("/c"));
         assert!(with("brokr.rack", "b").unwrap_err().to_string().contains("brokr.rack"));
     }
 

@@ -6,7 +6,7 @@ use anyhow::{Context, anyhow, ensure};
 use klamm_auth::client_tls;
 use klamm_client::TlsConnector;
 use klamm_otlp::{Collector, KeyValue, Protocol, Signal, number_attribute, text_attribute};
-use klamm_settings::{OtlpEndpoint, Settings, elements, otlp_headers};
+use klamm_settings::{OtlpEndpoint, Settings, elements, keys, otlp_headers};
 use klamm_world::Disk;
 use percent_encoding::percent_decode_str;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -17,7 +17,6 @@ const GRPC_PORT: u16 = 4317;
 /// The default of OpenTelemetry's exporters.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-const INTERVAL: &str = "klamm.otlp.metrics.interval.ms";
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// The URL of a collector, and what has named it.
@@ -40,7 +39,7 @@ pub fn collector(
     let (Endpoint::Setting(url) | Endpoint::Variable(url) | Endpoint::SignalVariable(url)) = &endpoint;
     let OtlpEndpoint { tls, host, port, path } = OtlpEndpoint::parse(url)
         .with_context(|| format!("klamm.otlp.endpoint: expected {}", OtlpEndpoint::FORMS))?;
-    let protocol = (settings.get("klamm.otlp.protocol").and_then(|name| protocol(&name)))
+    let protocol = (settings.read(keys::KLAMM_OTLP_PROTOCOL).and_then(|name| protocol(&name)))
         .or_else(|| variables.option(signal, "PROTOCOL", protocol))
         .unwrap_or(if port == GRPC_PORT { Protocol::Grpc } else { Protocol::Http });
     let path = match (protocol, &endpoint) {
@@ -49,11 +48,11 @@ pub fn collector(
         (_, Endpoint::SignalVariable(_)) => path.to_owned(),
         _ => format!("{path}/v1/{}", signal.name()),
     };
-    let headers = match settings.get("klamm.otlp.headers") {
+    let headers = match settings.read(keys::KLAMM_OTLP_HEADERS) {
         Some(text) => otlp_headers(&text).map_err(anyhow::Error::msg)?,
         None => variables.option(signal, "HEADERS", |text| otlp_headers(text).ok()).unwrap_or_default(),
     };
-    let trust = settings.get("klamm.otlp.trust.file");
+    let trust = settings.read(keys::KLAMM_OTLP_TRUST_FILE);
     ensure!(
         tls || trust.is_none() || !matches!(endpoint, Endpoint::Setting(_)),
         "klamm.otlp.trust.file needs https:// in klamm.otlp.endpoint"
@@ -82,7 +81,7 @@ pub fn collector(
 }
 
 fn endpoint(settings: &Settings, variables: &mut Variables, signal: Signal) -> Option<Endpoint> {
-    if let Some(url) = settings.get("klamm.otlp.endpoint") {
+    if let Some(url) = settings.read(keys::KLAMM_OTLP_ENDPOINT) {
         return Some(Endpoint::Setting(url.to_string()));
     }
     // Unlike in the setting, an address without a scheme has TLS by default.
@@ -128,8 +127,8 @@ fn has_signal(settings: &Settings, variables: &mut Variables, signal: Signal) ->
 }
 
 pub fn metrics_interval(settings: &Settings, variables: &mut Variables) -> Duration {
-    let setting = Duration::from_millis(settings.number(INTERVAL).expect("it has a default"));
-    if settings.values().contains_key(INTERVAL) {
+    let setting = settings.read(keys::KLAMM_OTLP_METRICS_INTERVAL_MS);
+    if settings.values().contains_key(keys::KLAMM_OTLP_METRICS_INTERVAL_MS.name) {
         return setting;
     }
     variables
@@ -154,7 +153,7 @@ pub fn resource(settings: &Settings, variables: &mut Variables, host: &str) -> V
             .collect::<Option<Vec<_>>>()
     });
     let service = variables.read("OTEL_SERVICE_NAME", |name| Some(text_attribute("service.name", name)));
-    let own = settings.get("klamm.otlp.resource.attributes").unwrap_or_default();
+    let own = settings.read(keys::KLAMM_OTLP_RESOURCE_ATTRIBUTES);
     let own = elements(&own).filter_map(|pair| pair.split_once('='));
     let own = own.map(|(name, value)| text_attribute(name.trim(), value.trim()));
     for attribute in encoded.into_iter().flatten().chain(service).chain(own) {
@@ -255,7 +254,7 @@ mod tests {
             expected.map(|(name, value)| text_attribute(name, value))
         );
         assert_eq!(metrics_interval(&settings, &mut variables), Duration::from_secs(2));
-        pairs.push((INTERVAL, "15000"));
+        pairs.push((keys::KLAMM_OTLP_METRICS_INTERVAL_MS.name, "15000"));
         let (settings, mut variables) = sources(&pairs);
         assert_eq!(metrics_interval(&settings, &mut variables), Duration::from_secs(15));
     }

@@ -4,6 +4,7 @@ use super::{KerberosError, NO_SECURITY_LAYER, credentials::Credentials};
 use crate::session::options::Options;
 use klamm_client::{ClientError, SaslChannel, SaslClient};
 use klamm_security::Mechanism;
+use klamm_settings::keys;
 use klamm_types::{Bytes, Str};
 use klamm_world::BoxFuture;
 use libgssapi::{
@@ -23,7 +24,7 @@ pub struct KerberosClient {
 
 impl KerberosClient {
     pub fn new(options: Options<'_>) -> Result<Self, String> {
-        let (module, setting) = (options.optional_login_module()?, "sasl.kerberos.service.name");
+        let (module, setting) = (options.optional_login_module()?, keys::SASL_KERBEROS_SERVICE_NAME.name);
         let service = module.option("serviceName").map(Str::from).or_else(|| options.get(setting));
         let service = service.ok_or_else(|| format!("{setting} is missing"))?;
         Ok(Self { credentials: Arc::new(Mutex::new(Credentials::of(&module))), service })

@@ -6,7 +6,7 @@ use crate::session::{
     options::{JAAS, Options},
 };
 use klamm_security::principal::KerberosRules;
-use klamm_settings::elements;
+use klamm_settings::{elements, keys};
 use libgssapi::{
     context::{CtxFlags, SecurityContext as _, ServerCtx},
     name::Name,
@@ -38,7 +38,7 @@ impl KerberosServer {
     pub fn new(options: Options<'_>) -> Result<Self, String> {
         let credentials = Credentials::of(&options.login_module()?);
         credentials.for_server().map_err(|error| options.error(JAAS, error.0))?;
-        let setting = "sasl.kerberos.principal.to.local.rules";
+        let setting = keys::SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES.name;
         let rules = KerberosRules::parse(elements(&options.get(setting).unwrap_or_default()));
         let rules = rules.map_err(|error| options.error(setting, error))?;
         Ok(Self { credentials, rules, default_realm: default_realm().unwrap_or_default() })

@@ -8,12 +8,13 @@ use klamm_security::{
     jaas::LoginModule,
     oauth::{CONFIRMATION, Grant, Message, TokenRequest, UnsecuredClaims},
 };
+use klamm_settings::keys;
 use klamm_types::{Bytes, Mono, Str};
 use klamm_world::{BoxFuture, World};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{Mutex, oneshot};
 
-const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+const TOKEN_URL: &str = keys::SASL_OAUTHBEARER_TOKEN_ENDPOINT_URL.name;
 
 /// The shortest time between two requests to the token endpoint.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -115,15 +116,18 @@ impl Issuer {
             value.ok_or_else(|| format!("{}, or {option} in {JAAS}, is missing", options.full_name(setting)))
         };
         let request = TokenRequest::new(
-            &value("sasl.oauthbearer.client.credentials.client.id", "clientId")?,
-            &value("sasl.oauthbearer.client.credentials.client.secret", "clientSecret")?,
-            value("sasl.oauthbearer.scope", "scope").ok().as_deref(),
+            &value(keys::SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_ID.name, "clientId")?,
+            &value(keys::SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_SECRET.name, "clientSecret")?,
+            value(keys::SASL_OAUTHBEARER_SCOPE.name, "scope").ok().as_deref(),
             options
                 .get("sasl.oauthbearer.header.urlencode")
                 .is_some_and(|flag| flag.eq_ignore_ascii_case("true")),
         );
-        let factor = "sasl.login.refresh.window.factor";
-        let share = options.number(factor).filter(|share| (0.5..=1.0).contains(share));
+        let factor = keys::SASL_LOGIN_REFRESH_WINDOW_FACTOR.name;
+        let share = options
+            .get(factor)
+            .and_then(|text| text.parse().ok())
+            .filter(|share| (0.5..=1.0).contains(share));
         let renewal_share = share.ok_or_else(|| options.error(factor, "expected a number from 0.5 to 1"))?;
         Ok(Self { endpoint, request, renewal_share, cached: Mutex::default(), last: Mutex::default() })
     }

@@ -9,6 +9,7 @@ use klamm_security::{
     Secret,
     oauth::{TokenRequest, refusal_code},
 };
+use klamm_settings::keys;
 use klamm_types::Bytes;
 use klamm_world::{Connection, Disk, World};
 use percent_encoding::percent_decode_str;
@@ -72,8 +73,14 @@ impl Endpoint {
             setting: options.full_name(setting),
             location: Location::parse(&url).ok_or_else(|| options.error(setting, expected))?,
             ssl: Secret::new(ssl.map(|(name, value)| (name, value.expose().clone())).collect()),
-            connect_max: options.duration("sasl.login.connect.timeout.ms").unwrap_or(WAIT_MAX),
-            read_max: options.duration("sasl.login.read.timeout.ms").unwrap_or(WAIT_MAX),
+            connect_max: options
+                .read(keys::SASL_LOGIN_CONNECT_TIMEOUT_MS)
+                .filter(|time| !time.is_zero())
+                .unwrap_or(WAIT_MAX),
+            read_max: options
+                .read(keys::SASL_LOGIN_READ_TIMEOUT_MS)
+                .filter(|time| !time.is_zero())
+                .unwrap_or(WAIT_MAX),
         }))
     }
 

@@ -3,6 +3,7 @@
 use super::endpoint::{Endpoint, read_text};
 use crate::session::Options;
 use klamm_security::oauth::KeySet;
+use klamm_settings::keys;
 use klamm_types::Backoff;
 use klamm_world::World;
 use std::{sync::Arc, time::Duration};
@@ -34,9 +35,10 @@ struct Refresher {
 impl IssuerKeys {
     /// Starts the task, which ends with this value. A file must be valid now. A server may be away, since other clients need the broker.
     pub fn start(world: &World, endpoint: Endpoint, options: Options<'_>) -> Result<Self, String> {
-        let duration = |name| options.duration(name).unwrap_or(INTERVAL_MIN);
+        let duration =
+            |key| Some(options.read::<Duration>(key)).filter(|time| !time.is_zero()).unwrap_or(INTERVAL_MIN);
         let (mut first, mut interval) =
-            (Arc::default(), duration("sasl.oauthbearer.jwks.endpoint.refresh.ms"));
+            (Arc::default(), duration(keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS));
         if let Some(path) = endpoint.file() {
             first = parse(
                 &endpoint,
@@ -52,8 +54,8 @@ impl IssuerKeys {
             wanted: Arc::clone(&wanted),
             interval,
             backoff: Backoff::new(
-                duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
-                duration("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+                duration(keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_RETRY_BACKOFF_MS),
+                duration(keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_RETRY_BACKOFF_MAX_MS),
             ),
         };
         let task = async move {

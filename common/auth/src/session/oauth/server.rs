@@ -10,11 +10,11 @@ use klamm_security::{
     AuthenticationError,
     oauth::{self, Answer, InvalidToken, Token, UnsecuredValidator, Validator},
 };
-use klamm_settings::elements;
+use klamm_settings::{elements, keys};
 use klamm_world::World;
 use std::{sync::Arc, time::Duration};
 
-const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const KEYS_URL: &str = keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_URL.name;
 
 pub struct OAuthServer {
     world: World,
@@ -89,13 +89,13 @@ impl OAuthServer {
 fn validator(options: Options<'_>) -> Validator {
     let (default, text) = (Validator::default(), |name| options.get(name).map(|value| value.to_string()));
     Validator {
-        audiences: elements(&text("sasl.oauthbearer.expected.audience").unwrap_or_default())
+        audiences: elements(&text(keys::SASL_OAUTHBEARER_EXPECTED_AUDIENCE.name).unwrap_or_default())
             .map(str::to_owned)
             .collect(),
-        issuer: text("sasl.oauthbearer.expected.issuer"),
-        scope_claim: text("sasl.oauthbearer.scope.claim.name").unwrap_or(default.scope_claim),
-        user_claim: text("sasl.oauthbearer.sub.claim.name").unwrap_or(default.user_claim),
-        clock_skew_seconds: options.number("sasl.oauthbearer.clock.skew.seconds").unwrap_or_default(),
+        issuer: text(keys::SASL_OAUTHBEARER_EXPECTED_ISSUER.name),
+        scope_claim: text(keys::SASL_OAUTHBEARER_SCOPE_CLAIM_NAME.name).unwrap_or(default.scope_claim),
+        user_claim: text(keys::SASL_OAUTHBEARER_SUB_CLAIM_NAME.name).unwrap_or(default.user_claim),
+        clock_skew_seconds: options.read(keys::SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS),
     }
 }
 
@@ -103,7 +103,7 @@ fn validator(options: Options<'_>) -> Validator {
 fn unsecured_validator(options: Options<'_>) -> Result<UnsecuredValidator, String> {
     let module = options.optional_login_module()?;
     let is_wanted = module.options.keys().any(|name| name.starts_with("unsecured"));
-    if !is_wanted || options.get("sasl.server.callback.handler.class").is_some() {
+    if !is_wanted || options.get(keys::SASL_SERVER_CALLBACK_HANDLER_CLASS.name).is_some() {
         return Err(format!("OAUTHBEARER needs the issuer's keys in {}", options.full_name(KEYS_URL)));
     }
     tracing::warn!(
