@@ -9,7 +9,7 @@ import org.apache.kafka.common.quota.*;
 import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.serialization.*;
 
-/** Writes the content of 7ba732f.tar.gz. The arguments are the addresses of a PLAINTEXT and a SASL_PLAINTEXT listener. */
+/** Writes the content of 7ba732f.tar.gz. The arguments are a PLAINTEXT and a SASL_PLAINTEXT address. */
 public class Fill {
     static final TopicPartition COMPACTED = new TopicPartition("compacted", 0);
 
@@ -38,7 +38,8 @@ public class Fill {
             new AclBinding(new ResourcePattern(ResourceType.TOPIC, "comp", PatternType.PREFIXED),
                 new AccessControlEntry("User:ann", "*", AclOperation.READ, AclPermissionType.ALLOW)),
             new AclBinding(new ResourcePattern(ResourceType.GROUP, "readers", PatternType.LITERAL),
-                new AccessControlEntry("User:bob", "192.0.2.1", AclOperation.ALL, AclPermissionType.DENY)))).all().get();
+                new AccessControlEntry("User:bob", "192.0.2.1", AclOperation.ALL, AclPermissionType.DENY))
+        )).all().get();
         var rate = new ClientQuotaAlteration.Op("producer_byte_rate", 123456.0);
         var ann = new ClientQuotaEntity(Map.of(ClientQuotaEntity.USER, "ann"));
         admin.alterClientQuotas(List.of(new ClientQuotaAlteration(ann, List.of(rate)))).all().get();
