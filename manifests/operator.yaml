@@ -128,24 +128,6 @@ subjects:
   name: klamm-operator
   namespace: klamm-system
 ---
-# The lag of consumer groups for autoscalers. The operator that holds the Lease labels its own pod.
-apiVersion: v1
-kind: Service
-metadata:
-  name: klamm-operator
-  namespace: klamm-system
-  labels:
-    app.kubernetes.io/name: klamm-operator
-    app.kubernetes.io/component: operator
-spec:
-  selector:
-    app.kubernetes.io/name: klamm-operator
-    app.kubernetes.io/component: operator
-    klamm.dev/leader: "true"
-  ports:
-  - {name: keda, port: 9646, targetPort: keda, protocol: TCP}
-  - {name: https, port: 443, targetPort: https, protocol: TCP}
----
 # This role also owns the APIService that the operator creates, so that Kubernetes deletes both together.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -186,6 +168,24 @@ subjects:
 - kind: ServiceAccount
   name: klamm-operator
   namespace: klamm-system
+---
+# The lag of consumer groups for autoscalers. The operator that holds the Lease labels its own pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: klamm-operator
+  namespace: klamm-system
+  labels:
+    app.kubernetes.io/name: klamm-operator
+    app.kubernetes.io/component: operator
+spec:
+  selector:
+    app.kubernetes.io/name: klamm-operator
+    app.kubernetes.io/component: operator
+    klamm.dev/leader: "true"
+  ports:
+  - {name: keda, port: 9646, targetPort: keda, protocol: TCP}
+  - {name: https, port: 443, targetPort: https, protocol: TCP}
 ---
 apiVersion: apps/v1
 kind: Deployment
