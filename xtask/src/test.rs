@@ -181,7 +181,7 @@ struct Finished {
 }
 
 /// Runs all parts, also after a failure. The simulation does not depend on real time, so it runs beside the others at idle priority, and its
-/// output follows theirs. The end-to-end tests measure times that are promised to users, so they wait until it has ended.
+/// output follows theirs.
 pub fn run(args: &Args) -> Result<()> {
     let selected =
         |part| !args.without.contains(&part) && (args.parts.is_empty() || args.parts.contains(&part));
@@ -196,7 +196,7 @@ pub fn run(args: &Args) -> Result<()> {
     let mut parts: Vec<Part> = Part::ALL.into_iter().filter(|part| selected(*part)).collect();
     let long = args.long;
     let simulation = parts.iter().position(|part| *part == Part::Simulation).filter(|_| parts.len() > 1);
-    let mut simulation = simulation.map(|at| {
+    let simulation = simulation.map(|at| {
         let part = parts.remove(at);
         std::thread::spawn(move || {
             let mut output = String::new();
@@ -205,11 +205,6 @@ pub fn run(args: &Args) -> Result<()> {
     });
     let mut preparing: Vec<Child> = Vec::new();
     for part in parts {
-        if part == Part::E2e
-            && let Some(thread) = simulation.take()
-        {
-            report(end_of_simulation(thread)?);
-        }
         for (_, arguments) in part.preparations(long).iter().filter(|(later, _)| selected(*later)) {
             preparing.push(prepare(arguments)?);
         }

@@ -39,7 +39,7 @@ const CHECKS: &[(&str, Check)] = &[
 pub fn run(_: &Args) -> Result<()> {
     let mut complaints = 0;
     for (name, check) in CHECKS {
-        let found = check()?;
+        let found = check().unwrap_or_else(|error| vec![format!("{error:#}")]);
         println!("{name}: {}", if found.is_empty() { "tidy" } else { "NOT TIDY" });
         for complaint in &found {
             println!("  {complaint}");
