@@ -1,6 +1,6 @@
 //! Harness of the end-to-end tests.
 //!
-//! Each test runs in a [`scenario`] with its own namespace ([`Space`]). It applies YAML, waits for a state that users see, runs client
+//! Each test runs in a [`scenario()`] with its own namespace ([`Space`]). It applies YAML, waits for a state that users see, runs client
 //! programs in the network of the cluster ([`inside`]) and injects [`faults`]. Tests work with any cluster that KUBECONFIG names. Only
 //! faults of whole nodes need the local [`kubernetes`].
 

@@ -34,10 +34,10 @@ pub fn format(
     format_with_users(world, settings, cluster_id, initial, &[])
 }
 
-/// Like [`format`], for a new cluster with users that can log in from the start.
+/// Like [`format()`], for a new cluster with users that can log in from the start.
 ///
 /// # Errors
-/// See [`format`].
+/// See [`format()`].
 pub fn format_with_users(
     world: &World,
     settings: &Settings,

@@ -141,7 +141,7 @@ impl ConnectionQuota {
     /// Acquires a permit for a connection from `address`.
     ///
     /// # Errors
-    /// [`QuotaExceeded`].
+    /// `QuotaExceeded`.
     pub fn acquire(&self, address: IpAddr) -> Result<ConnectionPermit, QuotaExceeded> {
         let address = address.to_canonical(); // a listener on all IPv6 addresses also has clients with IPv4
         let mut open = self.open();

@@ -4,6 +4,8 @@
 //! The types have no default values: a field that a user leaves out stays absent in Kubernetes, so GitOps tools see no drift.
 //! Defaults are applied in `operator/plan`.
 
+#![allow(rustdoc::bare_urls)] // the comments are the descriptions of the CRDs, which are plain text
+
 #![warn(missing_docs)] // the comments are the descriptions in the CRDs
 
 mod cluster;

@@ -119,10 +119,10 @@ impl Broker {
         }
     }
 
-    /// See [`ProducerIds::next`].
+    /// See `ProducerIds::next`.
     ///
     /// # Errors
-    /// See [`ProducerIds::next`].
+    /// See `ProducerIds::next`.
     pub async fn next_producer_id(&self) -> Result<ProducerId, ErrorCode> {
         self.producer_ids.next(&self.node, &self.session, &self.channel).await
     }
