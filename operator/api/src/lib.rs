@@ -5,7 +5,6 @@
 //! Defaults are applied in `operator/plan`.
 
 #![allow(rustdoc::bare_urls)] // the comments are the descriptions of the CRDs, which are plain text
-
 #![warn(missing_docs)] // the comments are the descriptions in the CRDs
 
 mod cluster;

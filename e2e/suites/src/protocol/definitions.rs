@@ -52,7 +52,7 @@ fn fetch() -> Result<BTreeMap<String, Message>> {
     Ok(messages)
 }
 
-/// The definitions: in common/message, those of metadata records in common/metadata.
+/// The JSON files below a folder of an unpacked jar.
 fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for inner in std::fs::read_dir(folder)? {
