@@ -40,6 +40,25 @@ const STORES: &[&str] = &[
     "ssl.truststore.password",
 ];
 
+/// Beginnings of the names of broker and topic settings that can neither delete records nor let a client in, whatever
+/// their values are. A setting that is not listed counts as harmful, so a new one is safe until somebody lists it.
+const HARMLESS: &[&str] = &[
+    "compression.",
+    "default.replication.factor",
+    "fetch.max.bytes",
+    "max.message.bytes",
+    "message.max.bytes",
+    "num.",
+    "queued.max.",
+    "replica.fetch.",
+    "socket.",
+];
+
+/// Returns true if the setting may change although another part of the same edit is refused.
+pub(crate) fn is_harmless(key: &str) -> bool {
+    HARMLESS.iter().any(|prefix| key.starts_with(prefix))
+}
+
 /// Returns the broker settings of `config` as text. Refuses settings that the operator sets itself.
 pub(crate) fn broker_settings(
     field: &str,

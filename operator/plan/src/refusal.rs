@@ -27,6 +27,16 @@ impl Refusal {
         Some(refusals.fold(first, join))
     }
 
+    /// Names valid changes that wait for the refused part of their edit.
+    pub(crate) fn name_withheld(&mut self, fields: &[String]) {
+        if !fields.is_empty() {
+            let fields = fields.join(", ");
+            self.message += &format!(
+                "; these changes wait too, because alone they could delete data or widen access: {fields}"
+            );
+        }
+    }
+
     /// Refuses a field of the API, or a value of it, that this version does not support.
     pub(crate) fn unsupported(field: impl Display, supported: impl Display) -> Self {
         let message = format!("{field} is not supported by this version; supported: {supported}");

@@ -157,7 +157,7 @@ struct ValidatedTopic {
     partitions: i32,
     replicas: i32,
     config: BTreeMap<String, String>,
-    /// Error that names the fields which an existing topic does not get. All other fields take effect.
+    /// Error that names the fields which an existing topic does not get. Then only harmless settings change.
     refusal: Option<Refusal>,
 }
 
@@ -249,7 +249,7 @@ fn validate(observed: &Observed) -> Result<ValidatedTopic, Refusal> {
         );
         return Err(Refusal::new(Reason::InvalidSpec, message));
     }
-    let (config, mut refusals) = valid_settings(spec.config.as_ref());
+    let (mut config, mut refusals) = valid_settings(spec.config.as_ref());
     // A spec without a number accepts the partitions of an existing topic.
     let current = observed.actual.as_ref().map(ObservedTopic::partition_count).unwrap_or_default();
     if let Some(desired) = spec.partitions.filter(|desired| *desired < current) {
@@ -259,16 +259,23 @@ fn validate(observed: &Observed) -> Result<ValidatedTopic, Refusal> {
         );
         refusals.push(Refusal::new(Reason::PartitionsShrink, message));
     }
-    let refusal = Refusal::join(refusals);
-    match refusal {
-        Some(refusal) if observed.actual.is_none() => Err(refusal),
-        refusal => Ok(ValidatedTopic {
-            partitions: spec.partitions.unwrap_or(1),
-            replicas: spec.replicas.unwrap_or(REPLICAS),
-            config,
-            refusal,
-        }),
+    let mut refusal = Refusal::join(refusals);
+    if let Some(refusal) = &mut refusal {
+        let Some(actual) = &observed.actual else { return Err(refusal.clone()) };
+        // The refused setting may be the successor of a removed one, or the limit that makes another one safe.
+        let is_withheld = |key: &String, value: &mut String| {
+            !kafka_settings::is_harmless(key) && actual.config.get(key) != Some(&*value)
+        };
+        let changed = config.extract_if(.., is_withheld).map(|(key, _)| key);
+        let removed = removed_settings(observed, actual).filter(|key| !kafka_settings::is_harmless(key));
+        refusal.name_withheld(&Vec::from_iter(changed.chain(removed)));
     }
+    Ok(ValidatedTopic {
+        partitions: spec.partitions.unwrap_or(1),
+        replicas: spec.replicas.unwrap_or(REPLICAS),
+        config,
+        refusal,
+    })
 }
 
 /// Returns the valid settings as text, and an error for each other one.
@@ -342,12 +349,17 @@ fn configure(observed: &Observed, valid: &ValidatedTopic, actual: &ObservedTopic
     let differs = |(key, value): &(&String, &String)| actual.config.get(*key) != Some(*value);
     let set: BTreeMap<String, String> =
         valid.config.iter().filter(differs).map(|(key, value)| (key.clone(), value.clone())).collect();
-    let managed = managed_settings(&observed.topic, observed.owner.as_ref());
-    let spec = observed.topic.spec.config.as_ref();
-    let is_in_spec = |key: &String| spec.is_some_and(|config| config.0.contains_key(key));
-    let is_removed = |key: &String| !is_in_spec(key) && actual.config.contains_key(key);
-    let reset: BTreeSet<String> = managed.into_iter().filter(is_removed).collect();
+    let may_reset = |key: &String| valid.refusal.is_none() || kafka_settings::is_harmless(key);
+    let reset: BTreeSet<String> = removed_settings(observed, actual).filter(may_reset).collect();
     (!set.is_empty() || !reset.is_empty()).then_some(Step::Configure { set, reset })
+}
+
+/// Returns the settings that this object has set on the topic and that its spec does not have any more.
+fn removed_settings(observed: &Observed, actual: &ObservedTopic) -> impl Iterator<Item = String> {
+    let spec = observed.topic.spec.config.as_ref();
+    let is_in_spec = move |key: &String| spec.is_some_and(|config| config.0.contains_key(key));
+    let managed = managed_settings(&observed.topic, observed.owner.as_ref());
+    managed.into_iter().filter(move |key| !is_in_spec(key) && actual.config.contains_key(key))
 }
 
 /// Plans the deletion of a Topic that has [`FINALIZER`]. The operator deletes the Kafka topic after the object ([`Owner::orphan_step`]).
@@ -424,11 +436,12 @@ pub fn compared_settings(topic: &Topic, owner: Option<&Owner>) -> BTreeSet<Strin
     valid.into_keys().chain(managed_settings(topic, owner)).collect()
 }
 
-/// Returns the names of the settings that this object has set: those of the spec, without settings that were always refused.
-fn config_keys(observed: &Observed, valid: &ValidatedTopic) -> Option<Vec<String>> {
+/// Returns the names of the settings that this object has set: those of the spec that were not always refused, and
+/// removed ones whose reset waits.
+fn config_keys(observed: &Observed, valid: &ValidatedTopic, actual: &ObservedTopic) -> Option<Vec<String>> {
     let previous = managed_settings(&observed.topic, observed.owner.as_ref());
     let spec = observed.topic.spec.config.iter().flat_map(|config| config.0.keys());
-    let keys: Vec<String> =
-        spec.filter(|key| valid.config.contains_key(*key) || previous.contains(*key)).cloned().collect();
-    (!keys.is_empty()).then_some(keys)
+    let set = spec.filter(|key| valid.config.contains_key(*key) || previous.contains(*key)).cloned();
+    let keys: BTreeSet<String> = set.chain(removed_settings(observed, actual)).collect();
+    (!keys.is_empty()).then(|| Vec::from_iter(keys))
 }

@@ -96,7 +96,7 @@ pub(super) fn settled(
         topic_id: Some(actual.id.clone()),
         partitions: Some(actual.partition_count()),
         replicas: Some(actual.replicas()),
-        config_keys: config_keys(observed, valid),
+        config_keys: config_keys(observed, valid, actual),
     };
     if_changed(observed, status)
 }

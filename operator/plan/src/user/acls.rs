@@ -9,18 +9,26 @@ use klamm_security::acl::{
 use klamm_types::Str;
 use std::collections::BTreeSet;
 
-pub(super) fn desired(username: &str, spec: &UserSpec) -> Result<BTreeSet<Acl>, Refusal> {
+/// Returns the ACLs of the valid rules, and the error of the first invalid one.
+pub(super) fn desired(username: &str, spec: &UserSpec) -> (BTreeSet<Acl>, Option<Refusal>) {
     let rules = spec.access.iter().flatten().flat_map(expand).chain(spec.acls.iter().flatten().cloned());
-    let mut acls = BTreeSet::new();
+    let (mut acls, mut first_error) = (BTreeSet::new(), None);
     for rule in rules {
         for operation in &rule.operations {
-            let acl = acl(username, &rule, *operation);
-            acls.insert(
-                acl.map_err(|error| Refusal::new(Reason::InvalidSpec, format!("spec.acls: {error}")))?,
-            );
+            match acl(username, &rule, *operation) {
+                Ok(acl) => drop(acls.insert(acl)),
+                Err(error) => drop(first_error.get_or_insert(error)),
+            }
         }
     }
-    Ok(acls)
+    (acls, first_error.map(|error| Refusal::new(Reason::InvalidSpec, format!("spec.acls: {error}"))))
+}
+
+/// Returns the ACLs that allow only what both `desired` and `actual` allow.
+pub(super) fn narrowest(desired: &BTreeSet<Acl>, actual: &BTreeSet<Acl>) -> BTreeSet<Acl> {
+    let stays =
+        |acl: &&Acl| acl.permission == Permission::Deny || (desired.contains(acl) && actual.contains(acl));
+    desired.union(actual).filter(stays).cloned().collect()
 }
 
 /// Read and Write imply Describe, and Write to a topic allows idempotent producers.

@@ -94,7 +94,8 @@ fn is_owner(user: &User, secret: &ObjectMeta) -> bool {
     secret.owner_references.iter().flatten().any(|owner| Some(&owner.uid) == user.metadata.uid.as_ref())
 }
 
-/// Computes the changes of a User. An invalid field keeps its previous effect, and the other fields take effect.
+/// Computes the changes of a User. While a rule or the credentials are refused, the user loses the rights that the spec
+/// takes away and gets no new ones: the refused part may be a Deny, or the new password that locks somebody out.
 #[must_use]
 pub fn plan(observed: &Observed<'_>) -> Plan {
     let Observed { user, owner, actual, .. } = observed;
@@ -108,11 +109,18 @@ pub fn plan(observed: &Observed<'_>) -> Plan {
         );
         return Plan { outcome: Outcome::Stalled(Refusal::new(Reason::NameConflict, message)), ..plan };
     }
-    let (acls, credentials, listener) =
+    let ((mut acls, invalid_rule), credentials, listener) =
         (acls::desired(username(user), &user.spec), credentials(observed), listener(observed));
-    plan.steps.extend(acls.iter().flat_map(|acls| kafka::acl_steps(acls, actual)));
+    if invalid_rule.is_some() || credentials.is_err() {
+        acls = acls::narrowest(&acls, &actual.acls);
+    }
+    plan.steps.extend(kafka::acl_steps(&acls, actual));
     plan.steps.extend(kafka::quota_step(user, actual));
-    if let Ok(credentials) = &credentials {
+    // The first credentials give a user the rights of `User:*`.
+    let is_new = observed.secret_data.is_empty() && actual.mechanisms.is_empty();
+    if let Ok(credentials) = &credentials
+        && !(is_new && invalid_rule.is_some())
+    {
         plan_credentials(observed, credentials, listener.clone().unwrap_or_default(), &mut plan);
     }
     if let Ok(Some(listener)) = listener
@@ -122,7 +130,7 @@ pub fn plan(observed: &Observed<'_>) -> Plan {
         plan.outcome = Outcome::Waiting(Reason::ClusterNotReady, message);
     }
     if let Some(refusal) =
-        Refusal::join([acls.err(), credentials.err(), listener.err()].into_iter().flatten())
+        Refusal::join([invalid_rule, credentials.err(), listener.err()].into_iter().flatten())
     {
         plan.outcome = Outcome::Stalled(refusal);
     }

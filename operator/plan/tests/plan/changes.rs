@@ -1,7 +1,7 @@
-//! A spec with several changes, of which some are refused: these fields keep their values, and all others change.
+//! A spec with several changes, of which some are refused: these fields keep their values, and harmless others change.
 
 use crate::{
-    fake::{FakeCluster, THREE},
+    fake::{FakeCluster, QUICKSTART, THREE},
     restart::steps,
 };
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 fn pool(with: &Value) -> Value {
     let mut pool = json!({"name": "brokers", "template": {"metadata": {"labels": {"team": "a"}}}});
     pool.as_object_mut().unwrap().extend(with.as_object().unwrap().clone());
-    json!({"pools": [pool], "config": {"log.retention.ms": 1000}})
+    json!({"pools": [pool], "config": {"num.io.threads": 4}})
 }
 
 #[test]
@@ -49,8 +49,8 @@ fn a_refused_field_blocks_no_other_change() {
 #[test]
 fn all_refused_fields_are_named() {
     let mut fake = FakeCluster::ready(THREE);
-    let storage = json!({"size": "20Gi", "class": "fast", "onDelete": "Delete"});
-    let config = json!({"node.id": 7, "num.partitions": "many", "log.retention.ms": 1000});
+    let storage = json!({"size": "20Gi", "class": "fast", "onDelete": "Retain"});
+    let config = json!({"node.id": 7, "num.partitions": "many", "num.io.threads": 4});
     let spec =
         json!({"pools": [{"name": "brokers", "storage": storage}], "config": config, "rackKey": "zone"});
     fake.change_spec(spec);
@@ -60,8 +60,8 @@ fn all_refused_fields_are_named() {
         assert_eq!(message.matches(name).count(), 1, "{name}: {message}");
     }
     let accepted = json!(fake.observed.accepted.clone().unwrap().spec);
-    assert_eq!(accepted["pools"][0]["storage"], json!({"size": "20Gi", "onDelete": "Delete"}));
-    assert_eq!(accepted["config"], json!({"log.retention.ms": 1000}));
+    assert_eq!(accepted["pools"][0]["storage"], json!({"size": "20Gi", "onDelete": "Retain"}));
+    assert_eq!(accepted["config"], json!({"num.io.threads": 4}));
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn a_template_that_kubernetes_refuses_blocks_no_other_change() {
     let template = json!({"spec": {"tolerations": {"key": "x"}}});
     fake.change_spec(json!({
         "pools": [{"name": "brokers", "template": template, "replicas": 5}],
-        "config": {"log.retention.ms": 1000},
+        "config": {"num.io.threads": 4},
     }));
     fake.observed.rejected = Some(".spec.template.spec.tolerations: expected list".into());
     let steps = steps(&mut fake, |_, _| {});
@@ -78,4 +78,44 @@ fn a_template_that_kubernetes_refuses_blocks_no_other_change() {
     let (status, reason, message) = fake.condition("Stalled");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "InvalidTemplate"));
     assert!(message.contains("tolerations: expected list"), "{message}");
+}
+
+#[test]
+fn the_valid_half_of_an_edit_does_no_harm() {
+    let check = |before: Value, edit: Value, withheld: Option<&str>| {
+        let mut fake = FakeCluster::new(QUICKSTART);
+        fake.change_spec(before);
+        fake.settle();
+        let accepted = |fake: &FakeCluster| {
+            let spec = json!(fake.observed.accepted.clone().unwrap().spec);
+            json!([spec["listeners"], spec["authorization"], spec["config"], spec["pools"]])
+        };
+        let previous = accepted(&fake);
+        fake.change_spec(edit.clone());
+        fake.settle();
+        let (status, _, message) = fake.condition("Stalled");
+        assert_eq!((status.as_str(), accepted(&fake) == previous), ("True", withheld.is_some()), "{edit}");
+        assert_eq!(message.split_once("widen access: ").map(|(_, fields)| fields), withheld, "{edit}");
+    };
+    let (plain, partner) = (
+        json!({"name": "plain", "port": 9092}),
+        json!({"name": "partner", "port": 9094, "type": "nodeport"}),
+    );
+    let admin = |name: &str| json!({"enabled": true, "superUsers": [name]});
+    check(
+        json!({}),
+        json!({"listeners": [plain, partner], "authorization": admin("admin")}),
+        Some("spec.listeners"),
+    );
+    let month = json!({"config": {"log.retention.hours": 720}});
+    check(month, json!({"config": {"log.retention.days": 60}}), Some("spec.config.log.retention.hours"));
+    let secured = json!({"authorization": admin("User:a"), "listeners": [plain, partner]});
+    let with_typo = |field: &str, value: Value| json!({"rackKey": "zone", field: value});
+    check(secured.clone(), with_typo("authorization", Value::Null), Some("spec.authorization"));
+    check(secured.clone(), with_typo("authorization", admin("User:b")), Some("spec.authorization"));
+    let pools = json!([{"name": "brokers", "replicas": 1, "storage": {"onDelete": "Delete"}}]);
+    check(json!({}), with_typo("pools", pools), Some("spec.pools.brokers.storage.onDelete"));
+    // Access narrows at once.
+    check(secured, with_typo("listeners", json!([plain])), None);
+    check(json!({}), with_typo("authorization", json!({"enabled": true})), None);
 }

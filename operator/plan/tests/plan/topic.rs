@@ -447,3 +447,26 @@ fn replicas_stay_if_the_spec_sets_them_or_the_remaining_broker_is_down() {
     o.racks.remove(&BrokerId(0));
     assert_eq!(settle(&mut o), []);
 }
+
+#[test]
+fn a_misspelled_setting_deletes_no_records() {
+    let check = |edit: Value, withheld: &str| {
+        let mut o = observed(json!({"config": {"retention.ms": 2_592_000_000_i64}}), None);
+        settle(&mut o);
+        o.topic.spec.config = serde_json::from_value(edit).unwrap();
+        assert_eq!(settle(&mut o), []);
+        assert!(
+            json!(o.topic.status).to_string().contains(&format!("widen access: {withheld}\"")),
+            "{:?}",
+            o.topic.status
+        );
+        o.topic.spec.config = None;
+        assert_eq!(
+            settle(&mut o),
+            [Step::Configure { set: map(&[]), reset: ["retention.ms".to_owned()].into() }]
+        );
+    };
+    check(json!({"retention.days": 60}), "retention.ms");
+    check(json!({"retention.ms": 1, "cleanup.polcy": "compact"}), "retention.ms");
+    check(json!({"retention.bytes": 1, "retention.ms": "long"}), "retention.bytes");
+}

@@ -151,9 +151,14 @@ fn acls_follow_the_spec() {
         "Allow Write TransactionalId Prefixed t *",
     ];
     assert_eq!(fake.acls(), expected);
-    let wrong = json!({"acls": [{"resource": "topic", "name": "a*", "operations": ["Read"]}]});
-    assert!(fake.settle(wrong).contains("use pattern: prefix"));
-    assert_eq!(fake.acls(), expected);
+    // An edit with a bad rule takes rights away and gives none.
+    let wrong = json!({"resource": "topic", "name": "a*", "operations": ["Read"]});
+    let edit = json!({"access": [{"produce": "a"}, {"produce": "new"}], "acls": [wrong]});
+    assert!(fake.settle(edit.clone()).contains("use pattern: prefix"));
+    assert_eq!(fake.acls(), expected[..1]);
+    let mut new = Fake::default();
+    new.settle(edit);
+    assert_eq!((new.actual, new.secret.len()), (KafkaUser::default(), 0));
     // An invalid password does not delay a revocation.
     fake.referenced = Some(Ok("two\nlines".into()));
     let rule = json!({"resource": "cluster", "operations": ["Alter"], "host": "::1", "effect": "Deny"});

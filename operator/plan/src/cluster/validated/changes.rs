@@ -1,6 +1,9 @@
-//! The valid changes of a spec that also has invalid ones. A refused field keeps its previous value.
+//! The changes that take effect in a spec that also has invalid ones. A refused field keeps its previous value.
+//!
+//! The other fields of the edit may rely on the refused one: a new listener on the authorization, or the removal of a
+//! setting on its misspelled successor. So only those change that can neither delete data nor widen access.
 
-use crate::{Reason, Refusal};
+use crate::{Reason, Refusal, kafka_settings};
 use klamm_operator_api::{ClusterSpec, Pool};
 use serde_json::{Map, Value, json};
 
@@ -11,9 +14,12 @@ const ATOMIC: &[&str] = &["authorization", "resources", "template"];
 pub(super) struct Merged {
     pub(super) spec: ClusterSpec,
     pub(super) refusals: Vec<Refusal>,
+    /// Valid fields that keep their previous values too.
+    pub(super) withheld: Vec<String>,
 }
 
 /// A changed field.
+#[derive(Clone)]
 struct Change {
     path: Vec<String>,
     /// `None` removes the field.
@@ -24,6 +30,9 @@ impl Change {
     fn apply(&self, tree: &Value) -> Value {
         let mut changed = tree.clone();
         let Some((field, parents)) = self.path.split_last() else { return changed };
+        if self.value.is_none() && parents.iter().fold(tree, |at, key| &at[key]).is_null() {
+            return changed;
+        }
         let parent = parents.iter().fold(&mut changed, |at, key| &mut at[key]);
         match (&self.value, parent) {
             (Some(value), parent) => parent[field] = value.clone(),
@@ -32,18 +41,69 @@ impl Change {
         }
         changed
     }
+
+    /// A field that is not listed here counts as harmful.
+    fn is_harmless(&self, previous: &Value) -> bool {
+        let path: Vec<&str> = self.path.iter().map(String::as_str).collect();
+        let value = self.value.as_ref().unwrap_or(&Value::Null);
+        match path[..] {
+            ["version" | "image" | "rackKey" | "rollout" | "balance" | "metrics" | "connect", ..] => true,
+            ["config", key] | ["pools", _, "config", key] => kafka_settings::is_harmless(key),
+            ["pools", _] => value["config"]
+                .as_object()
+                .into_iter()
+                .flatten()
+                .all(|(key, _)| kafka_settings::is_harmless(key)),
+            ["pools", _, "replicas" | "firstId" | "roles" | "resources" | "template"] => true,
+            ["pools", _, "storage", "size" | "maxSize" | "class"] => true,
+            ["pools", _, "storage", "onDelete"] => value != "Delete",
+            ["pools", _, "storage", "replaceOnDrainAfter"] => value == "Never",
+            ["listeners"] => is_subset(value, &previous["listeners"]),
+            ["authorization"] => is_stricter(value, &previous["authorization"]),
+            _ => false,
+        }
+    }
 }
 
-/// Applies the changes from `previous` to `desired` one after the other, and leaves out those that `check` refuses. A change that was
-/// refused is tried again after others have been applied, because it may need them.
-pub(super) fn merge_valid(
+/// An absent list stands for a default, which is no subset.
+fn is_subset(new: &Value, old: &Value) -> bool {
+    new.as_array().zip(old.as_array()).is_some_and(|(new, old)| new.iter().all(|one| old.contains(one)))
+}
+
+/// Returns true if the authorization is enabled and has no new super user.
+fn is_stricter(new: &Value, old: &Value) -> bool {
+    let old_users = if old["enabled"] == true { &old["superUsers"] } else { &Value::Null };
+    new["enabled"] == true && (new["superUsers"] == *old_users || is_subset(&new["superUsers"], old_users))
+}
+
+/// Applies those changes from `previous` to `desired` that are harmless and that `check` accepts.
+pub(super) fn merge_harmless(
     previous: &ClusterSpec,
     desired: &ClusterSpec,
     check: impl Fn(&ClusterSpec) -> Result<(), Refusal>,
 ) -> Merged {
-    let mut tree = to_tree(previous);
+    let start = to_tree(previous);
     let mut changes = vec![];
-    collect(&tree, &to_tree(desired), &[], &mut changes);
+    collect(&start, &to_tree(desired), &[], &mut changes);
+    let (mut tree, refusals) = apply_valid(&start, changes.clone(), &check);
+    let (harmless, harmful): (Vec<_>, Vec<_>) = changes.into_iter().partition(|one| one.is_harmless(&start));
+    let is_valid = |change: &&Change| change.apply(&tree) == tree;
+    let withheld: Vec<String> =
+        harmful.iter().filter(is_valid).map(|one| format!("spec.{}", one.path.join("."))).collect();
+    if !withheld.is_empty() {
+        (tree, _) = apply_valid(&start, harmless, &check);
+    }
+    Merged { spec: to_spec(&tree).unwrap_or_else(|_| previous.clone()), refusals, withheld }
+}
+
+/// Applies the changes one after the other, and leaves out those that `check` refuses. A change that was refused is
+/// tried again after others have been applied, because it may need them.
+fn apply_valid(
+    start: &Value,
+    mut changes: Vec<Change>,
+    check: impl Fn(&ClusterSpec) -> Result<(), Refusal>,
+) -> (Value, Vec<Refusal>) {
+    let mut tree = start.clone();
     loop {
         let (mut refusals, count) = (vec![], changes.len());
         changes.retain(|change| {
@@ -57,8 +117,7 @@ pub(super) fn merge_valid(
             is_refused
         });
         if changes.len() == count || changes.is_empty() {
-            let spec = to_spec(&tree).unwrap_or_else(|_| previous.clone());
-            return Merged { spec, refusals };
+            return (tree, refusals);
         }
     }
 }

@@ -10,8 +10,8 @@ pub(in crate::cluster) struct Served {
     pub(in crate::cluster) refusals: Vec<Refusal>,
 }
 
-/// Validates `spec`. A field that is refused keeps the value of the last accepted spec, and all other changes take effect. `rejected` is
-/// Kubernetes' error about the StatefulSets of this spec.
+/// Validates `spec`. A field that is refused keeps the value of the last accepted spec, and so do the fields that could
+/// do harm without it. `rejected` is Kubernetes' error about the StatefulSets of this spec.
 ///
 /// # Errors
 /// Returns the first refusal if no spec was accepted before.
@@ -34,21 +34,19 @@ pub(in crate::cluster) fn serve(
         Some(_) => &changes::with_previous_pods(spec, &accepted.spec),
         None => spec,
     };
-    let mut refusals: Vec<Refusal> = rejected.into_iter().collect();
-    let cluster = match validate(spec) {
-        Ok(cluster) => cluster,
-        Err(refusal) => {
-            let merged = changes::merge_valid(&accepted.spec, spec, |spec| validate(spec).map(drop));
-            let cluster = validate(&merged.spec).map_err(|_| refusal.clone())?;
-            refusals.extend(merged.refusals);
-            if refusals.is_empty() {
-                refusals.push(refusal);
-            }
-            cluster
-        }
+    let error = match (validate(spec), &rejected) {
+        (Ok(cluster), None) => return Ok(Served { cluster, refusals: vec![] }),
+        (validated, _) => validated.err(),
     };
+    let merged = changes::merge_harmless(&accepted.spec, spec, |spec| validate(spec).map(drop));
+    let cluster = validate(&merged.spec).map_err(|other| error.clone().unwrap_or(other))?;
+    let errors = if merged.refusals.is_empty() { Vec::from_iter(error) } else { merged.refusals };
+    let mut refusals: Vec<Refusal> = rejected.into_iter().chain(errors).collect();
     for refusal in &mut refusals {
         refusal.message.push_str(" (the previous value stays in effect)");
+    }
+    if let Some(last) = refusals.last_mut() {
+        last.name_withheld(&merged.withheld);
     }
     Ok(Served { cluster, refusals })
 }
