@@ -1,4 +1,5 @@
-//! The records of a deleted Topic stay on the volumes if its Cluster is deleted soon afterwards. A Topic that is created again is empty.
+//! The records of a deleted Topic stay on the volumes if its Cluster is deleted soon afterwards.
+//! A Topic that is applied again keeps them too.
 
 use std::time::Duration;
 
@@ -19,10 +20,9 @@ fn topic_deletion() -> Result<()> {
             clients.produce(name, &records(0..10)).await?;
             delete(space, name).await
         };
-        fill_and_delete("emptied").await?;
-        create(space, "emptied", 1).await?;
-        clients.wait_partitions("emptied", Some(1)).await?;
-        ensure!(clients.consume("emptied").await?.is_empty(), "the new topic has old records");
+        fill_and_delete("reverted").await?;
+        create(space, "reverted", 2).await?;
+        ensure!(clients.consume("reverted").await?.len() == 10, "the revert has lost records");
 
         fill_and_delete("kept").await?;
         cluster.delete().await?; // as Argo CD does with sync waves, after the Topics

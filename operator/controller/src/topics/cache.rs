@@ -3,8 +3,8 @@
 use super::{TopicName, cached_topic::CachedTopic};
 use crate::cache::{WatchState, trim_metadata, version};
 use futures::Stream;
-use klamm_operator_api::{OnDelete, Topic};
-use klamm_plan::cluster::Names;
+use klamm_operator_api::Topic;
+use klamm_plan::{cluster::Names, topic::is_retained};
 use kube::{
     ResourceExt,
     runtime::watcher::{self, Event},
@@ -43,9 +43,12 @@ struct ClusterTopics {
     claimants: BTreeMap<TopicName, Vec<Arc<CachedTopic>>>,
     changed: BTreeSet<TopicName>,
     deleted: Deletions,
+    /// True if an object has vanished without a report of its deletion.
+    has_lost: bool,
 }
 
-/// Deleted Topic objects by uid.
+/// Topic objects whose deletion the watch has reported, by uid. An object that is only missing from a new list is not
+/// among them, because its last spec is unknown.
 pub(super) type Deletions = BTreeMap<Box<str>, DeletedTopic>;
 
 pub(super) struct DeletedTopic {
@@ -92,7 +95,7 @@ impl TopicCache {
             Event::Delete(topic) => index.remove(&topic),
             Event::InitDone => {
                 let missing: Vec<_> = index.objects.extract_if(.., |_, entry| !entry.is_listed).collect();
-                missing.iter().for_each(|(key, entry)| index.cluster(key, &entry.topic).remove(&entry.topic));
+                missing.iter().for_each(|(key, entry)| index.cluster(key, &entry.topic).lose(&entry.topic));
                 concerned.extend(index.clusters.keys().cloned());
                 self.watch.complete();
             }
@@ -140,11 +143,15 @@ impl TopicCache {
         self.with(names, |topics| std::mem::take(&mut topics.deleted))
     }
 
+    pub(super) fn take_has_lost(&self, names: &Names) -> bool {
+        self.with(names, |topics| std::mem::take(&mut topics.has_lost))
+    }
+
     fn with<T: Default>(&self, names: &Names, access: impl FnOnce(&mut ClusterTopics) -> T) -> T {
         let mut index = self.index();
         let Some(topics) = index.clusters.get_mut(names) else { return T::default() };
         let result = access(topics);
-        if topics.claimants.is_empty() && topics.deleted.is_empty() {
+        if topics.claimants.is_empty() && topics.deleted.is_empty() && !topics.has_lost {
             index.clusters.remove(names);
         }
         result
@@ -168,7 +175,7 @@ impl Index {
         self.cluster(&key, &topic).insert(&topic);
         let old = self.objects.insert(key.clone(), Entry { topic: Arc::clone(&topic), is_listed: true });
         if let Some(old) = old.filter(|old| old.topic.uid != topic.uid) {
-            self.cluster(&key, &old.topic).remove(&old.topic);
+            self.cluster(&key, &old.topic).lose(&old.topic);
         }
     }
 
@@ -197,15 +204,22 @@ impl ClusterTopics {
     }
 
     fn remove(&mut self, topic: &CachedTopic) {
+        self.remove_claimant(topic);
+        let object = topic.decode();
+        let mut others = self.claimants.get(&topic.kafka_name).into_iter().flatten();
+        let is_kept = is_retained(&object) || others.any(|other| !other.is_terminating);
+        let topic_id = object.status.and_then(|status| status.topic_id);
+        self.deleted.insert(topic.uid.clone(), DeletedTopic { topic_id, is_kept });
+    }
+
+    fn lose(&mut self, topic: &CachedTopic) {
+        self.remove_claimant(topic);
+        self.has_lost = true;
+    }
+
+    fn remove_claimant(&mut self, topic: &CachedTopic) {
         let mut others = self.claimants.remove(&topic.kafka_name).unwrap_or_default();
         others.retain(|other| other.uid != topic.uid);
-        let Topic { spec, status, .. } = topic.decode();
-        let is_kept =
-            spec.on_delete == Some(OnDelete::Retain) || others.iter().any(|other| !other.is_terminating);
-        self.deleted.insert(
-            topic.uid.clone(),
-            DeletedTopic { topic_id: status.and_then(|status| status.topic_id), is_kept },
-        );
         if !others.is_empty() {
             self.claimants.insert(Arc::clone(&topic.kafka_name), others);
             self.changed.insert(Arc::clone(&topic.kafka_name));
@@ -248,7 +262,7 @@ mod tests {
         check(vec![Delete(topic("a", 4))], None, Some(false));
         check(vec![Delete(topic("a", 4)), Apply(topic("b", 5))], Some(topic("b", 5)), Some(false));
         check(vec![Init, InitApply(topic("a", 2)), InitDone], Some(topic("a", 3)), None);
-        check(vec![Apply(topic("a", 3)), Init, InitDone], None, Some(false));
-        check(vec![Init, InitApply(topic("b", 5)), InitDone], Some(topic("b", 5)), Some(true));
+        check(vec![Apply(topic("a", 3)), Init, InitDone], None, None);
+        check(vec![Init, InitApply(topic("b", 5)), InitDone], Some(topic("b", 5)), None);
     }
 }

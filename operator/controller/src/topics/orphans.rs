@@ -20,7 +20,11 @@ use klamm_plan::{
     cluster::{Names, names},
     topic::{Deletion, OrphanStep, Owner},
 };
-use kube::{Api, ResourceExt, api::ListParams};
+use kube::{
+    Api, Resource, ResourceExt,
+    api::ListParams,
+    runtime::events::{Event, EventType},
+};
 use std::collections::{BTreeMap, BTreeSet};
 use tracing::{info, warn};
 
@@ -28,10 +32,11 @@ struct Orphan {
     topic: TopicName,
     owner: Owner,
     step: OrphanStep,
+    /// True if no operator has seen the deletion of the owner, and no other Topic object claims the topic.
+    is_unseen: bool,
 }
 
-/// Carries out the next step of each orphan, including those whose owners were deleted while no operator was running. `kafka` is `None`
-/// while the Cluster is not available. Returns true if there were orphans.
+/// Carries out the next step of each orphan. `kafka` is `None` while the Cluster is not available. Returns true if there were orphans.
 pub(super) async fn settle(
     context: &Context,
     cluster: &Cluster,
@@ -62,6 +67,7 @@ pub(super) async fn settle(
             info!(namespace = names.namespace, cluster = names.cluster, %topic, ?step, "the Topic was deleted");
         }
     }
+    report_unseen(context, cluster, &orphans).await;
     deletions.retain(|uid, _| !complete.contains(uid));
     Ok(has_orphans)
 }
@@ -77,26 +83,50 @@ fn find(context: &Context, cluster: &Cluster, deletions: &mut Deletions, now: &T
     }
     // The watch may have removed further objects during the loop.
     deletions.extend(cache.take_deletions(&names));
-    for (owner, is_claimed) in found.values_mut() {
-        if let Some(deleted) = deletions.get(owner.uid.as_str()) {
-            (owner.deletion, *is_claimed) = (None, deleted.is_kept);
-        }
+    for (owner, _) in found.values_mut() {
+        owner.deletion.take_if(|_| deletions.contains_key(owner.uid.as_str()));
     }
     let times =
         found.values().map(|(owner, _)| owner.deletion.as_ref().map_or(now, |deletion| &deletion.time));
     let latest = times.max().unwrap_or(now).clone();
-    found
-        .into_iter()
-        .map(|(topic, (owner, is_claimed))| Orphan {
-            topic,
-            step: owner.orphan_step(is_claimed, &latest, now),
-            owner,
-        })
-        .collect()
+    let orphan = |(topic, (owner, is_claimed)): (TopicName, (Owner, bool))| {
+        let seen = deletions.get(owner.uid.as_str());
+        // The last spec of an object that vanished unseen may have had `onDelete: Retain`.
+        let is_unseen = seen.is_none() && owner.deletion.is_none() && !is_claimed;
+        let is_kept = is_claimed || is_unseen || seen.is_some_and(|deleted| deleted.is_kept);
+        Orphan { topic, step: owner.orphan_step(is_kept, &latest, now), owner, is_unseen }
+    };
+    found.into_iter().map(orphan).collect()
+}
+
+async fn report_unseen(context: &Context, cluster: &Cluster, orphans: &[Orphan]) {
+    let topics: Vec<&str> = orphans.iter().filter(|one| one.is_unseen).map(|one| &*one.topic).collect();
+    if topics.is_empty() {
+        return;
+    }
+    let Names { namespace, cluster: name } = names(cluster);
+    warn!(
+        namespace,
+        cluster = name,
+        ?topics,
+        "Topics were deleted while no operator watched; their topics are kept"
+    );
+    // A note has at most 1 KiB.
+    let note = format!(
+        "{} Topics were deleted while no operator watched, among them that of {}. Their topics are kept; \
+         `klamm topics delete` deletes them",
+        topics.len(),
+        topics[..topics.len().min(3)].join(", ")
+    );
+    let (reason, action) = ("TopicsKept".to_owned(), "DeleteTopic".to_owned());
+    let event = Event { type_: EventType::Warning, reason, note: Some(note), action, secondary: None };
+    if let Err(error) = context.recorder.publish(&event, &cluster.object_ref(&())).await {
+        warn!(namespace, cluster = name, %error, "cannot publish the Event about kept topics");
+    }
 }
 
 fn owner_changes(orphans: &[Orphan], deletions: &Deletions, now: &Time) -> OwnerChanges {
-    let change = |Orphan { topic, owner, step }: &Orphan| {
+    let change = |Orphan { topic, owner, step, .. }: &Orphan| {
         let topic_id = deletions.get(owner.uid.as_str()).and_then(|deleted| deleted.topic_id.clone());
         let deletion = Some(Deletion { time: now.clone(), topic_id });
         let owner = Owner { uid: owner.uid.clone(), deletion, ..Owner::default() };
@@ -135,11 +165,18 @@ async fn delete(kafka: &impl Kafka, orphans: &[Orphan]) -> Result<(), Error> {
 /// Asks the API server, so that no fault of the cache can delete records.
 async fn check_owners_are_gone(context: &Context, names: &Names, orphans: &[Orphan]) -> Result<(), Error> {
     let uids: BTreeSet<&String> = due(orphans).map(|orphan| &orphan.owner.uid).collect();
+    let due_names: BTreeSet<&str> = due(orphans).map(|orphan| &*orphan.topic).collect();
+    let is_missed = |name: String| {
+        due_names.contains(name.as_str()) && context.caches.topics.get(&names.namespace, &name).is_none()
+    };
     let topics: Api<Topic> = Api::namespaced(context.client.clone(), &names.namespace);
     let mut next = (!uids.is_empty()).then(|| ListParams::default().limit(PAGE_SIZE));
     while let Some(page) = next {
         let list = topics.list_metadata(&page).await.during(|| "list Topics".to_owned())?;
-        if let Some(topic) = list.iter().find(|topic| topic.uid().is_some_and(|uid| uids.contains(&uid))) {
+        if let Some(topic) = list
+            .iter()
+            .find(|topic| topic.uid().is_some_and(|uid| uids.contains(&uid)) || is_missed(topic.name_any()))
+        {
             return Err(Error::Unreadable(format!("the watch has missed the Topic {}", topic.name_any())));
         }
         next = list

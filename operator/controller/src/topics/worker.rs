@@ -53,6 +53,9 @@ impl TopicWorker {
         let cluster = cluster.as_deref();
         self.queue.changed.extend(cache.take_changes(names));
         self.deletions.extend(cache.take_deletions(names));
+        if cache.take_has_lost(names) {
+            self.orphans_due.get_or_insert_default();
+        }
         let owner_count = Owners::read(context, cluster).count();
         if !cache.has_topics(names) && owner_count == 0 {
             return None;

@@ -34,7 +34,13 @@ pub(super) fn prerequisites(pool: &ValidatedPool<'_>, observed: &Observed) -> Re
         ),
     ];
     for (name, partitions) in names.topics().into_iter().zip(PARTITIONS) {
-        let spec = json!({ "clusterRef": cluster, "partitions": partitions, "config": { "cleanup.policy": "compact" } });
+        // The removal of the workers is no request to delete the offsets of their connectors.
+        let spec = json!({
+            "clusterRef": cluster,
+            "partitions": partitions,
+            "config": { "cleanup.policy": "compact" },
+            "onDelete": "Retain",
+        });
         all.push(with_spec(Kind::Topic, name, spec));
     }
     if let Some(credentials) = pool.credentials {

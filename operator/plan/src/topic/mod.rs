@@ -381,6 +381,12 @@ fn on_delete(topic: &Topic, adopted: bool) -> OnDelete {
     topic.spec.on_delete.unwrap_or(if adopted { OnDelete::Retain } else { OnDelete::Delete })
 }
 
+/// Returns true if the deletion of this object keeps its Kafka topic.
+#[must_use]
+pub fn is_retained(topic: &Topic) -> bool {
+    on_delete(topic, adopted_condition(topic) == Some(true)) == OnDelete::Retain
+}
+
 #[must_use]
 pub fn has_finalizer(topic: &Topic) -> bool {
     topic.metadata.finalizers.as_ref().is_some_and(|all| all.iter().any(|name| name == FINALIZER))

@@ -71,14 +71,14 @@ impl Owner {
         Self { uid: topic.metadata.uid.clone().unwrap_or_default(), config_keys, deletion: None }
     }
 
-    /// Returns the next step after the owner was deleted. `is_claimed` is true if another Topic object for the Kafka topic exists.
-    /// `latest` is the time of the last deletion of an owner in the Cluster.
+    /// Returns the next step after the owner was deleted. `is_kept` is true if another Topic object for the Kafka topic
+    /// exists, or if it is not known that the owner wanted the deletion. `latest` is the time of the last deletion of an
+    /// owner in the Cluster.
     #[must_use]
-    pub fn orphan_step(&self, is_claimed: bool, latest: &Time, now: &Time) -> OrphanStep {
-        match (&self.deletion, is_claimed) {
-            (None, true) => OrphanStep::Release, // the other object is older than the deletion and takes over the topic
+    pub fn orphan_step(&self, is_kept: bool, latest: &Time, now: &Time) -> OrphanStep {
+        match (&self.deletion, is_kept) {
+            (_, true) => OrphanStep::Release,
             (None, false) => OrphanStep::Schedule,
-            (Some(_), true) => OrphanStep::Delete, // the other object was created after the deletion and gets a new topic
             (Some(deletion), false) => {
                 let since = |time: &Time| now.0.as_second() - time.0.as_second();
                 let is_due = since(latest) >= DELETE_AFTER_SECONDS

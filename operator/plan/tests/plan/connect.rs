@@ -214,3 +214,9 @@ fn removal_ends_the_workers_first_and_spares_objects_of_others() {
     observed.workers.clear();
     assert_eq!((plan(&observed).steps.len(), plan(&observed).status), (observed.objects.len() - 1, None));
 }
+
+#[test]
+fn the_topics_outlive_the_workers() {
+    let topics = plan(&pool(json!({}))).apply.into_iter().filter(|resource| resource.kind == Kind::Topic);
+    assert_eq!(Vec::from_iter(topics.map(|topic| topic.manifest["spec"]["onDelete"].clone())), ["Retain"; 3]);
+}

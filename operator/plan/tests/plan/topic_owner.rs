@@ -30,7 +30,8 @@ fn a_topic_outlives_its_object_for_some_time() {
     check(&deleted("a"), false, 0, OrphanStep::Wait);
     check(&deleted("a"), false, DELETE_AFTER_SECONDS - 1, OrphanStep::Wait);
     check(&deleted("a"), false, DELETE_AFTER_SECONDS, OrphanStep::Delete);
-    check(&deleted("a"), true, 1, OrphanStep::Delete); // a new Topic object gets a new topic
+    check(&deleted("a"), true, 1, OrphanStep::Release); // a Topic that is applied again cancels the deletion
+    check(&deleted("a"), true, DELETE_AFTER_SECONDS, OrphanStep::Release);
 }
 
 #[test]
@@ -64,7 +65,7 @@ fn other_objects_for_the_same_topic_are_found() {
 }
 
 #[test]
-fn a_new_topic_waits_for_the_deletion_of_the_old_one() {
+fn a_new_object_waits_for_the_record_of_the_old_one_to_go() {
     let mut o = observed(json!({"partitions": 1}), Some(topic(3, &[("retention.ms", "5")])));
     for owner in [deleted("old"), Owner { uid: "old".to_owned(), ..Owner::default() }] {
         o.owner = Some(owner);

@@ -31,14 +31,37 @@ async fn kafka_topics_are_deleted() {
 }
 
 #[tokio::test]
-async fn a_new_object_gets_a_new_topic_at_once() {
-    let mut f = Fixture::new().await;
-    let id = f.kafka().topics["events"].id.clone();
-    f.delete("events");
-    f.create("new", json!({"topicName": "events"}));
-    f.run(2).await;
-    assert_eq!(f.reason("new"), "Ready");
-    assert_ne!(f.kafka().topics["events"].id, id);
+async fn a_topic_that_is_applied_again_cancels_the_deletion() {
+    for pause in [0, 100] {
+        let mut f = Fixture::new().await;
+        let id = f.kafka().topics["events"].id.clone();
+        f.delete("events");
+        f.run(pause).await;
+        f.create("new", json!({"topicName": "events"}));
+        f.run(200).await;
+        assert_eq!(f.reason("new"), "Ready");
+        assert_eq!(f.kafka().topics["events"].id, id);
+    }
+}
+
+#[tokio::test]
+async fn a_deletion_that_no_watch_saw_keeps_the_topic_and_is_reported() {
+    let list_again = |f: &mut Fixture| {
+        [Event::Init, Event::InitDone]
+            .into_iter()
+            .for_each(|event| drop(f.operator.context.caches.topics.record(event)));
+    };
+    let misses: [fn(&mut Fixture); 2] = [|f| f.restart("klamm-system"), list_again];
+    for miss in misses {
+        let mut f = Fixture::new().await;
+        f.operator.api.remove(&format!("{TOPICS}/events"));
+        miss(&mut f);
+        f.run(200).await;
+        assert!(f.kafka().topics.contains_key("events"));
+        let api = &f.operator.api;
+        assert!(api.get(OWNERS).unwrap()["data"]["events"].is_null());
+        assert!(api.paths().iter().any(|path| api.get(path).unwrap()["reason"] == "TopicsKept"));
+    }
 }
 
 #[tokio::test]
@@ -79,8 +102,8 @@ async fn the_large_config_map_of_an_earlier_operator_is_read_and_does_not_grow()
     f.alter("t7", |topic| topic.id = "t7".into());
     f.merge(OWNERS, json!({ "data": data }));
     let before = f.operator.api.get(OWNERS);
-    f.operator.api.remove(&format!("{TOPICS}/t7")); // during the upgrade
     f.restart("klamm-system");
+    f.delete("t7");
     f.run(1).await;
     assert_eq!(f.operator.api.get(OWNERS), before);
     f.skip(120);
