@@ -10,6 +10,7 @@ pub use status::failed_status;
 
 use crate::{ConditionState, Reason, Refusal, kafka_settings};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use klamm_metadata::decide::is_internal;
 use klamm_operator_api::{Config, OnDelete, Topic, TopicStatus, annotation};
 use klamm_types::{BrokerId, PartitionIndex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -249,6 +250,12 @@ fn validate(observed: &Observed) -> Result<ValidatedTopic, Refusal> {
         );
         return Err(Refusal::new(Reason::InvalidSpec, message));
     }
+    if is_reserved(&name) {
+        let message = format!(
+            "spec.topicName: {name} belongs to the brokers; their settings are in the Cluster's spec.config"
+        );
+        return Err(Refusal::new(Reason::InvalidSpec, message));
+    }
     let (mut config, mut refusals) = valid_settings(spec.config.as_ref());
     // A spec without a number accepts the partitions of an existing topic.
     let current = observed.actual.as_ref().map(ObservedTopic::partition_count).unwrap_or_default();
@@ -385,6 +392,11 @@ fn on_delete(topic: &Topic, adopted: bool) -> OnDelete {
 #[must_use]
 pub fn is_retained(topic: &Topic) -> bool {
     on_delete(topic, adopted_condition(topic) == Some(true)) == OnDelete::Retain
+        || is_reserved(&kafka_name(topic))
+}
+
+fn is_reserved(name: &str) -> bool {
+    is_internal(name) || name == "__cluster_metadata"
 }
 
 #[must_use]

@@ -470,3 +470,18 @@ fn a_misspelled_setting_deletes_no_records() {
     check(json!({"retention.ms": 1, "cleanup.polcy": "compact"}), "retention.ms");
     check(json!({"retention.bytes": 1, "retention.ms": "long"}), "retention.bytes");
 }
+
+#[test]
+fn internal_topics_are_neither_created_nor_changed_nor_deleted() {
+    for name in ["__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"] {
+        for actual in [None, Some(topic(1, &[]))] {
+            let mut o = observed(json!({"topicName": name, "partitions": 2, "onDelete": "Delete"}), actual);
+            assert_eq!(
+                (settle(&mut o), condition(&o, "Stalled")),
+                (vec![], is("True", "InvalidSpec")),
+                "{name}"
+            );
+            assert!(klamm_plan::topic::is_retained(&o.topic), "{name}");
+        }
+    }
+}
