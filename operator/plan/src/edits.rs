@@ -15,25 +15,37 @@ pub fn fingerprint(metadata: &ObjectMeta, content: &Value) -> String {
 }
 
 /// Top-level fields that belong to the operator alone. Others may add labels, annotations and finalizers to the metadata.
-const OWN: [&str; 3] = ["f:binaryData", "f:data", "f:spec"];
+const OWN: [&str; 2] = ["f:binaryData", "f:data"];
+
+/// Fields of a spec that belong to the operator although it does not set them, because they exclude one that it sets.
+const EXCLUDED: [&str; 1] = ["f:maxUnavailable"];
 
 /// The annotations of a pod template. `kubectl rollout restart` adds one, and the operator then restarts the brokers.
 const TEMPLATE_ANNOTATIONS: [&str; 4] = ["f:spec", "f:template", "f:metadata", "f:annotations"];
 
 /// Makes `manager` the owner of the fields that other managers have set, for example of an additional key of a Service's selector. Its next
-/// server-side apply then removes the fields that it does not set. Returns `None` if nobody else has set a field.
+/// server-side apply then removes the fields that it does not set. A field of the spec that `manager` does not use stays
+/// with its owner, for example `loadBalancerSourceRanges`. Returns `None` if there is nothing to take back.
 #[must_use]
 pub fn take_back(entries: &[ManagedFieldsEntry], manager: &str) -> Option<Vec<ManagedFieldsEntry>> {
     let is_own = |entry: &ManagedFieldsEntry| {
         entry.manager.as_deref() == Some(manager) && entry.operation.as_deref() == Some("Apply")
     };
     let mut entries = entries.to_vec();
+    let own = entries.iter_mut().find(|entry| is_own(entry)).and_then(fields_mut)?;
+    let used = own.get("f:spec").and_then(Value::as_object).into_iter().flat_map(Map::keys);
+    let used: Vec<String> = used.cloned().chain(EXCLUDED.map(str::to_owned)).collect();
     let mut taken = Map::new();
     let others = entries.iter_mut().filter(|entry| !is_own(entry) && entry.subresource.is_none());
     for fields in others.filter_map(fields_mut) {
         let kept = remove(fields, &TEMPLATE_ANNOTATIONS);
         for name in OWN {
             let part = fields.remove(name).map(|part| (name.to_owned(), part));
+            merge(&mut taken, Map::from_iter(part));
+        }
+        for name in &used {
+            let part =
+                remove(fields, &["f:spec", name]).map(|part| ("f:spec".to_owned(), json!({ name: part })));
             merge(&mut taken, Map::from_iter(part));
         }
         let nest = |inner, name: &&str| json!({ *name: inner });
@@ -123,7 +135,8 @@ mod tests {
 
     /// Takes the fields of `other` back. Returns the fields of the operator and of the other manager.
     fn check(other: Value, expected: Option<(Value, Option<Value>)>) {
-        let own = json!({"f:metadata": {"f:labels": {}}, "f:spec": {"f:selector": {"f:a": {}}}});
+        let own =
+            json!({"f:metadata": {"f:labels": {}}, "f:spec": {"f:selector": {"f:a": {}}, "f:template": {}}});
         let entries = json!([entry("klamm", "Apply", own), other]);
         let entries: Vec<ManagedFieldsEntry> = serde_json::from_value(entries).unwrap();
         let fields = |entry: &ManagedFieldsEntry| entry.fields_v1.clone().unwrap().0;
@@ -134,15 +147,19 @@ mod tests {
     #[test]
     fn added_fields_are_taken_back() {
         let key = json!({"f:spec": {"f:selector": {"f:b": {}}}});
-        let both = json!({"f:selector": {"f:a": {}, "f:b": {}}});
+        let both = json!({"f:selector": {"f:a": {}, "f:b": {}}, "f:template": {}});
         check(entry("kubectl-patch", "Update", key.clone()), Some((both.clone(), None)));
         check(entry("klamm", "Update", key), Some((both, None)));
-        let mixed = json!({"f:metadata": {"f:annotations": {"f:c": {}}}, "f:spec": {"f:externalIPs": {}}});
-        let annotations = json!({"f:metadata": {"f:annotations": {"f:c": {}}}});
-        check(
-            entry("argocd", "Apply", mixed),
-            Some((json!({"f:selector": {"f:a": {}}, "f:externalIPs": {}}), Some(annotations))),
-        );
+        let mixed = json!({"f:spec": {"f:maxUnavailable": {}, "f:externalIPs": {}}});
+        let taken = json!({"f:selector": {"f:a": {}}, "f:template": {}, "f:maxUnavailable": {}});
+        check(entry("argocd", "Apply", mixed), Some((taken, Some(json!({"f:spec": {"f:externalIPs": {}}})))));
+    }
+
+    #[test]
+    fn fields_that_the_operator_does_not_use_stay() {
+        for field in ["f:loadBalancerSourceRanges", "f:externalIPs", "f:externalTrafficPolicy"] {
+            check(entry("kubectl-patch", "Update", json!({"f:spec": {field: {}}})), None);
+        }
     }
 
     #[test]
