@@ -1,6 +1,6 @@
 //! The ACLs of the pool's User: the workers' own topics and group, and those that the Connectors name.
 
-use super::{Observed, Settings, settings::as_text, validated::ValidatedPool};
+use super::{Observed, Settings, files, settings::as_text, validated::ValidatedPool};
 use crate::{Kind, Reason, Refusal};
 use klamm_operator_api::{
     AclOperation::{self, Create, Delete, DescribeConfigs, Read, Write},
@@ -25,6 +25,7 @@ pub(super) fn of_pool(pool: &ValidatedPool<'_>, observed: &Observed) -> Result<V
     let user = observed.object(Kind::User, &name).map(|user| user.content["spec"]["acls"].clone());
     let mut rules: Vec<AclRule> =
         user.and_then(|rules| serde_json::from_value(rules).ok()).unwrap_or_default();
+    let granted = rules.clone();
     if let (Some(running), Some(_)) = (&observed.running, &observed.connectors) {
         let used: Vec<_> = running.iter().flat_map(|(name, settings)| of_settings(name, settings)).collect();
         rules.retain(|rule| used.contains(rule));
@@ -37,7 +38,10 @@ pub(super) fn of_pool(pool: &ValidatedPool<'_>, observed: &Observed) -> Result<V
         let ids = [format!("connect-cluster-{name}"), format!("{name}-*")];
         rules.extend(ids.iter().filter_map(|id| rule(TransactionalId, id, &[Write])));
     }
-    rules.extend(observed.connectors.iter().flatten().flat_map(of_connector));
+    for connector in observed.connectors.iter().flatten() {
+        let is_valid = has_valid_config(connector);
+        rules.extend(of_connector(connector).into_iter().filter(|rule| is_valid || granted.contains(rule)));
+    }
     rules.sort_by_cached_key(|rule| json!(rule).to_string());
     rules.dedup();
     if rules.len() > RULES_MAX {
@@ -48,6 +52,13 @@ pub(super) fn of_pool(pool: &ValidatedPool<'_>, observed: &Observed) -> Result<V
         return Err(Refusal::new(Reason::InvalidSpec, message));
     }
     Ok(rules)
+}
+
+/// A Connector whose settings the operator refuses gets no new permissions.
+fn has_valid_config(connector: &Connector) -> bool {
+    as_text("spec.config", connector.spec.config.as_ref()).is_ok_and(|all| {
+        all.iter().all(|(key, value)| files::check(&connector.spec.class, key, value).is_ok())
+    })
 }
 
 pub(crate) fn of_connector(connector: &Connector) -> Vec<AclRule> {

@@ -4,7 +4,7 @@ use super::{Observed, Step};
 use crate::{
     Reason, Refusal,
     connect::{
-        PoolNames, Settings,
+        PoolNames, Settings, files,
         permissions::{self, HISTORY_TOPIC, is_sink},
         secrets,
         settings::{as_text, client},
@@ -37,13 +37,15 @@ pub(super) fn desired(observed: &Observed, cluster: &Cluster) -> Result<Settings
 fn of_spec(observed: &Observed) -> Result<Settings, Refusal> {
     let (spec, name) = (&observed.connector.spec, observed.connector.metadata.name.clone());
     let mut settings = as_text("spec.config", spec.config.as_ref())?;
+    settings.iter().try_for_each(|(key, value)| files::check(&spec.class, key, value))?;
     let mut own = vec![
         ("name", "metadata.name", name.unwrap_or_default()),
         ("connector.class", "spec.class", spec.class.clone()),
     ];
     own.extend(spec.tasks_max.map(|count| ("tasks.max", "spec.tasksMax", count.to_string())));
     for setting in spec.secret_config.iter().flatten() {
-        let (file, _) = secrets::file(&observed.secrets, &observed.connector, &setting.secret_key_ref)?;
+        let (file, value) = secrets::file(&observed.secrets, &observed.connector, &setting.secret_key_ref)?;
+        files::check(&spec.class, &setting.key, value)?;
         own.push((&setting.key, "spec.secretConfig", secrets::reference(&file)));
     }
     for (key, field, value) in own {

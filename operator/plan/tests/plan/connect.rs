@@ -147,6 +147,7 @@ fn the_user_has_only_the_permissions_of_the_connectors() {
     );
     check(json!({"config": {"topic.prefix": "db"}}), &["topic db* [Write,Create]"]);
     check(json!({"access": [{"produce": "x-*"}]}), &["topic x-* [Write,Create]"]);
+    check(json!({"access": [{"produce": "x-*"}], "config": {"refused": []}}), &[]);
 }
 
 #[test]

@@ -197,3 +197,39 @@ fn an_old_trace_does_not_reveal_the_previous_password() {
     run(&mut observed, 3);
     check_ready(&observed, None, "TaskFailed", "wrong password [hidden]");
 }
+
+#[test]
+fn a_connector_reaches_only_the_files_that_it_was_given() {
+    let check = |class: &str, key: &str, value: &str, is_allowed: bool| {
+        let from_secret = json!({"secretConfig": [{"key": key, "secretKeyRef": {"name": "db", "key": "p"}}]});
+        for spec in [json!({"config": {key: value}}), from_secret] {
+            let mut observed = new(spec);
+            observed.connector.spec.class = class.into();
+            observed.secrets.insert("db".into(), secret("p", value.as_bytes()));
+            let ready = report(&observed, None).status.conditions.unwrap().remove(0);
+            assert_eq!(ready.reason != "InvalidConfig", is_allowed, "{value}: {ready:?}");
+            assert!(is_allowed || (next_step(&observed).is_none() && !ready.message.contains(value)));
+        }
+    };
+    for file in [
+        "/run/klamm/user/client.properties",
+        "/mnt/../etc/passwd",
+        "tmp/a",
+        "/proc/1/environ",
+        "/mnt/${env:A}",
+    ] {
+        check("FileStreamSource", "file", file, false);
+        check("org.apache.kafka.connect.file.FileStreamSourceConnector", "file", file, false);
+    }
+    for value in [
+        "/var/run//klamm/./secrets/a",
+        "file:///run/a/../klamm/user/password",
+        "/run/klamm/",
+        "${klammuser:a:b}",
+    ] {
+        check("Other", "input.path", value, false);
+    }
+    check("FileStreamSource", "file", "/mnt/shared/rows", true);
+    check("FileStreamSource", "file", "/tmp/rows", true);
+    check("Other", "input.path", "/data", true);
+}
