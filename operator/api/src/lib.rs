@@ -54,10 +54,19 @@ pub mod annotation {
     /// A new value replaces the certificate authorities of the Cluster and all certificates that they have signed.
     pub const RENEW_CERTIFICATES: &str = "klamm.dev/renew-certificates";
 
-    /// Returns true if the annotation [`PAUSE`] is `"true"`.
+    /// The reason why the operator cannot decode an object. It exists only in the operator's memory.
+    pub const UNREADABLE: &str = "klamm.dev/unreadable";
+
+    /// Returns true if the annotation [`PAUSE`] is `"true"`, or if the object is unreadable.
     #[must_use]
     pub fn is_paused(object: &impl kube::ResourceExt) -> bool {
-        object.annotations().get(PAUSE).is_some_and(|value| value == "true")
+        object.annotations().get(PAUSE).is_some_and(|value| value == "true") || unreadable(object).is_some()
+    }
+
+    /// Returns the value of the annotation [`UNREADABLE`].
+    #[must_use]
+    pub fn unreadable(object: &impl kube::ResourceExt) -> Option<&String> {
+        object.annotations().get(UNREADABLE)
     }
 }
 

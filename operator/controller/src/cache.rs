@@ -11,7 +11,10 @@ use kube::{
 };
 use parking_lot::{Mutex, MutexGuard};
 use std::{fmt::Debug, hash::Hash, pin::pin, sync::Arc, time::Duration};
-use tokio::{sync::watch, time::sleep};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
 use tracing::warn;
 
 /// Pause after the first error of a watch. It doubles with each further one.
@@ -19,6 +22,11 @@ const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// Pause before an optional kind is watched again that Kubernetes did not know.
 const UNKNOWN_KIND_PAUSE: Duration = Duration::from_secs(300);
+
+/// A watch does not run after this many errors in a row.
+const FAILURES_MAX: u32 = 3;
+/// A watch that resumes reports nothing, so an attempt counts as a success if it has not failed within this time.
+const ATTEMPT_MAX: Duration = Duration::from_secs(10);
 
 /// Number of objects per list request. A decoded object with its managed fields needs about 20 KiB.
 pub(crate) const PAGE_SIZE: u32 = 100;
@@ -79,6 +87,10 @@ where
     /// Returns true if the cache has all objects.
     pub(crate) fn is_complete(&self) -> bool {
         *self.watch.state.borrow() == State::Complete
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.watch.is_running()
     }
 
     /// Waits until the cache has all objects or the kind is known to be missing.
@@ -151,11 +163,22 @@ pub(crate) struct WatchState {
     /// True if the kind may be unknown to Kubernetes.
     is_optional: bool,
     state: watch::Sender<State>,
+    /// The number of errors in a row, and the time at which the attempt after the last one counts as a success.
+    failures: Mutex<Option<(u32, Instant)>>,
 }
 
 impl WatchState {
     pub(crate) fn new(plural: String, is_optional: bool) -> Self {
-        Self { plural, is_optional, state: watch::Sender::new(State::Loading) }
+        Self { plural, is_optional, state: watch::Sender::new(State::Loading), failures: Mutex::default() }
+    }
+
+    /// Returns true if the cache is loaded and its watch follows the changes.
+    pub(crate) fn is_running(&self) -> bool {
+        *self.state.borrow() != State::Loading && self.failures_in_a_row() < FAILURES_MAX
+    }
+
+    fn failures_in_a_row(&self) -> u32 {
+        self.failures.lock().filter(|(_, until)| Instant::now() < *until).map_or(0, |(count, _)| count)
     }
 
     pub(crate) fn complete(&self) {
@@ -175,8 +198,11 @@ impl WatchState {
         let (mut events, mut pauses) = (pin!(events), Pauses::starting_at(PAUSE_MIN));
         while let Some(event) = events.next().await {
             match event {
+                // Each attempt to list begins with these events, also one that fails.
+                Ok(event @ (Event::Init | Event::InitApply(_))) => record(event),
                 Ok(event) => {
                     pauses = Pauses::starting_at(PAUSE_MIN);
+                    *self.failures.lock() = None;
                     record(event);
                 }
                 Err(error) if self.is_optional && is_unknown_kind(&error) => {
@@ -184,7 +210,8 @@ impl WatchState {
                     sleep(UNKNOWN_KIND_PAUSE).await;
                 }
                 Err(error) => {
-                    let pause = pauses.next_pause();
+                    let (pause, count) = (pauses.next_pause(), self.failures_in_a_row() + 1);
+                    *self.failures.lock() = Some((count, Instant::now() + pause + ATTEMPT_MAX));
                     warn!(kind = %self.plural, %error, ?pause, "watch failed");
                     sleep(pause).await;
                 }
@@ -254,6 +281,22 @@ mod tests {
         check(&[Apply(1), Add(3), Apply(4)], Some(4));
         check(&[Add(3), Add(2)], Some(3));
         check(&[Apply(4), Add(3)], Some(4));
+    }
+
+    #[tokio::test]
+    async fn a_watch_runs_once_it_is_loaded_and_until_it_fails_again_and_again() {
+        let cache = Cache::<ConfigMap>::new((), false);
+        let follow = async |events: Vec<watcher::Result<Event<ConfigMap>>>| {
+            cache.follow(futures::stream::iter(events), |_| {}).await;
+            cache.is_running()
+        };
+        let failure = || vec![Ok(Event::Init), Err(watcher::Error::NoResourceVersion)];
+        assert!(!follow(vec![Ok(Event::Init)]).await);
+        assert!(follow(vec![Ok(Event::InitDone)]).await);
+        assert!(follow(failure()).await);
+        follow(failure()).await;
+        assert!(!follow(failure()).await);
+        assert!(follow(vec![Ok(Event::Init), Ok(Event::InitDone)]).await);
     }
 
     #[test]

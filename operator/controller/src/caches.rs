@@ -76,6 +76,18 @@ impl Caches {
         }
     }
 
+    /// Returns true if all caches are loaded and follow the changes.
+    pub(crate) fn are_running(&self) -> bool {
+        self.clusters.is_running()
+            && self.topics.is_running()
+            && self.users.is_running()
+            && self.connectors.is_running()
+            && self.pods.is_running()
+            && self.claims.is_running()
+            && self.secrets.is_running()
+            && self.objects.values().all(Cache::is_running)
+    }
+
     /// Waits until all caches are loaded.
     pub(crate) async fn loaded(&self) {
         self.clusters.loaded().await;

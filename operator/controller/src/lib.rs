@@ -16,6 +16,7 @@ mod error;
 mod fake_api;
 mod health;
 mod lease;
+mod lenient;
 mod managers;
 mod metric_registry;
 mod metrics;

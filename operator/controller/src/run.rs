@@ -1,7 +1,12 @@
 //! Startup and shutdown of the process.
 
 use crate::{
-    Command, Options, autoscaling::Autoscaling, context::Context, health, lease::Lease, metrics::Metrics,
+    Command, Options,
+    autoscaling::Autoscaling,
+    context::Context,
+    health::{self, Health},
+    lease::Lease,
+    metrics::Metrics,
     uninstall, watch,
 };
 use anyhow::{Context as _, Result, bail};
@@ -37,13 +42,14 @@ pub async fn run(options: Options) -> Result<()> {
     let listener = TcpListener::bind(options.http_listener)
         .await
         .with_context(|| format!("cannot listen on {}", options.http_listener))?;
-    let http = tokio::spawn(health::serve(listener, Arc::clone(&metrics)));
+    let health = Arc::new(Health { metrics, contexts: Default::default() });
+    let http = tokio::spawn(health::serve(listener, Arc::clone(&health)));
 
     let (stop, stopping) = channel::channel(false);
     tokio::spawn(signals(stop.clone()));
     let lease = Lease::new(client.clone(), namespace.clone(), identity.clone());
     let outcome = tokio::select! {
-        outcome = lead(&options, &namespace, client.clone(), identity, &lease, &metrics, stopping.clone()) => outcome,
+        outcome = lead(&options, &namespace, client.clone(), identity, &lease, &health, stopping.clone()) => outcome,
         () = shutdown_deadline(stopping) => Ok(()), // it has no Lease yet, or its controllers are still stopping
     };
     if outcome.is_ok() {
@@ -77,11 +83,12 @@ async fn lead(
     client: Client,
     identity: String,
     lease: &Lease,
-    metrics: &Arc<Metrics>,
+    health: &Health,
     stopping: channel::Receiver<bool>,
 ) -> Result<()> {
     let autoscaling = Autoscaling::bind(options, client.clone(), namespace, &identity).await?;
     let since = lease.acquire().await;
+    let metrics = &health.metrics;
     metrics.lead();
     let namespaces = options.namespaces(namespace);
     info!(?namespaces, version = env!("CARGO_PKG_VERSION"), "holding the Lease; reconciling");
@@ -93,6 +100,7 @@ async fn lead(
             Arc::new(Context::new(client, registry, namespace.to_owned(), identity, Arc::clone(metrics)))
         })
         .collect();
+    health.contexts.get_or_init(|| contexts.clone());
     let watched = namespaces
         .iter()
         .zip(contexts.clone())

@@ -7,7 +7,7 @@ use crate::{
     caches::{APPLIED, Caches, api_resource},
     context::Context,
     error::Error,
-    observe, reconcile,
+    lenient, observe, reconcile,
     topics::TopicWorker,
     users::{self, UserWorker},
     workers,
@@ -80,17 +80,21 @@ fn watches<'a>(context: &'a Context, namespace: &'a str, queues: &Queues) -> Vec
     let labelled = || watcher::Config::default().labels(CLUSTER_LABEL);
     let all = || watcher::Config::default().page_size(PAGE_SIZE);
     let mut watches = vec![
-        follow(&caches.clusters, watcher(api(context, namespace), all()), cluster_changed(caches, queues)),
-        caches.topics.follow(watcher(api(context, namespace), all()), topics_changed(queues)).boxed(),
+        follow(
+            &caches.clusters,
+            lenient::watch(api(context, namespace), all()),
+            cluster_changed(caches, queues),
+        ),
+        caches.topics.follow(lenient::watch(api(context, namespace), all()), topics_changed(queues)).boxed(),
         follow(
             &caches.connectors,
-            watcher(api(context, namespace), all()),
+            lenient::watch(api(context, namespace), all()),
             queues.connect.connector_changed(caches),
         ),
         follow(&caches.pods, watcher(api(context, namespace), labelled()), part_changed(queues)),
         follow(&caches.claims, watcher(api(context, namespace), labelled()), part_changed(queues)),
         follow(&caches.secrets, watcher(api(context, namespace), all()), secret_changed(caches, queues)),
-        follow(&caches.users, watcher(api(context, namespace), all()), user_changed(queues)),
+        follow(&caches.users, lenient::watch(api(context, namespace), all()), user_changed(queues)),
     ];
     for kind in APPLIED {
         let Some(cache) = caches.objects(kind) else { continue };

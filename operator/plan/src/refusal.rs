@@ -18,6 +18,17 @@ impl Refusal {
         Self { reason, message: message.into() }
     }
 
+    /// Returns the error of an object for which [`annotation::unreadable`] has returned `error`.
+    ///
+    /// [`annotation::unreadable`]: klamm_operator_api::annotation::unreadable
+    #[must_use]
+    pub fn unreadable(error: &str) -> Self {
+        Self::new(
+            Reason::InvalidSpec,
+            format!("{error}; the operator changes nothing until this is corrected"),
+        )
+    }
+
     /// Joins the messages of several refusals. The result has the reason of the first.
     pub(crate) fn join(refusals: impl IntoIterator<Item = Self>) -> Option<Self> {
         let mut refusals = refusals.into_iter();

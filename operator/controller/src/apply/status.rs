@@ -4,6 +4,7 @@ use crate::{
     cache::Cache,
     context::Context,
     error::{During, Error},
+    lenient::Lenient,
     managers,
 };
 use k8s_openapi::NamespaceResourceScope;
@@ -50,7 +51,8 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned,
 {
     let (kind, name) = (K::kind(&()), object.name_any());
-    let api: Api<K> = Api::namespaced(context.client.clone(), &object.namespace().unwrap_or_default());
+    let api: Api<Lenient<K>> =
+        Api::namespaced(context.client.clone(), &object.namespace().unwrap_or_default());
     let patch = json!({
         "apiVersion": K::api_version(&()),
         "kind": kind,
@@ -58,5 +60,5 @@ where
         "status": status,
     });
     let result = api.patch_status(&name, &managers::applies(manager), &Patch::Apply(&patch)).await;
-    result.during(|| format!("write the status of {kind} {name}"))
+    result.map(|written| written.0).during(|| format!("write the status of {kind} {name}"))
 }

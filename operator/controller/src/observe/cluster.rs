@@ -7,7 +7,7 @@ use super::{
 use crate::{context::Context, error::Error};
 use futures::future::join_all;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
-use klamm_operator_api::Cluster;
+use klamm_operator_api::{Cluster, annotation};
 use klamm_plan::{
     Kind,
     cluster::{
@@ -40,7 +40,9 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         let sets = stateful_sets::of(context, &names, &uid); // the ConfigMap was deleted
         sets.iter().find_map(|set| accepted_spec(set))
     });
-    let valid = effective_spec(cluster, accepted.as_ref(), &context.defaults);
+    // The readable part of a spec is not what its user wants.
+    let valid = effective_spec(cluster, accepted.as_ref(), &context.defaults)
+        .filter(|_| annotation::unreadable(cluster).is_none());
     let quorum = objects::find(context, &names, Kind::ConfigMap, &names.quorum()).await?;
     let is_ours = |map: &&DynamicObject| ownership(&map.metadata, &names, &uid) != Ownership::Foreign;
     let authorities = Authorities::read(context, &names, &uid).await?;

@@ -5,6 +5,7 @@ use crate::{
     caches::APPLIED,
     context::Context,
     fake_api::{FakeApi, merge},
+    lenient::Lenient,
     metrics::Metrics,
     observe,
     topics::TopicWorker,
@@ -49,8 +50,8 @@ impl Operator {
     pub(crate) fn report(&self, path: &str) {
         let (caches, object) = (&self.context.caches, self.api.get(path).unwrap());
         match path.rsplit('/').nth(1).unwrap() {
-            "clusters" => caches.clusters.record(&Event::Apply(parse(&object))),
-            "topics" => drop(caches.topics.record(Event::Apply(parse(&object)))),
+            "clusters" => caches.clusters.record(&Event::Apply(parse::<Lenient<_>>(&object).0)),
+            "topics" => drop(caches.topics.record(Event::Apply(parse::<Lenient<_>>(&object).0))),
             "pods" => caches.pods.record(&Event::Apply(parse(&object))),
             "persistentvolumeclaims" => caches.claims.record(&Event::Apply(parse(&object))),
             "secrets" => caches.secrets.record(&Event::Apply(parse(&object))),

@@ -64,6 +64,10 @@ impl Default for TopicCache {
 }
 
 impl TopicCache {
+    pub(crate) fn is_running(&self) -> bool {
+        self.watch.is_running()
+    }
+
     pub(crate) async fn loaded(&self) {
         self.watch.loaded().await;
     }

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use klamm_operator_api::{Cluster, User, UserStatus, annotation};
 use klamm_plan::{
-    Reason,
+    Reason, Refusal,
     cluster::{Authority, Names, names},
     topic::ClusterState,
     user::{Outcome, Owners, assign_owners, orphans, removal_steps, secret_conflict, status, username},
@@ -62,6 +62,10 @@ impl Batch<'_> {
         let mut active = vec![];
         for user in all {
             let secret = self.context.caches.secrets.get(&names.namespace, &user.name_any());
+            if let Some(error) = annotation::unreadable(*user) {
+                self.report(&[user], Ok(Outcome::Stalled(Refusal::unreadable(error)))).await;
+                continue;
+            }
             match secret.and_then(|secret| secret_conflict(user, &secret.metadata)) {
                 _ if annotation::is_paused(*user) => self.report(&[user], Ok(Outcome::Paused)).await,
                 Some(conflict) => self.report(&[user], Ok(Outcome::Stalled(conflict))).await,

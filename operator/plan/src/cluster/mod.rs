@@ -65,7 +65,7 @@ use validated::{Served, pools_or_default, same_size, serve, size_bytes};
 pub(crate) use volumes::is_replacing_stateful_set;
 pub(crate) use voters::has_spare_voter;
 
-use crate::Resource;
+use crate::{Refusal, Resource};
 use klamm_operator_api::{Cluster, ClusterStatus, annotation};
 use outcome::Outcome;
 use status::{Progress, Spec};
@@ -106,6 +106,9 @@ pub fn plan(observed: &Observed) -> Plan {
     let idle = |status| Plan { status, requeue_millis: requeue::REST_MILLIS, ..Plan::default() };
     if cluster.metadata.deletion_timestamp.is_some() {
         return idle(None); // Kubernetes deletes the objects that the Cluster owns
+    }
+    if let Some(error) = annotation::unreadable(cluster) {
+        return idle(failed_status(cluster, observed.now.clone(), &Refusal::unreadable(error)));
     }
     if annotation::is_paused(cluster) {
         return idle(status::paused(observed));

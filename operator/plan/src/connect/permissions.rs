@@ -6,7 +6,7 @@ use klamm_operator_api::{
     AclOperation::{self, Create, Delete, DescribeConfigs, Read, Write},
     AclPattern,
     AclResource::{self, Cluster, Group, Topic, TransactionalId},
-    AclRule, Connector,
+    AclRule, Connector, annotation,
 };
 use serde_json::json;
 
@@ -56,9 +56,10 @@ pub(super) fn of_pool(pool: &ValidatedPool<'_>, observed: &Observed) -> Result<V
 
 /// A Connector whose settings the operator refuses gets no new permissions.
 fn has_valid_config(connector: &Connector) -> bool {
-    as_text("spec.config", connector.spec.config.as_ref()).is_ok_and(|all| {
-        all.iter().all(|(key, value)| files::check(&connector.spec.class, key, value).is_ok())
-    })
+    annotation::unreadable(connector).is_none()
+        && as_text("spec.config", connector.spec.config.as_ref()).is_ok_and(|all| {
+            all.iter().all(|(key, value)| files::check(&connector.spec.class, key, value).is_ok())
+        })
 }
 
 pub(crate) fn of_connector(connector: &Connector) -> Vec<AclRule> {

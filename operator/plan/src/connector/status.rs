@@ -6,7 +6,7 @@ use super::{
     validation::unknown_class,
 };
 use crate::{ConditionState, Conditions, Reason, Refusal, connect::status::Phase};
-use klamm_operator_api::{ConnectorStatus, OffsetsStatus, Restarts, RunState, TaskStatus};
+use klamm_operator_api::{ConnectorStatus, OffsetsStatus, Restarts, RunState, TaskStatus, annotation};
 
 /// Condition for settings that look misspelled.
 const WARNING: &str = "Warning";
@@ -45,7 +45,9 @@ pub fn report(observed: &Observed, outcome: Option<&Outcome>) -> Report {
     }
     let mut conditions =
         phase.add_to(Conditions::new(previous.as_ref(), status.observed_generation, observed.now.clone()));
-    if is_paused(observed) {
+    if let Some(error) = annotation::unreadable(&observed.connector) {
+        conditions = Phase::Stalled(Refusal::unreadable(error)).add_to(conditions);
+    } else if is_paused(observed) {
         let message =
             "The annotation klamm.dev/pause is \"true\": the operator does not change this connector";
         let paused = ConditionState::no(Reason::Paused, message);

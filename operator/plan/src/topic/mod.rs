@@ -176,6 +176,10 @@ pub fn plan(observed: &Observed) -> Plan {
     if topic.metadata.deletion_timestamp.is_some() {
         return delete(observed);
     }
+    if let Some(error) = annotation::unreadable(topic) {
+        let status = failed_status(topic, observed.now.clone(), &Refusal::unreadable(error));
+        return Plan { step: None, status, in_progress: false };
+    }
     if annotation::is_paused(topic) {
         return Plan { step: None, status: status::paused(observed), in_progress: false };
     }
@@ -393,6 +397,7 @@ fn on_delete(topic: &Topic, adopted: bool) -> OnDelete {
 pub fn is_retained(topic: &Topic) -> bool {
     on_delete(topic, adopted_condition(topic) == Some(true)) == OnDelete::Retain
         || is_reserved(&kafka_name(topic))
+        || annotation::unreadable(topic).is_some()
 }
 
 fn is_reserved(name: &str) -> bool {
