@@ -7,7 +7,9 @@ use crate::{
 };
 use klamm_plan::{
     HASH_ANNOTATION, Kind,
-    cluster::{Names, ObservedObject, Ownership, ValidatedCluster, is_labelled, ownership},
+    cluster::{
+        Names, ObservedObject, Ownership, ValidatedCluster, has_foreign_address, is_labelled, ownership,
+    },
     fingerprint,
     resources::{created, keys},
 };
@@ -30,7 +32,13 @@ pub(super) async fn all(
             let key = (kind, valid.names.namespace.clone(), name.clone());
             let fingerprint = fingerprint(&object.metadata, &object.data);
             let edited = context.applied().is_edited(&key, &fingerprint, context.now());
-            seen.insert((kind, name), ObservedObject { edited, ..object_seen(&object.metadata, valid) });
+            let files = object.data["data"].as_object().into_iter().flat_map(|files| files.values());
+            let has_foreign_address =
+                files.filter_map(|file| file.as_str()).any(|file| has_foreign_address(&valid.names, file));
+            seen.insert(
+                (kind, name),
+                ObservedObject { edited, has_foreign_address, ..object_seen(&object.metadata, valid) },
+            );
         }
     }
     for (kind, name) in created(valid) {
@@ -50,6 +58,7 @@ fn object_seen(metadata: &ObjectMeta, valid: &ValidatedCluster) -> ObservedObjec
         ours: ownership != Ownership::Foreign,
         hash: metadata.annotations.as_ref().and_then(|all| all.get(HASH_ANNOTATION).cloned()),
         edited: false,
+        has_foreign_address: false,
         orphan: metadata.uid.clone().filter(|_| ownership != Ownership::Foreign && is_lost),
     }
 }

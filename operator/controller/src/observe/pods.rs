@@ -54,6 +54,7 @@ fn view(pod: &Pod, rack_key: &str) -> PodView {
         restart: pod.annotations().get(annotation::RESTART).cloned(),
         restarted_at: pod.annotations().get(RESTARTED_AT_ANNOTATION).cloned(),
         route_age_millis: None,
+        is_foreign: false,
         ready_since: ready.and_then(|condition| condition.last_transition_time.clone()),
         trouble: broker.and_then(stopped).or_else(|| unschedulable(&status)),
         unready_since: unready_since(pod, &status),

@@ -7,6 +7,7 @@ mod broker_config;
 mod canary;
 mod certificates;
 mod conflict;
+mod copy;
 mod disks;
 mod disruption;
 mod drain;
@@ -43,6 +44,7 @@ pub use broker_config::{CONFIG_FOLDER, DATA_FOLDER, yaml};
 pub use canary::CanaryState;
 pub use certificates::*;
 pub use conflict::{Ownership, is_labelled, ownership};
+pub use copy::has_foreign_address;
 pub use expansion::Expansion;
 pub use klamm_balance::Traffic;
 pub use klamm_metadata::decide::RestartTicket;
@@ -121,7 +123,9 @@ pub fn plan(observed: &Observed) -> Plan {
     let spec =
         removal::keep_brokers(&canary::spec_in_effect(cluster, accepted), accepted, &observed.kept_volumes);
     match serve(cluster, &spec, accepted, &observed.defaults, rejected) {
-        Ok(Served { cluster: valid, refusals }) => phases::plan(&valid, observed, refusals),
+        Ok(Served { cluster: valid, refusals }) => {
+            phases::plan(&valid, &copy::without_foreign_brokers(&valid, observed), refusals)
+        }
         Err(refusal) => stalled(Spec::Invalid(&refusal), observed),
     }
 }

@@ -106,6 +106,8 @@ pub struct ObservedObject {
     pub edited: bool,
     /// Uid of an object that this Cluster adopts, because it lacks the owner reference or the labels.
     pub orphan: Option<String>,
+    /// True for a ConfigMap of brokers that was copied from another namespace.
+    pub has_foreign_address: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -223,6 +225,8 @@ pub struct ObservedPod {
     pub spread: bool,
     /// True if the broker's process has ended with an error.
     pub crashed: bool,
+    /// True if the pod has the addresses of another namespace. Only the plan sets it.
+    pub is_foreign: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 
 use super::{
     Accepted, Observed, Outcome, Plan, Step, ValidatedCluster, Wait, addresses, balance, canary,
-    certificates, conflict, disruption, drain, expansion,
+    certificates, conflict, copy, disruption, drain, expansion,
     formation::{self, Formation},
     lost_quorum, nodes, problem, removal, requeue, retirement,
     rollout::{self, Rollout},
@@ -20,7 +20,7 @@ type Phase = fn(&mut Draft, &ValidatedCluster, &Observed);
 
 const PHASES: [Phase; 11] = [
     // These decide what the objects contain: the stored state and the update strategy.
-    Draft::decide_spread,
+    Draft::decide_stored_flags,
     Draft::decide_rollout,
     Draft::decide_upgrade,
     Draft::decide_moves,
@@ -91,7 +91,8 @@ impl Draft {
         self.rollout.status.is_some()
     }
 
-    fn decide_spread(&mut self, _: &ValidatedCluster, observed: &Observed) {
+    fn decide_stored_flags(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        self.accepted.copied = copy::is_copied(cluster, observed);
         self.accepted.spread &= !nodes::is_spread_impossible(observed);
     }
 

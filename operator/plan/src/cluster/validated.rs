@@ -70,6 +70,9 @@ pub struct Accepted {
     /// an existing one would restart its brokers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spread: bool,
+    /// True while pods may exist that were copied from another namespace.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub copied: bool,
     #[serde(flatten)]
     pub canary: CanaryState,
     #[serde(flatten)]
@@ -164,6 +167,7 @@ impl ValidatedCluster {
                 spec: ClusterSpec { version: Some(version.clone()), ..spec.clone() },
                 version: previous_version.unwrap_or_else(|| defaults.version.clone()),
                 spread: accepted.is_none_or(|accepted| accepted.spread),
+                copied: accepted.is_some_and(|accepted| accepted.copied),
                 canary: accepted.map(|accepted| accepted.canary.continued_for(cluster)).unwrap_or_default(),
                 rebalance: balance::RebalanceRequest::new(cluster, spec, accepted),
             },

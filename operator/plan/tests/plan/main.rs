@@ -24,6 +24,7 @@ mod preview;
 mod quickstart;
 mod quorum;
 mod reasons;
+mod recovery;
 mod refusals;
 mod removal;
 mod restart;

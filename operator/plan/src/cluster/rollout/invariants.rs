@@ -27,7 +27,8 @@ pub enum Invariant {
     Availability,
     /// Ready pods are deleted under a ticket for exactly these pods, and no second ticket is requested.
     Ticket,
-    /// A plan deletes one pod, or with the strategy Parallel pods of one rack. The first ready one is evicted.
+    /// A plan deletes one pod, with the strategy Parallel pods of one rack, or pods that were copied from another
+    /// namespace. The first ready one is evicted.
     Batch,
 }
 
@@ -92,6 +93,9 @@ fn has_successor(broker: BrokerId, cluster: &ValidatedCluster, observed: &Observ
 
 fn is_one_batch(deletions: &[Deletion<'_>], cluster: &ValidatedCluster) -> bool {
     let Some((first, others)) = deletions.split_first() else { return true };
+    if deletions.iter().all(|one| one.pod.is_foreign) {
+        return true;
+    }
     let is_parallel = cluster.strategy == Some(RolloutStrategy::Parallel) && first.evict;
     first.evict == first.pod.ready
         && others.iter().all(|one| is_parallel && !one.evict && one.pod.rack == first.pod.rack)

@@ -9,18 +9,22 @@ use klamm_types::BrokerId;
 const ROUTES_MILLIS: u64 = 1_000;
 
 /// Returns the next pod, and with the strategy Parallel all further ones of its rack that can stop at the same time.
+/// The pods of another namespace all stop together.
 pub(super) fn safe_set<'a>(
     cluster: &ValidatedCluster,
     observed: &Observed,
     outdated: &'a [OutdatedPod<'a>],
 ) -> Vec<&'a OutdatedPod<'a>> {
+    let keeps_volume = |id| observed.claims.get(&id).is_none_or(|claim| !claim.terminating);
+    if outdated.first().is_some_and(|first| first.pod.is_foreign) {
+        return outdated.iter().filter(|one| one.pod.is_foreign && keeps_volume(one.broker)).collect();
+    }
     let mut set = Vec::from_iter(outdated.first());
     let known = (outdated.first(), observed.metadata(), &observed.partitions, &observed.quorum_members);
     let (Some(first), Some(controller), Some(partitions), Some(quorum)) = known else { return set };
     if cluster.strategy != Some(RolloutStrategy::Parallel) || !is_ready(observed, first.broker) {
         return set;
     }
-    let keeps_volume = |id| observed.claims.get(&id).is_none_or(|claim| !claim.terminating);
     for other in outdated[1..].iter().filter(|one| {
         one.pod.rack == first.pod.rack && one.broker != controller.id && keeps_volume(one.broker)
     }) {
