@@ -1,4 +1,4 @@
-//! The deletion of a Cluster keeps its volumes with `onDelete: Retain`, and removes everything with `onDelete: Delete`.
+//! The deletion of a Cluster keeps its volumes and authorities with `onDelete: Retain`, and removes everything with `onDelete: Delete`.
 
 use std::time::{Duration, Instant};
 
@@ -9,8 +9,11 @@ use klamm_e2e::{Cluster, Space, cluster, operator, scenario};
 #[test]
 fn retained() -> Result<()> {
     scenario("retained", async |space| {
-        let left = left_after_deletion(space, "Retain", 1).await?;
-        ensure!(left.len() == 1 && left[0].starts_with("PersistentVolumeClaim/"), "objects left: {left:?}");
+        let left = left_after_deletion(space, "Retain", 5).await?;
+        let count = |prefix: &str| left.iter().filter(|title| title.starts_with(prefix)).count();
+        let counts =
+            ["", "PersistentVolumeClaim/", "Secret/orders-ca", "Secret/orders-clients-ca"].map(count);
+        ensure!(counts == [5, 1, 2, 2], "objects left: {left:?}");
         Ok(())
     })
 }

@@ -13,7 +13,7 @@ use klamm_operator_api::annotation;
 use klamm_plan::{
     HASH_ANNOTATION,
     cluster::{
-        Authority, CERTIFICATES_ANNOTATION, CertificateRequest, CertificateStep, RenewalStep,
+        Authority, CERTIFICATES_ANNOTATION, CertificateRequest, CertificateStep, INSTANCE_LABEL, RenewalStep,
         ValidatedCluster, listener_certificate_file, requests_hash,
     },
 };
@@ -162,11 +162,14 @@ impl CertificateWriter<'_> {
     }
 
     fn metadata(&self, name: String, resource_version: Option<String>) -> ObjectMeta {
+        let (is_kept, mut labels) = (self.valid.keeps_secret(&name), self.valid.names.labels());
+        labels.retain(|label, _| !is_kept || label != INSTANCE_LABEL);
+        let owner = self.view.observed.cluster.controller_owner_ref(&()).filter(|_| !is_kept);
         ObjectMeta {
             name: Some(name),
             namespace: Some(self.valid.names.namespace.clone()),
-            labels: Some(self.valid.names.labels()),
-            owner_references: self.view.observed.cluster.controller_owner_ref(&()).map(|owner| vec![owner]),
+            labels: Some(labels),
+            owner_references: owner.map(|owner| vec![owner]),
             resource_version,
             ..ObjectMeta::default()
         }

@@ -8,7 +8,7 @@ use crate::{
 };
 use klamm_plan::{
     Kind, Resource,
-    cluster::{Names, OPERATOR_ANNOTATION, ValidatedCluster},
+    cluster::{INSTANCE_LABEL, Names, OPERATOR_ANNOTATION, ValidatedCluster},
     fingerprint,
     resources::owner,
     take_back,
@@ -79,6 +79,30 @@ pub(crate) async fn record_operator(context: &Context, names: &Names) -> Result<
     let result = api.patch(&name, &managers::patches(CLUSTER), &Patch::Merge(&patch)).await;
     let written = result.during(|| format!("annotate ConfigMap {name}"))?;
     context.caches.add_object(Kind::ConfigMap, written);
+    Ok(())
+}
+
+/// Removes the Cluster from the owners of a Secret. Its labels then show to whom it belongs.
+pub(super) async fn keep_secret(
+    context: &Context,
+    valid: &ValidatedCluster,
+    name: &str,
+    uid: &str,
+) -> Result<(), Error> {
+    let api = api(context, &valid.names, Kind::Secret);
+    let present = api.get_metadata(name).await.during(|| format!("read Secret {name}"))?;
+    let others: Vec<_> = present.owner_references().iter().filter(|owner| owner.uid != valid.uid).collect();
+    let mut labels = json!(valid.names.labels());
+    labels[INSTANCE_LABEL] = json!(null);
+    let patch = json!({ "metadata": {
+        "uid": uid,
+        "resourceVersion": present.resource_version(),
+        "labels": labels,
+        "ownerReferences": (!others.is_empty()).then_some(others),
+    } });
+    let result = api.patch(name, &managers::patches(managers::OWNER), &Patch::Merge(&patch)).await;
+    let metadata = result.during(|| format!("detach Secret {name}"))?.metadata;
+    context.caches.secrets.add(PartialObjectMeta { metadata, ..Default::default() });
     Ok(())
 }
 

@@ -8,7 +8,8 @@ use crate::{
 use klamm_plan::{
     HASH_ANNOTATION, Kind,
     cluster::{
-        Names, ObservedObject, Ownership, ValidatedCluster, has_foreign_address, is_labelled, ownership,
+        INSTANCE_LABEL, Names, ObservedObject, Ownership, ValidatedCluster, has_foreign_address, is_labelled,
+        ownership,
     },
     fingerprint,
     resources::{created, keys},
@@ -54,11 +55,16 @@ pub(super) async fn all(
 fn object_seen(metadata: &ObjectMeta, valid: &ValidatedCluster) -> ObservedObject {
     let ownership = ownership(metadata, &valid.names, &valid.uid);
     let is_lost = ownership == Ownership::Orphan || !is_labelled(metadata, &valid.names);
+    let is_tracked = metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(INSTANCE_LABEL));
     ObservedObject {
         ours: ownership != Ownership::Foreign,
         hash: metadata.annotations.as_ref().and_then(|all| all.get(HASH_ANNOTATION).cloned()),
         edited: false,
         has_foreign_address: false,
+        dependent: metadata
+            .uid
+            .clone()
+            .filter(|_| ownership == Ownership::Ours || (ownership == Ownership::Orphan && is_tracked)),
         orphan: metadata.uid.clone().filter(|_| ownership != Ownership::Foreign && is_lost),
     }
 }

@@ -23,6 +23,7 @@ const POD: &str = "/api/v1/namespaces/shop/pods/orders-brokers-0";
 pub(crate) const CONFIG: &str = "/api/v1/namespaces/shop/configmaps/orders-config";
 const QUORUM: &str = "/api/v1/namespaces/shop/configmaps/orders-quorum";
 const AUTHORITY: &str = "/api/v1/namespaces/shop/secrets/orders-ca";
+const BROKER_KEYS: &str = "/api/v1/namespaces/shop/secrets/orders-broker-certs";
 
 pub(crate) struct Operator {
     pub(crate) api: FakeApi,
@@ -194,7 +195,7 @@ async fn a_recreated_cluster_adopts_its_objects() {
     let (api, _) = created().await;
     let parts: Vec<String> = api.paths().into_iter().filter(|path| !path.contains("klamm.dev")).collect();
     let is_created =
-        |path: &&String| !["persistentvolumeclaims", "pods"].iter().any(|kind| path.contains(kind));
+        |path: &&String| !["persistentvolumeclaims", "pods", "-ca"].iter().any(|kind| path.contains(kind));
     let parts: Vec<_> = parts.iter().filter(is_created).collect();
     for path in &parts {
         api.merge(path, &json!({"metadata": {"ownerReferences": null}}));
@@ -219,9 +220,9 @@ async fn lost_labels_are_restored() {
     let unlabelled = |path: &str| api.merge(path, &json!({"metadata": {"labels": null}}));
     // The objects do not match the selectors of the watches any more.
     caches.objects(Kind::ConfigMap).unwrap().record(&Event::Delete(parse(&unlabelled(QUORUM))));
-    caches.secrets.record(&Event::Delete(parse(&unlabelled(AUTHORITY))));
+    caches.secrets.record(&Event::Delete(parse(&unlabelled(BROKER_KEYS))));
     operator.settle().await;
-    for path in [QUORUM, AUTHORITY] {
+    for path in [QUORUM, BROKER_KEYS] {
         assert_eq!(api.get(path).unwrap()["metadata"]["labels"]["klamm.dev/cluster"], "orders", "{path}");
     }
 }
@@ -243,4 +244,29 @@ async fn a_second_operator_asks_and_changes_nothing_else() {
     second.report(CONFIG);
     second.report(CLUSTER);
     assert_eq!(second.reconcile().await, [""; 0], "it has its answer");
+}
+
+#[tokio::test]
+async fn the_authorities_live_as_long_as_the_volumes() {
+    let (api, operator) = created().await;
+    let secrets: Vec<String> = api.paths().into_iter().filter(|path| path.contains("-ca")).collect();
+    assert_eq!(secrets.len(), 4);
+    let keys = api.get(AUTHORITY).unwrap()["data"].clone();
+    for on_delete in ["Retain", "Delete", "Retain"] {
+        let pools = json!([{"name": "brokers", "replicas": 1, "storage": {"onDelete": on_delete}}]);
+        api.merge(CLUSTER, &json!({"spec": {"pools": pools}}));
+        operator.report(CLUSTER);
+        operator.settle().await;
+        for metadata in secrets.iter().map(|path| api.get(path).unwrap()["metadata"].clone()) {
+            let ties = [&metadata["ownerReferences"], &metadata["labels"]["app.kubernetes.io/instance"]];
+            assert_eq!(ties.map(Value::is_null), [on_delete == "Retain"; 2], "{metadata}");
+        }
+    }
+    let is_owned = |path: &&String| api.get(path).unwrap()["metadata"]["ownerReferences"].is_array();
+    api.paths().iter().filter(is_owned).for_each(|path| drop(api.remove(path)));
+    api.merge(CLUSTER, &json!({"metadata": {"uid": "new"}, "status": null}));
+    let operator = Operator::start(&api, "klamm-system");
+    operator.reconcile().await;
+    assert_eq!(api.get(AUTHORITY).unwrap()["data"], keys);
+    assert!(api.get(BROKER_KEYS).is_some());
 }

@@ -38,11 +38,14 @@ pub fn is_labelled(object: &ObjectMeta, names: &Names) -> bool {
     has("klamm.dev/cluster", &names.cluster) && has("app.kubernetes.io/managed-by", "klamm-operator")
 }
 
-/// Returns the adoptions of objects that are created once. The others are adopted when they are applied.
+/// Returns the changes of the owners of objects that are created once. The others are adopted when they are applied.
 pub(super) fn adoptions(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Step> {
     let adopt = |(kind, name): (Kind, String)| {
-        let uid = observed.objects.get(&(kind, name.clone()))?.orphan.clone()?;
-        Some(Step::Adopt { kind, name, uid })
+        let seen = observed.objects.get(&(kind, name.clone()))?;
+        if kind == Kind::Secret && cluster.keeps_secret(&name) {
+            return Some(Step::KeepSecret { name, uid: seen.dependent.clone()? });
+        }
+        Some(Step::Adopt { kind, name, uid: seen.orphan.clone()? })
     };
     resources::created(cluster).into_iter().filter_map(adopt).collect()
 }

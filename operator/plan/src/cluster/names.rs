@@ -22,6 +22,9 @@ pub const CLUSTER_ID_ANNOTATION: &str = "klamm.dev/cluster-id";
 /// Annotation of the volume claims of removed brokers. No pod mounts such a claim again.
 pub const RETIRED_ANNOTATION: &str = "klamm.dev/retired";
 
+/// Argo CD tracks objects by this label, and deletes those without an owner that are not in Git.
+pub const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
+
 /// Label of the Services of an external listener, with the listener's name.
 pub const LISTENER_LABEL: &str = "klamm.dev/listener";
 
@@ -142,7 +145,7 @@ impl Names {
     pub fn labels(&self) -> BTreeMap<String, String> {
         [
             ("app.kubernetes.io/name", "klamm"),
-            ("app.kubernetes.io/instance", &self.cluster),
+            (INSTANCE_LABEL, &self.cluster),
             ("app.kubernetes.io/component", "broker"),
             ("app.kubernetes.io/managed-by", "klamm-operator"),
             ("klamm.dev/cluster", &self.cluster),

@@ -108,6 +108,8 @@ pub struct ObservedObject {
     pub orphan: Option<String>,
     /// True for a ConfigMap of brokers that was copied from another namespace.
     pub has_foreign_address: bool,
+    /// Uid of an object that would be deleted with the Cluster: by Kubernetes, or by Argo CD because of its labels.
+    pub dependent: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,6 +15,11 @@ pub enum Step {
         /// Precondition: another object of the same name is not adopted.
         uid: String,
     },
+    /// Lets a Secret outlive the Cluster.
+    KeepSecret {
+        name: String,
+        uid: String,
+    },
     Balance(BalanceStep),
     Certificate(CertificateStep),
     /// Sends an operation to this broker.

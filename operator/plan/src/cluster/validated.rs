@@ -1,6 +1,8 @@
 //! A valid spec of a Cluster, with defaults. All later code works with these types only.
 
-use super::{CanaryState, Names, balance, broker_config, otlp_config, security_config, version::Version};
+use super::{
+    Authority, CanaryState, Names, balance, broker_config, otlp_config, security_config, version::Version,
+};
 use crate::{Reason, Refusal, kafka_settings};
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use klamm_operator_api::{Cluster, ClusterSpec, OnDelete, Pool, RolloutStrategy, Storage, annotation};
@@ -175,6 +177,16 @@ impl ValidatedCluster {
             version,
             listeners,
         })
+    }
+
+    /// Returns true if this Secret outlives the Cluster. Clients rely on the authorities as on the records, so they stay
+    /// as long as any volume.
+    #[must_use]
+    pub fn keeps_secret(&self, name: &str) -> bool {
+        self.pools.iter().any(|pool| pool.storage.on_delete == OnDelete::Retain)
+            && Authority::ALL
+                .iter()
+                .any(|one| one.private(&self.names) == name || one.public(&self.names) == name)
     }
 
     /// Returns all brokers with their pools.

@@ -24,7 +24,9 @@ fn only_edited_objects_are_applied_again() {
 
 #[test]
 fn objects_without_an_owner_are_adopted() {
-    let mut fake = FakeCluster::ready(QUICKSTART);
+    // A Cluster owns its authorities only if its volumes are deleted with it.
+    let mut fake =
+        FakeCluster::ready(&QUICKSTART.replace("replicas: 1", "replicas: 1, storage: {onDelete: Delete}"));
     for secret in ["orders-ca", "orders-ca-cert"] {
         fake.observed
             .objects

@@ -276,6 +276,9 @@ impl FakeCluster {
                 let seen = self.observed.objects.get_mut(&(*kind, name.clone())).unwrap();
                 assert_eq!(seen.orphan.take().as_ref(), Some(uid));
             }
+            Step::KeepSecret { name, .. } => {
+                self.observed.objects.get_mut(&(Kind::Secret, name.clone())).unwrap().dependent = None
+            }
             Step::Balance(step) => self.balance_steps.push(step.clone()),
             Step::Certificate(step) => self.certificate_step(step),
             Step::Operate(broker, operation) => self.operate(*broker, operation),

@@ -127,7 +127,7 @@ pub(super) fn missing_key(cluster: &ValidatedCluster, observed: &Observed) -> Op
     let private = authority.private(&cluster.names);
     let message = format!(
         "Secret {private} does not contain the key of this Cluster's certificate authority. The brokers keep running, but the \
-         operator changes nothing. Restore the Secret {private}, with its owner reference, from a backup"
+         operator changes nothing. Restore the Secret {private}, with its labels, from a backup"
     );
     Some(Refusal::new(Reason::AuthorityLost, message))
 }
