@@ -22,7 +22,10 @@ use k8s_openapi::{
 };
 use klamm_plan::{
     Kind,
-    cluster::{CLUSTER_ID_ANNOTATION, Names, QuorumRecord, RETIRED_ANNOTATION, Step, ValidatedCluster},
+    cluster::{
+        CLUSTER_ID_ANNOTATION, Names, QuorumRecord, RETIRED_ANNOTATION, Step, VOTERS_ANNOTATION,
+        ValidatedCluster,
+    },
     resources::quorum_record,
 };
 use klamm_types::BrokerId;
@@ -81,6 +84,10 @@ pub(super) async fn carry_out(
         Step::MarkClaim { broker, cluster_id } => {
             mark_claim(context, view, valid, *broker, cluster_id).await?
         }
+        Step::RecordVoters { claim, uid, voters } => {
+            claims::annotate(context, &valid.names, claim, Some(uid), json!({ VOTERS_ANNOTATION: voters }))
+                .await?;
+        }
         Step::DeletePod { broker, pod, uid, resource_version, evict, reason, impact } => {
             let impact = impact.as_ref().map(|impact| format!("; {impact}")).unwrap_or_default();
             let note = format!("Restarting broker {broker}: {reason}{impact}");
@@ -133,6 +140,7 @@ fn describe(step: &Step) -> String {
             format!("removed broker {broker} with log directory {directory} from the voters")
         }
         Step::MarkClaim { broker, .. } => format!("annotated the volume claim of broker {broker}"),
+        Step::RecordVoters { claim, .. } => format!("recorded the voters on volume claim {claim}"),
         Step::DeletePod { pod, reason, .. } => format!("deleted pod {pod}: {reason}"),
         Step::DeleteStatefulSet { name, .. } => {
             format!("deleted StatefulSet {name} without its pods")

@@ -6,7 +6,8 @@ use crate::{
 };
 use k8s_openapi::{api::core::v1::PersistentVolumeClaim, apimachinery::pkg::api::resource::Quantity};
 use klamm_plan::cluster::{
-    BrokerClaim, CLUSTER_ID_ANNOTATION, Names, ObservedClaim, RETIRED_ANNOTATION, ValidatedCluster,
+    BrokerClaim, CLUSTER_ID_ANNOTATION, Names, ObservedClaim, RETIRED_ANNOTATION, VOTERS_ANNOTATION,
+    ValidatedCluster,
 };
 use klamm_types::BrokerId;
 use kube::{Api, ResourceExt};
@@ -34,13 +35,9 @@ pub(super) fn former(context: &Context, valid: &ValidatedCluster) -> Vec<BrokerC
     claims
 }
 
-/// Returns the highest broker id per pool for which an earlier Cluster of the same name has left a formatted volume.
-pub(super) fn kept_volumes(context: &Context, names: &Names) -> BTreeMap<String, BrokerId> {
-    let mut highest = BTreeMap::new();
-    for one in in_service(context, names).into_iter().filter(|one| one.claim.cluster_id.is_some()) {
-        highest.insert(one.pool, one.broker);
-    }
-    highest
+/// Returns the formatted claims that an earlier Cluster of the same name has left.
+pub(super) fn kept(context: &Context, names: &Names) -> Vec<BrokerClaim> {
+    in_service(context, names).into_iter().filter(|one| one.claim.cluster_id.is_some()).collect()
 }
 
 /// Returns the claims of the Cluster's StatefulSets that are not retired, ordered by broker id.
@@ -102,6 +99,7 @@ fn view(claim: &PersistentVolumeClaim) -> ObservedClaim {
         }),
         node: annotation("volume.kubernetes.io/selected-node"),
         cluster_id: annotation(CLUSTER_ID_ANNOTATION),
+        voters: annotation(VOTERS_ANNOTATION),
         terminating: claim.metadata.deletion_timestamp.is_some(),
     }
 }

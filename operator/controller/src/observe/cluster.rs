@@ -68,7 +68,7 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         pods: BTreeMap::new(),
         claims: BTreeMap::new(),
         former_claims: vec![],
-        kept_volumes: BTreeMap::new(),
+        kept_claims: vec![],
         warnings: BTreeMap::new(),
         brokers: BTreeMap::new(),
         cluster: cluster.clone(),
@@ -86,7 +86,7 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         observed.pods = pods.into_iter().map(|(id, pod)| (id, pod.seen)).collect();
         warnings::read(context, valid, &mut observed, &addresses).await;
         if observed.accepted.is_none() {
-            observed.kept_volumes = claims::kept_volumes(context, &valid.names);
+            observed.kept_claims = claims::kept(context, &valid.names);
         }
         let requests = addresses.iter().map(|(id, ip)| broker::identify(valid, *id, ip, &authorities));
         observed.brokers = join_all(requests).await.into_iter().flatten().collect();

@@ -4,9 +4,9 @@
 //! can only be created once, and then formats the volume of the broker that the record names as the first voter. When this quorum has a
 //! leader, the other brokers are formatted as observers. Each step follows from the observed state, so the operator can stop at any time.
 
-use super::{Observed, QuorumRecord, Step, ValidatedCluster, Wait, conflict};
+use super::{Observed, QuorumRecord, Step, ValidatedCluster, Wait, conflict, known_voters};
 use crate::{Kind, Reason, Refusal};
-use klamm_operator_api::{BrokerStatus, ControllerRole};
+
 use klamm_types::BrokerId;
 
 /// The next part of the formation.
@@ -186,21 +186,19 @@ fn format_observers(
     Ok(Formation::Wait(unknown.cloned().unwrap_or(Wait::QuorumLeader)))
 }
 
-/// Checks, for a quorum without a leader, that a majority of the voters still have their volumes. The last status contains the voters and
-/// their log directories. A volume that was lost and formatted again has another directory and is no voter.
+/// Checks, for a quorum without a leader, that a majority of the voters still have their volumes. A volume that was lost
+/// and formatted again has another directory and is no voter.
 fn check_majority(volumes: &[Volume<'_>], observed: &Observed) -> Result<(), Refusal> {
-    let previous = observed.cluster.status.as_ref().and_then(|status| status.brokers.as_deref());
-    let is_voter =
-        |one: &&BrokerStatus| matches!(one.controller, Some(ControllerRole::Leader | ControllerRole::Voter));
-    let voters: Vec<&BrokerStatus> = previous.unwrap_or_default().iter().filter(is_voter).collect();
-    let is_lost = |voter: &&&BrokerStatus| {
-        let volume = volumes.iter().find(|volume| volume.broker.0 == voter.id);
+    let voters = known_voters::read(observed);
+    let is_lost = |(id, directory): &(&BrokerId, &Option<String>)| {
         let is_replaced = |volume: &Volume<'_>| {
-            volume.directory.zip(voter.directory_id.as_deref()).is_some_and(|(now, before)| now != before)
+            volume.directory.zip(directory.as_deref()).is_some_and(|(now, before)| now != before)
         };
-        volume.is_some_and(|volume| volume.is_empty() || is_replaced(volume))
+        // A Cluster has all brokers whose volumes exist, so a voter that it lacks has none.
+        let volume = volumes.iter().find(|volume| volume.broker == **id);
+        volume.is_none_or(|volume| volume.is_empty() || is_replaced(volume))
     };
-    let lost: Vec<String> = voters.iter().filter(is_lost).map(|voter| voter.id.to_string()).collect();
+    let lost: Vec<String> = voters.iter().filter(is_lost).map(|(id, _)| id.to_string()).collect();
     if lost.is_empty() || (voters.len() - lost.len()) * 2 > voters.len() {
         return Ok(());
     }

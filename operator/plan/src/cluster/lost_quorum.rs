@@ -3,7 +3,9 @@
 //! One broker with its old volume becomes the only voter. Replicas on old volumes then get the partitions without a leader. The empty
 //! volumes are formatted last, so that an empty replica never wins against one with records.
 
-use super::{Observed, Operation, Step, ValidatedCluster, Wait, formation::Formation, problem::answers};
+use super::{
+    Observed, Operation, Step, ValidatedCluster, Wait, formation::Formation, known_voters, problem::answers,
+};
 use crate::{Reason, Refusal};
 use klamm_operator_api::annotation::ACCEPT_DATA_LOSS;
 use klamm_types::BrokerId;
@@ -39,6 +41,12 @@ pub(super) fn recover(
         (Err(refusal), _) if refusal.reason == Reason::QuorumLost => {
             Ok(choose_voter(cluster, observed, cluster_id))
         }
+        // Without a record of the voters, only the user knows that the empty volumes were a majority.
+        (Ok(Formation::Wait(Wait::QuorumLeader)), _)
+            if known_voters::read(observed).is_empty() && !with_empty_volumes(observed).is_empty() =>
+        {
+            Ok(choose_voter(cluster, observed, cluster_id))
+        }
         (Ok(Formation::Act(mut steps)), controller)
             if matches!(steps.first(), Some(Step::Format { is_voter: false, .. })) =>
         {
@@ -72,15 +80,14 @@ fn with_empty_volumes(observed: &Observed) -> Vec<BrokerId> {
 /// leader only among voters.
 fn choose_voter(cluster: &ValidatedCluster, observed: &Observed, cluster_id: &str) -> Formation {
     let empty = with_empty_volumes(observed);
-    let mut candidates = vec![];
+    let (voters, mut candidates) = (known_voters::read(observed), vec![]);
     for (_, id) in cluster.brokers().filter(|(_, id)| !empty.contains(id)) {
         let Some((broker, metadata)) =
             observed.broker(id).and_then(|broker| Some((broker, broker.metadata.as_ref()?)))
         else {
             return Formation::Wait(Wait::MetadataLogEnd(id));
         };
-        let mut previous = observed.cluster.status.iter().flat_map(|status| status.brokers.iter().flatten());
-        let is_voter = previous.any(|one| one.id == id.0 && one.directory_id == broker.directory_id);
+        let is_voter = voters.get(&id) == Some(&broker.directory_id);
         candidates.push((is_voter, metadata.log_end, id));
     }
     let survivor = candidates.into_iter().max().map(|(.., id)| Step::Operate(id, Operation::BecomeOnlyVoter));

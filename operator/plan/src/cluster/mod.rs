@@ -14,6 +14,7 @@ mod drain;
 mod expansion;
 mod formation;
 mod impact;
+mod known_voters;
 mod lost_quorum;
 mod names;
 mod nodes;
@@ -71,7 +72,7 @@ use crate::{Refusal, Resource};
 use klamm_operator_api::{Cluster, ClusterStatus, annotation};
 use outcome::Outcome;
 use status::{Progress, Spec};
-use std::collections::BTreeMap;
+
 use wait::Wait;
 
 /// The changes of a reconciliation. First the objects are applied, then the steps are carried out, then the status is written.
@@ -97,7 +98,7 @@ pub fn effective_spec(
     accepted: Option<&Accepted>,
     defaults: &Defaults,
 ) -> Option<ValidatedCluster> {
-    let spec = removal::keep_brokers(&canary::spec_in_effect(cluster, accepted), accepted, &BTreeMap::new());
+    let spec = removal::keep_brokers(&canary::spec_in_effect(cluster, accepted), accepted, &[]);
     serve(cluster, &spec, accepted, defaults, None).ok().map(|served| served.cluster)
 }
 
@@ -121,7 +122,7 @@ pub fn plan(observed: &Observed) -> Plan {
         .map(|accepted| volumes::release_storage(&removal::release_brokers(accepted, observed), observed));
     let (accepted, rejected) = (accepted.as_ref(), observed.rejected.as_deref());
     let spec =
-        removal::keep_brokers(&canary::spec_in_effect(cluster, accepted), accepted, &observed.kept_volumes);
+        removal::keep_brokers(&canary::spec_in_effect(cluster, accepted), accepted, &observed.kept_claims);
     match serve(cluster, &spec, accepted, &observed.defaults, rejected) {
         Ok(Served { cluster: valid, refusals }) => {
             phases::plan(&valid, &copy::without_foreign_brokers(&valid, observed), refusals)

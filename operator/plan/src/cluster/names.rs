@@ -19,6 +19,9 @@ pub mod port {
 /// Annotation of volume claims: the cluster id with which the volume is formatted.
 pub const CLUSTER_ID_ANNOTATION: &str = "klamm.dev/cluster-id";
 
+/// Annotation of the voters' volume claims: all voters with their log directories, as `0=<id>,1=<id>,2=<id>`.
+pub const VOTERS_ANNOTATION: &str = "klamm.dev/voters";
+
 /// Annotation of the volume claims of removed brokers. No pod mounts such a claim again.
 pub const RETIRED_ANNOTATION: &str = "klamm.dev/retired";
 

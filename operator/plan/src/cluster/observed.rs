@@ -51,9 +51,8 @@ pub struct Observed {
     pub claims: BTreeMap<BrokerId, ObservedClaim>,
     /// The claims of removed brokers that are not retired yet.
     pub former_claims: Vec<BrokerClaim>,
-    /// The highest broker id per pool with a formatted volume. Only read for a new Cluster: an earlier one of the same name may have had
-    /// more brokers.
-    pub kept_volumes: BTreeMap<String, BrokerId>,
+    /// The formatted claims that an earlier Cluster of the same name has left. Only read for a new Cluster.
+    pub kept_claims: Vec<BrokerClaim>,
     /// The latest warnings of Kubernetes about brokers whose pods do not exist or do not start.
     pub warnings: BTreeMap<BrokerId, Warning>,
     /// Answers of the brokers' control services, or the errors of the requests.
@@ -244,6 +243,8 @@ pub struct ObservedClaim {
     pub node: Option<String>,
     /// Cluster id with which the volume was formatted. The operator writes it on the claim.
     pub cluster_id: Option<String>,
+    /// Value of [`super::VOTERS_ANNOTATION`].
+    pub voters: Option<String>,
     /// True if the claim is being deleted. Kubernetes deletes the claim and its data when the last pod that uses it ends.
     pub terminating: bool,
     /// True if the claim belonged to a removed broker and must not be mounted again.

@@ -7,7 +7,7 @@ use super::{
     Accepted, Observed, Outcome, Plan, Step, ValidatedCluster, Wait, addresses, balance, canary,
     certificates, conflict, copy, disruption, drain, expansion,
     formation::{self, Formation},
-    lost_quorum, nodes, problem, removal, requeue, retirement,
+    known_voters, lost_quorum, nodes, problem, removal, requeue, retirement,
     rollout::{self, Rollout},
     stalled,
     status::{self, Progress, Spec},
@@ -18,7 +18,7 @@ use crate::{Kind, Reason, Refusal, Resource, resources};
 
 type Phase = fn(&mut Draft, &ValidatedCluster, &Observed);
 
-const PHASES: [Phase; 11] = [
+const PHASES: [Phase; 12] = [
     // These decide what the objects contain: the stored state and the update strategy.
     Draft::decide_stored_flags,
     Draft::decide_rollout,
@@ -29,6 +29,7 @@ const PHASES: [Phase; 11] = [
     Draft::apply_objects,
     Draft::report_errors,
     // These act on running brokers.
+    Draft::record_voters,
     Draft::change_quorum,
     Draft::unblock_drain,
     Draft::restart_brokers,
@@ -55,8 +56,10 @@ struct Draft {
 
 /// `refusals` are the errors of fields that keep their previous values.
 pub(super) fn plan(cluster: &ValidatedCluster, observed: &Observed, mut refusals: Vec<Refusal>) -> Plan {
-    if let (Some(conflict), None) = (conflict::of(cluster, observed), &observed.accepted) {
-        return stalled(Spec::Invalid(&conflict), observed); // a new Cluster: nothing has been created yet
+    if observed.accepted.is_none()
+        && let Some(refusal) = conflict::of(cluster, observed).or_else(|| volumes::unused(cluster, observed))
+    {
+        return stalled(Spec::Invalid(&refusal), observed); // a new Cluster: nothing has been created yet
     }
     if let Some(missing_key) = certificates::missing_key(cluster, observed) {
         refusals.insert(0, missing_key);
@@ -156,6 +159,10 @@ impl Draft {
             problem::overdue(cluster, observed),
         ];
         self.refusals.extend(errors.into_iter().flatten());
+    }
+
+    fn record_voters(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        self.plan.steps.extend(known_voters::record(cluster, observed));
     }
 
     /// Forms the metadata quorum, or makes the next change of its voters.

@@ -2,7 +2,7 @@
 //! quorum, for example after `replicas` was raised for a moment. Until then it keeps running.
 
 use super::{
-    Accepted, Observed, ValidatedCluster, Wait, pools_or_default, retirement,
+    Accepted, BrokerClaim, Observed, ValidatedCluster, Wait, pools_or_default, retirement,
     validated::{broker_ids, names},
 };
 use crate::{Reason, Refusal};
@@ -11,11 +11,11 @@ use klamm_types::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the spec with all brokers that run already. For a new Cluster, returns it with the brokers of an earlier one whose formatted
-/// volumes were kept: `kept` has the highest id per pool. A spec without any brokers stays as it is, because it is invalid.
+/// volumes were kept. A spec without any brokers stays as it is, because it is invalid.
 pub(super) fn keep_brokers(
     spec: &ClusterSpec,
     accepted: Option<&Accepted>,
-    kept: &BTreeMap<String, BrokerId>,
+    kept: &[BrokerClaim],
 ) -> ClusterSpec {
     let mut pools = pools_or_default(spec);
     if pools.iter().all(|pool| count(pool) == 0) {
@@ -24,7 +24,8 @@ pub(super) fn keep_brokers(
     let previous = accepted.map(|accepted| pools_or_default(&accepted.spec)).unwrap_or_default();
     for pool in &mut pools {
         let running = previous.iter().find(|other| other.name == pool.name).map_or(0, count);
-        let kept = kept.get(&pool.name).filter(|_| accepted.is_none());
+        let kept =
+            kept.iter().filter(|one| one.pool == pool.name && accepted.is_none()).map(|one| one.broker).max();
         let with_volume = kept.map_or(0, |last| last.0 + 1 - pool.first_id.unwrap_or(0));
         let least = running.max(with_volume);
         if count(pool) < least {

@@ -377,7 +377,7 @@ fn previous(observed: &Observed, id: BrokerId) -> Option<&BrokerStatus> {
     observed.cluster.status.as_ref()?.brokers.as_ref()?.iter().find(|broker| broker.id == id.0)
 }
 
-/// Returns the broker's previous role. Without a quorum leader, the formation needs the previous voters to check for a majority.
+/// Returns the broker's previous role. A quorum without a leader reports none.
 fn previous_role(observed: &Observed, id: BrokerId) -> Option<ControllerRole> {
     match previous(observed, id)?.controller? {
         ControllerRole::Observer => Some(ControllerRole::Observer),

@@ -60,6 +60,12 @@ pub enum Step {
         /// The cluster id in the quorum record.
         cluster_id: String,
     },
+    /// Writes the voters on a volume claim.
+    RecordVoters {
+        claim: String,
+        uid: String,
+        voters: String,
+    },
     /// Deletes a pod, so that the StatefulSet creates it from the new template.
     DeletePod {
         broker: BrokerId,

@@ -5,6 +5,7 @@ use super::{
     Accepted, Observed, ObservedClaim, ObservedStatefulSet, Step, ValidatedCluster, ValidatedPool,
     pools_or_default, removal, same_size,
 };
+use crate::{Reason, Refusal};
 use klamm_operator_api::{Pool, Storage};
 use klamm_types::BrokerId;
 use std::collections::BTreeMap;
@@ -34,6 +35,21 @@ fn has_no_volume(pool: &Pool, observed: &Observed) -> bool {
     let ids = (first..first + pool.replicas.unwrap_or(3)).map(BrokerId);
     let claims: Vec<_> = ids.filter_map(|id| observed.claims.get(&id)).collect();
     !claims.is_empty() && claims.iter().all(|claim| claim.pending)
+}
+
+/// Returns an error if a new Cluster would start beside volumes of an earlier one that none of its brokers mounts.
+pub(super) fn unused(cluster: &ValidatedCluster, observed: &Observed) -> Option<Refusal> {
+    let unused = observed.kept_claims.iter().filter(|kept| {
+        !kept.claim.terminating
+            && !cluster.brokers().any(|(pool, id)| pool.name == kept.pool && id == kept.broker)
+    });
+    let claims: Vec<String> = unused.map(|kept| cluster.names.claim(&kept.pool, kept.broker)).collect();
+    let message = format!(
+        "spec.pools: no broker would use these volume claims of an earlier Cluster: {}; give the pools their earlier \
+         names and firstId, or delete the claims with their records",
+        claims.join(", ")
+    );
+    (!claims.is_empty()).then(|| Refusal::new(Reason::InvalidSpec, message))
 }
 
 /// Returns the StatefulSets that must not be applied now, each with the steps that come first.

@@ -119,7 +119,7 @@ impl FakeCluster {
             pods: Default::default(),
             claims: Default::default(),
             former_claims: vec![],
-            kept_volumes: Default::default(),
+            kept_claims: vec![],
             warnings: Default::default(),
             brokers: Default::default(),
         };
@@ -324,6 +324,10 @@ impl FakeCluster {
             Step::MarkClaim { broker, cluster_id } => {
                 let claim = self.observed.claims.get_mut(broker).unwrap();
                 claim.cluster_id = Some(cluster_id.clone());
+            }
+            Step::RecordVoters { uid, voters, .. } => {
+                self.observed.claims.values_mut().find(|claim| claim.uid == *uid).unwrap().voters =
+                    Some(voters.clone());
             }
             Step::DeletePod { broker, uid, .. } => {
                 if self.observed.pods.get(broker).is_some_and(|pod| pod.uid == *uid) {

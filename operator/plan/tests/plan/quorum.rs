@@ -74,6 +74,10 @@ fn unknown_voters_neither_end_nor_begin_a_change() {
     let mut quorum = fake.observed.quorum_members.take().unwrap();
     assert!(!is_reconciling(&mut fake));
     quorum.voters.pop();
+    fake.observed
+        .claims
+        .values_mut()
+        .for_each(|claim| claim.voters = Some("0=directory 1,1=directory 2".into()));
     fake.observed.quorum_members = Some(quorum);
     assert!(is_reconciling(&mut fake));
     fake.observed.quorum_members = None;

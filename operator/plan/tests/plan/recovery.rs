@@ -6,9 +6,20 @@ use crate::{
 };
 use klamm_plan::{
     Kind,
-    cluster::{Names, Step, has_foreign_address},
+    cluster::{BrokerClaim, Names, ObservedClaim, Step, has_foreign_address},
 };
 use klamm_types::BrokerId;
+use serde_json::json;
+
+pub(crate) fn kept_claims(fake: &FakeCluster) -> Vec<BrokerClaim> {
+    let kept = |(id, claim): (&BrokerId, &ObservedClaim)| BrokerClaim {
+        pool: "brokers".into(),
+        broker: *id,
+        claim: claim.clone(),
+        has_pod: false,
+    };
+    fake.observed.claims.iter().map(kept).collect()
+}
 
 #[test]
 fn the_pods_of_a_copy_are_replaced_together_and_get_no_request() {
@@ -42,7 +53,41 @@ fn the_pods_of_a_copy_are_replaced_together_and_get_no_request() {
             ("True".into(), "Done".into())
         );
         assert!(!fake.observed.accepted.clone().unwrap().copied);
-        fake.change_spec(serde_json::json!({"config": {"num.io.threads": 4}}));
+        fake.change_spec(json!({"config": {"num.io.threads": 4}}));
         assert_eq!(steps(&mut fake, |_, _| {}), ["restart 1", "restart 2", "restart 0"]);
+    }
+}
+
+#[test]
+fn a_new_cluster_over_one_of_three_volumes_continues_after_the_annotation() {
+    for (survivor, has_record) in [(0, true), (2, true), (1, false)] {
+        let mut fake = FakeCluster::ready(THREE);
+        let id = fake.observed.quorum.take().unwrap().cluster_id;
+        (fake.observed.cluster.status, fake.observed.accepted) = (None, None);
+        fake.observed.objects.clear();
+        (0..3).filter(|id| *id != survivor).for_each(|id| fake.lose_volume(BrokerId(id)));
+        fake.observed.claims.values_mut().for_each(|claim| drop(claim.voters.take_if(|_| !has_record)));
+        assert_eq!(steps(&mut fake, |_, _| {}), [""; 0]);
+        assert_eq!(fake.condition("Stalled").1 == "QuorumLost", has_record);
+        fake.annotate("klamm.dev/accept-data-loss", &id);
+        fake.settle();
+        assert_eq!(fake.condition("Ready").0, "True");
+        assert_eq!(fake.observed.quorum_members.unwrap().voters.len(), 3);
+    }
+}
+
+#[test]
+fn a_new_cluster_does_not_start_beside_unused_volumes() {
+    let kept = kept_claims(&FakeCluster::ready(THREE));
+    for (pool, expected) in [
+        (json!({"name": "renamed"}), "data-orders-brokers-0, data-orders-brokers-1, data-orders-brokers-2;"),
+        (json!({"name": "brokers", "firstId": 1}), ": data-orders-brokers-0;"),
+    ] {
+        let mut fake = FakeCluster::new(THREE);
+        fake.observed.kept_claims.clone_from(&kept);
+        fake.change_spec(json!({"pools": [pool]}));
+        fake.settle();
+        assert!(fake.condition("Stalled").2.contains(expected), "{:?}", fake.condition("Stalled"));
+        assert!(fake.observed.objects.is_empty());
     }
 }

@@ -68,7 +68,7 @@ fn a_smaller_new_cluster_takes_the_kept_volumes_back() {
     let mut second = FakeCluster::new(THREE);
     second.observed.claims = first.observed.claims.clone();
     second.observed.brokers = first.observed.brokers.clone();
-    second.observed.kept_volumes = [("brokers".to_owned(), BrokerId(4))].into();
+    second.observed.kept_claims = crate::recovery::kept_claims(&first);
     second.partitions = vec![("t-0".into(), vec![0, 3, 4], 2)];
     steps(&mut second, |_, _| {});
     assert_eq!(brokers(&second), ids(&[0, 1, 2, 3, 4]));

@@ -14,7 +14,7 @@ use klamm_balance::Goal;
 use klamm_operator_api::{BalanceMode, BrokerStatus, Cluster, RolloutStrategy, Topic, annotation};
 use klamm_types::BrokerId;
 use partitions::Forecast;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// Estimate for the start or restart of a broker whose image is on its node.
 const START_SECONDS: u64 = 5;
@@ -44,7 +44,7 @@ pub fn preview(
     placement: impl FnOnce() -> Result<(ObservedPlacement, Vec<Topic>), String>,
 ) -> Result<Vec<Effect>, Refusal> {
     let accepted = current.map(|(_, accepted)| accepted);
-    let spec = removal::keep_brokers(&canary::spec_in_effect(desired, accepted), accepted, &BTreeMap::new());
+    let spec = removal::keep_brokers(&canary::spec_in_effect(desired, accepted), accepted, &[]);
     let Served { cluster: after, refusals } = serve(desired, &spec, accepted, defaults, None)?;
     let mut effects: Vec<_> = refusals
         .into_iter()
