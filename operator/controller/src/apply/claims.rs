@@ -23,7 +23,12 @@ pub(crate) async fn expand_claims(
     for Expansion { claim, uid, size } in expansions {
         let change = json!({ "metadata": { "uid": uid }, "spec": { "resources": { "requests": { "storage": size } } } });
         match patch(context, names, claim, "expand", &change).await {
-            Ok(()) => tracing::info!(namespace = names.namespace, claim, size, "requested a larger volume"),
+            Ok(()) => tracing::info!(
+                namespace = names.namespace,
+                claim,
+                size,
+                "changed the requested size of a volume"
+            ),
             Err(error) => first = first.or(Some(error.refusal().ok_or(error)?)),
         }
     }

@@ -4,7 +4,10 @@ use crate::{
     context::Context,
     error::{During, Error},
 };
-use k8s_openapi::{api::core::v1::PersistentVolumeClaim, apimachinery::pkg::api::resource::Quantity};
+use k8s_openapi::{
+    api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimStatus},
+    apimachinery::pkg::api::resource::Quantity,
+};
 use klamm_plan::cluster::{
     BrokerClaim, CLUSTER_ID_ANNOTATION, Names, ObservedClaim, RETIRED_ANNOTATION, VOTERS_ANNOTATION,
     ValidatedCluster,
@@ -88,6 +91,7 @@ fn view(claim: &PersistentVolumeClaim) -> ObservedClaim {
         retired: annotation(RETIRED_ANNOTATION).is_some(),
         requested_size: size(claim.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.requests.as_ref())),
         capacity: size(claim.status.as_ref().and_then(|status| status.capacity.as_ref())),
+        resize_error: claim.status.as_ref().and_then(resize_error),
         uid: claim.uid().unwrap_or_default(),
         resource_version: claim.resource_version().unwrap_or_default(),
         pending: phase == Some("Pending"),
@@ -101,5 +105,37 @@ fn view(claim: &PersistentVolumeClaim) -> ObservedClaim {
         cluster_id: annotation(CLUSTER_ID_ANNOTATION),
         voters: annotation(VOTERS_ANNOTATION),
         terminating: claim.metadata.deletion_timestamp.is_some(),
+    }
+}
+
+fn resize_error(status: &PersistentVolumeClaimStatus) -> Option<String> {
+    let mut conditions = status.conditions.iter().flatten();
+    let condition = conditions.find(|one| one.type_.ends_with("ResizeError") && one.status == "True");
+    let state = status.allocated_resource_statuses.as_ref().and_then(|all| all.get("storage"));
+    condition
+        .map(|one| one.message.clone().unwrap_or_else(|| one.type_.clone()))
+        .or_else(|| state.filter(|state| state.ends_with("Infeasible")).cloned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn errors_of_a_growth_are_read() {
+        let check = |status: Value, expected: Option<&str>| {
+            assert_eq!(resize_error(&serde_json::from_value(status).unwrap()).as_deref(), expected);
+        };
+        let condition =
+            |kind: &str| json!({"conditions": [{"type": kind, "status": "True", "message": "at most 16Ti"}]});
+        check(condition("ControllerResizeError"), Some("at most 16Ti"));
+        check(condition("NodeResizeError"), Some("at most 16Ti"));
+        check(condition("Resizing"), None);
+        check(
+            json!({"allocatedResourceStatuses": {"storage": "NodeResizeInfeasible"}}),
+            Some("NodeResizeInfeasible"),
+        );
+        check(json!({"allocatedResourceStatuses": {"storage": "NodeResizePending"}}), None);
     }
 }

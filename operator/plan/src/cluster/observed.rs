@@ -252,6 +252,8 @@ pub struct ObservedClaim {
     pub requested_size: String,
     /// Present size of the volume. Empty if there is no volume.
     pub capacity: String,
+    /// The error with which the storage has answered the last request for a larger volume.
+    pub resize_error: Option<String>,
 }
 
 /// A volume claim with the broker that its name stands for.

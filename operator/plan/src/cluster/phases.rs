@@ -215,6 +215,7 @@ impl Draft {
             (Reason::RollingOut, std::mem::take(&mut self.upgrade)),
         ] {
             self.plan.steps.extend(outcome.steps);
+            self.refusals.extend(outcome.refusals);
             let event = outcome.waiting_on.map(|event| (reason, event));
             self.progress.maintenance_waits_for = self.progress.maintenance_waits_for.take().or(event);
         }

@@ -127,3 +127,32 @@ fn a_pending_claim_for_a_snapshot_is_kept() {
         assert_eq!(deletes, !has_source);
     }
 }
+
+#[test]
+fn a_growth_that_the_storage_refuses_is_reported_and_taken_back() {
+    for (size, request, reason) in [("10Gi", "10241Mi", "Done"), ("20Gi", "20Gi", "Stalled")] {
+        let mut fake = FakeCluster::ready(THREE);
+        storage(&mut fake, json!({"size": "20Ti"}));
+        fake.settle();
+        fake.observed.claims.values_mut().for_each(|claim| claim.resize_error = Some("at most 16Ti".into()));
+        fake.settle();
+        assert!(fake.condition("Stalled").2.contains("does not grow to 20Ti: at most 16Ti"));
+        storage(&mut fake, json!({ "size": size }));
+        fake.settle();
+        assert!(fake.observed.claims.values().all(|claim| claim.requested_size == request));
+        assert_eq!(fake.condition("Reconciling").1, reason, "the driver has not tried again yet");
+    }
+}
+
+#[test]
+fn a_replaced_volume_gets_the_size_to_which_the_others_have_grown() {
+    let mut fake = FakeCluster::new(THREE);
+    storage(&mut fake, json!({"maxSize": "20Gi"}));
+    fake.settle();
+    for claim in fake.observed.claims.values_mut() {
+        (claim.requested_size, claim.capacity) = ("15Gi".into(), "15Gi".into());
+    }
+    fake.lose_volume(BrokerId(1));
+    fake.settle();
+    assert_eq!(fake.observed.claims[&BrokerId(1)].requested_size, (15_u64 << 30).to_string());
+}
