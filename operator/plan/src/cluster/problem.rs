@@ -1,6 +1,9 @@
 //! Reasons why brokers do not serve clients.
 
-use super::{Observed, ObservedBroker, ObservedPod, ValidatedCluster, ValidatedPool, drain::PendingBroker};
+use super::{
+    Authority, Observed, ObservedBroker, ObservedPod, ValidatedCluster, ValidatedPool, drain::PendingBroker,
+    rollout::is_ready,
+};
 use crate::{Reason, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_types::BrokerId;
@@ -28,6 +31,12 @@ pub(super) fn age_millis(observed: &Observed, time: &Time) -> u64 {
     u64::try_from(observed.now.0.duration_since(time.0).as_millis()).unwrap_or_default()
 }
 
+/// Returns true if the operator cannot ask the brokers, because it lacks the key for its certificate. Their pods' readiness
+/// is then all that it knows.
+pub(super) fn is_unasked(observed: &Observed) -> bool {
+    observed.certificates.keyless.contains(&Authority::Cluster) && answers(observed).next().is_none()
+}
+
 /// Returns the problems of all pods, or else that of the first broker that does not serve clients, or else the offline partitions.
 pub(super) fn problem(valid: &ValidatedCluster, observed: &Observed) -> Option<Problem> {
     let of_broker = |(_, id): (&ValidatedPool, BrokerId)| match observed.brokers.get(&id) {
@@ -35,6 +44,7 @@ pub(super) fn problem(valid: &ValidatedCluster, observed: &Observed) -> Option<P
         Some(Err(error)) => {
             Some((Reason::BrokerUnreachable, format!("Broker {id} does not answer: {error}")))
         }
+        None if is_unasked(observed) && is_ready(observed, id) => None,
         None if observed.pods.contains_key(&id) => {
             Some((Reason::Starting, format!("Waiting for broker {id} to start")))
         }

@@ -2,7 +2,9 @@
 
 use super::{
     Observed, ValidatedCluster, Wait, addresses, certificates, disks, disruption, nodes,
-    problem::{Problem, answers, no_quorum_leader, of_pods, offline_partitions, problem, unready_pod},
+    problem::{
+        Problem, answers, is_unasked, no_quorum_leader, of_pods, offline_partitions, problem, unready_pod,
+    },
     version::Version,
 };
 use crate::{ConditionState, Conditions, Reason, Refusal};
@@ -169,6 +171,13 @@ pub fn is_bootstrap_awaited(valid: &ValidatedCluster, observed: &Observed) -> bo
 /// brokers; later, clients can work without one of them.
 fn ready(valid: &ValidatedCluster, observed: &Observed, progress: &Progress) -> ConditionState {
     let count = valid.brokers().count();
+    let ready_pods = valid.brokers().filter(|(_, id)| super::rollout::is_ready(observed, *id)).count();
+    if is_unasked(observed) && was_ready(observed) && ready_pods * 2 > count {
+        let message = format!(
+            "The pods of {ready_pods} of {count} brokers are ready; the operator cannot ask them for more"
+        );
+        return ConditionState::yes(Reason::Ready, message);
+    }
     let serving = answers(observed).filter(|broker| broker.serving).count();
     let message = format!("{serving} of {count} brokers serve clients; every partition has a leader");
     let yes = ConditionState::yes(Reason::Ready, message);
@@ -324,7 +333,7 @@ fn listeners(valid: &ValidatedCluster, observed: &Observed) -> Vec<ListenerStatu
         authentication: Some(listener.authentication).filter(|kind| *kind != AuthenticationType::None),
         bootstrap_servers: addresses::bootstrap_servers(valid, observed, listener),
         addresses: Some(addresses::of_brokers(valid, observed, listener)),
-        certificates: certificates::trusted_by_clients(observed, listener),
+        certificates: certificates::trusted_by_clients(valid, observed, listener),
     };
     valid.listeners.iter().map(listener).collect()
 }
@@ -341,7 +350,7 @@ fn brokers(valid: &ValidatedCluster, observed: &Observed) -> Vec<BrokerStatus> {
             rack: pod.and_then(|pod| pod.rack.clone()),
             ready,
             // A broker is ready when it is not fenced and in the ISR of all its partitions.
-            in_sync: ready && answer.is_some_and(|broker| broker.serving),
+            in_sync: ready && answer.map_or(is_unasked(observed), |broker| broker.serving),
             controller: role(observed, id).or_else(|| previous_role(observed, id)),
             directory_id: voter_directory(observed, id),
             version: answer.map(|broker| broker.version.clone()).filter(|version| !version.is_empty()),

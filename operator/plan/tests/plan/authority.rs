@@ -26,8 +26,13 @@ fn a_lost_key_stops_all_changes() {
     let (status, reason, message) = fake.condition("Stalled");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "AuthorityLost"), "{message}");
     assert!(message.contains("Restore the Secret orders-ca,"), "{message}");
+    assert_eq!(fake.condition("Ready").0, "True", "the broker serves");
+    assert_eq!(fake.observed.cluster.status.clone().unwrap().summary.unwrap().in_sync, "1/1");
     let again = fake.plan();
     assert_eq!((again.steps, again.status), (vec![], None), "the status is written once");
+    fake.observed.pods.values_mut().for_each(|pod| pod.ready = false);
+    fake.observed.cluster.status = fake.plan().status;
+    assert_eq!(fake.condition("Ready").0, "False");
 }
 
 #[test]

@@ -87,6 +87,7 @@ fn an_unusable_secret_keeps_the_previous_certificate() {
         let content = content.map_err(str::to_owned).map(|(name, days)| ReferencedCertificate {
             certificate: ObservedCertificate {
                 fingerprints: vec![name.into()],
+                hosts: [if name.contains('.') { name } else { "*.SHOP.svc" }.to_owned()].into(),
                 lifetime: fake.lifetime(days),
                 ..Default::default()
             },
@@ -101,6 +102,9 @@ fn an_unusable_secret_keeps_the_previous_certificate() {
     check(Ok(("first", 90)), "first", "No error");
     check(Ok(("second", -1)), "first", "expired");
     check(Ok(("third", 90)), "third", "No error");
+    for other in ["kafka.example.com", "*.svc", "orders-brokers-1.shop.svc"] {
+        check(Ok((other, 90)), "third", "not valid for orders-brokers-0.shop.svc");
+    }
 }
 
 #[test]
@@ -125,6 +129,29 @@ fn each_kind_of_authentication_has_valid_settings() {
         assert!(
             fake.settings(BrokerId(0))["listener.security.protocol.map"]
                 .starts_with(&format!("A:{protocol},"))
+        );
+    }
+}
+
+#[test]
+fn a_certificate_for_other_hosts_is_reported_and_still_renewed() {
+    let listener = "{name: secure, port: 9093, tls: {certificateRef: {name: own}}}";
+    let mut fake =
+        FakeCluster::new(&THREE.replace("spec: {}", &format!("spec: {{listeners: [{listener}]}}")));
+    for name in ["first", "second"] {
+        let certificate = ObservedCertificate {
+            fingerprints: vec![name.into()],
+            lifetime: fake.lifetime(90),
+            ..Default::default()
+        };
+        fake.observed
+            .certificates
+            .referenced
+            .insert("own".into(), Ok(ReferencedCertificate { certificate, authority: None }));
+        fake.settle();
+        assert_eq!(
+            (fingerprint(&fake), fake.condition("Stalled").1),
+            (name.into(), "InvalidCertificate".into())
         );
     }
 }

@@ -1,6 +1,6 @@
 //! The certificates of the listeners for clients. All brokers share one certificate per listener.
 
-use super::{CertificateStep, ReferencedCertificate, certificate_requests};
+use super::{CertificateStep, ObservedCertificate, ReferencedCertificate, certificate_requests};
 use crate::{
     Reason, Refusal,
     cluster::{Authority, Observed, ValidatedCluster, ValidatedListener, addresses},
@@ -28,7 +28,7 @@ fn step(
     listener: &ValidatedListener,
 ) -> Option<CertificateStep> {
     let present = observed.certificates.listeners.get(&listener.name);
-    match referenced_secret(observed, listener) {
+    match referenced_secret(cluster, observed, listener) {
         Some((secret, Ok(desired))) => present
             .is_none_or(|present| present.fingerprints != desired.certificate.fingerprints)
             .then(|| CertificateStep::CopyForListener {
@@ -50,33 +50,69 @@ fn hosts(cluster: &ValidatedCluster, observed: &Observed, listener: &ValidatedLi
     let internal = certificate_requests(cluster).into_iter().flat_map(|request| request.dns_names);
     let brokers = addresses::of_brokers(cluster, observed, listener).into_iter().map(|address| address.host);
     let bootstrap = addresses::bootstrap(cluster, observed, listener).into_iter().map(|(host, _)| host);
-    let canonical = |host: String| host.parse::<IpAddr>().map_or(host, |address| address.to_string());
+
     internal.chain(brokers).chain(bootstrap).map(canonical).collect()
 }
 
 /// Returns the name and the content of the Secret in `certificateRef`.
+///
+/// A certificate that lacks hosts is unusable only if the present one has more of them. Otherwise a Cluster whose clients
+/// do not verify host names would never get the successor of a certificate that expires.
 fn referenced_secret<'a>(
+    cluster: &ValidatedCluster,
     observed: &'a Observed,
     listener: &ValidatedListener,
-) -> Option<(&'a String, Result<&'a ReferencedCertificate, &'a str>)> {
+) -> Option<(&'a String, Result<&'a ReferencedCertificate, String>)> {
     let (secret, content) =
         observed.certificates.referenced.get_key_value(listener.certificate_secret.as_ref()?)?;
+    let is_expired = |one: &ObservedCertificate| one.lifetime.end_seconds < observed.now.0.as_second();
+    let missing = |one: &ObservedCertificate| missing_hosts(cluster, observed, listener, one);
+    let present = observed.certificates.listeners.get(&listener.name).filter(|one| !is_expired(one));
     let content = match content {
-        Ok(one) if one.certificate.lifetime.end_seconds < observed.now.0.as_second() => {
-            Err("has an expired certificate")
+        Ok(one) if is_expired(&one.certificate) => Err("has an expired certificate".to_owned()),
+        Ok(one)
+            if present.is_some_and(|present| missing(present).len() < missing(&one.certificate).len()) =>
+        {
+            Err(lacks(&missing(&one.certificate)))
         }
-        content => content.as_ref().map_err(String::as_str),
+        content => content.as_ref().map_err(String::clone),
     };
     Some((secret, content))
 }
 
+/// Returns the advertised hosts of brokers for which the certificate is not valid. The bootstrap host is left out,
+/// because clients may have their own name for it.
+fn missing_hosts(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    listener: &ValidatedListener,
+    certificate: &ObservedCertificate,
+) -> Vec<String> {
+    let hosts =
+        addresses::of_brokers(cluster, observed, listener).into_iter().map(|address| canonical(address.host));
+    Vec::from_iter(hosts.filter(|host| !certificate.is_valid_for(host)).collect::<BTreeSet<_>>())
+}
+
+fn lacks(hosts: &[String]) -> String {
+    format!("has a certificate that is not valid for {}", hosts.join(", "))
+}
+
+fn canonical(host: String) -> String {
+    host.parse::<IpAddr>().map_or(host, |address| address.to_string())
+}
+
 pub(super) fn refusals(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Refusal> {
     let refusal = |listener: &ValidatedListener| {
-        let (secret, content) = referenced_secret(observed, listener)?;
-        let (name, error) = (&listener.name, content.err()?);
-        let message = format!(
-            "spec.listeners[{name}].tls.certificateRef: Secret {secret} {error} (the previous certificate stays in use)"
-        );
+        let (secret, content) = referenced_secret(cluster, observed, listener)?;
+        let error = match content.map(|one| missing_hosts(cluster, observed, listener, &one.certificate)) {
+            Ok(missing) if missing.is_empty() => return None,
+            Ok(missing) => {
+                format!("{} (it is in use, but clients that verify host names refuse it)", lacks(&missing))
+            }
+            Err(error) => format!("{error} (the previous certificate stays in use)"),
+        };
+        let message =
+            format!("spec.listeners[{}].tls.certificateRef: Secret {secret} {error}", listener.name);
         Some(Refusal::new(Reason::InvalidCertificate, message))
     };
     cluster.listeners.iter().filter_map(refusal).collect()
@@ -84,13 +120,15 @@ pub(super) fn refusals(cluster: &ValidatedCluster, observed: &Observed) -> Vec<R
 
 /// Returns the CA certificates with which clients verify a listener.
 pub(in crate::cluster) fn trusted_by_clients(
+    cluster: &ValidatedCluster,
     observed: &Observed,
     listener: &ValidatedListener,
 ) -> Option<Vec<String>> {
     let certificates = &observed.certificates;
     let is_from_authority =
         certificates.listeners.get(&listener.name).is_none_or(|one| one.is_from_authority);
-    match (referenced_secret(observed, listener), certificates.authorities.get(&Authority::Cluster)) {
+    match (referenced_secret(cluster, observed, listener), certificates.authorities.get(&Authority::Cluster))
+    {
         _ if !listener.tls => None,
         (Some((_, Ok(referenced))), _) => Some(vec![referenced.authority.clone()?]),
         (_, Some(authority)) if is_from_authority => Some(authority.trusted.values().cloned().collect()),

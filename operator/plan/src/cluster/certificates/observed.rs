@@ -3,7 +3,10 @@
 use crate::cluster::Authority;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_types::BrokerId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 /// Pod annotation of [`super::CertificateStep::RefreshPod`].
 pub const CERTIFICATES_ANNOTATION: &str = "klamm.dev/certificates-hash";
@@ -81,6 +84,17 @@ impl Lifetime {
 }
 
 impl ObservedCertificate {
+    /// A wildcard stands for one label of a name. Clients use the common name only if there are no other names.
+    pub(super) fn is_valid_for(&self, host: &str) -> bool {
+        let parent =
+            host.split_once('.').filter(|_| host.parse::<IpAddr>().is_err()).map(|(_, parent)| parent);
+        let mut names = self.hosts.iter().chain(self.hosts.is_empty().then_some(&self.common_name));
+        names.any(|name| match name.strip_prefix("*.") {
+            Some(suffix) => parent.is_some_and(|parent| parent.eq_ignore_ascii_case(suffix)),
+            None => name.eq_ignore_ascii_case(host),
+        })
+    }
+
     /// Returns false if the Cluster's authority has to issue the certificate again.
     pub(crate) fn is_current(&self, now: &Time) -> bool {
         self.is_from_authority && !self.lifetime.needs_renewal(now)
