@@ -63,6 +63,7 @@ pub use voters::choose_voters;
 
 pub(crate) use addresses::{BrokerAddresses, NODE_IP, NODE_NAME};
 pub(crate) use broker_config::BOOTSTRAP_SERVERS;
+pub(crate) use status::was_ready;
 pub(crate) use validated::merge;
 use validated::{Served, pools_or_default, same_size, serve, size_bytes};
 pub(crate) use volumes::is_replacing_stateful_set;

@@ -164,7 +164,7 @@ fn broker_problem(id: BrokerId, broker: &ObservedBroker) -> Option<Problem> {
     broker.quorum_leader.is_none().then(no_quorum_leader)
 }
 
-/// Returns the first broker whose pod is not ready. Clients can use such a broker as soon as it serves, because the Services publish
+/// Returns the first broker whose pod is not ready. Clients can use such a broker as soon as it serves, because its Service publishes
 /// addresses that are not ready.
 pub(super) fn unready_pod(valid: &ValidatedCluster, observed: &Observed) -> Option<Problem> {
     let is_ready = |id: &BrokerId| observed.pods.get(id).is_some_and(|pod| pod.ready);

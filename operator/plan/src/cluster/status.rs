@@ -210,7 +210,7 @@ fn ready(valid: &ValidatedCluster, observed: &Observed, progress: &Progress) -> 
 
 /// Returns true if the Cluster was ready at any time. The condition Ready alone does not show this: after a moment without a quorum
 /// leader, the Cluster would have to wait for all of its brokers again.
-pub(super) fn was_ready(observed: &Observed) -> bool {
+pub(crate) fn was_ready(observed: &Observed) -> bool {
     let previous = observed.cluster.status.as_ref().and_then(|status| status.conditions.as_ref());
     // A status from an older operator has no condition Established.
     let is_relevant = |kind: &str| kind == "Ready" || kind == ESTABLISHED;

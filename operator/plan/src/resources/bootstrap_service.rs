@@ -1,17 +1,23 @@
-//! The Service for clients' bootstrap.servers. It leads to any broker.
+//! The Service for clients' bootstrap.servers. It leads to any ready broker.
 
 use super::{metadata, ports};
 use crate::{
     Kind, Resource,
-    cluster::{Observed, ValidatedCluster},
+    cluster::{Observed, ValidatedCluster, was_ready},
 };
 use serde_json::json;
+
+/// Returns true if bootstrap Services lead to brokers that are not ready. Such a broker may be dead, or serve clients
+/// while it catches up. It is the better choice only if there is no other.
+pub(super) fn has_unready_brokers(cluster: &ValidatedCluster, observed: &Observed) -> bool {
+    cluster.brokers().count() == 1 || (was_ready(observed) && observed.pods.values().all(|pod| !pod.ready))
+}
 
 pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed) -> Resource {
     let name = cluster.names.bootstrap();
     let spec = json!({
         "type": "ClusterIP",
-        "publishNotReadyAddresses": true,
+        "publishNotReadyAddresses": has_unready_brokers(cluster, observed),
         "selector": cluster.names.selector(),
         "ports": ports(cluster, observed, &[]),
     });

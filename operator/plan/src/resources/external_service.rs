@@ -1,9 +1,9 @@
 //! The Services of an external listener: one for bootstrap.servers, and one for each broker.
 
-use super::{broker_service, metadata, service_port};
+use super::{bootstrap_service::has_unready_brokers, broker_service, metadata, service_port};
 use crate::{
     Kind, Resource,
-    cluster::{LISTENER_LABEL, ValidatedCluster, ValidatedListener, ValidatedPool},
+    cluster::{LISTENER_LABEL, Observed, ValidatedCluster, ValidatedListener, ValidatedPool},
 };
 use klamm_operator_api::ListenerType;
 use klamm_types::BrokerId;
@@ -22,11 +22,11 @@ pub(super) fn name(cluster: &ValidatedCluster, (listener, broker): Target<'_>) -
     cluster.names.external_service(&listener.name, broker.map(|(_, id)| id))
 }
 
-pub(super) fn build(cluster: &ValidatedCluster, target: Target<'_>) -> Resource {
+pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed, target: Target<'_>) -> Resource {
     let ((listener, broker), name) = (target, name(cluster, target));
     let spec = json!({
         "type": if listener.kind == ListenerType::Nodeport { "NodePort" } else { "LoadBalancer" },
-        "publishNotReadyAddresses": true,
+        "publishNotReadyAddresses": broker.is_some() || has_unready_brokers(cluster, observed),
         "selector": broker.map_or(cluster.names.selector(), |(pool, id)| broker_service::selector(cluster, pool, id)),
         "ports": [service_port((&listener.name, listener.port))],
     });

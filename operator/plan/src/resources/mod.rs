@@ -45,7 +45,7 @@ pub fn all(
     ];
     all.extend(observed.pod_monitors.then(|| pod_monitor::build(cluster)));
     all.extend(cluster.brokers().map(|(pool, id)| broker_service::build(cluster, observed, pool, id)));
-    all.extend(external_services(cluster).map(|target| external_service::build(cluster, target)));
+    all.extend(external_services(cluster).map(|target| external_service::build(cluster, observed, target)));
     let sets = cluster.pools.iter().zip(replacing).map(|(pool, replacing)| {
         let seen = observed.stateful_sets.get(&cluster.names.stateful_set(&pool.name));
         // The pods remember earlier restart requests for a replaced StatefulSet. They would restart without them in the template.

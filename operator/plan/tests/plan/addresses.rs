@@ -88,3 +88,23 @@ fn a_removed_listener_is_deleted_after_the_restarts() {
         );
     }
 }
+
+#[test]
+fn bootstrap_services_lead_to_unready_brokers_only_if_none_is_ready() {
+    let mut fake = FakeCluster::new(THREE);
+    fake.change_spec(json!({"listeners": [{"name": "out", "port": 9094, "type": "nodeport"}]}));
+    fake.settle();
+    for (ready, expected) in [(3, false), (1, false), (0, true)] {
+        fake.observed.pods.iter_mut().for_each(|(id, pod)| pod.ready = id.0 < ready);
+        fake.observed.objects.retain(|(kind, _), _| *kind != klamm_plan::Kind::Service);
+        let services = fake.plan().apply;
+        let publishes = |name: &str| {
+            services.iter().find(|one| one.name == name).unwrap().manifest["spec"]["publishNotReadyAddresses"]
+                == true
+        };
+        assert_eq!(
+            ["orders-bootstrap", "orders-out", "orders-out-0"].map(publishes),
+            [expected, expected, true]
+        );
+    }
+}
