@@ -281,7 +281,9 @@ fn degraded(valid: Option<&ValidatedCluster>, observed: &Observed) -> ConditionS
     if let Some((reason, message)) = valid.and_then(|valid| disks::full(valid, observed)) {
         return ConditionState::yes(reason, with_pods(message, pods()));
     }
-    let counts = answers(observed).map(|broker| broker.under_replicated_partitions);
+    // Brokers count a partition whose new replica is still being filled. Kafka does not, because no redundancy is lost.
+    let counts = answers(observed)
+        .map(|broker| broker.under_replicated_partitions.saturating_sub(broker.reassigning_partitions));
     if let Some(count) = counts.max().filter(|count| *count > 0) {
         let message = format!("Partitions with fewer in-sync replicas than replicas: {count}");
         return ConditionState::yes(Reason::UnderReplicated, with_pods(message, pods()));
@@ -405,11 +407,22 @@ fn summary(
         (Some(refusal), ..) => refusal.reason.to_string(),
         (None, Some(rollout), _) => format!("{}/{}", rollout.done, rollout.total),
         (None, None, Some(_)) => "Forming".to_owned(),
-        (None, None, None) => "Done".to_owned(),
+        (None, None, None) => other_change(progress).to_owned(),
     };
     ClusterSummary {
         brokers: i32::try_from(brokers.len()).unwrap_or(i32::MAX),
         in_sync: format!("{in_sync}/{}", brokers.len()),
         rollout,
+    }
+}
+
+/// Returns the column ROLLOUT while no broker restarts.
+fn other_change(progress: &Progress) -> &'static str {
+    match (&progress.maintenance_waits_for, &progress.voters_wait_for) {
+        (Some((_, Wait::Retirement(_))), _) | (_, Some(Wait::Removal(_))) => "ScalingDown",
+        (Some((reason, _)), _) => reason.as_str(),
+        (None, Some(_)) => Reason::Forming.as_str(),
+        (None, None) if progress.listeners_wait_for.is_some() => Reason::UpdatingListeners.as_str(),
+        (None, None) => Reason::Done.as_str(),
     }
 }

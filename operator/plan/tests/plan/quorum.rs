@@ -253,3 +253,33 @@ fn a_survivor_that_remembers_its_leader_is_no_quorum() {
     fake.observed.brokers.remove(&BrokerId(0));
     assert_eq!(fake.plan().steps, []);
 }
+
+#[test]
+fn a_planned_move_is_no_degradation() {
+    let mut fake = FakeCluster::ready(THREE);
+    for (under_replicated, expected) in [(2, "False"), (3, "True")] {
+        for broker in fake.observed.brokers.values_mut().flatten() {
+            (broker.under_replicated_partitions, broker.reassigning_partitions) = (under_replicated, 2);
+        }
+        fake.settle();
+        assert_eq!(fake.condition("Degraded").0, expected);
+    }
+}
+
+#[test]
+fn the_column_rollout_is_not_done_during_a_scale_down() {
+    let mut fake = FakeCluster::ready(&THREE.replace("{}", "{pools: [{name: brokers, replicas: 5}]}"));
+    fake.change_spec(json!({"pools": [{"name": "brokers", "replicas": 3}]}));
+    let mut columns = BTreeSet::new();
+    steps(&mut fake, |fake, _| {
+        let column = fake.observed.cluster.status.clone().unwrap().summary.unwrap().rollout;
+        assert_eq!(
+            column == "Done",
+            fake.condition("Reconciling").1 == "Done",
+            "{:?}",
+            fake.condition("Reconciling")
+        );
+        columns.insert(column);
+    });
+    assert!(columns.contains("ScalingDown"), "{columns:?}");
+}
