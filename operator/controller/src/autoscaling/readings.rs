@@ -14,6 +14,7 @@ use tokio::{
 /// KEDA asks for the value and for the activity in a row.
 const CACHE_TIME: Duration = Duration::from_secs(2);
 const FORGET_AFTER: Duration = Duration::from_secs(600);
+/// Per namespace, so that no tenant can use up the limit of the others.
 const QUERIES_MAX: usize = 2000;
 const CONCURRENT_READS_MAX: usize = 16;
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -88,8 +89,10 @@ impl Readings {
         let mut latest = self.latest.lock().await;
         latest.retain(|_, entry| at.since(entry.at) < FORGET_AFTER);
         let previous = latest.remove(query);
-        if latest.len() >= QUERIES_MAX {
-            return Err(unavailable(format!("the operator serves at most {QUERIES_MAX} autoscalers")));
+        if is_full(latest.keys(), &names.namespace) {
+            return Err(unavailable(format!(
+                "the operator serves at most {QUERIES_MAX} autoscalers per namespace"
+            )));
         }
         let is_active = has_unread || previous.as_ref().is_some_and(|entry| entry.produced != produced);
         let mut scaler =
@@ -98,6 +101,10 @@ impl Readings {
         latest.insert(query.clone(), Entry { at, produced, scaler, reading });
         Ok(reading)
     }
+}
+
+fn is_full<'a>(queries: impl Iterator<Item = &'a Query>, namespace: &str) -> bool {
+    queries.filter(|query| query.names.namespace == namespace).count() >= QUERIES_MAX
 }
 
 /// Also returns true if any partition has unread messages, even one without a committed offset.
@@ -131,4 +138,15 @@ async fn sample(context: &Context, query: &Query) -> Result<(GroupSample, bool),
 
 fn unavailable(reason: impl ToString) -> ReadError {
     ReadError::Unavailable(reason.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_namespace_has_its_own_limit() {
+        let queries = vec![Query::from_selector("greedy", "cluster=a,group=b").unwrap(); QUERIES_MAX];
+        assert!(is_full(queries.iter(), "greedy") && !is_full(queries.iter(), "shop"));
+    }
 }

@@ -12,6 +12,8 @@ const UTILISATION_TO_REMOVE: f64 = 0.7;
 const UTILISATION_TO_CANCEL: f64 = 0.9;
 /// A trial assumes that the remaining consumers need this share.
 const UTILISATION_ON_TRIAL: f64 = 0.65;
+/// Partitions are nearly idle if they need at most this share of a consumer together.
+const IDLE_SHARE: f64 = 0.1;
 /// A backlog should be gone after this multiple of the target lag.
 const CATCH_UP_TARGETS: f64 = 4.0;
 /// A group that never lags does not show its capacity. It gets fewer consumers on trial at this interval.
@@ -145,8 +147,13 @@ impl Load {
         self.0[..self.0.len().div_ceil(consumers)].iter().sum()
     }
 
-    /// The least number of consumers of which none gets more than `rate_max`.
+    /// The least number of consumers of which none gets more than `rate_max`. A partition has one consumer, so one that
+    /// exceeds this rate by itself counts as one full consumer, and may share it with nearly idle partitions.
     fn consumers(&self, rate_max: f64) -> usize {
+        if rate_max > 0.0 && self.0.first().is_some_and(|busiest| *busiest > rate_max) {
+            let bounded = Self(self.0.iter().map(|rate| rate.min(rate_max)).collect());
+            return bounded.consumers(rate_max * (1.0 + IDLE_SHARE));
+        }
         (1..self.0.len()).find(|count| self.of_busiest(*count) <= rate_max).unwrap_or(self.0.len())
     }
 }

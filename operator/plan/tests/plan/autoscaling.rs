@@ -190,3 +190,10 @@ fn a_group_that_keeps_rebalancing_keeps_its_members_and_grows_with_lag() {
         assert_eq!(scaler.update(sample(second, members, lag)), wanted, "{second} s");
     }
 }
+
+#[test]
+fn one_hot_partition_asks_only_for_consumers_that_help() {
+    for (rates, expected) in [([50, 0, 0, 0], 1), ([50, 8, 8, 8], 4), ([50, 50, 0, 0], 4)] {
+        assert_eq!(Model::new(0, 1).run(600, rates).members, expected, "{rates:?}");
+    }
+}
