@@ -29,6 +29,7 @@ mod refusals;
 mod removal;
 mod restart;
 mod rollout;
+mod rules;
 mod safe;
 mod ticket;
 mod topic;

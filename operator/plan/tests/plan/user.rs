@@ -15,9 +15,9 @@ fn user(name: &str, mut spec: Value) -> User {
 }
 
 #[derive(Default)]
-struct Fake {
+pub(crate) struct Fake {
     owners: Owners,
-    actual: KafkaUser,
+    pub(crate) actual: KafkaUser,
     /// The password in Kafka.
     password: String,
     secret: SecretData,
@@ -27,7 +27,7 @@ struct Fake {
 
 impl Fake {
     /// Reconciles the User ann, and checks that a second time changes nothing. Returns the message of the condition Stalled.
-    fn settle(&mut self, spec: Value) -> String {
+    pub(crate) fn settle(&mut self, spec: Value) -> String {
         let user = user("ann", spec);
         let (outcome, _) = self.reconcile(&user, true);
         assert_eq!(self.reconcile(&user, true), (outcome.clone(), false));

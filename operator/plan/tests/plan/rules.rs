@@ -1,0 +1,281 @@
+//! Two rules, over seeded random edits of all resources:
+//!
+//! 1. No record, volume, authority or offset is deleted unless the user has asked for exactly that.
+//! 2. An edit with a refused part never widens access.
+//!
+//! An edit changes some fields to valid, misspelled or earlier values. The operator misses some edits, and is killed in
+//! the middle of its reaction to others.
+
+use crate::{
+    connect,
+    fake::{FakeCluster, THREE},
+    topic, user,
+};
+use klamm_plan::{Kind, cluster::Step};
+use klamm_security::acl::Permission;
+use klamm_types::BrokerId;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A field, its valid values and its refused ones. Null removes the field.
+type Field = (&'static str, Vec<Value>, Vec<Value>);
+
+struct Editor {
+    random: u64,
+    fields: Vec<Field>,
+    history: Vec<Value>,
+}
+
+impl Editor {
+    fn new(seed: u64, fields: Vec<Field>) -> Self {
+        let first = fields.iter().map(|(name, valid, _)| ((*name).to_owned(), valid[0].clone())).collect();
+        Self { random: seed, fields, history: vec![Value::Object(first)] }
+    }
+
+    fn below(&mut self, limit: usize) -> usize {
+        self.random =
+            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.random >> 33) as usize % limit
+    }
+
+    fn spec(&self) -> Value {
+        self.history.last().unwrap().clone()
+    }
+
+    /// Makes up to three edits, of which the operator sees only the last.
+    fn edit(&mut self) -> Value {
+        for _ in 0..=self.below(3) {
+            let (earlier, is_revert) = (self.below(self.history.len()), self.below(4) == 0);
+            let mut spec = if is_revert { self.history[earlier].clone() } else { self.spec() };
+            for (name, valid, refused) in self.fields.clone().into_iter().filter(|_| !is_revert) {
+                let values = if self.below(6) == 0 && !refused.is_empty() { refused } else { valid };
+                if self.below(2) == 0 {
+                    spec[name] = values[self.below(values.len())].clone();
+                }
+            }
+            self.history.push(spec);
+        }
+        self.spec()
+    }
+
+    fn is_refused(&self) -> bool {
+        self.fields.iter().any(|(name, _, refused)| refused.contains(&self.spec()[name]))
+    }
+}
+
+/// Returns the ways into a broker: its listeners, and those that pass without an ACL.
+fn access(settings: &BTreeMap<String, String>) -> BTreeSet<String> {
+    let list =
+        |key: &str| settings.get(key).into_iter().flat_map(|all| all.split([',', ';'])).map(str::to_owned);
+    let mut ways: BTreeSet<String> =
+        list("listener.security.protocol.map").chain(list("super.users")).collect();
+    if !settings.contains_key("authorizer.class.name")
+        || settings.contains_key("allow.everyone.if.no.acl.found")
+    {
+        ways.extend(["User:*", "User:a", "User:b"].map(str::to_owned));
+    }
+    ways
+}
+
+fn cluster_fields() -> Vec<Field> {
+    let listener = |name: &str, port: i32, kind: &str| json!({"name": name, "port": port, "authentication": {"type": kind}});
+    let (login, open) = (listener("login", 9093, "scram-sha-512"), listener("open", 9094, "none"));
+    let admin = |name: &str| json!({"enabled": true, "superUsers": [name]});
+    let pool = |name: &str, replicas: i32, storage: Value| json!([{"name": name, "replicas": replicas, "storage": storage}]);
+    vec![
+        (
+            "listeners",
+            vec![json!([login]), json!([login, open]), json!([listener("login", 9093, "none")]), Value::Null],
+            vec![json!([listener("login", 9093, "mtls")]), json!([open, listener("http", 9095, "none")])],
+        ),
+        (
+            "authorization",
+            vec![admin("User:a"), admin("User:b"), json!({"enabled": true}), Value::Null],
+            vec![admin("a")],
+        ),
+        (
+            "config",
+            vec![
+                json!({"log.retention.hours": 720}),
+                json!({"log.retention.hours": 1}),
+                json!({"allow.everyone.if.no.acl.found": true}),
+            ],
+            vec![
+                json!({"log.retention.days": 60}),
+                json!({"log.retention.hours": 1, "log.cleanup.polcy": "compact"}),
+            ],
+        ),
+        (
+            "pools",
+            vec![
+                pool("brokers", 1, json!({})),
+                pool("brokers", 2, json!({})),
+                pool("brokers", 1, json!({"onDelete": "Delete"})),
+            ],
+            vec![
+                pool("renamed", 1, json!({})),
+                pool("brokers", 1, json!({"class": "other", "onDelete": "Delete"})),
+            ],
+        ),
+    ]
+}
+
+#[test]
+fn edits_of_a_cluster() {
+    let mut refused_edits = 0;
+    for seed in 0..6 {
+        let (mut fake, mut editor) = (FakeCluster::new(THREE), Editor::new(seed, cluster_fields()));
+        fake.change_spec(editor.spec());
+        fake.settle();
+        let authorities = fake.observed.certificates.authorities.clone();
+        let deletes_volumes = |fake: &FakeCluster| {
+            json!(fake.observed.accepted.as_ref().unwrap().spec).to_string().contains("Delete")
+        };
+        for _ in 0..12 {
+            let (before, deleted_volumes) = (fake.settings(BrokerId(0)), deletes_volumes(&fake));
+            fake.change_spec(editor.edit());
+            let context = format!("seed {seed}: {}", editor.spec());
+            let may_delete = if editor.is_refused() {
+                deleted_volumes
+            } else {
+                editor.spec().to_string().contains("Delete")
+            };
+            for _ in 0..=editor.below(12) {
+                let plan = fake.plan();
+                for step in &plan.steps {
+                    let Step::DeleteClaim { name, uid, .. } = step else { continue };
+                    let is_retired =
+                        fake.observed.claims.values().any(|claim| claim.uid == *uid && claim.retired);
+                    assert!(name.ends_with("-1") && (may_delete || is_retired), "{step:?}, {context}");
+                }
+                for set in plan.apply.iter().filter(|resource| resource.kind == Kind::StatefulSet) {
+                    let policy = &set.manifest["spec"]["persistentVolumeClaimRetentionPolicy"];
+                    assert!(may_delete || policy["whenDeleted"] == "Retain", "{context}");
+                }
+                fake.carry_out(&plan, 1 + editor.below(12));
+            }
+            let after = fake.settings(BrokerId(0));
+            assert_eq!(fake.observed.certificates.authorities, authorities, "{context}");
+            if editor.is_refused() {
+                refused_edits += 1;
+                assert!(access(&after).is_subset(&access(&before)), "{before:?} became {after:?}, {context}");
+                assert_eq!(after.get("log.retention.hours"), before.get("log.retention.hours"), "{context}");
+            }
+        }
+    }
+    assert!((15..60).contains(&refused_edits), "{refused_edits} of 72 edits were refused");
+}
+
+#[test]
+fn edits_of_a_topic() {
+    let configs = vec![
+        json!({"retention.ms": 1_000_000, "cleanup.policy": "compact"}),
+        json!({"retention.ms": 1, "max.message.bytes": 1000}),
+        json!({"retention.bytes": 1}),
+        Value::Null,
+    ];
+    let typos = vec![
+        json!({"retention.days": 60}),
+        json!({"retention.ms": 1, "cleanup.polcy": "compact"}),
+        json!({"retention.ms": "long"}),
+    ];
+    let fields = vec![
+        ("config", configs, typos),
+        ("partitions", vec![json!(2), Value::Null], vec![json!(1)]),
+        ("onDelete", vec![Value::Null, json!("Retain"), json!("Delete")], vec![]),
+    ];
+    for seed in 0..50 {
+        let mut editor = Editor::new(seed, fields.clone());
+        let mut o = topic::observed(editor.spec(), None);
+        topic::settle(&mut o);
+        for _ in 0..20 {
+            let mut before = o.actual.clone().unwrap().config;
+            o.topic.spec = topic::observed(editor.edit(), None).topic.spec;
+            let (spec, context) = (editor.spec(), format!("seed {seed}: {}", editor.spec()));
+            assert_eq!(klamm_plan::topic::is_retained(&o.topic), spec["onDelete"] == "Retain", "{context}");
+            topic::settle(&mut o);
+            let mut after = o.actual.clone().unwrap().config;
+            if editor.is_refused() {
+                [&mut before, &mut after]
+                    .into_iter()
+                    .for_each(|config| drop(config.remove("max.message.bytes")));
+                assert_eq!(after, before, "{context}");
+            } else {
+                assert_eq!(
+                    after,
+                    o.topic.spec.config.clone().unwrap_or_default().values_as_text().unwrap(),
+                    "{context}"
+                );
+            }
+            assert_eq!(o.owner.is_none(), spec["onDelete"] == "Retain", "{context}");
+        }
+    }
+}
+
+#[test]
+fn edits_of_a_user() {
+    let rule = |name: &str, effect: &str| json!({"resource": "topic", "name": name, "operations": ["Read"], "effect": effect});
+    let fields = vec![
+        (
+            "access",
+            vec![json!([{"consume": "a"}]), json!([{"consume": "*"}]), Value::Null],
+            vec![json!([{"produce": "a*b"}])],
+        ),
+        (
+            "acls",
+            vec![json!([rule("pay", "Deny")]), json!([rule("pay", "Allow")]), Value::Null],
+            vec![json!([rule("pay*", "Deny")]), json!([rule("b", "Allow"), rule("c*", "Allow")])],
+        ),
+    ];
+    for seed in 0..50 {
+        let (mut fake, mut editor) = (user::Fake::default(), Editor::new(seed, fields.clone()));
+        fake.settle(editor.spec());
+        for _ in 0..20 {
+            let before = fake.actual.acls.clone();
+            let (message, context) = (fake.settle(editor.edit()), format!("seed {seed}: {}", editor.spec()));
+            assert_eq!(message != "No error", editor.is_refused(), "{context}");
+            let after = &fake.actual.acls;
+            let widens = after.difference(&before).any(|acl| acl.permission == Permission::Allow)
+                || before.difference(after).any(|acl| acl.permission == Permission::Deny);
+            assert!(!(widens && editor.is_refused()), "{context}");
+            let is_named = |name: &str| editor.spec().to_string().contains(&format!("\"{name}\""));
+            let mut allowed = after.iter().filter(|acl| acl.permission == Permission::Allow);
+            assert!(allowed.all(|acl| is_named(&acl.pattern.name)), "a right was not taken away, {context}");
+        }
+    }
+}
+
+#[test]
+fn edits_of_connect() {
+    let fields = vec![
+        ("workers", vec![json!({}), json!({"replicas": 2}), Value::Null], vec![]),
+        ("access", vec![Value::Null, json!([{"consume": "a"}]), json!([{"consume": "b"}])], vec![]),
+        (
+            "config",
+            vec![json!({"topic": "c"}), json!({"topic": "d"})],
+            vec![json!({"topic": "e", "a": []}), json!({"topic": "e", "a": "/run/klamm/user"})],
+        ),
+    ];
+    for seed in 0..20 {
+        let (mut observed, mut editor) = (connect::pool(json!({})), Editor::new(seed, fields.clone()));
+        connect::settle(&mut observed);
+        let rules =
+            |observed: &_| connect::object(observed, Kind::User)["spec"]["acls"].as_array().unwrap().clone();
+        for _ in 0..10 {
+            let (before, spec) = (rules(&observed), editor.edit());
+            observed.cluster.spec.connect = serde_json::from_value(spec["workers"].clone()).unwrap();
+            observed.connectors = Some(vec![connect::connector(spec.clone())]);
+            connect::settle(&mut observed);
+            assert!(
+                !editor.is_refused() || rules(&observed).iter().all(|rule| before.contains(rule)),
+                "seed {seed}: {spec}"
+            );
+            // The removal of the workers deletes these objects.
+            for (_, object) in observed.objects.iter().filter(|((kind, _), _)| *kind == Kind::Topic) {
+                assert!(klamm_plan::topic::is_retained(
+                    &serde_json::from_value(object.content.clone()).unwrap()
+                ));
+            }
+        }
+    }
+}
