@@ -2,6 +2,7 @@
 
 use super::{Partition, watch::Interest};
 use klamm_protocol::{ErrorCode, fetch_response::EpochEndOffset};
+use klamm_records::HEADER_BYTES;
 use klamm_replication::{EpochEnd, Event, ThrottleEffect};
 use klamm_storage::Limit;
 use klamm_types::{BrokerEpoch, BrokerId, Chunk, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition};
@@ -81,6 +82,8 @@ pub struct ReadResult {
     pub at_end: bool,
     /// True if the records may belong to transactions.
     pub may_be_transactional: bool,
+    /// True if the records are for a consumer, and may have batches that it must not get (ADR 17).
+    pub may_have_empty_batches: bool,
     /// The data to load into the page cache before the read can succeed.
     pub uncached: Option<FileSlice>,
 }
@@ -112,7 +115,7 @@ impl Partition {
         first_whole: bool,
     ) -> Result<ReadResult, ErrorCode> {
         let fetch = &item.fetch;
-        let nothing = ReadResult {
+        let mut nothing = ReadResult {
             records: Vec::new(),
             omitted_bytes: 0,
             high_watermark: self.log.high_watermark(),
@@ -126,6 +129,7 @@ impl Partition {
             },
             at_end: false,
             may_be_transactional: fetch.offset < self.log.transactional_end(),
+            may_have_empty_batches: false,
             uncached: None,
         };
         if let FetchClient::Consumer { same_rack } = &item.client
@@ -165,6 +169,16 @@ impl Partition {
             self.execute_effects(now);
             fetched.high_watermark = self.log.high_watermark();
         } else if let Some(records) = &fetched.records {
+            if fetched.first.is_some_and(|first| first.size_bytes as usize == HEADER_BYTES) {
+                let offset = self.log.skip_empty_batches(fetch.offset, limit);
+                let offset = offset.map_err(|error| self.read_error(&error.into()))?;
+                if offset > fetch.offset {
+                    let later =
+                        ReadRequest { fetch: PartitionFetch { offset, ..fetch.clone() }, ..item.clone() };
+                    return self.read(now, &later, left, first_whole);
+                }
+            }
+            nothing.may_have_empty_batches = self.log.may_have_empty_batches(fetch.offset);
             self.traffic.window.consumed += u64::from(records.length);
         }
         let end = match item.limit {

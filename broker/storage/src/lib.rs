@@ -30,7 +30,7 @@ pub use flush::{FlushDepth, FlushWork, Flushed, flush_round, pick_for_round};
 pub use klamm_log::{CleanupPolicy, DirtyPart, EpochEnd, EpochEntry, LogConfig, MetaProperties};
 pub use log::{
     CompactedSegment, Compaction, CompactionEnd, CompactionLimits, CompactionStats, CompactionStep,
-    FirstBatch, Limit, Log, LogAppendInfo, LogReadInfo, Origin, TimestampOffset,
+    FirstBatch, Limit, Log, LogAppendInfo, LogReadInfo, Origin, TimestampOffset, without_empty_batches,
 };
 pub use log_dir::{LogDir, OpenError};
 pub use removal::Removal;

@@ -5,6 +5,7 @@
 
 mod append;
 mod compact;
+mod empty;
 mod flush;
 mod invariants;
 mod open;
@@ -19,6 +20,7 @@ pub use append::{LogAppendInfo, Origin};
 pub use compact::{
     CompactedSegment, Compaction, CompactionEnd, CompactionLimits, CompactionStats, CompactionStep,
 };
+pub use empty::without_empty_batches;
 pub(crate) use open::OpenParameters;
 pub use read::{FirstBatch, Limit, LogReadInfo};
 pub use timestamps::TimestampOffset;

@@ -71,11 +71,7 @@ impl Log {
             return Err(ReadError::OutOfRange { offset, start, end });
         }
         self.device.check()?;
-        let limit = match limit {
-            Limit::HighWatermark => self.high_watermark(),
-            Limit::LastStable => self.last_stable_offset(),
-            Limit::End => end,
-        };
+        let limit = self.offset_of(limit);
         let mut fetched = LogReadInfo {
             records: None,
             omitted_bytes: 0,
@@ -95,6 +91,14 @@ impl Log {
             fetched.first = Some(first);
         }
         Ok(fetched)
+    }
+
+    pub(super) fn offset_of(&self, limit: Limit) -> Offset {
+        match limit {
+            Limit::HighWatermark => self.high_watermark(),
+            Limit::LastStable => self.last_stable_offset(),
+            Limit::End => self.end,
+        }
     }
 
     /// Returns the first range that a read of up to `max_bytes` at `offset` needs and that is not in the page cache:

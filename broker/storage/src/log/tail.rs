@@ -49,6 +49,10 @@ impl Tail {
         self.0.get(at).copied()
     }
 
+    pub(super) fn has_empty_batch(&self) -> bool {
+        self.0.iter().any(|batch| batch.size as usize == klamm_records::HEADER_BYTES)
+    }
+
     /// Returns the start of the last batch that begins at or before `position`.
     pub(super) fn batch_start(&self, position: u64) -> Option<u64> {
         self.0.iter().map(|batch| batch.position).rfind(|start| *start <= position)

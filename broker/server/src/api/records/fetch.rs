@@ -1,7 +1,7 @@
 //! Fetch: reads records on the log threads, and waits for more if the client asks for it. Responses contain slices of files, not copies
 //! of the records.
 
-use super::aborted::find_aborted;
+use super::{aborted::find_aborted, empty_batches::omit_empty_batches};
 use crate::{
     api::call::Call,
     fetch::{DuePartition, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest},
@@ -69,6 +69,10 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
         let (outcome, aborted) = match request.isolation_level {
             READ_COMMITTED => with_aborted(&call, &client_of(&call, &request), &key, outcome).await,
             _ => (outcome, None),
+        };
+        let outcome = match outcome {
+            Ok(read) => omit_empty_batches(&call.broker.node.world, read).await,
+            error => error,
         };
         let is_reported = record_result(&call, session, &key, &outcome);
         if incremental && !is_reported {

@@ -1,6 +1,7 @@
 //! Requests that write, read and delete records.
 
 mod aborted;
+mod empty_batches;
 
 pub mod delete_records;
 pub mod fetch;
