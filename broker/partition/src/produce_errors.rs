@@ -57,15 +57,22 @@ impl From<&AppendError> for ProduceError {
 impl From<InvalidBatch> for ProduceError {
     fn from(error: InvalidBatch) -> Self {
         let code = match &error {
-            InvalidBatch::Crc | InvalidBatch::Record(_) => ErrorCode::CorruptMessage,
+            InvalidBatch::Crc => ErrorCode::CorruptMessage,
+            InvalidBatch::TooLarge { .. } | InvalidBatch::TooLargeRecompressed { .. } => {
+                ErrorCode::MessageTooLarge
+            }
+            error if error.exceeds_limits() => ErrorCode::MessageTooLarge,
             InvalidBatch::Compression(_) | InvalidBatch::ZstdTooEarly => {
                 ErrorCode::UnsupportedCompressionType
             }
-            InvalidBatch::TimestampType => ErrorCode::InvalidTimestamp,
+            InvalidBatch::TimestampType | InvalidBatch::Timestamp { .. } => ErrorCode::InvalidTimestamp,
             _ => ErrorCode::InvalidRecord,
         };
         let message = Some(error.to_string());
-        let records = if let InvalidBatch::NoKey(records) = error { records } else { Vec::new() };
+        let records = match error {
+            InvalidBatch::NoKey(records) | InvalidBatch::Timestamp { records, .. } => records,
+            _ => Vec::new(),
+        };
         Self { code, message, records }
     }
 }

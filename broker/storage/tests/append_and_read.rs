@@ -3,7 +3,10 @@
 mod common;
 
 use common::*;
-use klamm_records::{BatchBuilder, Batches, Compression, PatchedBatch, TimestampType, ValidatedBatch};
+use klamm_records::{
+    BatchBody, BatchBuilder, Batches, Compression, DecodeLimits, Decoder, PatchedBatch, RecordRules,
+    TimestampType, ValidatedBatch,
+};
 use klamm_storage::{
     AppendError, CleanupPolicy, Limit, Log, LogConfig, LogDir, Origin, ReadError, StorageError,
 };
@@ -143,7 +146,10 @@ fn invalid_batches_are_rejected() {
     assert!(append(&mut compacted, batch(1, 10, 0)).is_ok());
     let mut keyless = klamm_records::BatchBuilder::new(Offset(0), klamm_records::Compression::Gzip);
     keyless.push(Wall(T0), None, Some(b"v"), &[]);
-    let keyless = klamm_records::ValidatedBatch::own(keyless.build());
+    let keyless = checked(
+        &ValidatedBatch::own(keyless.build()),
+        RecordRules { needs_keys: true, ..Default::default() },
+    );
     assert!(matches!(append(&mut compacted, keyless), Err(AppendError::Invalid(_))));
     assert_eq!((log.end(), compacted.end()), (Offset(0), Offset(1)));
 }
@@ -262,7 +268,52 @@ fn with_greatest(ms: i64, greatest: Wall) -> ValidatedBatch {
     let batch = builder(3, 20, ms).build();
     let patched = PatchedBatch::new(batch.header(), batch.bytes(), Offset(0), LeaderEpoch(-1));
     let bytes = patched.with_max_timestamp(greatest).pieces().map(|piece| piece.to_vec()).concat();
-    ValidatedBatch::from_client(&bytes.into(), true).expect("its CRC is right")
+    checked(
+        &ValidatedBatch::from_client(&bytes.into(), true).expect("its CRC is right"),
+        RecordRules::default(),
+    )
+}
+
+fn checked(batch: &ValidatedBatch, rules: RecordRules) -> ValidatedBatch {
+    batch.check_records(&rules, Wall(T0), &mut Decoder::default(), DecodeLimits::WIDEST).expect("well-formed")
+}
+
+#[test]
+fn a_retry_is_acknowledged_although_the_rules_now_refuse_it() {
+    let folder = Folder::new();
+    let (_dir, mut log) = open(&folder, small_segments());
+    let producer = klamm_records::Producer {
+        id: ProducerId(7),
+        epoch: klamm_types::ProducerEpoch(0),
+        base_sequence: klamm_types::Sequence(0),
+        transactional: false,
+    };
+    let batch = ValidatedBatch::own(builder(1, 10, -5000).producer(producer).build());
+    let too_old = checked(&batch, RecordRules { before_max_ms: 1000, ..Default::default() });
+    assert!(matches!(append(&mut log, too_old.clone()), Err(AppendError::Invalid(_))));
+    append(&mut log, batch).expect("appends");
+    assert!(append(&mut log, too_old).expect("it is in the log").duplicate);
+}
+
+#[test]
+fn empty_batches_are_skipped_up_to_the_limit() {
+    let folder = Folder::new();
+    let (_dir, mut log) = open(&folder, small_segments());
+    // as a follower gets them from a compacted log, with each in a segment of its own
+    for (offset, has_records) in [(0, false), (3, false), (5, true), (8, false), (9, false), (12, true)] {
+        let mut builder = BatchBuilder::new(Offset(offset), Compression::None).leader_epoch(LeaderEpoch(0));
+        builder.push(Wall(T0), Some(b"k"), None, &[]);
+        let mut decoder = Decoder::default();
+        let batch = BatchBody::of(&builder.build(), &mut decoder)
+            .and_then(|mut body| body.rebuild(&[has_records], None));
+        log.roll(now(0)).expect("rolls");
+        log.append_fetched(now(0), LeaderEpoch(0), batch.expect("whole").bytes()).expect("appends");
+        assert_eq!(log.may_have_empty_batches(Offset(offset)), !has_records);
+    }
+    log.set_high_watermark(Offset(10));
+    let mut skip = |offset, limit| log.skip_empty_batches(Offset(offset), limit).expect("reads").0;
+    assert_eq!([0, 1, 5, 6, 9].map(|offset| skip(offset, Limit::End)), [5, 5, 5, 12, 12]);
+    assert_eq!([0, 6, 9].map(|offset| skip(offset, Limit::HighWatermark)), [5, 9, 9]);
 }
 
 #[test]

@@ -86,6 +86,11 @@ impl Attributes {
         }
     }
 
+    #[must_use]
+    pub fn with_compression(self, compression: Compression) -> Self {
+        Self(self.0 & !Self::COMPRESSION | compression as i16)
+    }
+
     /// Sets the transactional bit.
     #[must_use]
     pub fn transactional(self) -> Self {

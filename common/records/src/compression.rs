@@ -1,16 +1,15 @@
-//! Compression codecs of Kafka's clients. Decompression has a limit, because a few bytes can expand to gigabytes.
+//! Decompression of a whole batch, for readers that need its values. It has a limit, because a few bytes can expand to
+//! gigabytes. Unlike `decoder.rs` it also reads forms that a broker refuses, since a log may have unchecked batches.
 
 use crate::Compression;
 use klamm_types::{Buf, Bytes};
-use std::io::{self, Read, Write};
+use std::io::Read;
 use thiserror::Error;
 
 /// Header of the framing of xerial's snappy-java: a magic, its version, and the oldest version that can read it.
-const XERIAL_HEADER: [u8; 16] = *b"\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01";
+pub(crate) const XERIAL_HEADER: [u8; 16] = *b"\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01";
 /// Length of the magic in [`XERIAL_HEADER`].
-const XERIAL_MAGIC: usize = 8;
-/// Block size of snappy-java.
-const XERIAL_BLOCK_BYTES: usize = 32 * 1024;
+pub(crate) const XERIAL_MAGIC: usize = 8;
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CompressionError {
@@ -20,6 +19,14 @@ pub enum CompressionError {
     /// The output would exceed the limit.
     #[error("the decompressed data exceeds {0} bytes")]
     TooLarge(usize),
+    /// A block, a window or a key is too large.
+    #[error(
+        "reading the data needs more than {0} bytes of memory; use smaller batches or a lower compression level"
+    )]
+    Memory(usize),
+    /// The output of an encoder would exceed its limit.
+    #[error("the compressed data exceeds {0} bytes")]
+    Output(usize),
     #[error("the data is not valid {name}: {reason}")]
     Corrupt {
         /// Name of the expected compression.
@@ -27,37 +34,6 @@ pub enum CompressionError {
         /// Error of the decoder.
         reason: String,
     },
-}
-
-/// Compresses `bytes` in a format that Kafka's clients can read.
-#[must_use]
-pub fn compress(compression: Compression, bytes: &[u8]) -> Vec<u8> {
-    let result = match compression {
-        Compression::None => Ok(bytes.to_vec()),
-        Compression::Gzip => {
-            let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
-            encoder.write_all(bytes).and_then(|()| encoder.finish())
-        }
-        Compression::Snappy => snappy_compress(bytes),
-        Compression::Lz4 => {
-            // the default is independent blocks, the only kind that Kafka's Java client reads
-            let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
-            encoder.write_all(bytes).and_then(|()| encoder.finish().map_err(io::Error::other))
-        }
-        Compression::Zstd => zstd::bulk::compress(bytes, zstd::DEFAULT_COMPRESSION_LEVEL),
-    };
-    result.expect("encoders fail only if their output fails, and a Vec cannot")
-}
-
-fn snappy_compress(bytes: &[u8]) -> io::Result<Vec<u8>> {
-    let mut out = XERIAL_HEADER.to_vec();
-    let mut encoder = snap::raw::Encoder::new();
-    for block in bytes.chunks(XERIAL_BLOCK_BYTES) {
-        let squeezed = encoder.compress_vec(block)?;
-        out.extend_from_slice(&(squeezed.len() as u32).to_be_bytes());
-        out.extend_from_slice(&squeezed);
-    }
-    Ok(out)
 }
 
 /// Decompresses to at most `limit_bytes`.
@@ -139,6 +115,7 @@ fn snappy_block(block: &[u8], limit_bytes: usize, out: &mut Vec<u8>) -> Result<(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compress;
 
     #[test]
     fn decompression_has_a_limit() {

@@ -12,16 +12,20 @@
 //!            from 12
 //! ```
 //!
-//! This crate does no I/O, reads no clock, and parses records only where the batch header is not enough.
+//! This crate does no I/O and reads no clock.
 
 mod attributes;
 mod batch;
 mod builder;
+mod check;
 mod compression;
 mod control;
+mod decoder;
+mod encoder;
 mod patch;
 mod rebuild;
 mod record;
+mod stream;
 mod validate;
 mod varint;
 
@@ -30,9 +34,13 @@ pub use batch::{
     BATCH_LENGTH_END, Batch, BatchHeader, Batches, HEADER_BYTES, MAGIC, MalformedBatch, NO_TIMESTAMP, crc_of,
 };
 pub use builder::{BatchBuilder, Producer};
-pub use compression::{CompressionError, compress, decompress};
+pub use check::RecordRules;
+pub use compression::{CompressionError, decompress};
 pub use control::{ControlKind, control_key};
+pub use decoder::{DecodeLimits, Decoder};
+pub use encoder::{Encoding, compress};
 pub use patch::PatchedBatch;
-pub use rebuild::{BatchBody, RecordSlice};
+pub use rebuild::BatchBody;
 pub use record::{Header, MalformedRecord, Record, Records};
+pub use stream::RecordSlice;
 pub use validate::{InvalidBatch, ValidatedBatch};

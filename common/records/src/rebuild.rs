@@ -2,120 +2,154 @@
 //! of the records are copied, not encoded again.
 
 use crate::{
-    Attributes, Batch, BatchHeader, Compression, HEADER_BYTES, MalformedRecord, NO_TIMESTAMP, TimestampType,
-    batch::ATTRIBUTES_AT, compress, varint,
+    Attributes, Batch, BatchHeader, Compression, CompressionError, DecodeLimits, Decoder, HEADER_BYTES,
+    MalformedRecord, NO_TIMESTAMP, RecordSlice, TimestampType,
+    batch::ATTRIBUTES_AT,
+    decoder::Chunks,
+    encoder::Encoder,
+    stream::{Crossing, Fields, visit_records},
+    varint,
 };
-use klamm_types::{Bytes, Offset, Wall};
+use klamm_types::{Bytes, Wall};
+use std::ops::ControlFlow;
 
-/// The decompressed records of one batch.
-#[derive(Clone, Debug)]
-pub struct BatchBody {
+/// Records up to this size are decompressed once. Larger ones are decompressed in each pass over them.
+const WHOLE_BYTES_MAX: usize = 2 << 20;
+
+/// A rebuilt batch may be larger by this much, because the producer's encoder may have been better than ours.
+const GROWTH_BYTES_MAX: usize = 16 << 20;
+
+/// The records of one batch, for several passes.
+#[derive(Debug)]
+pub struct BatchBody<'a> {
     header: BatchHeader,
     bytes: Bytes,
+    /// The compression of `bytes`.
+    compression: Compression,
+    decoder: &'a mut Decoder,
 }
 
-/// A record in a [`BatchBody`].
-#[derive(Clone, Copy, Debug)]
-pub struct RecordSlice<'a> {
-    pub offset: Offset,
-    pub key: Option<&'a [u8]>,
-    /// False for a tombstone.
-    pub has_value: bool,
-    timestamp: Wall,
-    /// The encoded record, including its length.
-    whole: &'a [u8],
-    /// The part of the encoded record after the timestamp delta.
-    after_timestamp: &'a [u8],
-}
-
-impl BatchBody {
-    /// Decompresses the records of `batch` to at most `limit_bytes`.
-    pub fn of(batch: &Batch, limit_bytes: usize) -> Result<Self, MalformedRecord> {
-        Ok(Self { header: *batch.header(), bytes: batch.decompress_records(limit_bytes)? })
+impl<'a> BatchBody<'a> {
+    pub fn of(batch: &Batch, decoder: &'a mut Decoder) -> Result<Self, MalformedRecord> {
+        let body =
+            Self { header: *batch.header(), bytes: batch.body(), compression: batch.compression()?, decoder };
+        Ok(body.decompressed_if_small())
     }
 
-    /// Iterates over the records. Does not check their headers.
-    pub fn records(&self) -> impl Iterator<Item = Result<RecordSlice<'_>, MalformedRecord>> {
+    fn decompressed_if_small(mut self) -> Self {
+        if self.compression == Compression::None {
+            return self;
+        }
+        let mut whole = Vec::new();
+        let copied = self.chunks().copy(WHOLE_BYTES_MAX, |piece| {
+            whole.extend_from_slice(piece);
+            Ok(())
+        });
+        match copied {
+            Ok(bytes) if bytes < WHOLE_BYTES_MAX => {
+                Self { bytes: whole.into(), compression: Compression::None, ..self }
+            }
+            _ => self, // the next pass reports an error
+        }
+    }
+
+    fn chunks(&mut self) -> Chunks<'_> {
+        Chunks::new(self.compression, &self.bytes, self.decoder, DecodeLimits::WIDEST)
+    }
+
+    /// Passes each record to `visit`. Returns the value with which that breaks.
+    pub fn visit<B>(
+        &mut self,
+        visit: impl FnMut(RecordSlice<'_>) -> ControlFlow<B>,
+    ) -> Result<Option<B>, MalformedRecord> {
         let header = self.header;
-        let mut rest = &self.bytes[..];
-        (0..header.record_count).map(move |index| {
-            let malformed = |what| MalformedRecord::Field { base_offset: header.base_offset, index, what };
-            read(&header, &mut rest).map_err(malformed)
-        })
+        visit_records(&header, &mut self.chunks(), visit)
     }
 
-    /// Returns the batch with only the records for which `keep` is true. Without records, only the header remains. A new
-    /// `delete_horizon` replaces the base timestamp; an existing one is kept.
-    #[must_use]
-    pub fn rebuild(&self, keep: &[bool], delete_horizon: Option<Wall>) -> Batch {
-        let (mut header, mut last) = (BatchHeader { record_count: 0, ..self.header }, NO_TIMESTAMP);
+    pub fn for_each(&mut self, mut visit: impl FnMut(RecordSlice<'_>)) -> Result<(), MalformedRecord> {
+        let visited = self.visit(|record| {
+            visit(record);
+            ControlFlow::<()>::Continue(())
+        });
+        visited.map(drop)
+    }
+
+    /// Returns the batch with only the records for which `keep` is true. Without records, only the header remains. A
+    /// new `delete_horizon` replaces the base timestamp; an existing one is kept.
+    ///
+    /// # Errors
+    /// The records are malformed, or the batch would grow too much.
+    pub fn rebuild(&mut self, keep: &[bool], delete_horizon: Option<Wall>) -> Result<Batch, MalformedRecord> {
+        if !keep.contains(&true) {
+            return Ok(empty(&self.header));
+        }
+        let mut header = BatchHeader { record_count: 0, ..self.header };
         if let Some(horizon) = delete_horizon {
             header.attributes = header.attributes.with_delete_horizon();
             header.base_timestamp = horizon;
         }
-        let mut records = Vec::new();
-        let kept = self.records().zip(keep).filter(|(_, keep)| **keep).map_while(|(record, _)| record.ok());
-        for record in kept {
-            header.record_count += 1;
-            last = last.max(record.timestamp);
-            match delete_horizon {
-                None => records.extend_from_slice(record.whole),
-                Some(horizon) => put_relative_to(horizon, &record, &mut records),
+        let (mut bytes, mut last, mut keeps) = (0, NO_TIMESTAMP, keep.iter());
+        self.for_each(|record| {
+            if keeps.next() == Some(&true) {
+                let length =
+                    length_of(record.timestamp.0.wrapping_sub(header.base_timestamp.0), record.tail_bytes);
+                bytes += varint::size(length as i64) + length;
+                header.record_count += 1;
+                last = last.max(record.timestamp);
             }
-        }
-        if records.is_empty() {
-            return empty(&self.header);
-        }
+        })?;
         if header.attributes.timestamps() == TimestampType::CreateTime {
             header.max_timestamp = last;
         }
-        match header.attributes.compression() {
-            Some(Compression::None) | None => seal(header, &records),
-            Some(compression) => seal(header, &compress(compression, &records)),
-        }
+        let compression = header.attributes.compression().unwrap_or_default();
+        let mut encoder =
+            Encoder::new(compression.into(), bytes, header.size_bytes as usize + GROWTH_BYTES_MAX);
+        let shift = self.header.base_timestamp.0.wrapping_sub(header.base_timestamp.0);
+        let keep = &keep[..keep.len().min(self.header.record_count as usize)];
+        let records = copy_records(self.chunks(), keep, shift, &mut encoder).and_then(|()| encoder.finish());
+        let base_offset = header.base_offset;
+        Ok(seal(header, &records.map_err(|source| MalformedRecord::Compression { base_offset, source })?))
     }
 }
 
-fn read<'a>(header: &BatchHeader, rest: &mut &'a [u8]) -> Result<RecordSlice<'a>, &'static str> {
-    let start = *rest;
-    let length = varint::get(rest).and_then(|length| usize::try_from(length).ok()).ok_or("length")?;
-    let (mut body, after) = rest.split_at_checked(length).ok_or("length")?;
-    let whole = &start[..start.len() - after.len()];
-    *rest = after;
-    body = body.get(1..).ok_or("attributes")?;
-    let timestamp_delta = varint::get(&mut body).ok_or("timestamp delta")?;
-    let after_timestamp = body;
-    let offset_delta = varint::get(&mut body).ok_or("offset delta")?;
-    if !(0..=i64::from(header.last_offset_delta)).contains(&offset_delta) {
-        return Err("offset delta");
-    }
-    let key = match varint::get(&mut body).ok_or("key")? {
-        -1 => None,
-        length => {
-            let (key, after) =
-                usize::try_from(length).ok().and_then(|length| body.split_at_checked(length)).ok_or("key")?;
-            body = after;
-            Some(key)
-        }
-    };
-    let has_value = varint::get(&mut body).ok_or("value")? >= 0;
-    Ok(RecordSlice {
-        offset: header.base_offset.plus(offset_delta),
-        key,
-        has_value,
-        timestamp: Wall(header.base_timestamp.0.wrapping_add(timestamp_delta)),
-        whole,
-        after_timestamp,
-    })
+/// The length of a record: attributes, timestamp delta and the rest.
+fn length_of(timestamp_delta: i64, tail_bytes: usize) -> usize {
+    1 + varint::size(timestamp_delta) + tail_bytes
 }
 
-/// Encodes a record with a timestamp relative to another base timestamp.
-fn put_relative_to(base: Wall, record: &RecordSlice<'_>, out: &mut Vec<u8>) {
-    let delta = record.timestamp.0.wrapping_sub(base.0);
-    varint::put(out, (1 + varint::size(delta) + record.after_timestamp.len()) as i64);
-    out.push(0);
-    varint::put(out, delta);
-    out.extend_from_slice(record.after_timestamp);
+/// Copies the records for which `keep` is true, and adds `shift` to their timestamp deltas.
+fn copy_records(
+    mut chunks: Chunks<'_>,
+    keep: &[bool],
+    shift: i64,
+    encoder: &mut Encoder,
+) -> Result<(), CompressionError> {
+    // a call of the encoder costs more than the copy of a small record
+    const PENDING_BYTES: usize = 64 << 10;
+    let (mut pending, mut key) = (Vec::new(), Vec::new());
+    for keeps in keep {
+        let copied = Crossing::read(&mut chunks, &mut key, |record| {
+            if !keeps {
+                return record.skip(record.left()).ok_or("length");
+            }
+            let attributes = record.byte().ok_or("attributes")?;
+            let delta = record.long().ok_or("timestamp delta")?.wrapping_add(shift);
+            varint::put(&mut pending, length_of(delta, record.left()) as i64);
+            pending.push(attributes);
+            varint::put(&mut pending, delta);
+            let tail = record.copy(record.left(), |piece| {
+                pending.extend_from_slice(piece);
+                if pending.len() >= PENDING_BYTES {
+                    encoder.write(&pending)?;
+                    pending.clear();
+                }
+                Ok(())
+            });
+            tail.ok_or("length")
+        });
+        copied?.expect("the pass that measured the records has parsed them");
+    }
+    encoder.write(&pending)
 }
 
 /// Returns a batch without records. Its header still has the offsets and the last sequence number of the producer.
@@ -130,7 +164,7 @@ fn empty(header: &BatchHeader) -> Batch {
     seal(BatchHeader { attributes, base_timestamp: NO_TIMESTAMP, record_count: 0, ..*header }, &[])
 }
 
-fn seal(mut header: BatchHeader, body: &[u8]) -> Batch {
+pub(crate) fn seal(mut header: BatchHeader, body: &[u8]) -> Batch {
     header.size_bytes = (HEADER_BYTES + body.len()) as u32;
     let crc = crc32c::crc32c(&header.to_bytes()[ATTRIBUTES_AT..]);
     header.crc = crc32c::crc32c_append(crc, body);
@@ -144,9 +178,9 @@ fn seal(mut header: BatchHeader, body: &[u8]) -> Batch {
 mod tests {
     use super::*;
     use crate::{BatchBuilder, Producer, Record};
-    use klamm_types::{ProducerEpoch, ProducerId, Sequence};
+    use klamm_types::{Offset, ProducerEpoch, ProducerId, Sequence};
 
-    const LIMIT: usize = 1 << 20;
+    const LIMIT: usize = 16 << 20;
 
     /// Creates records at the offsets 100 to 103. The third one is a tombstone.
     fn batch(compression: Compression) -> Batch {
@@ -165,10 +199,10 @@ mod tests {
     }
 
     fn rebuilt(batch: &Batch, keep: &[i64], horizon: Option<Wall>) -> Batch {
-        let body = BatchBody::of(batch, LIMIT).expect("decompresses");
-        let keep: Vec<_> =
-            body.records().map(|record| keep.contains(&record.expect("whole").offset.0)).collect();
-        body.rebuild(&keep, horizon)
+        let (mut decoder, mut keeps) = (Decoder::default(), Vec::new());
+        let mut body = BatchBody::of(batch, &mut decoder).expect("a known compression");
+        body.for_each(|record| keeps.push(keep.contains(&record.offset.0))).expect("whole");
+        body.rebuild(&keeps, horizon).expect("whole")
     }
 
     fn records(batch: &Batch) -> Vec<Record> {
@@ -209,12 +243,20 @@ mod tests {
     }
 
     #[test]
-    fn slices_tell_keys_and_tombstones() {
-        let batch = batch(Compression::None);
-        let body = BatchBody::of(&batch, LIMIT).expect("decompresses");
-        let found: Vec<_> =
-            body.records().map(|record| record.expect("whole")).map(|r| (r.key, r.has_value)).collect();
-        let (a, b) = (Some(&b"a"[..]), Some(&b"b"[..]));
-        assert_eq!(found, [(a, true), (b, true), (a, false), (None, true)]);
+    fn large_batches_are_rebuilt_as_a_stream() {
+        let (key, value) = (vec![b'k'; 200_000], vec![b'v'; WHOLE_BYTES_MAX]);
+        for compression in Compression::ALL {
+            let mut builder = BatchBuilder::new(Offset(0), compression);
+            builder.push(Wall(1), Some(b"a"), Some(&value), &[]);
+            builder.push(Wall(2), Some(&key), Some(&value), &[("h", None)]);
+            builder.push(Wall(3), None, None, &[]);
+            let (batch, mut decoder, mut found) = (builder.build(), Decoder::default(), Vec::new());
+            let mut body = BatchBody::of(&batch, &mut decoder).expect("a known compression");
+            assert_eq!(body.compression, compression, "it is not decompressed as a whole");
+            body.for_each(|record| found.push((record.key.map(<[u8]>::to_vec), record.has_value)))
+                .expect("whole");
+            assert!(found == [(Some(b"a".to_vec()), true), (Some(key.clone()), true), (None, false)]);
+            assert!(records(&rebuilt(&batch, &[1, 2], Some(Wall(1 << 40)))) == records(&batch)[1..]);
+        }
     }
 }

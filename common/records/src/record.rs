@@ -1,12 +1,16 @@
-//! Parser of the records in a batch. Used only where the batch header is not enough.
+//! Parser of the records in a batch, with their values and headers. It decompresses the whole batch; `stream.rs` does not.
 //!
 //! ```text
 //! length ┆ attributes 1 byte, 0 ┆ timestamp delta ┆ offset delta ┆ key length ┆ key ┆ value length ┆ value ┆ header count
 //!        ┆ and for each header: key length ┆ key ┆ value length ┆ value          (numbers are zig-zag varints; −1 is null)
 //! ```
 
-use crate::{Batch, BatchHeader, Compression, CompressionError, TimestampType, decompress, varint};
+use crate::{
+    Batch, BatchHeader, Compression, CompressionError, DecodeLimits, Decoder, HEADER_BYTES, RecordSlice,
+    TimestampType, decoder::Chunks, decompress, stream, varint,
+};
 use klamm_types::{Buf, Bytes, Offset, Wall};
+use std::ops::ControlFlow;
 use thiserror::Error;
 
 /// A record. Its bytes share the buffer of the batch, or the decompressed buffer.
@@ -52,18 +56,38 @@ pub enum MalformedRecord {
 }
 
 impl Batch {
+    pub(crate) fn compression(&self) -> Result<Compression, MalformedRecord> {
+        let BatchHeader { base_offset, attributes, .. } = *self.header();
+        let source = || CompressionError::Unknown(attributes.0 & 7);
+        attributes.compression().ok_or_else(|| MalformedRecord::Compression { base_offset, source: source() })
+    }
+
     /// Returns the bytes of the records, decompressed to at most `limit_bytes`.
-    pub(crate) fn decompress_records(&self, limit_bytes: usize) -> Result<Bytes, MalformedRecord> {
-        let header = self.header();
-        let malformed = |source| MalformedRecord::Compression { base_offset: header.base_offset, source };
-        let compression = header
-            .attributes
-            .compression()
-            .ok_or_else(|| malformed(CompressionError::Unknown(header.attributes.0 & 7)))?;
-        match compression {
+    fn decompress_records(&self, limit_bytes: usize) -> Result<Bytes, MalformedRecord> {
+        let malformed =
+            |source| MalformedRecord::Compression { base_offset: self.header().base_offset, source };
+        match self.compression()? {
             Compression::None => Ok(self.body()),
-            _ => decompress(compression, &self.body(), limit_bytes).map_err(malformed),
+            compression => decompress(compression, &self.body(), limit_bytes).map_err(malformed),
         }
+    }
+
+    pub(crate) fn chunks<'a>(
+        &'a self,
+        decoder: &'a mut Decoder,
+        limits: DecodeLimits,
+    ) -> Result<Chunks<'a>, MalformedRecord> {
+        Ok(Chunks::new(self.compression()?, &self.bytes()[HEADER_BYTES..], decoder, limits))
+    }
+
+    /// Reads the records as a stream, and passes each to `visit`. Returns the value with which that breaks.
+    pub fn visit_records<B>(
+        &self,
+        decoder: &mut Decoder,
+        limits: DecodeLimits,
+        visit: impl FnMut(RecordSlice<'_>) -> ControlFlow<B>,
+    ) -> Result<Option<B>, MalformedRecord> {
+        stream::visit_records(self.header(), &mut self.chunks(decoder, limits)?, visit)
     }
 }
 

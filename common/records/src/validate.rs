@@ -1,7 +1,8 @@
-//! Validation of produced batches. It uses the batch header and the CRC only; records are not parsed.
-//! `docs/adr/0001-checks-of-produced-batches.md` lists the checks that only Kafka makes.
+//! Validation of a produced batch by its header and CRC. `check.rs` then checks its records.
 
-use crate::{Batch, Compression, HEADER_BYTES, MalformedBatch, MalformedRecord, TimestampType};
+use crate::{
+    Batch, Compression, CompressionError, HEADER_BYTES, MalformedBatch, MalformedRecord, TimestampType,
+};
 use klamm_types::{Bytes, Offset, Sequence, Wall};
 use thiserror::Error;
 
@@ -10,7 +11,18 @@ const RECORD_BYTES_MIN: usize = 7;
 
 /// A batch that a log may append: validated, or created by this broker.
 #[derive(Clone, Debug)]
-pub struct ValidatedBatch(Batch);
+pub struct ValidatedBatch {
+    batch: Batch,
+    verdict: Verdict,
+}
+
+/// The result of [`ValidatedBatch::check_records`].
+#[derive(Clone, Debug)]
+pub(crate) enum Verdict {
+    Unchecked,
+    Valid { max_timestamp: Wall },
+    Refused(Box<InvalidBatch>),
+}
 
 /// Reason why a produced batch is rejected. The comments name the error code that the client gets.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -69,12 +81,49 @@ pub enum InvalidBatch {
     /// INVALID_RECORD.
     #[error("a transactional batch needs a producer id")]
     TransactionWithoutProducer,
-    /// INVALID_RECORD. Records of a compacted topic need a key. Contains the indexes of the records without one.
-    #[error("records {0:?} of the batch have no key, but the topic is compacted")]
+    /// INVALID_RECORD. Records of a compacted topic need a key. Contains the indexes of the first records without one.
+    #[error("record {} of the batch has no key, but the topic is compacted", .0[0])]
     NoKey(Vec<usize>),
-    /// CORRUPT_MESSAGE. Found only where records are parsed.
+    /// INVALID_TIMESTAMP.
+    #[error(
+        "timestamp {timestamp} differs from the broker's time {now} by more than message.timestamp.{side}.max.ms"
+    )]
+    Timestamp {
+        timestamp: i64,
+        now: i64,
+        /// `before` or `after`.
+        side: &'static str,
+        /// Indexes of the first records that break a rule of the topic.
+        records: Vec<usize>,
+    },
+    /// INVALID_RECORD. Consumers would skip records, also those of later batches.
+    #[error("record {index} of the batch has the offset delta {delta}, but the deltas must count from 0")]
+    OffsetDelta { index: usize, delta: i64 },
+    /// MESSAGE_TOO_LARGE.
+    #[error("the batch has {bytes} bytes; max.message.bytes is {max}")]
+    TooLarge { bytes: u32, max: u32 },
+    /// MESSAGE_TOO_LARGE.
+    #[error("with the topic's compression ({name}) the batch exceeds max.message.bytes, which is {max}")]
+    TooLargeRecompressed { name: &'static str, max: u32 },
+    /// MESSAGE_TOO_LARGE if it [exceeds the limits](InvalidBatch::exceeds_limits), else INVALID_RECORD. The CRC was
+    /// right, so a retry would not help.
     #[error(transparent)]
     Record(#[from] MalformedRecord),
+}
+
+impl InvalidBatch {
+    /// Returns true if the check ended at one of its [`crate::DecodeLimits`]. With wider ones the batch may be valid.
+    #[must_use]
+    pub fn exceeds_limits(&self) -> bool {
+        let Self::Record(MalformedRecord::Compression { source, .. }) = self else { return false };
+        matches!(source, CompressionError::TooLarge(_) | CompressionError::Memory(_))
+    }
+
+    /// Returns true if the check ended at [`crate::DecodeLimits::memory_bytes`].
+    #[must_use]
+    pub fn exceeds_memory(&self) -> bool {
+        matches!(self, Self::Record(MalformedRecord::Compression { source: CompressionError::Memory(_), .. }))
+    }
 }
 
 impl ValidatedBatch {
@@ -93,43 +142,34 @@ impl ValidatedBatch {
         if !batch.crc_matches() {
             return Err(InvalidBatch::Crc);
         }
-        Ok(Self(batch))
+        Ok(Self::with(batch, Verdict::Unchecked))
     }
 
     /// Wraps a batch that this broker created, without validation.
     #[must_use]
     pub fn own(batch: Batch) -> Self {
-        Self(batch)
+        Self::with(batch, Verdict::Unchecked)
     }
 
-    /// Checks that each record has a key. Decompresses at most `limit_bytes`.
-    pub fn require_keys(&self, limit_bytes: usize) -> Result<(), InvalidBatch> {
-        let mut without = Vec::new();
-        for (index, record) in self.0.records(limit_bytes)?.enumerate() {
-            if record?.key.is_none() {
-                without.push(index);
-            }
-        }
-        if without.is_empty() { Ok(()) } else { Err(InvalidBatch::NoKey(without)) }
+    pub(crate) fn with(batch: Batch, verdict: Verdict) -> Self {
+        Self { batch, verdict }
     }
 
-    /// Returns the greatest timestamp of the records if the header's max timestamp is lower than its base timestamp,
-    /// else `None`. Until 2025, Sarama did not set the max timestamp; lookups by time and retention by time would
-    /// then be wrong. Decompresses at most `limit_bytes`.
-    pub fn missing_max_timestamp(&self, limit_bytes: usize) -> Result<Option<Wall>, InvalidBatch> {
-        let mut greatest = self.0.header().base_timestamp;
-        if self.0.header().max_timestamp >= greatest {
-            return Ok(None);
-        }
-        for record in self.0.records(limit_bytes)? {
-            greatest = greatest.max(record?.timestamp);
-        }
-        Ok(Some(greatest))
+    /// The rule of the topic that the batch breaks. A log must not append such a batch.
+    #[must_use]
+    pub fn refusal(&self) -> Option<&InvalidBatch> {
+        if let Verdict::Refused(error) = &self.verdict { Some(error) } else { None }
+    }
+
+    /// The greatest timestamp of the records, if they were checked. The header may claim another one.
+    #[must_use]
+    pub fn max_timestamp(&self) -> Option<Wall> {
+        if let Verdict::Valid { max_timestamp } = self.verdict { Some(max_timestamp) } else { None }
     }
 
     #[must_use]
     pub fn batch(&self) -> &Batch {
-        &self.0
+        &self.batch
     }
 }
 
@@ -261,14 +301,5 @@ mod tests {
     fn zstd_requires_version_7() {
         let zstd = built(Compression::Zstd, None, None).into();
         assert_eq!(ValidatedBatch::from_client(&zstd, false).err(), Some(InvalidBatch::ZstdTooEarly));
-    }
-
-    #[test]
-    fn compacted_topics_need_keys() {
-        let keyed = |key| {
-            ValidatedBatch::from_client(&built(Compression::Lz4, key, None).into(), true).expect("good")
-        };
-        assert_eq!(keyed(Some(b"k")).require_keys(1000), Ok(()));
-        assert_eq!(keyed(None).require_keys(1000), Err(InvalidBatch::NoKey(vec![0, 1])));
     }
 }

@@ -33,6 +33,23 @@ pub(crate) fn get<B: Buf + Deref<Target = [u8]>>(bytes: &mut B) -> Option<i64> {
     None
 }
 
+/// Reads a number of at most `width` bits from single bytes. Returns `None` if they end early or it is wider.
+#[inline(always)]
+pub(crate) fn read(width: u32, mut next: impl FnMut() -> Option<u8>) -> Option<i64> {
+    let mut byte = next()?;
+    let (mut bits, mut shift) = (u64::from(byte & 0x7f), 7);
+    while byte >= 0x80 {
+        byte = next()?;
+        // the last possible byte has the remaining bits, and no bit that announces another byte
+        if shift + 7 > width && byte >> (width - shift) != 0 {
+            return None;
+        }
+        bits |= u64::from(byte & 0x7f) << shift;
+        shift += 7;
+    }
+    Some((bits >> 1) as i64 ^ -((bits & 1) as i64))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -46,6 +63,11 @@ mod tests {
             let mut buffer = Vec::new();
             put(&mut buffer, value);
             assert_eq!(size(value), buffer.len(), "{value}");
+            let read = |width| {
+                let mut bytes = buffer.iter().copied();
+                read(width, || bytes.next())
+            };
+            assert_eq!((read(64), read(32)), (Some(value), i32::try_from(value).ok().map(i64::from)));
             assert_eq!(get(&mut Bytes::from(buffer)), Some(value));
         }
         assert_eq!(get(&mut Bytes::from_static(&[0xff; 10])), None);

@@ -82,6 +82,8 @@ pub const INITIAL_BROKER_REGISTRATION_TIMEOUT_MS: Key<Duration> =
     Key::new("initial.broker.registration.timeout.ms", Some("60000"));
 pub const INTER_BROKER_LISTENER_NAME: Key<Option<Str>> =
     Key::new("inter.broker.listener.name", None);
+pub const KLAMM_CHECK_RECORDS: Key<bool> =
+    Key::new("klamm.check.records", Some("true"));
 pub const KLAMM_CONTROL_LISTENER: Key<Option<Str>> =
     Key::new("klamm.control.listener", None);
 pub const KLAMM_DURABILITY: Key<Str> =
@@ -404,6 +406,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(GROUP_MIN_SESSION_TIMEOUT_MS);
     let _ = settings.read(INITIAL_BROKER_REGISTRATION_TIMEOUT_MS);
     let _ = settings.read(INTER_BROKER_LISTENER_NAME);
+    let _ = settings.read(KLAMM_CHECK_RECORDS);
     let _ = settings.read(KLAMM_CONTROL_LISTENER);
     let _ = settings.read(KLAMM_DURABILITY);
     let _ = settings.read(KLAMM_HTTP_LISTENER);

@@ -7,7 +7,7 @@ use super::{
 };
 
 pub(super) const COMPRESSIONS: &[&str] = &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
-pub(super) const KEPT_AS_COMPRESSED: &str = "Klamm stores each batch as its producer compressed it";
+pub(super) const ONE_LZ4_LEVEL: &str = "Klamm compresses with the fast mode of LZ4, which has no levels";
 pub(super) const NOT_TIERED: &str = "Klamm has no tiered storage";
 pub(super) const NOT_PREALLOCATED: &str = "segment files grow as records are written";
 pub(super) const DELETED_AT_ONCE: &str = "files are deleted at once, and reads that have begun can finish";
@@ -19,16 +19,13 @@ pub const TOPIC: &[ConfigDef] = &[
     list("cleanup.policy", "delete", OneOf(&["compact", "delete"]), "Comma-separated policies for old records. delete: segments beyond retention.ms or retention.bytes are deleted. compact: the last record of each key is kept, and records without a key are refused. An empty list keeps all records.")
         .topic(&[same("log.cleanup.policy")]),
     int("compression.gzip.level", "-1", BetweenOr(1, 9, -1), "Compression level if compression.type is gzip. -1 is the default level of gzip.")
-        .no_effect(KEPT_AS_COMPRESSED)
         .topic(&[same("compression.gzip.level")]),
     int("compression.lz4.level", "9", Between(1, 17), "Compression level if compression.type is lz4.")
-        .no_effect(KEPT_AS_COMPRESSED)
+        .no_effect(ONE_LZ4_LEVEL)
         .topic(&[same("compression.lz4.level")]),
     text("compression.type", "producer", OneOf(COMPRESSIONS), "Compression of stored batches. producer keeps the compression that the producer chose.")
-        .no_effect(KEPT_AS_COMPRESSED)
         .topic(&[same("compression.type")]),
     int("compression.zstd.level", "3", Between(-131_072, 22), "Compression level if compression.type is zstd.")
-        .no_effect(KEPT_AS_COMPRESSED)
         .topic(&[same("compression.zstd.level")]),
     long("delete.retention.ms", "86400000", From(0), "Time for which a compacted topic keeps the tombstones of deleted keys.")
         .topic(&[same("log.cleaner.delete.retention.ms")]),
@@ -43,6 +40,8 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[]),
     int("index.interval.bytes", "4096", From(0), "Number of bytes of the log between two entries of the offset index.")
         .topic(&[same("log.index.interval.bytes")]),
+    flag("klamm.check.records", "true", "Checks each record of a produced batch, as Kafka does. false saves the decompression, but a faulty producer can then write batches that stop consumers or hide records from them. Compacted topics, and batches that get another compression, are always checked.")
+        .topic(&[same("klamm.check.records")]),
     text("klamm.durability", "replicated", OneOf(DURABILITIES), "Guarantee of an acknowledgement with acks=all. replicated: each in-sync replica has the record in memory, as in Kafka. fsync: each in-sync replica has it on disk.")
         .topic(&[same("klamm.durability")]),
     list("leader.replication.throttled.replicas", "", Check(is_throttle, THROTTLE), "Replicas that limit what followers outside of the ISR fetch from them to leader.replication.throttled.rate (KIP-73): partition:broker pairs, or * for all.")

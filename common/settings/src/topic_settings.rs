@@ -20,6 +20,11 @@ pub struct TopicSettings {
     pub compact: bool,
     /// `cleanup.policy` has `delete`.
     pub delete: bool,
+    /// `klamm.check.records`
+    pub checks_records: bool,
+    pub compression_type: Str,
+    pub compression_gzip_level: i32,
+    pub compression_zstd_level: i32,
     pub delete_retention_ms: i64,
     pub index_interval_bytes: i32,
     pub max_compaction_lag_ms: i64,
@@ -59,6 +64,10 @@ impl TopicSettings {
         Self {
             compact: elements(&policy).any(|one| one == "compact"),
             delete: elements(&policy).any(|one| one == "delete"),
+            checks_records: !reader.text("klamm.check.records").trim().eq_ignore_ascii_case("false"),
+            compression_type: reader.text("compression.type").trim().into(),
+            compression_gzip_level: reader.number("compression.gzip.level"),
+            compression_zstd_level: reader.number("compression.zstd.level"),
             delete_retention_ms: reader.number("delete.retention.ms"),
             index_interval_bytes: reader.number("index.interval.bytes"),
             max_compaction_lag_ms: reader.number("max.compaction.lag.ms"),

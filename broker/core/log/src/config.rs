@@ -6,7 +6,7 @@ use klamm_records::TimestampType;
 ///
 /// Kafka's `flush.messages` and `flush.ms` are missing, because they request an fsync for *one* log.
 /// `klamm.durability` controls durability instead, and a flush round covers all logs of a device. `compression.type`
-/// is always `producer`.
+/// is applied before a batch reaches the log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogConfig {
     /// `segment.bytes`

@@ -1,6 +1,6 @@
 //! A request with its context, and the encoding of its response.
 
-use super::throttling::Throttling;
+use super::{records::produce_connection::ProduceConnection, throttling::Throttling};
 use crate::{
     group::{Groups, confirm_leadership},
     state::Broker,
@@ -37,6 +37,7 @@ pub struct Call {
     pub client_id: Str,
     /// The client's connection. Its end tells the active controller that a broker may have died.
     pub heartbeats: Arc<HeartbeatConnection>,
+    pub produces: Arc<ProduceConnection>,
     /// The correlation id of the request and of its response.
     pub correlation_id: i32,
     /// The use of the client's quotas, if it has any.

@@ -32,6 +32,7 @@ use klamm_protocol::{ApiKey, EnvelopeRequest, EnvelopeResponse, ErrorCode, Reque
 use klamm_security::acl::Operation;
 use klamm_types::{Bytes, Str};
 use klamm_world::BoxFuture;
+use records::produce_connection::ProduceConnection;
 use std::{ops::RangeInclusive, sync::Arc};
 use throttling::Throttling;
 
@@ -277,6 +278,7 @@ pub struct ClientService {
     session: Session,
     scope: Scope,
     heartbeats: Arc<HeartbeatConnection>,
+    produces: Arc<ProduceConnection>,
     first_byte: FirstByte,
 }
 
@@ -313,6 +315,7 @@ impl ClientService {
             session,
             scope,
             heartbeats: Arc::default(),
+            produces: Arc::default(),
             first_byte: FirstByte::default(),
         }
     }
@@ -340,6 +343,7 @@ impl ClientService {
             key,
             client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
             heartbeats: Arc::clone(&self.heartbeats),
+            produces: Arc::clone(&self.produces),
             correlation_id: frame.correlation_id,
             throttling: None,
         };

@@ -3,6 +3,7 @@
 mod accounts;
 mod broker;
 pub mod broker_session;
+mod check_memory;
 pub(crate) mod client_quotas;
 pub(crate) mod host_info;
 pub mod metadata_view;
@@ -15,4 +16,5 @@ pub(crate) mod unreachable_leaders;
 
 pub(crate) use broker::listener_certificates;
 pub use broker::{Broker, RequiredRole};
+pub(crate) use check_memory::CheckMemory;
 pub use node::Node;

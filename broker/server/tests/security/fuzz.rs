@@ -18,7 +18,8 @@ use klamm_protocol::{
     produce_request::{PartitionProduceData, TopicProduceData},
 };
 use klamm_records::{
-    BATCH_LENGTH_END, BatchBody, BatchBuilder, Batches, Compression, HEADER_BYTES, ValidatedBatch, crc_of,
+    BATCH_LENGTH_END, BatchBody, BatchBuilder, Batches, Compression, DecodeLimits, Decoder, HEADER_BYTES,
+    RecordRules, ValidatedBatch, crc_of,
 };
 use klamm_security::{
     Secret,
@@ -161,7 +162,7 @@ async fn logins() {
 fn record_batches() {
     use Compression::{Gzip, Lz4, Snappy, Zstd};
     const LIMIT_BYTES: usize = 1 << 20;
-    let (mut mutator, mut rebuilt) = (Mutator::new(), 0);
+    let (mut mutator, mut decoder, mut rebuilt) = (Mutator::new(), Decoder::default(), 0);
     for (_, valid) in
         cases(10_000).zip([Compression::None, Gzip, Snappy, Lz4, Zstd].map(batch).iter().cycle())
     {
@@ -174,10 +175,17 @@ fn record_batches() {
             bytes[17..21].copy_from_slice(&crc.to_be_bytes());
         }
         let Ok(accepted) = ValidatedBatch::from_client(&bytes.into(), true) else { continue };
-        let _ = (accepted.require_keys(LIMIT_BYTES), accepted.missing_max_timestamp(LIMIT_BYTES));
-        let Ok(body) = BatchBody::of(accepted.batch(), LIMIT_BYTES) else { continue };
-        if let Ok(keep) = body.records().map(|record| record.map(|_| true)).collect::<Result<Vec<_>, _>>() {
-            assert!(body.rebuild(&keep, Some(Wall(5000))).crc_matches());
+        let rules = RecordRules { encoding: Some(Compression::Lz4.into()), ..Default::default() };
+        let checked = accepted.check_records(&rules, Wall(0), &mut decoder, DecodeLimits::WIDEST);
+        let is_readable = |batch: &klamm_records::Batch| {
+            batch.records(LIMIT_BYTES).is_ok_and(|mut all| all.all(|one| one.is_ok()))
+        };
+        assert!(checked.iter().all(|checked| is_readable(checked.batch())));
+        let (Ok(mut body), mut keep) = (BatchBody::of(accepted.batch(), &mut decoder), Vec::new()) else {
+            continue;
+        };
+        if body.for_each(|_| keep.push(true)).is_ok() {
+            assert!(body.rebuild(&keep, Some(Wall(5000))).expect("it was read").crc_matches());
             rebuilt += 1;
         }
     }

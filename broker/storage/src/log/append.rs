@@ -167,9 +167,12 @@ impl Log {
         if bytes > self.config.segment_bytes {
             return Err(AppendError::LargerThanSegment { bytes, max: self.config.segment_bytes });
         }
-        self.check_timestamps(header, now)?;
-        if self.config.cleanup_policy.compact {
-            batch.require_keys(DECOMPRESSED_BYTES_MAX)?;
+        if let Some(refusal) = batch.refusal() {
+            return Err(refusal.clone().into());
+        }
+        // without a check of the records, only the header tells their timestamps
+        if batch.max_timestamp().is_none() {
+            self.check_timestamps(header, now)?;
         }
         if self.device.is_low() {
             return Err(StorageError::NoSpace { path: self.device.path().to_owned() }.into());
@@ -177,9 +180,6 @@ impl Log {
         Ok(())
     }
 }
-
-/// Limit for batches whose records must be parsed. Kafka has none, and a batch of 1 MiB can expand to 1 GiB.
-const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
 
 impl<'a> Append<'a> {
     fn new(log: &'a mut Log, now: Now, results: usize) -> Self {
@@ -217,7 +217,7 @@ impl<'a> Append<'a> {
         let mut patched = PatchedBatch::new(header, batch.batch().bytes(), self.next_offset(), epoch);
         if let Some(time) = self.append_time() {
             patched = patched.with_append_time(time);
-        } else if let Some(time) = batch.missing_max_timestamp(DECOMPRESSED_BYTES_MAX)? {
+        } else if let Some(time) = batch.max_timestamp().filter(|time| *time != header.max_timestamp) {
             patched = patched.with_max_timestamp(time);
         }
         self.add_to_run(patched)

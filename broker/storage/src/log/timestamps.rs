@@ -5,12 +5,12 @@ use crate::{
     StorageError,
     scan::{FAR_BYTES, Scan, SegmentBatch, Step},
 };
-use klamm_records::{Batch, MalformedRecord, TimestampType};
+use klamm_records::{Batch, DecodeLimits, Decoder, TimestampType};
 use klamm_types::{Bytes, LeaderEpoch, Offset, Wall};
-use std::io;
+use std::{io, ops::ControlFlow};
 
-/// Maximum decompressed size of a batch that is searched.
-const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
+/// A search runs on the log thread, so it gives up on a batch sooner than the check of a produced one.
+const LIMITS: DecodeLimits = DecodeLimits { records_bytes: 256 << 20, ..DecodeLimits::WIDEST };
 
 /// A record that was found by its timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,12 +93,16 @@ fn max_timestamp_from(scan: &mut Scan<'_>, found: &SegmentBatch, start: Offset) 
     }
     let bytes = Bytes::copy_from_slice(scan.bytes(found)?);
     let batch = Batch::parse(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-    let records = batch.records(DECOMPRESSED_BYTES_MAX).into_iter().flatten().flatten();
-    Ok(records.filter(|record| record.offset >= start).map(|record| record.timestamp).max())
+    let mut max = None;
+    let read = batch.visit_records(&mut Decoder::default(), LIMITS, |record| {
+        max = max.max((record.offset >= start).then_some(record.timestamp));
+        ControlFlow::<()>::Continue(())
+    });
+    Ok(read.map_or(Some(found.header.max_timestamp), |_| max))
 }
 
-/// Returns the first record of the batch at or after `timestamp` and `start`. If the records cannot be parsed, which
-/// is the producer's fault, returns the first offset of the batch.
+/// Returns the first record of the batch at or after `timestamp` and `start`. If the records are malformed or
+/// exceed the limits, returns the first offset of the batch.
 fn record_in(
     scan: &mut Scan<'_>,
     found: &SegmentBatch,
@@ -112,16 +116,13 @@ fn record_in(
     }
     let bytes = Bytes::copy_from_slice(scan.bytes(found)?);
     let batch = Batch::parse(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-    let search = || -> Result<Option<TimestampOffset>, MalformedRecord> {
-        for record in batch.records(DECOMPRESSED_BYTES_MAX)? {
-            let record = record?;
-            if record.timestamp >= timestamp && record.offset >= start {
-                return Ok(Some(answer(record.timestamp, record.offset)));
-            }
+    let search = batch.visit_records(&mut Decoder::default(), LIMITS, |record| {
+        match record.timestamp >= timestamp && record.offset >= start {
+            true => ControlFlow::Break(answer(record.timestamp, record.offset)),
+            false => ControlFlow::Continue(()),
         }
-        Ok(None)
-    };
-    Ok(search().unwrap_or_else(|error| {
+    });
+    Ok(search.unwrap_or_else(|error| {
         tracing::debug!(%error, "cannot parse a batch in a search by timestamp");
         Some(answer(header.max_timestamp, header.base_offset.max(start)))
     }))

@@ -5,26 +5,25 @@ use super::super::{
     ValidValues::{Any, Between, BetweenOr, From, OneOf},
     definition::{double, flag, int, list, long, text, unset},
     topic::{
-        COMPRESSIONS, DELETED_AT_ONCE, DURABILITIES, KEPT_AS_COMPRESSED, NEVER, NOT_PREALLOCATED, NOT_TIERED,
+        COMPRESSIONS, DELETED_AT_ONCE, DURABILITIES, NEVER, NOT_PREALLOCATED, NOT_TIERED, ONE_LZ4_LEVEL,
     },
 };
 
 pub(super) const STORAGE: &[ConfigDef] = &[
     flag("auto.create.topics.enable", "true", "Creates a missing topic when a client requests its metadata and allows auto-creation."),
     int("compression.gzip.level", "-1", BetweenOr(1, 9, -1), "Default of the topic setting compression.gzip.level.")
-        .no_effect(KEPT_AS_COMPRESSED)
         .cluster_wide(),
     int("compression.lz4.level", "9", Between(1, 17), "Default of the topic setting compression.lz4.level.")
-        .no_effect(KEPT_AS_COMPRESSED)
+        .no_effect(ONE_LZ4_LEVEL)
         .cluster_wide(),
     text("compression.type", "producer", OneOf(COMPRESSIONS), "Default of the topic setting compression.type.")
-        .no_effect(KEPT_AS_COMPRESSED)
         .cluster_wide(),
     int("compression.zstd.level", "3", Between(-131_072, 22), "Default of the topic setting compression.zstd.level.")
-        .no_effect(KEPT_AS_COMPRESSED)
         .cluster_wide(),
     int("default.replication.factor", "1", From(1), "Replication factor of topics that are created without one."),
     flag("delete.topic.enable", "true", "Allows the deletion of topics."),
+    flag("klamm.check.records", "true", "Default of the topic setting klamm.check.records.")
+        .cluster_wide(),
     text("klamm.durability", "replicated", OneOf(DURABILITIES), "Default of the topic setting klamm.durability.")
         .cluster_wide(),
     text("klamm.replication.factor.excess", "reject", OneOf(&["reject", "reduce"]), "Handling of a new topic whose replication factor exceeds the number of brokers. reject: the request fails, as in Kafka. reduce: the topic gets one replica on each broker, and the missing replicas when brokers join.")

@@ -47,12 +47,6 @@ const KNOWN: &[Known] = &[
         reason: "some of Kafka's errors have it; clients use it only with UNKNOWN_PRODUCER_ID",
     },
     Known {
-        api: "Produce",
-        path: "RecordErrors[]",
-        applies: |_, _, klamm| klamm.is_null(),
-        reason: "Klamm checks batches, not records: docs/adr/0001-checks-of-produced-batches.md",
-    },
-    Known {
         api: "ListOffsets",
         path: "",
         applies: |request, _, klamm| *klamm == -1 && request.body.to_string().contains("\"Timestamp\":-3"),

@@ -1,7 +1,7 @@
 //! Values for the fields of random requests. A value that is listed more often is chosen more often.
 //!
 //! Left out is what no client sends and Kafka answers with an internal error, or not at all: null in place of records, unknown operations
-//! on settings. `compression.type` is left out because Klamm never compresses batches again (docs/adr/0001-checks-of-produced-batches.md).
+//! on settings. `compression.type` is only in `sequences.txt`, because two correct encoders give different sizes.
 
 /// Requests of a sequence, with their weights.
 pub const WEIGHTS: &[(&str, u64)] = &[

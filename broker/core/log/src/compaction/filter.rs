@@ -4,19 +4,9 @@ mod invariants;
 
 use super::{KeyOffsets, TransactionEnds};
 use crate::ProducerEntry;
-use klamm_records::{Batch, BatchBody, BatchHeader, RecordSlice};
+use klamm_records::{Batch, BatchBody, BatchHeader, Decoder, MalformedRecord, RecordSlice};
 use klamm_types::{LeaderEpoch, Mutant, Offset, ProducerEpoch, ProducerId, Wall};
-use std::collections::BTreeMap;
-
-/// Maximum size of the decompressed records of a batch. Larger batches are kept unchanged.
-const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
-
-/// Returns the records of a batch, or `None` if they are malformed or too large.
-fn read(batch: &Batch) -> Option<BatchBody> {
-    let body = BatchBody::of(batch, DECOMPRESSED_BYTES_MAX).ok()?;
-    let is_valid = body.records().all(|record| record.is_ok());
-    is_valid.then_some(body)
-}
+use std::{collections::BTreeMap, ops::ControlFlow};
 
 /// The last batch of a producer. Its header is kept while the producer is active, because it has the last sequence number and
 /// epoch.
@@ -57,6 +47,7 @@ pub struct BatchFilter {
     delete_retention_ms: i64,
     /// Leader epoch of the previous batch.
     epoch: LeaderEpoch,
+    decoder: Decoder,
 }
 
 impl BatchFilter {
@@ -78,6 +69,7 @@ impl BatchFilter {
             now,
             delete_retention_ms,
             epoch: LeaderEpoch::NONE,
+            decoder: Decoder::default(),
         }
     }
 
@@ -120,14 +112,13 @@ impl BatchFilter {
         if header.attributes.is_control() {
             self.transactions.pass_marker(header);
         } else if header.last_offset() >= self.first_dirty && !self.transactions.is_aborted(header) {
-            let (body, first_dirty) = (read(batch), self.first_dirty);
-            is_needed |= body.is_none();
-            let records = body.iter().flat_map(|body| body.records()).flatten();
-            for record in records.filter(|record| record.offset >= first_dirty) {
-                if record.key.is_some_and(|key| !self.keys.insert(key, record.offset)) {
-                    self.cover_until(record.offset);
+            match self.insert_keys(batch) {
+                Ok(None) => {}
+                Ok(Some(first_left_out)) => {
+                    self.cover_until(first_left_out);
                     return false;
                 }
+                Err(_) => is_needed = true,
             }
         }
         if is_needed {
@@ -135,6 +126,18 @@ impl BatchFilter {
         }
         self.cover_until(header.next_offset());
         true
+    }
+
+    /// Returns the first record that does not fit into the map.
+    fn insert_keys(&mut self, batch: &Batch) -> Result<Option<Offset>, MalformedRecord> {
+        let mut body = BatchBody::of(batch, &mut self.decoder)?;
+        body.for_each(|_| {})?; // no consumer can read any record of a malformed batch
+        body.visit(|record| match record.key {
+            Some(key) if record.offset >= self.first_dirty && !self.keys.insert(key, record.offset) => {
+                ControlFlow::Break(record.offset)
+            }
+            _ => ControlFlow::Continue(()),
+        })
     }
 
     /// Returns true if the batch is the first of its leader epoch.
@@ -148,64 +151,79 @@ impl BatchFilter {
         self.epoch = LeaderEpoch::NONE;
     }
 
-    /// Filters the next batch. The last batch of a new segment must have `ends_segment`.
+    /// Filters the next batch. The last batch of a new segment must have `ends_segment`. A batch that cannot be read or
+    /// rebuilt stays.
     pub fn filter(&mut self, batch: &Batch, ends_segment: bool) -> FilteredBatch {
-        let filtered = self.filter_batch(batch, ends_segment);
+        let mut decoder = std::mem::take(&mut self.decoder);
+        let filtered =
+            self.filter_batch(batch, ends_segment, &mut decoder).unwrap_or(FilteredBatch::Unchanged);
+        self.decoder = decoder;
         if cfg!(debug_assertions) {
             self.check_invariants(batch, &filtered, ends_segment);
         }
         filtered
     }
 
-    fn filter_batch(&mut self, batch: &Batch, ends_segment: bool) -> FilteredBatch {
+    fn filter_batch(
+        &mut self,
+        batch: &Batch,
+        ends_segment: bool,
+        decoder: &mut Decoder,
+    ) -> Result<FilteredBatch, MalformedRecord> {
         let header = batch.header();
         let begins_epoch = self.pass_epoch(header);
         let keeps_header = (ends_segment || begins_epoch || self.is_last_of_producer(header))
             && !Mutant::RemoveEmptyBatches.active();
         if header.attributes.is_control() {
-            return self.filter_marker(batch, keeps_header);
+            return self.filter_marker(batch, keeps_header, decoder);
         }
         let aborted = self.transactions.is_aborted(header);
         self.transactions.pass_batch(header);
-        let Some(body) = read(batch) else { return FilteredBatch::Unchanged };
+        let mut body = BatchBody::of(batch, decoder)?;
         let (mut keep, mut has_tombstones) = (Vec::new(), false);
-        for record in body.records().flatten() {
+        body.for_each(|record| {
             let keeps = !aborted && self.keeps(header, &record);
             has_tombstones |= keeps && !record.has_value;
             keep.push(keeps);
-        }
-        self.rebuild(&body, header, &keep, keeps_header, has_tombstones)
+        })?;
+        self.rebuild(&mut body, header, &keep, keeps_header, has_tombstones)
     }
 
     /// Keeps a marker until its transaction has no batches left, and then for `delete.retention.ms`.
-    fn filter_marker(&mut self, batch: &Batch, keeps_header: bool) -> FilteredBatch {
+    fn filter_marker(
+        &mut self,
+        batch: &Batch,
+        keeps_header: bool,
+        decoder: &mut Decoder,
+    ) -> Result<FilteredBatch, MalformedRecord> {
         let header = batch.header();
         let is_obsolete = header.attributes.is_transactional() && self.transactions.pass_marker(header);
-        let Some(body) = read(batch) else { return FilteredBatch::Unchanged };
-        let keep = vec![!is_obsolete || !self.is_past_horizon(header); body.records().count()];
-        self.rebuild(&body, header, &keep, keeps_header, is_obsolete)
+        let mut body = BatchBody::of(batch, decoder)?;
+        let (keeps, mut keep) = (!is_obsolete || !self.is_past_horizon(header), Vec::new());
+        body.for_each(|_| keep.push(keeps))?;
+        self.rebuild(&mut body, header, &keep, keeps_header, is_obsolete)
     }
 
     /// Returns the batch with the records for which `keep` is true. Sets the delete horizon if some of them are to be removed
     /// later.
     fn rebuild(
         &self,
-        body: &BatchBody,
+        body: &mut BatchBody<'_>,
         header: &BatchHeader,
         keep: &[bool],
         keeps_header: bool,
         needs_horizon: bool,
-    ) -> FilteredBatch {
+    ) -> Result<FilteredBatch, MalformedRecord> {
         let is_empty = !keep.contains(&true);
         if is_empty && !keeps_header {
-            return FilteredBatch::Removed;
+            return Ok(FilteredBatch::Removed);
         }
         let horizon = (needs_horizon && !is_empty && header.delete_horizon().is_none())
             .then(|| Wall(self.now.0.saturating_add(self.delete_retention_ms)));
         if !keep.contains(&false) && horizon.is_none() {
-            return FilteredBatch::Unchanged;
+            return Ok(FilteredBatch::Unchanged);
         }
-        FilteredBatch::Changed(body.rebuild(keep, horizon))
+        body.rebuild(keep, horizon).map(FilteredBatch::Changed)
     }
 
     fn keeps(&self, header: &BatchHeader, record: &RecordSlice<'_>) -> bool {

@@ -1,15 +1,16 @@
-//! Produce: validates the batches on the connection's task and passes them to the log threads. The response is sent when the condition
-//! of `acks` is met. An idle log thread lends its partitions to the connection's task, which then appends by itself.
+//! Produce: validates the batches and passes them to the log threads. The response is sent when the condition of `acks`
+//! is met. An idle log thread lends its partitions to the connection's task, which then appends by itself.
 
-use super::produce_trace::ProduceTrace;
+use super::{
+    produce_checks::{Submission, UncheckedBatch},
+    produce_trace::ProduceTrace,
+};
 use crate::{
     api::call::{Call, answer, body},
     state::RequiredRole,
 };
 use klamm_net::{Answer, PendingAnswer, Reservation};
-use klamm_partition::{
-    AppendInfo, LocalPartition, PendingProduce, ProduceError, ProduceItem, ProduceResult, ProduceWork,
-};
+use klamm_partition::{AppendInfo, LocalPartition, PendingProduce, ProduceError, ProduceResult};
 use klamm_protocol::{
     ErrorCode, ProduceRequest, ProduceResponse, RequestFrame,
     produce_request::{PartitionProduceData, TopicProduceData},
@@ -18,11 +19,10 @@ use klamm_protocol::{
         TopicProduceResponse,
     },
 };
-use klamm_records::ValidatedBatch;
+use klamm_records::{RecordRules, ValidatedBatch};
 use klamm_security::acl::Operation;
-use klamm_storage::Origin;
-use klamm_types::{LeaderEpoch, Offset, PartitionIndex};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use klamm_types::{Offset, PartitionIndex};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 /// The first version with zstd compression (KIP-110).
 const ZSTD_FROM: i16 = 7;
@@ -33,7 +33,7 @@ const TOPIC_IDS_FROM: i16 = 13;
 /// The first version whose response names the new leader to a client with old metadata (KIP-951).
 const LEADER_FROM: i16 = 10;
 
-/// Starts the appends before it returns, so that the requests of one connection are appended in order.
+/// The requests of one connection are appended in the order of these calls.
 pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> PendingAnswer {
     let mut request: ProduceRequest = match body(frame) {
         Ok(request) => request,
@@ -41,7 +41,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
     };
     let mut trace = ProduceTrace::start(&call, &request);
     let pending = submit(&call, &request, reservation, trace.as_deref_mut());
-    // the log threads have the batches now, and the waiting request must not keep their memory
+    // the batches are passed on, and the waiting request must not keep their memory
     for topic in &mut request.topic_data {
         topic.name = topic.name.detached();
         topic.partition_data.iter_mut().for_each(|data| data.records = None);
@@ -85,32 +85,21 @@ fn submit(
 ) -> PendingProduce {
     let timeline = trace.as_ref().map(|trace| Arc::clone(&trace.timeline));
     let pending = PendingProduce::new(partitions(request).count()).with_timeline(timeline);
-    let mut by_shard: BTreeMap<usize, (Vec<ProduceItem>, usize)> = BTreeMap::new();
+    let mut batches = VecDeque::new();
     for (slot, (topic, data)) in partitions(request).enumerate() {
         match validate(call, request, topic, data) {
-            Ok((local, batch)) => {
+            Ok((local, batch, rules)) => {
                 if let Some(trace) = &mut trace {
                     trace.add(slot, local.id, batch.batch());
                 }
-                let (items, bytes) = by_shard.entry(local.shard).or_default();
-                *bytes += batch.batch().bytes().len();
-                items.push(ProduceItem { slot, partition: local.id, epoch: LeaderEpoch::NONE, batch });
+                batches.push_back(UncheckedBatch { slot, local, batch, rules });
             }
             Err(error) => pending.complete(slot, Err(error)),
         }
     }
-    let reservation = Arc::new(reservation);
-    for (shard, (items, bytes)) in by_shard {
-        let work = ProduceWork {
-            items,
-            origin: Origin::Client,
-            wait_for_all: request.acks == -1,
-            cut_off: call.broker.session.has_expired(call.broker.node.now()),
-            pending: pending.clone(),
-            reservation: Some(Arc::clone(&reservation)),
-        };
-        call.broker.shards.get(shard).append_quick(work, bytes);
-    }
+    let (wait_for_all, reservation) = (request.acks == -1, Arc::new(reservation));
+    Submission { batches, wait_for_all, pending: pending.clone(), reservation }
+        .start(&call.broker, &call.produces);
     pending
 }
 
@@ -123,7 +112,7 @@ fn validate(
     request: &ProduceRequest,
     topic: &TopicProduceData,
     data: &PartitionProduceData,
-) -> Result<(LocalPartition, ValidatedBatch), ProduceError> {
+) -> Result<(LocalPartition, ValidatedBatch, RecordRules), ProduceError> {
     let refused = |code, message: &str| {
         Err(ProduceError { code, message: Some(message.to_owned()), records: Vec::new() })
     };
@@ -149,7 +138,9 @@ fn validate(
         const TRANSACTIONAL: &str = "transactions are not served yet: produce without a transactional.id";
         return refused(ErrorCode::TransactionalIdAuthorizationFailed, TRANSACTIONAL);
     }
-    Ok((local, batch))
+    let rules =
+        call.produces.rules(&call.broker, local.id.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    Ok((local, batch, rules))
 }
 
 fn respond(call: &Call, request: &ProduceRequest, outcomes: Vec<ProduceResult>) -> ProduceResponse {

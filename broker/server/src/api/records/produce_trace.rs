@@ -35,7 +35,7 @@ impl ProduceTrace {
         Some(Box::new(Self { timeline: Arc::new(timeline), batches: Vec::new(), retained }))
     }
 
-    /// Adds a batch that is valid and authorized.
+    /// Adds a batch that is authorized and has a valid header.
     pub fn add(&mut self, slot: usize, partition: TopicIdPartition, batch: &Batch) {
         self.batches.push((slot, partition, *batch.header()));
         if let Some((batches, _)) = &mut self.retained {

@@ -1,8 +1,9 @@
 //! The invariants of the filter. `docs/internals/log.md` argues why they hold.
 
-use super::{BatchFilter, FilteredBatch, read};
-use klamm_records::{Batch, BatchHeader, RecordSlice};
+use super::{BatchFilter, FilteredBatch};
+use klamm_records::{Batch, BatchHeader, DecodeLimits, Decoder, RecordSlice};
 use klamm_types::invariant;
+use std::ops::ControlFlow;
 
 impl BatchFilter {
     /// Compares a batch with its result. It decodes both again, so that it also checks the encoding of the result.
@@ -28,7 +29,12 @@ impl BatchFilter {
             let is_last = |key| self.keys.last_offset(key).is_none_or(|last| last <= record.offset);
             record.has_value && record.key.is_some_and(is_last)
         };
-        read(batch).map_or(0, |body| body.records().flatten().filter(is_latest).count())
+        let mut count = 0;
+        let read = batch.visit_records(&mut Decoder::default(), DecodeLimits::WIDEST, |record| {
+            count += usize::from(is_latest(&record));
+            ControlFlow::<()>::Continue(())
+        });
+        read.map_or(0, |_| count)
     }
 }
 

@@ -1,5 +1,5 @@
 use super::*;
-use klamm_records::{BatchBuilder, Compression, ControlKind, Producer, ValidatedBatch};
+use klamm_records::{BatchBuilder, Compression, ControlKind, Producer};
 use klamm_types::Sequence;
 
 const RETENTION_MS: i64 = 1000;
@@ -152,7 +152,7 @@ fn batches_that_cannot_be_read_stay() {
     let crc = klamm_records::crc_of(&bytes).to_be_bytes();
     bytes[17..21].copy_from_slice(&crc);
     let damaged = Batch::parse(&bytes.into()).expect("a batch");
-    assert!(ValidatedBatch::own(damaged.clone()).require_keys(1000).is_err());
+    assert!(damaged.records(1000).expect("plain").any(|record| record.is_err()));
     log.all[1] = damaged.clone();
     log.compact(0, MEMORY, 100);
     assert_eq!(log.all.len(), 2, "what supersedes the first record cannot be read");

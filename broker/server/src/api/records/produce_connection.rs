@@ -1,0 +1,75 @@
+//! The state that the produce requests of one connection share.
+
+use crate::state::Broker;
+use klamm_metadata::Image;
+use klamm_records::{Compression, Encoding, RecordRules};
+use klamm_settings::{TimestampType, TopicSettings};
+use klamm_types::TopicId;
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+};
+use tokio::sync::oneshot::{self, error::TryRecvError};
+
+#[derive(Default)]
+pub struct ProduceConnection(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// Closes when the last request that left the connection's task has passed on all its batches.
+    unfinished: Option<oneshot::Receiver<()>>,
+    /// The metadata from which `rules` were computed. That takes longer than the check of a small batch.
+    image: Weak<Image>,
+    rules: BTreeMap<TopicId, RecordRules>,
+}
+
+impl ProduceConnection {
+    /// Returns the end of an earlier request that still has batches to check.
+    pub(super) fn take_unfinished(&self) -> Option<oneshot::Receiver<()>> {
+        let mut end = self.0.lock().unfinished.take()?;
+        (end.try_recv() == Err(TryRecvError::Empty)).then_some(end)
+    }
+
+    /// Makes the next request wait until the result is dropped.
+    pub(super) fn begin_unfinished(&self) -> oneshot::Sender<()> {
+        let (finished, end) = oneshot::channel();
+        self.0.lock().unfinished = Some(end);
+        finished
+    }
+
+    /// Returns `None` if the topic was deleted.
+    pub(super) fn rules(&self, broker: &Broker, topic: TopicId) -> Option<RecordRules> {
+        let (image, mut state) = (broker.metadata.image(), self.0.lock());
+        if state.image.as_ptr() != Arc::as_ptr(&image) {
+            state.image = Arc::downgrade(&image);
+            state.rules.clear();
+        }
+        if let Some(rules) = state.rules.get(&topic) {
+            return Some(*rules);
+        }
+        let rules = rules_of(&broker.node.topic_settings(&image, image.topic_by_id(topic)?));
+        state.rules.insert(topic, rules);
+        Some(rules)
+    }
+}
+
+fn rules_of(settings: &TopicSettings) -> RecordRules {
+    let limit = |ms| if settings.timestamp_type == TimestampType::CreateTime { ms } else { i64::MAX };
+    let encoding = |compression, level| Some(Encoding { compression, level });
+    RecordRules {
+        checks_records: settings.checks_records,
+        needs_keys: settings.compact,
+        before_max_ms: limit(settings.timestamp_before_max_ms),
+        after_max_ms: limit(settings.timestamp_after_max_ms),
+        batch_bytes_max: u32::try_from(settings.max_message_bytes).unwrap_or(0),
+        encoding: match &*settings.compression_type {
+            "uncompressed" => encoding(Compression::None, None),
+            "gzip" => encoding(Compression::Gzip, Some(settings.compression_gzip_level)),
+            "snappy" => encoding(Compression::Snappy, None),
+            "lz4" => encoding(Compression::Lz4, None),
+            "zstd" => encoding(Compression::Zstd, Some(settings.compression_zstd_level)),
+            _ => None,
+        },
+    }
+}

@@ -1,0 +1,168 @@
+//! The check of each record in a produced batch, and the topic's compression.
+//! `docs/adr/0001-checks-of-produced-batches.md` lists the differences from Kafka.
+
+use crate::{
+    Batch, BatchHeader, Compression, CompressionError, DecodeLimits, Decoder, Encoding, HEADER_BYTES,
+    InvalidBatch, MalformedRecord, NO_TIMESTAMP, ValidatedBatch, decoder::Chunks, encoder::Encoder,
+    rebuild::seal, stream::visit_records, validate::Verdict,
+};
+use klamm_types::{Offset, Wall};
+use std::ops::{ControlFlow, RangeInclusive};
+
+/// The most records that an error lists. A small compressed batch may have millions of invalid ones.
+const LISTED_MAX: usize = 1000;
+
+/// The settings of a topic that apply to produced records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordRules {
+    /// `klamm.check.records`
+    pub checks_records: bool,
+    /// `cleanup.policy` has `compact`.
+    pub needs_keys: bool,
+    /// `message.timestamp.before.max.ms`. No limit with `LogAppendTime`.
+    pub before_max_ms: i64,
+    /// `message.timestamp.after.max.ms`. No limit with `LogAppendTime`.
+    pub after_max_ms: i64,
+    /// `max.message.bytes`
+    pub batch_bytes_max: u32,
+    /// `compression.type`. `None` keeps the producer's.
+    pub encoding: Option<Encoding>,
+}
+
+impl Default for RecordRules {
+    /// Rules that every well-formed batch meets.
+    fn default() -> Self {
+        Self {
+            checks_records: true,
+            needs_keys: false,
+            before_max_ms: i64::MAX,
+            after_max_ms: i64::MAX,
+            batch_bytes_max: u32::MAX,
+            encoding: None,
+        }
+    }
+}
+
+impl RecordRules {
+    /// Returns the topic's encoding if the batch has another compression.
+    #[must_use]
+    pub fn recompression(&self, header: &BatchHeader) -> Option<Encoding> {
+        self.encoding.filter(|encoding| Some(encoding.compression) != header.attributes.compression())
+    }
+
+    /// Returns false if the topic opts out of the check, and the broker needs nothing from the records. Until 2025,
+    /// Sarama did not set the max timestamp; searches and retention by time would then be wrong.
+    #[must_use]
+    pub fn reads_records(&self, header: &BatchHeader) -> bool {
+        self.checks_records
+            || self.needs_keys
+            || header.max_timestamp < header.base_timestamp
+            || self.recompression(header).is_some()
+    }
+
+    fn timestamps(&self, now: Wall) -> RangeInclusive<i64> {
+        now.0.saturating_sub(self.before_max_ms)..=now.0.saturating_add(self.after_max_ms)
+    }
+}
+
+/// What a pass over the records has found.
+struct Findings {
+    max_timestamp: Wall,
+    /// The first records that break a rule.
+    invalid: Vec<usize>,
+    /// The first timestamp that is out of range.
+    timestamp: Option<Wall>,
+}
+
+impl ValidatedBatch {
+    /// Checks each record, and applies the topic's compression.
+    ///
+    /// A batch that only breaks a rule of the topic is returned with a [`ValidatedBatch::refusal`]. The log decides
+    /// about it, because it acknowledges the retry of a batch that it has accepted under earlier rules.
+    ///
+    /// # Errors
+    /// The records are malformed, or [exceed the limits](InvalidBatch::exceeds_limits).
+    pub fn check_records(
+        &self,
+        rules: &RecordRules,
+        now: Wall,
+        decoder: &mut Decoder,
+        limits: DecodeLimits,
+    ) -> Result<Self, InvalidBatch> {
+        let (batch, header) = (self.batch(), self.batch().header());
+        let refused = |error| Ok(Self::with(batch.clone(), Verdict::Refused(Box::new(error))));
+        if header.size_bytes > rules.batch_bytes_max {
+            return refused(InvalidBatch::TooLarge { bytes: header.size_bytes, max: rules.batch_bytes_max });
+        }
+        if !rules.reads_records(header) {
+            return Ok(self.clone());
+        }
+        let (mut chunks, allowed) = (batch.chunks(decoder, limits)?, rules.timestamps(now));
+        let Findings { max_timestamp, invalid, timestamp } =
+            inspect(header, &mut chunks, rules.needs_keys, &allowed)?;
+        let records_bytes = chunks.total_bytes();
+        if let Some(Wall(timestamp)) = timestamp {
+            let side = if timestamp < *allowed.start() { "before" } else { "after" };
+            return refused(InvalidBatch::Timestamp { timestamp, now: now.0, side, records: invalid });
+        }
+        if !invalid.is_empty() {
+            return refused(InvalidBatch::NoKey(invalid));
+        }
+        let Some(encoding) = rules.recompression(header) else {
+            return Ok(Self::with(batch.clone(), Verdict::Valid { max_timestamp }));
+        };
+        let (name, max) = (encoding.compression.name(), rules.batch_bytes_max);
+        let encoder = Encoder::new(encoding, records_bytes, (max as usize).saturating_sub(HEADER_BYTES));
+        let header = BatchHeader { max_timestamp, ..*header };
+        match recompress(header, batch.chunks(decoder, limits)?, encoding.compression, encoder) {
+            Ok(batch) => Ok(Self::with(batch, Verdict::Valid { max_timestamp })),
+            Err(CompressionError::Output(_)) => refused(InvalidBatch::TooLargeRecompressed { name, max }),
+            Err(source) => {
+                Err(MalformedRecord::Compression { base_offset: header.base_offset, source }.into())
+            }
+        }
+    }
+}
+
+fn inspect(
+    header: &BatchHeader,
+    chunks: &mut Chunks<'_>,
+    needs_keys: bool,
+    allowed: &RangeInclusive<i64>,
+) -> Result<Findings, InvalidBatch> {
+    let mut found = Findings { max_timestamp: NO_TIMESTAMP, invalid: Vec::new(), timestamp: None };
+    let mut index = 0;
+    let misplaced = visit_records(header, chunks, |record| {
+        if record.offset != Offset(header.base_offset.0 + index as i64) {
+            return ControlFlow::Break(record.offset.0 - header.base_offset.0);
+        }
+        found.max_timestamp = found.max_timestamp.max(record.timestamp);
+        // as in Kafka, the timestamp of a record without its key does not count
+        let lacks_key = needs_keys && record.key.is_none();
+        if lacks_key || !allowed.contains(&record.timestamp.0) && record.timestamp != NO_TIMESTAMP {
+            found.timestamp = found.timestamp.or((!lacks_key).then_some(record.timestamp));
+            if found.invalid.len() < LISTED_MAX {
+                found.invalid.push(index);
+            }
+        }
+        index += 1;
+        ControlFlow::Continue(())
+    })?;
+    misplaced.map_or(Ok(found), |delta| Err(InvalidBatch::OffsetDelta { index, delta }))
+}
+
+fn recompress(
+    header: BatchHeader,
+    mut chunks: Chunks<'_>,
+    compression: Compression,
+    mut encoder: Encoder,
+) -> Result<Batch, CompressionError> {
+    // in pieces, so that the encoder stops soon after its limit
+    const PIECE_BYTES: usize = 128 << 10;
+    while chunks.copy(PIECE_BYTES, |piece| encoder.write(piece))? > 0 {}
+    let attributes = header.attributes.with_compression(compression);
+    Ok(seal(BatchHeader { attributes, ..header }, &encoder.finish()?))
+}
+
+#[cfg(test)]
+mod tests;
