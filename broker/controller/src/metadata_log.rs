@@ -16,6 +16,9 @@ use klamm_types::{Bytes, LeaderEpoch, Now, Offset, PartitionIndex, Str, TopicPar
 use klamm_world::World;
 use std::{path::PathBuf, sync::Arc};
 
+/// A voter must not forget records on its own: they may be the only copy of a majority.
+const REPLACE_LOG: &str = "see docs/guides/damage.md for how to get the metadata log from the other nodes";
+
 const READ_BYTES: u32 = 8 << 20;
 
 /// The name of the partition.
@@ -116,6 +119,12 @@ impl MetadataLog {
             for batch in Batches::new(self.bytes_at(from)?) {
                 let batch = batch.map_err(|error| self.damaged(error.to_string()))?;
                 if batch.header().next_offset() > recovered.snapshot.end {
+                    if !batch.crc_matches() {
+                        let offset = batch.header().base_offset;
+                        return Err(self.damaged(format!(
+                            "the batch at offset {offset} has a wrong checksum; {REPLACE_LOG}"
+                        )));
+                    }
                     recovered.push(&batch, self.release).map_err(|reason| self.damaged(reason))?;
                 }
             }

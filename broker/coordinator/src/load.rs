@@ -4,16 +4,22 @@ use crate::CoordinatorLog;
 use klamm_coordinator::{BadLog, Entry, LogCursor};
 use klamm_protocol::ErrorCode;
 use klamm_storage::{Limit, ReadError, read_slice};
-use klamm_types::Bytes;
+use klamm_types::{Bytes, Offset};
 use klamm_world::World;
-use std::{io, sync::Arc};
-use tokio::sync::{Semaphore, mpsc};
+use std::{io, sync::Arc, time::Duration};
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
 /// The maximum number of logs that are read at once. Each load has a buffer of its own.
 const LOADS_MAX: usize = 2;
 
 /// The number of chunks that are read ahead of the coordinator.
 const CHUNKS_AHEAD: usize = 1;
+
+const RETRY_AFTER: Duration = Duration::from_millis(250);
+
+/// A read that fails is repeated this often, so that its segment can be checked. If that shows damage, the load waits for
+/// the repair.
+const FAILURES_MAX: u32 = 40;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
@@ -60,22 +66,55 @@ impl Loader {
     }
 
     async fn load(&self, log: &CoordinatorLog, chunks: &mpsc::Sender<Chunk>) -> Result<(), LoadError> {
-        let permit = self.loads.acquire().await.expect("the semaphore is never closed");
+        while log.is_deferred().await && !chunks.is_closed() {
+            self.world.sleep(RETRY_AFTER).await;
+        }
+        let mut permit = self.permit().await;
         let cursor = log.ask(|partition| LogCursor::new(partition.log().start(), partition.log().end()));
         let mut cursor = cursor.await.map_err(LoadError::NotLed)?;
+        let mut failures = 0;
         while let Some(at) = cursor.next_read() {
-            let bytes_max = self.bytes_max;
-            let read = log.ask(move |partition| partition.log_mut().read(at, Limit::End, bytes_max, true));
-            let bytes = match read.await.map_err(LoadError::NotLed)??.records {
-                Some(slice) => self.world.blocking(move || read_slice(&slice)).await?,
-                None => Bytes::new(),
-            };
-            if chunks.send(Ok(cursor.advance(bytes)?)).await.is_err() {
-                return Ok(()); // the coordinator has stopped
+            let mut advanced = cursor;
+            match self.read(log, at, &mut advanced).await {
+                Ok(entries) => {
+                    (cursor, failures) = (advanced, 0);
+                    if chunks.send(Ok(entries)).await.is_err() {
+                        return Ok(()); // the coordinator has stopped
+                    }
+                }
+                Err(error) => {
+                    let bad = advanced.next_read().unwrap_or(at);
+                    let is_damaged = log.ask(move |partition| {
+                        partition.suspect(bad);
+                        partition.log().is_damaged()
+                    });
+                    failures += u32::from(!is_damaged.await.map_err(LoadError::NotLed)?);
+                    if failures > FAILURES_MAX {
+                        return Err(error);
+                    }
+                    drop(permit);
+                    self.world.sleep(RETRY_AFTER).await;
+                    permit = self.permit().await;
+                }
             }
         }
         drop(permit); // waiting for the commit needs no buffer
         let Some(end) = cursor.required_commit() else { return Ok(()) };
         log.wait_for_commit(self.world.clock.now(), end).await.map_err(LoadError::NotLed)
+    }
+
+    async fn permit(&self) -> SemaphorePermit<'_> {
+        self.loads.acquire().await.expect("the semaphore is never closed")
+    }
+
+    /// After an error, `cursor` is at the batch that has caused it.
+    async fn read(&self, log: &CoordinatorLog, at: Offset, cursor: &mut LogCursor) -> Chunk {
+        let bytes_max = self.bytes_max;
+        let read = log.ask(move |partition| partition.log_mut().read(at, Limit::End, bytes_max, true));
+        let bytes = match read.await.map_err(LoadError::NotLed)??.records {
+            Some(slice) => self.world.blocking(move || read_slice(&slice)).await?,
+            None => Bytes::new(),
+        };
+        Ok(cursor.advance(bytes)?)
     }
 }

@@ -27,6 +27,16 @@ impl CoordinatorLog {
         result.await.unwrap_or(Err(ErrorCode::NotLeaderOrFollower))
     }
 
+    /// Returns true while the partition completes its log before it leads in this epoch.
+    pub(crate) async fn is_deferred(&self) -> bool {
+        let id = self.id;
+        self.shard
+            .ask(move |shard| shard.short_log(id))
+            .await
+            .flatten()
+            .is_some_and(|short| short.epoch == self.epoch)
+    }
+
     /// Appends a batch. It is committed when all in-sync replicas have it.
     pub(crate) fn append(&self, batch: Batch) -> PendingProduce {
         let (pending, batch) = (PendingProduce::new(1), ValidatedBatch::own(batch));

@@ -4,7 +4,7 @@
 use super::{Partition, partition::PendingAck, watch::PartitionEvent};
 use klamm_metadata::decide::is_internal;
 use klamm_records::Batches;
-use klamm_replication::{EpochEnd, Event, Proposal, ProposalResult, ThrottleEffect};
+use klamm_replication::{DAMAGED_LOG_START, EpochEnd, Event, Proposal, ProposalResult, ThrottleEffect};
 use klamm_storage::{Removal, StorageError};
 use klamm_types::{BrokerId, Bytes, LeaderEpoch, Mutant, Now, Offset};
 
@@ -52,7 +52,7 @@ impl Partition {
             epoch: position.epoch,
             offset: position.offset,
             last_epoch: self.log.latest_epoch().map_or(LeaderEpoch::NONE, |latest| latest.epoch),
-            log_start: self.log.start(),
+            log_start: if self.log.is_damaged() { DAMAGED_LOG_START } else { self.log.start() },
             high_watermark: self.log.high_watermark(),
             throttled: self.replica.throttled(),
             is_full: self.is_full(),
@@ -81,23 +81,31 @@ impl Partition {
             self.restart_at(now, sent.log_start);
         }
         if !sent.records.is_empty() && !self.is_full() {
-            let start = self.restart_within_batch(now, &sent.records);
-            if let Err(error) = self.log.append_fetched(now, sent.epoch, &sent.records) {
-                tracing::error!(partition = %self.log.name(), %error, "fetched records cannot be appended");
-            }
-            self.gap.record_append(now.mono);
-            if let Some(start) = start {
-                self.log.set_high_watermark(start); // deleted records were committed
-                self.advance_log_start(start);
-            }
-            self.append_times.record(now.mono, self.log.end(), sent.offset >= sent.high_watermark);
-            self.apply_event(now, Event::Appended { end: self.log.end() });
-            self.request_flush();
+            self.append_records(now, sent.epoch, &sent.records, sent.offset >= sent.high_watermark);
+        }
+        if self.log.end() >= sent.high_watermark.max(self.log.lost_end().unwrap_or(Offset(0))) {
+            self.log.forget_lost_end();
         }
         let own_start = self.log.start();
         let FetchedPartition { high_watermark, log_start, .. } = sent;
         self.apply_event(now, Event::LeaderOffsets { high_watermark, log_start, own_start });
         self.execute_effects(now);
+    }
+
+    /// Appends the batches of another replica. `are_new` is true if they were not committed yet.
+    pub(super) fn append_records(&mut self, now: Now, epoch: LeaderEpoch, records: &Bytes, are_new: bool) {
+        let start = self.restart_within_batch(now, records);
+        if let Err(error) = self.log.append_fetched(now, epoch, records) {
+            tracing::error!(partition = %self.log.name(), %error, "fetched records cannot be appended");
+        }
+        self.gap.record_append(now.mono);
+        if let Some(start) = start {
+            self.log.set_high_watermark(start); // deleted records were committed
+            self.advance_log_start(start);
+        }
+        self.append_times.record(now.mono, self.log.end(), are_new);
+        self.apply_event(now, Event::Appended { end: self.log.end() });
+        self.request_flush();
     }
 
     /// Prepares an empty log for a first batch that begins before the log start. DeleteRecords can move the start of the leader's log into
@@ -135,7 +143,15 @@ impl Partition {
     }
 
     pub(super) fn truncate(&mut self, now: Now, offset: Offset) {
-        let cut = self.log.truncate_to(offset, now);
+        let committed = self.log.high_watermark();
+        let cut = if offset < committed && self.log.start() < committed {
+            let (partition, last) = (self.log.name(), committed.plus(-1));
+            tracing::warn!(%partition, first = %offset, %last, "the leader lacks committed records: they are set aside in files that end with .cut");
+            self.outbox.count_cut_records(committed.0.abs_diff(offset.max(self.log.start()).0));
+            self.log.truncate_and_keep(offset, now)
+        } else {
+            self.log.truncate_to(offset, now)
+        };
         self.finish_truncation(now, cut);
     }
 

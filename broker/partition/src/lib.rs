@@ -20,6 +20,7 @@ mod pending;
 mod produce_errors;
 mod produce_gap;
 mod read;
+mod repair;
 mod response_room;
 mod shards;
 #[cfg(test)]
@@ -35,11 +36,12 @@ pub use follower::{FetchPosition, FetchedPartition};
 pub use host::{LogDirs, OpenProgress, ReplicaSpec, Role};
 pub use mailbox::ShardHandle;
 pub use maintenance::{Checkpoints, LogSize};
-pub use outbox::{IsrChange, Outbox};
+pub use outbox::{IsrChange, Outbox, PartitionRequests};
 pub use partition::{Partition, TimestampAndOffset};
 pub use pending::{AppendInfo, PendingProduce, ProduceError, ProduceResult};
 pub use produce_gap::ProduceGaps;
-pub use read::{FetchClient, FollowerId, PartitionFetch, ReadRequest, ReadResult};
+pub use read::{ANY_REPLICA, FetchClient, FollowerId, PartitionFetch, ReadRequest, ReadResult};
+pub use repair::ShortLog;
 pub use response_room::ResponseRoom;
 pub use shards::{LocalPartition, Shards};
 pub use traffic::ClientBytes;
@@ -141,7 +143,7 @@ impl Shard {
         for (slot, item) in items {
             let (id, epoch) = (item.partition, item.fetch.current_leader_epoch);
             let partition = match item.client {
-                FetchClient::Consumer { .. } => self.replica(id, epoch),
+                FetchClient::Consumer { .. } | FetchClient::Peer => self.replica(id, epoch),
                 FetchClient::Follower(_) | FetchClient::LeaderOnlyConsumer => self.leader(id, epoch),
             };
             let result = partition.and_then(|partition| {

@@ -1,4 +1,4 @@
-//! Requests of the log threads to other tasks: ISR changes, flushes, and the deletion of files.
+//! Requests of the log threads to other tasks: ISR changes, flushes, repairs, and the deletion of files.
 
 use super::produce_gap::ProduceGaps;
 use klamm_replication::Proposal;
@@ -6,6 +6,10 @@ use klamm_storage::Removal;
 use klamm_types::TopicIdPartition;
 use klamm_world::World;
 use parking_lot::Mutex;
+use std::{
+    collections::BTreeSet,
+    sync::atomic::{AtomicU64, Ordering},
+};
 use tokio::sync::{Notify, futures::Notified, mpsc};
 
 /// A change of the ISR that a leader on this broker proposes.
@@ -23,6 +27,35 @@ pub struct Outbox {
     flush: Notify,
     synced: Notify,
     pub produce_gaps: ProduceGaps,
+    /// The partitions with a suspicious or damaged log.
+    pub repairs: PartitionRequests,
+    /// The partitions that must complete their log before they lead.
+    pub short_logs: PartitionRequests,
+    damaged: Mutex<BTreeSet<TopicIdPartition>>,
+    cut_records: AtomicU64,
+}
+
+/// The partitions that need one task.
+#[derive(Default)]
+pub struct PartitionRequests {
+    ids: Mutex<BTreeSet<TopicIdPartition>>,
+    added: Notify,
+}
+
+impl PartitionRequests {
+    pub(super) fn add(&self, id: TopicIdPartition) {
+        self.ids.lock().insert(id);
+        self.added.notify_one();
+    }
+
+    pub async fn wait(&self) {
+        self.added.notified().await;
+    }
+
+    #[must_use]
+    pub fn take(&self) -> BTreeSet<TopicIdPartition> {
+        std::mem::take(&mut self.ids.lock())
+    }
 }
 
 impl Outbox {
@@ -35,6 +68,10 @@ impl Outbox {
             flush: Notify::new(),
             synced: Notify::new(),
             produce_gaps: ProduceGaps::default(),
+            repairs: PartitionRequests::default(),
+            short_logs: PartitionRequests::default(),
+            damaged: Mutex::default(),
+            cut_records: AtomicU64::new(0),
         }
     }
 
@@ -52,6 +89,26 @@ impl Outbox {
     /// Completes at the next flush after which a follower can go on fetching.
     pub fn synced(&self) -> Notified<'_> {
         self.synced.notified()
+    }
+
+    /// The partitions with records that cannot be read.
+    #[must_use]
+    pub fn damaged(&self) -> BTreeSet<TopicIdPartition> {
+        self.damaged.lock().clone()
+    }
+
+    pub(super) fn set_damaged(&self, id: TopicIdPartition, is_damaged: bool) {
+        let mut damaged = self.damaged.lock();
+        let _ = if is_damaged { damaged.insert(id) } else { damaged.remove(&id) };
+    }
+
+    /// The number of committed records that followers have set aside since the last call.
+    pub fn take_cut_records(&self) -> u64 {
+        self.cut_records.swap(0, Ordering::Relaxed)
+    }
+
+    pub(super) fn count_cut_records(&self, count: u64) {
+        self.cut_records.fetch_add(count, Ordering::Relaxed);
     }
 
     pub(super) fn notify_synced(&self) {

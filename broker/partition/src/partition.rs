@@ -4,6 +4,7 @@ use super::{
     AppendInfo, Outbox, PendingProduce, ProduceError,
     produce_errors::{error_after_append, error_before_append, error_of_unexpected_sequence},
     produce_gap::GapTimer,
+    repair::RepeatedFetches,
     traffic::TrafficMeter,
     watch::{Interest, PartitionEvent, Watchers},
 };
@@ -15,7 +16,7 @@ use klamm_net::Reservation;
 use klamm_protocol::ErrorCode;
 use klamm_records::{BatchHeader, ValidatedBatch};
 use klamm_replication::{Acks, Durability, Effect, Event, Leadership, Refusal, Replica, ReplicaSettings};
-use klamm_storage::{AppendError, Limit, Log, LogAppendInfo, Origin, ReadError, Removal};
+use klamm_storage::{AppendError, Limit, Log, LogAppendInfo, Origin, ReadError, Removal, StorageError};
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset, TopicIdPartition, Wall};
 use klamm_world::Mutant;
 use std::{sync::Arc, time::Duration};
@@ -86,7 +87,10 @@ pub struct Partition {
     pub(super) deleters: Watchers,
     drained: Vec<oneshot::Sender<()>>,
     traced: UncommittedBatches,
-    outbox: Arc<Outbox>,
+    pub(super) outbox: Arc<Outbox>,
+    pub(super) repeated_fetches: RepeatedFetches,
+    /// A leadership that waits until the log is complete.
+    pub(super) deferred: Option<Box<(Leadership, ReplicaSettings)>>,
 }
 
 impl Partition {
@@ -109,15 +113,22 @@ impl Partition {
             drained: Vec::new(),
             traced: UncommittedBatches::default(),
             outbox,
+            repeated_fetches: RepeatedFetches::default(),
+            deferred: None,
         }
     }
 
     /// Leads the partition, or applies a change of the leadership.
     pub(super) fn lead(&mut self, now: Now, leadership: Leadership, settings: ReplicaSettings) {
+        if self.defer_leadership(now, &leadership, settings) {
+            return;
+        }
         if !self.replica.is_leader() && !is_internal(&self.log.name().topic) {
             self.gap.start(now.mono, self.log.end());
         }
-        let news = leadership.epoch > self.replica.epoch();
+        // a deferred leadership begins in the epoch that the replica has already
+        let news = leadership.epoch > self.replica.epoch()
+            || leadership.epoch == self.replica.epoch() && !self.replica.is_leader();
         if news {
             self.log.assign_epoch(leadership.epoch);
             self.traffic = TrafficMeter::new(now.mono);
@@ -147,6 +158,7 @@ impl Partition {
         leader: Option<BrokerId>,
         settings: ReplicaSettings,
     ) {
+        self.deferred = None;
         self.gap.stop();
         self.configure(now, settings);
         self.apply_event(now, Event::Follow { epoch, leader });
@@ -477,6 +489,8 @@ impl Partition {
     pub(super) fn read_error(&self, error: &ReadError) -> ErrorCode {
         match error {
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
+            // the log has reported the damage
+            ReadError::Storage(StorageError::Damaged { .. }) => ErrorCode::KafkaStorageError,
             ReadError::Storage(error) => {
                 tracing::error!(partition = %self.log.name(), %error, "a log cannot be read");
                 ErrorCode::KafkaStorageError

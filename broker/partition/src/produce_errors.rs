@@ -47,7 +47,7 @@ impl From<&AppendError> for ProduceError {
             AppendError::Producer(_) => ErrorCode::OutOfOrderSequenceNumber,
             AppendError::Invalid(error) => return error.clone().into(),
             AppendError::StaleEpoch { .. } => ErrorCode::NotLeaderOrFollower,
-            AppendError::NotNext { .. } => ErrorCode::UnknownServerError,
+            AppendError::NotNext { .. } | AppendError::Contradicted { .. } => ErrorCode::UnknownServerError,
             AppendError::Storage(_) => ErrorCode::KafkaStorageError,
         };
         Self { code, message: Some(error.to_string()), records: Vec::new() }

@@ -9,6 +9,10 @@ use klamm_types::{BrokerEpoch, BrokerId, Chunk, FileSlice, LeaderEpoch, Now, Off
 use klamm_world::Mutant;
 use std::sync::Arc;
 
+/// The replica id of tools and brokers that read from any replica, up to the end of its log. Apache Kafka answers their
+/// fetches up to its high watermark.
+pub const ANY_REPLICA: i32 = -2;
+
 /// The part of a fetch request for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionFetch {
@@ -45,6 +49,8 @@ pub struct ReadRequest {
 pub enum FetchClient {
     /// A follower, served by the leader. It has all records before the requested offset.
     Follower(FollowerId),
+    /// Another replica that repairs its log, served by any replica up to the log end.
+    Peer,
     /// A consumer before Fetch version 11, served by the leader.
     LeaderOnlyConsumer,
     /// A consumer, served by any replica. The leader may send it to a replica in its rack (KIP-392).
@@ -114,6 +120,27 @@ impl Partition {
         left: u32,
         first_whole: bool,
     ) -> Result<ReadResult, ErrorCode> {
+        let read = self.read_log(now, item, left, first_whole);
+        let offset = item.fetch.offset;
+        let is_suspicious = match (&read, &item.client) {
+            (Ok(read), FetchClient::Follower(follower)) if !read.records.is_empty() => {
+                self.repeated_fetches.is_refused(follower.id, offset)
+            }
+            (read, _) => matches!(read, Err(ErrorCode::KafkaStorageError)),
+        };
+        if is_suspicious {
+            self.suspect(offset);
+        }
+        read
+    }
+
+    fn read_log(
+        &mut self,
+        now: Now,
+        item: &ReadRequest,
+        left: u32,
+        first_whole: bool,
+    ) -> Result<ReadResult, ErrorCode> {
         let fetch = &item.fetch;
         let mut nothing = ReadResult {
             records: Vec::new(),
@@ -125,7 +152,9 @@ impl Partition {
             preferred: None,
             throttled: match item.client {
                 FetchClient::Follower(follower) => self.replica.throttled_for(follower.id),
-                FetchClient::LeaderOnlyConsumer | FetchClient::Consumer { .. } => ThrottleEffect::No,
+                FetchClient::Peer | FetchClient::LeaderOnlyConsumer | FetchClient::Consumer { .. } => {
+                    ThrottleEffect::No
+                }
             },
             at_end: false,
             may_be_transactional: fetch.offset < self.log.transactional_end(),
@@ -168,7 +197,7 @@ impl Partition {
             self.apply_replica_event(now, has);
             self.execute_effects(now);
             fetched.high_watermark = self.log.high_watermark();
-        } else if let Some(records) = &fetched.records {
+        } else if let Some(records) = fetched.records.as_ref().filter(|_| item.client != FetchClient::Peer) {
             if fetched.first.is_some_and(|first| first.size_bytes as usize == HEADER_BYTES) {
                 let offset = self.log.skip_empty_batches(fetch.offset, limit);
                 let offset = offset.map_err(|error| self.read_error(&error.into()))?;

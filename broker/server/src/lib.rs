@@ -16,6 +16,7 @@ mod operator_service;
 #[cfg(feature = "program")]
 pub mod program;
 mod publish;
+mod repair;
 pub mod replicate;
 mod start;
 pub mod state;

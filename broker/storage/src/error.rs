@@ -58,6 +58,9 @@ pub enum AppendError {
     /// A fetched batch does not continue the log.
     #[error("the fetched batch begins at offset {base}, but the log ends at {end}")]
     NotNext { base: Offset, end: Offset },
+    /// The offset or the epoch of a fetched batch is damaged, or that of the next one.
+    #[error("the batch after the fetched one at offset {base} goes back in its offset or epoch")]
+    Contradicted { base: Offset },
     /// KAFKA_STORAGE_ERROR.
     #[error(transparent)]
     Storage(#[from] StorageError),

@@ -5,6 +5,7 @@ use klamm_log::{FileKind, IndexEntry, file_name, floor};
 use klamm_types::{FileSlice, Offset};
 use klamm_world::{Disk, File};
 use std::{
+    collections::VecDeque,
     io::{self, IoSlice},
     path::{Path, PathBuf},
     sync::Arc,
@@ -47,6 +48,25 @@ pub(crate) struct IndexFile<E> {
     dirty: bool,
 }
 
+/// The entries of an index at one time, for another thread.
+pub(crate) struct IndexSnapshot<E> {
+    base: Offset,
+    written: Option<FileSlice>,
+    pending: Vec<E>,
+}
+
+impl<E: IndexEntry> IndexSnapshot<E> {
+    /// Blocks.
+    pub(crate) fn read(self) -> io::Result<VecDeque<E>> {
+        let bytes = self.written.as_ref().map(crate::read_slice).transpose()?.unwrap_or_default();
+        Ok(bytes
+            .chunks_exact(E::BYTES)
+            .map(|entry| E::decode(entry, self.base))
+            .chain(self.pending)
+            .collect())
+    }
+}
+
 impl<E: IndexEntry> IndexFile<E> {
     /// Opens an index whose file has `length` bytes. Ignores an incomplete entry at its end.
     pub(crate) fn new(base: Offset, kind: FileKind, length: u64) -> Self {
@@ -77,6 +97,13 @@ impl<E: IndexEntry> IndexFile<E> {
         }
         let file = Arc::clone(self.file(place)?).handle();
         Ok((!file.is_cached(0, u64::from(length))).then_some(FileSlice { file, position: 0, length }))
+    }
+
+    pub(crate) fn snapshot(&mut self, place: Place<'_>) -> io::Result<IndexSnapshot<E>> {
+        let length = self.file_entries * E::BYTES as u32;
+        let file = if length > 0 { Some(Arc::clone(self.file(place)?).handle()) } else { None };
+        let written = file.map(|file| FileSlice { file, position: 0, length });
+        Ok(IndexSnapshot { base: self.base, written, pending: self.pending.clone() })
     }
 
     fn read(&mut self, place: Place<'_>, at: u32) -> io::Result<E> {

@@ -203,8 +203,10 @@ impl LogDir {
         let metadata = files::read_text(self.device.disk().as_ref(), &directory.join(METADATA_FILE));
         let metadata = metadata.map_err(|error| self.device.handle_error(&directory, &error))?;
         let topic_id = metadata.and_then(|text| parse_partition_metadata(&text).ok());
+        let committed = self.checkpointed_high_watermark(name); // before the log lowers it
         let mut log =
             Log::open(OpenParameters { recovery_point, ..self.parameters(name, topic_id, config, now) })?;
+        log.expect_end(committed);
         if let Some(offset) = self.checkpointed_high_watermark(name)
             && !Mutant::ForgetHighWatermarks.active()
         {
@@ -233,11 +235,13 @@ impl LogDir {
             start: Offset(0),
             ..self.parameters(name, Some(topic_id), config, now)
         };
-        let log = made
+        let committed = self.checkpointed_high_watermark(name); // it exists if the directory of the log was lost
+        let mut log = made
             .map_err(|error| self.device.handle_error(&directory, &error))
             .and_then(|()| Log::create(parameters));
-        if log.is_err() {
-            let _ = disk.remove_directory(&directory);
+        match &mut log {
+            Ok(log) => log.expect_end(committed),
+            Err(_) => drop(disk.remove_directory(&directory)),
         }
         log
     }

@@ -282,18 +282,43 @@ impl Segment {
         Ok(from.map_or(0, |(_, entry)| u64::from(entry.position)))
     }
 
+    /// Like [`Segment::near`], but one entry earlier, so that a scan also passes the batch before the one at that position.
+    pub(crate) fn before(&mut self, place: Place<'_>, offset: Offset) -> io::Result<u64> {
+        match self.index.floor(place, |entry| entry.offset <= offset)? {
+            Some((_, entry)) => self.near(place, entry.offset.plus(-1)),
+            None => Ok(0),
+        }
+    }
+
     /// Returns the start of the last indexed batch that begins at or before `position`.
     pub(crate) fn indexed_start(&mut self, place: Place<'_>, position: u64) -> io::Result<Option<u64>> {
         let found = self.index.floor(place, |entry| u64::from(entry.position) <= position)?;
         Ok(found.map(|(_, entry)| u64::from(entry.position)))
     }
 
-    /// Removes the batch that contains `offset` and everything after it, including index entries. Blocks.
-    pub(crate) fn truncate(&mut self, place: Place<'_>, offset: Offset) -> io::Result<()> {
-        if let Some(found) = self.find(place, offset)? {
-            self.size = found.position;
+    /// Returns the offset and the position after the last batch that ends before `offset`. Damage counts as no batch.
+    pub(crate) fn end_before(&mut self, place: Place<'_>, offset: Offset) -> io::Result<(Offset, u64)> {
+        let (from, size, base) = (self.before(place, offset)?, self.size, self.base);
+        let file = self.file(place)?;
+        // the second scan is for an index entry that leads to no batch
+        for from in [from, 0] {
+            let (mut scan, mut end) = (Scan::new(file.as_ref(), from, size, NEAR_BYTES), None);
+            while let Step::Batch(SegmentBatch { header, position }) = scan.step()?
+                && header.base_offset >= end.map_or(base, |(next, _)| next)
+                && header.last_offset() < offset
+            {
+                end = Some((header.next_offset(), position + u64::from(header.size_bytes)));
+            }
+            if let Some(end) = end {
+                return Ok(end);
+            }
         }
-        let size = self.size;
+        Ok((base, 0))
+    }
+
+    /// Removes everything after the result of [`Segment::end_before`], including index entries. Blocks.
+    pub(crate) fn truncate(&mut self, place: Place<'_>, offset: Offset, size: u64) -> io::Result<()> {
+        self.size = size;
         self.truncate_indexes(place, offset)?;
         cut_durably(self.file(place)?.as_ref(), size)?;
         self.dirty = true;

@@ -35,6 +35,8 @@ fn append(log: &mut Log, bytes: Vec<u8>) -> Result<Offset, AppendError> {
 fn offsets_and_epochs_come_from_the_leader() {
     let folder = Folder::new();
     let (_dir, mut log) = open(&folder);
+    let cleanup_policy = klamm_storage::CleanupPolicy { delete: false, compact: true }; // the batches have gaps
+    log.set_config(klamm_storage::LogConfig { cleanup_policy, ..(**log.config()).clone() }.into());
     let batches: Vec<(i64, i32)> = (0..100).map(|index| (10 * index, (index / 30) as i32)).collect();
     for some in batches.chunks(7) {
         assert_eq!(

@@ -110,6 +110,10 @@ pub const KLAMM_REPLICA_LISTENER_NAMES: Key<Str> =
     Key::new("klamm.replica.listener.names", Some(""));
 pub const KLAMM_REPLICATION_FACTOR_EXCESS: Key<Str> =
     Key::new("klamm.replication.factor.excess", Some("reject"));
+pub const KLAMM_SCRUB_BYTES_PER_SECOND: Key<u64> =
+    Key::new("klamm.scrub.bytes.per.second", Some("4194304"));
+pub const KLAMM_SCRUB_INTERVAL_MS: Key<Duration> =
+    Key::new("klamm.scrub.interval.ms", Some("86400000"));
 pub const KLAMM_TLS_CERTIFICATE_FILE: Key<Option<Str>> =
     Key::new("klamm.tls.certificate.file", None);
 pub const KLAMM_TLS_KEY_FILE: Key<Option<Str>> =

@@ -44,6 +44,8 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[same("klamm.check.records")]),
     text("klamm.durability", "replicated", OneOf(DURABILITIES), "Guarantee of an acknowledgement with acks=all. replicated: each in-sync replica has the record in memory, as in Kafka. fsync: each in-sync replica has it on disk.")
         .topic(&[same("klamm.durability")]),
+    list(crate::SKIP_DAMAGED, "", Check(|text| crate::skipped_offsets(text).is_some(), "partition:offset pairs"), "Damaged records that are given up if no replica provides them: partition:offset pairs, each with any offset of a damaged range. Their bytes are kept in a file.")
+        .topic(&[]),
     list("leader.replication.throttled.replicas", "", Check(is_throttle, THROTTLE), "Replicas that limit what followers outside of the ISR fetch from them to leader.replication.throttled.rate (KIP-73): partition:broker pairs, or * for all.")
         .topic(&[]),
     long("local.retention.bytes", "-2", From(-2), "Number of bytes of a partition that stay on the local disk if segments are tiered. -2 is the value of retention.bytes.")

@@ -130,6 +130,12 @@ mutants! {
     ExitWithConnections,
     /// A broker that has just handed a partition over names itself as the leader (KIP-951).
     NameFormerLeader,
+    /// A follower appends fetched batches whose offsets the next batch contradicts.
+    TrustFetchedOffsets,
+    /// The scrubber does not check checksums, so that damage stays until no replica has the records.
+    ScrubWithoutChecksums,
+    /// A leader whose log has lost its end leads at once, and the whole replicas cut theirs to match.
+    LeadWithShortLog,
 }
 
 thread_local! {

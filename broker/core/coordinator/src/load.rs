@@ -11,6 +11,8 @@ pub enum BadLog {
     Batch(#[from] MalformedBatch),
     #[error(transparent)]
     Record(#[from] MalformedRecord),
+    #[error("the batch at offset {0} has a wrong checksum")]
+    Checksum(Offset),
     #[error("the log has no batch at offset {at}, but ends at {end}")]
     Hole { at: Offset, end: Offset },
 }
@@ -42,6 +44,9 @@ impl LogCursor {
         for batch in Batches::new(bytes) {
             let batch = batch?;
             if batch.header().last_offset() >= self.at {
+                if !batch.crc_matches() {
+                    return Err(BadLog::Checksum(self.at));
+                }
                 entries.push(Entry::of(&batch)?);
                 self.at = batch.header().next_offset();
             }

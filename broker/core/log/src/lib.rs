@@ -7,6 +7,7 @@ mod checkpoint;
 mod compaction;
 mod config;
 mod epochs;
+mod fetched;
 mod identity;
 mod index;
 mod names;
@@ -23,6 +24,7 @@ pub use compaction::{
 };
 pub use config::{CleanupPolicy, LogConfig};
 pub use epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
+pub use fetched::{BatchOrder, Doubt, choose_continuation, first_doubt, trusted_batches};
 pub use identity::{BadIdentity, MetaProperties, format_partition_metadata, parse_partition_metadata};
 pub use index::{IndexEntry, OFFSET_ENTRY_BYTES, OffsetEntry, TIME_ENTRY_BYTES, TimeEntry, floor};
 pub use names::{

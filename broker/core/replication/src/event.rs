@@ -198,6 +198,8 @@ pub enum Event<T> {
         /// Log end of the leader.
         end: Offset,
     },
+    /// The log has records that cannot be read, or has none any more.
+    Damaged(bool),
     /// The settings have changed.
     Configured(ReplicaSettings),
     /// Due at least twice per `replica.lag.time.max.ms`.

@@ -96,9 +96,13 @@ impl Follower {
         self.is_full && self.end < leader_end
     }
 
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.log_start == crate::DAMAGED_LOG_START
+    }
+
     /// A consumer can read from this replica at `offset`.
     pub(crate) fn reaches(&self, offset: Offset) -> bool {
-        (self.log_start..=self.end).contains(&offset)
+        !self.is_damaged() && (self.log_start..=self.end).contains(&offset)
     }
 
     /// Ranks followers for consumers: the log end first, then the time at which they were caught up.

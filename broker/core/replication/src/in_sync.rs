@@ -156,6 +156,28 @@ impl InSync {
         if stays.len() >= self.needed(min_in_sync) { self.propose(stays) } else { None }
     }
 
+    /// Proposes an ISR without one damaged follower, if enough replicas remain for `acks=all`.
+    pub(crate) fn remove_damaged(&mut self, min_in_sync: u32) -> Option<Proposal> {
+        let is_member = |follower: &Follower| self.committed.contains(&follower.id);
+        let damaged = self.followers.iter().find(|follower| follower.is_damaged() && is_member(follower))?.id;
+        let stays = self.candidates(|follower| is_member(follower) && follower.id != damaged);
+        if stays.len() >= self.needed(min_in_sync) { self.propose(stays) } else { None }
+    }
+
+    /// The ISR without this broker is large enough for `acks=all`, and has only whole replicas.
+    pub(crate) fn can_replace_leader(&self, min_in_sync: u32) -> bool {
+        let mut members = self.followers.iter().filter(|follower| self.committed.contains(&follower.id));
+        self.committed.len() > self.needed(min_in_sync)
+            && members.all(|one| one.may_join() && !one.is_damaged())
+    }
+
+    /// Proposes an ISR without this broker. The controller then elects one of its members.
+    pub(crate) fn remove_leader(&mut self, min_in_sync: u32) -> Option<Proposal> {
+        let mut stays = self.candidates(|follower| self.committed.contains(&follower.id));
+        stays.retain(|candidate| candidate.id != self.me);
+        if self.can_replace_leader(min_in_sync) { self.propose(stays) } else { None }
+    }
+
     fn candidates(&self, wanted: impl Fn(&Follower) -> bool) -> Vec<Candidate> {
         let me = Candidate { id: self.me, epoch: None }; // the sender of the request adds its own broker epoch
         let others = self.followers.iter().filter(|follower| wanted(follower)).map(Follower::candidate);

@@ -9,6 +9,17 @@ pub(crate) struct Leader {
     /// Log end when this broker became the leader.
     pub(crate) epoch_start: Offset,
     pub(crate) hand_over: Option<HandOver>,
+    pub(crate) resignation: Resignation,
+}
+
+/// The attempt of a damaged leader to give up its leadership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Resignation {
+    Possible,
+    /// The leader waits until its followers have all records.
+    Draining,
+    /// The next attempt waits for a tick. Each one pauses the producers, and Apache Kafka's controller refuses them all.
+    Tried,
 }
 
 /// A hand-over of the leadership in progress.

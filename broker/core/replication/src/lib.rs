@@ -25,5 +25,5 @@ pub use event::{
     Acks, Candidate, Durability, Effect, EpochEnd, Event, InvalidEvent, Leadership, Member, PartitionEpoch,
     Proposal, ProposalResult, Refusal, ReplicaSettings,
 };
-pub use replica::{Position, Replica};
+pub use replica::{DAMAGED_LOG_START, Position, Replica};
 pub use throttle::{Throttle, ThrottleEffect};

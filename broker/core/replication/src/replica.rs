@@ -1,7 +1,10 @@
 //! The state machine of one replica.
 
+mod damage;
 mod invariants;
 mod space;
+
+pub use damage::DAMAGED_LOG_START;
 
 use crate::{
     Acks, Durability, Effect, Event, InvalidEvent, Leadership, PartitionEpoch, ProposalResult, Refusal,
@@ -10,7 +13,7 @@ use crate::{
     event::Extent,
     follow,
     in_sync::InSync,
-    leader::{HandOver, Leader, OwnEnd},
+    leader::{HandOver, Leader, OwnEnd, Resignation},
     throttle::ThrottleEffect,
 };
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Mutant, Now, Offset};
@@ -27,6 +30,7 @@ pub struct Replica<T> {
     role: Role,
     /// The value of [`Replica::is_caught_up`] at the end of the previous leader epoch.
     was_caught_up: bool,
+    is_damaged: bool,
     pending_acks: AckQueue<T>,
 }
 
@@ -64,6 +68,7 @@ impl<T> Replica<T> {
             settings: ReplicaSettings::default(),
             role: Role::ALONE,
             was_caught_up: false,
+            is_damaged: false,
             pending_acks: AckQueue::default(),
         }
     }
@@ -119,11 +124,13 @@ impl<T> Replica<T> {
             }
             Event::OutOfRange { start, end } => self.out_of_range(start, end, out)?,
             Event::Configured(settings) => self.settings = settings,
+            Event::Damaged(is_damaged) => self.is_damaged = is_damaged,
             Event::Tick => self.tick(now, out),
         }
         self.advance(now, out);
         self.handle_full_followers(out);
         self.end_overdue_hand_over(now, out);
+        self.handle_damage(now, out);
         self.report_drained(out);
         Ok(())
     }
@@ -312,7 +319,12 @@ impl<T> Replica<T> {
             _ => {
                 self.resign(out); // also after a former leadership, since the waiting producers appended in its epoch
                 let in_sync = InSync::new(now, self.me, leadership);
-                self.role = Role::Leader(Leader { in_sync, epoch_start: self.end.log, hand_over: None });
+                self.role = Role::Leader(Leader {
+                    in_sync,
+                    epoch_start: self.end.log,
+                    hand_over: None,
+                    resignation: Resignation::Possible,
+                });
                 self.epoch = epoch;
             }
         }
@@ -447,6 +459,9 @@ impl<T> Replica<T> {
     fn tick(&mut self, now: Mono, out: &mut Vec<Effect<T>>) {
         let (end, lag_max) = (self.end.log, self.settings.lag_max);
         let Role::Leader(leader) = &mut self.role else { return };
+        if leader.resignation == Resignation::Tried && leader.hand_over.is_none() {
+            leader.resignation = Resignation::Possible;
+        }
         out.extend(leader.in_sync.shrink(now, end, lag_max).map(Effect::Propose));
     }
 

@@ -3,6 +3,7 @@
 //! Counters of the hot path are looked up once, at start. Gauges are set at each scrape.
 
 mod compaction;
+mod damage;
 mod definitions;
 mod groups;
 mod lag;
@@ -12,6 +13,7 @@ mod produce_results;
 mod recent_latency;
 
 pub use compaction::CompactionMetrics;
+pub use damage::DamageMetrics;
 pub use definitions::Definition;
 pub use groups::GroupCounters;
 pub use lag::{GroupLags, TopicLag};
@@ -130,6 +132,7 @@ pub struct Metrics {
     groups: GroupMetrics,
     lag: LagMetrics,
     compaction: CompactionMetrics,
+    damage: DamageMetrics,
     otlp: OtlpMetrics,
 }
 
@@ -227,6 +230,7 @@ impl Metrics {
         let groups = GroupMetrics::new(&mut registry);
         let lag = LagMetrics::new(&mut registry);
         let compaction = CompactionMetrics::new(&mut registry);
+        let damage = DamageMetrics::new(&mut registry);
         Self {
             otlp: OtlpMetrics::new(&mut registry),
             produce_results: produce_results::ProduceResults::new(&mut registry),
@@ -255,6 +259,7 @@ impl Metrics {
             groups,
             lag,
             compaction,
+            damage,
         }
     }
 
@@ -273,6 +278,11 @@ impl Metrics {
     #[must_use]
     pub fn compaction(&self) -> &CompactionMetrics {
         &self.compaction
+    }
+
+    #[must_use]
+    pub fn damage(&self) -> &DamageMetrics {
+        &self.damage
     }
 
     #[must_use]

@@ -17,7 +17,12 @@ use klamm_protocol::{
 use klamm_replication::{EpochEnd, ThrottleEffect};
 use klamm_settings::keys;
 use klamm_types::{Backoff, BrokerEpoch, LeaderEpoch, Mono, Offset, TopicIdPartition};
-use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
 
 /// The longest wait between two attempts to reach a leader: it may be back at any time, and everybody waits for it.
 const CONNECT_BACKOFF_MAX: Duration = Duration::from_millis(250);
@@ -47,6 +52,8 @@ pub(super) struct Fetcher {
     wait_max: Duration,
     template: FetchRequest,
     partition_bytes_max: i32,
+    /// The partitions that were damaged before the last request.
+    damaged: BTreeSet<TopicIdPartition>,
 }
 
 impl Fetcher {
@@ -64,6 +71,7 @@ impl Fetcher {
             wait_max: settings.read(keys::REPLICA_FETCH_WAIT_MAX_MS),
             partition_bytes_max: bytes(keys::REPLICA_FETCH_MAX_BYTES),
             template,
+            damaged: BTreeSet::new(),
             broker,
             partitions,
         }
@@ -102,7 +110,7 @@ impl Fetcher {
 
     /// Fetches over one connection. Resets `backoff` when the leader answers.
     async fn fetch(&mut self, backoff: &mut Backoff) -> FetchStop {
-        let mut connection = match self.connect().await {
+        let mut connection = match self.broker.connect_to(self.partitions.key.leader).await {
             Ok(connection) => connection,
             Err(error) => return FetchStop::Failed(error),
         };
@@ -121,23 +129,11 @@ impl Fetcher {
         }
     }
 
-    async fn connect(&self) -> Result<Connection, ClientError> {
-        let peers = &self.broker.node.peers;
-        let (listener, leader) = (peers.inter_broker_listener(), self.partitions.key.leader);
-        let image = self.broker.metadata.image();
-        let address = image.broker(leader).and_then(|broker| broker.endpoint(&listener));
-        let address = address.ok_or_else(|| ClientError::Refused {
-            what: format!("the address of broker {leader} for {listener}"),
-            code: ErrorCode::BrokerNotAvailable,
-            message: None,
-        })?;
-        peers.connect(&listener, &address.host, address.port).await
-    }
-
     /// Sends one request and processes its response.
     async fn fetch_once(&mut self, connection: &mut Connection) -> Result<(), FetchStop> {
         self.wait_for_flush().await;
         self.resume_after_errors().await;
+        self.report_damage().await;
         self.apply_throttle().await;
         if self.schedule.session.is_empty() {
             let until = self.next_retry();
@@ -349,6 +345,15 @@ impl Fetcher {
     async fn resume_after_errors(&mut self) {
         self.refresh_positions(self.schedule.backoffs_over(self.now())).await;
         self.refresh_positions(self.schedule.session.full()).await; // there may be disk space again
+    }
+
+    /// Sends the positions of partitions again that have become damaged or whole: their log start tells the leader.
+    async fn report_damage(&mut self) {
+        let damaged = self.broker.shards.outbox().damaged();
+        let changed = damaged.symmetric_difference(&self.damaged).copied();
+        let changed = changed.filter(|id| self.schedule.session.position(*id).is_some()).collect();
+        self.damaged = damaged;
+        self.refresh_positions(changed).await;
     }
 
     /// Waits for the disk if the leader may count flushed records only, so that the next request reports them.

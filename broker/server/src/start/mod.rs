@@ -117,6 +117,7 @@ pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Re
     start_isr_changes(&broker, &shutdown);
     background::start(&broker, &shutdown);
     compaction::start(&broker, &shutdown);
+    crate::repair::start(&broker, &shutdown);
     certificates::start(&broker, &shutdown).await;
     serve_listeners(&broker, for_clients, members);
     start_dynamic_listeners(&broker, host_info, &shutdown);

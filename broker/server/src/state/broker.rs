@@ -13,13 +13,14 @@ use klamm_auth::tls::{
     reload::{self, ListenerCertificates},
 };
 use klamm_broker_controller::{Controller, ControllerChannel, Peers};
+use klamm_client::{ClientError, Connection};
 use klamm_metadata::decide::is_internal;
 use klamm_net::{Budget, ListenerContext};
 use klamm_partition::{LocalPartition, Shards};
 use klamm_protocol::ErrorCode;
 use klamm_security::acl::Authorizer;
 use klamm_settings::{Settings, keys};
-use klamm_types::{PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
+use klamm_types::{BrokerId, PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
 
@@ -127,6 +128,18 @@ impl Broker {
     /// See `ProducerIds::next`.
     pub async fn next_producer_id(&self) -> Result<ProducerId, ErrorCode> {
         self.producer_ids.next(&self.node, &self.session, &self.channel).await
+    }
+
+    /// Connects to another broker's listener for brokers.
+    pub(crate) async fn connect_to(&self, broker: BrokerId) -> Result<Connection, ClientError> {
+        let (listener, image) = (self.node.peers.inter_broker_listener(), self.metadata.image());
+        let address = image.broker(broker).and_then(|one| one.endpoint(&listener));
+        let address = address.ok_or_else(|| ClientError::Refused {
+            what: format!("the address of broker {broker} for {listener}"),
+            code: ErrorCode::BrokerNotAvailable,
+            message: None,
+        })?;
+        self.node.peers.connect(&listener, &address.host, address.port).await
     }
 
     /// Finds a partition by its topic's name.

@@ -51,6 +51,7 @@ impl BrokerHealth {
         };
         snapshot.listeners =
             broker.listeners.iter().chain(&*broker.added_listeners.borrow()).map(counters).collect();
+        broker.node.metrics.damage().update(broker.shards.outbox());
         snapshot.groups = broker.groups.group_stats().await;
         snapshot.lags = self.1.get(broker).await;
         snapshot

@@ -2,7 +2,7 @@
 
 use super::{Change, Log, place, tail::TailBatch};
 use crate::{AppendError, StorageError, segment::Segment};
-use klamm_log::{ProducerCheck, ProducerEntry, RollFacts, Verdict, should_roll};
+use klamm_log::{Doubt, ProducerCheck, ProducerEntry, RollFacts, Verdict, first_doubt, should_roll};
 use klamm_records::{BatchHeader, Batches, NO_TIMESTAMP, PatchedBatch, TimestampType, ValidatedBatch};
 use klamm_types::{Bytes, LeaderEpoch, Now, Offset, ProducerId, Wall};
 use std::io::IoSlice;
@@ -80,10 +80,17 @@ impl Log {
         records: &Bytes,
     ) -> Result<Offset, AppendError> {
         let before = self.before();
+        let doubt = first_doubt(records, self.batch_order(), self.config.cleanup_policy.compact);
         let mut append = Append::new(self, now, 1);
         let mut refused = None;
-        for batch in Batches::new(records.clone()) {
+        for (index, batch) in Batches::new(records.clone()).enumerate() {
             let result = match batch {
+                Ok(_) if doubt == Some(Doubt::Unconfirmed(index)) => break,
+                Ok(batch)
+                    if doubt == Some(Doubt::Contradicted(index)) && batch.header().leader_epoch <= epoch =>
+                {
+                    Err(AppendError::Contradicted { base: batch.header().base_offset })
+                }
                 Ok(batch) if !batch.crc_matches() => Err(klamm_records::InvalidBatch::Crc.into()),
                 Ok(batch) if batch.header().leader_epoch > epoch => break,
                 Ok(batch) => append.add_fetched(batch.header(), batch.bytes()),

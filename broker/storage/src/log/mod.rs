@@ -5,6 +5,7 @@
 
 mod append;
 mod compact;
+mod damage;
 mod empty;
 mod flush;
 mod invariants;
@@ -12,23 +13,28 @@ mod open;
 mod producers;
 mod read;
 mod retain;
+mod scrub;
+mod set_aside;
 mod tail;
 mod timestamps;
 mod truncate;
 
 pub use append::{LogAppendInfo, Origin};
 pub use compact::{
-    CompactedSegment, Compaction, CompactionEnd, CompactionLimits, CompactionStats, CompactionStep,
+    CompactedSegment, Compaction, CompactionEnd, CompactionLimits, CompactionStats, CompactionStep, Offer,
+    Repair, RepairStep,
 };
+pub use damage::Damage;
 pub use empty::without_empty_batches;
 pub(crate) use open::OpenParameters;
 pub use read::{FirstBatch, Limit, LogReadInfo};
+pub use scrub::Scrub;
 pub use timestamps::TimestampOffset;
 
 use crate::{Device, StorageError, files, flush::Generation, index_file::Place, segment::Segment};
 use invariants::Change;
 use klamm_log::{
-    EpochEnd, EpochEntry, LeaderEpochCache, LogConfig, ProducerState, format_partition_metadata,
+    BatchOrder, EpochEnd, EpochEntry, LeaderEpochCache, LogConfig, ProducerState, format_partition_metadata,
 };
 use klamm_types::{LeaderEpoch, Mono, Offset, ProducerId, TopicId, TopicPartition};
 use std::{
@@ -81,6 +87,7 @@ pub struct Log {
     /// Generation in which the running flush began. Its files are marked as clean, but are not durable yet.
     flushing: Option<Generation>,
     compaction: compact::Permission,
+    health: damage::Health,
 }
 
 impl fmt::Debug for Log {
@@ -203,6 +210,15 @@ impl Log {
     #[must_use]
     pub fn latest_epoch(&self) -> Option<EpochEntry> {
         self.epochs.latest()
+    }
+
+    /// The log end with the latest epoch.
+    #[must_use]
+    pub fn batch_order(&self) -> BatchOrder {
+        BatchOrder {
+            next: self.end,
+            epoch: self.latest_epoch().map_or(LeaderEpoch::NONE, |latest| latest.epoch),
+        }
     }
 
     /// End of a leader epoch (OffsetForLeaderEpoch). `None` means "unknown".

@@ -8,7 +8,7 @@ use super::{
     tail::{Mark, Tail},
 };
 use crate::{
-    Device, StorageError, files,
+    Checkpoint, Device, StorageError, files,
     flush::Generation,
     index_file::Place,
     scan::{FAR_BYTES, NEAR_BYTES, Scan, Step},
@@ -99,6 +99,7 @@ impl Log {
             unflushed_bytes: 0,
             flushing: None,
             compaction: Default::default(),
+            health: Default::default(),
         }
     }
 
@@ -261,6 +262,10 @@ impl Log {
         }
         let lost: Vec<Segment> = self.segments.drain(at..).collect();
         if !lost.is_empty() {
+            for segment in lost.iter().filter(|segment| segment.base < self.committed_before()) {
+                self.keep_file(&self.place().path(segment.base, FileKind::Log), segment.base)
+                    .map_err(io::Error::other)?;
+            }
             self.remove_segments(&lost)?;
             // sync at once: if a power loss restored these segments, they might fit the records that were appended
             // since
@@ -268,9 +273,15 @@ impl Log {
         }
         let cut = total - self.segments.iter().map(|segment| segment.size).sum::<u64>();
         if cut > 0 {
+            self.health.lost_end = Some(self.end);
             tracing::warn!(log = %self.name, cut_bytes = cut, end = %self.end, "truncated a damaged log tail");
         }
         Ok(())
+    }
+
+    /// The high watermark in the directory's checkpoint, until the end of the recovery lowers it.
+    fn committed_before(&self) -> Offset {
+        self.device.checkpoints.get(Checkpoint::HighWatermarks, &self.name).unwrap_or(Offset(0))
     }
 
     fn remove_segments(&mut self, segments: &[Segment]) -> io::Result<()> {
@@ -310,7 +321,13 @@ impl Log {
             let in_order = header.base_offset >= next && header.last_offset_delta >= 0;
             // a batch of an older epoch is a remnant of a truncation, and the batch that replaced it was lost
             let older = header.leader_epoch < epoch;
-            if !in_order || older || !crc_matches(&header, scan.bytes(&found)?) {
+            // no later batch confirms the base offset of the last one, and only compaction leaves gaps
+            let is_last =
+                at + 1 == self.segments.len() && found.position + u64::from(header.size_bytes) == length;
+            let follows_gap = header.base_offset > next && (found.position > position || position == 0);
+            let jumps =
+                is_last && follows_gap && header.next_offset() > from && !self.config.cleanup_policy.compact;
+            if !in_order || older || jumps || !crc_matches(&header, scan.bytes(&found)?) {
                 break false;
             }
             (next, epoch) = (header.next_offset(), header.leader_epoch);
@@ -322,6 +339,9 @@ impl Log {
             self.add_recovered_batch(&header, from);
         };
         let end = self.end;
+        if !whole && end < self.committed_before() {
+            self.keep_end_of_segment(at, end, self.segments[at].size);
+        }
         let segment = &mut self.segments[at];
         if !whole && Mutant::KeepTornTail.active() {
             segment.size = length;

@@ -123,9 +123,14 @@ impl Log {
         max_bytes: u32,
         first_whole: bool,
     ) -> Result<Option<BatchRange>, StorageError> {
+        self.check_undamaged(offset)?;
         for at in self.segment_of(offset)..self.segments.len() {
             let Some(BatchPosition { first, position }) = self.locate(at, offset)? else { continue };
-            let stop = self.position_of(at, limit)?;
+            if first.base_offset > offset {
+                self.check_gap(offset).map_err(|error| self.handle_error(&error))?;
+                self.check_undamaged(first.base_offset)?;
+            }
+            let stop = self.position_of(at, limit)?.min(self.undamaged_end(at, position));
             let available = u32::try_from(stop.saturating_sub(position)).unwrap_or(u32::MAX);
             let length = match available.min(max_bytes) {
                 short if short < first.size_bytes && !first_whole => 0,

@@ -5,7 +5,8 @@ use crate::{Checkpoint, ReadError, Removal, StorageError, files, flush::Generati
 use klamm_types::{Mutant, Now, Offset};
 
 impl Log {
-    /// Removes everything from `offset` on, including producer state and epochs. Rare. Blocks for up to three syncs.
+    /// Removes the batch that contains `offset` and all later ones, including producer state and epochs. The log then ends
+    /// after its last batch. Rare. Blocks for up to three syncs.
     pub fn truncate_to(&mut self, offset: Offset, now: Now) -> Result<Removal, StorageError> {
         if offset >= self.end {
             // an epoch without records may still differ from the leader's log
@@ -16,6 +17,10 @@ impl Log {
             return self.truncate_fully(offset, now);
         }
         self.device.check()?;
+        // an end above the last batch would claim records that the log does not have
+        let at = self.segment_of(offset);
+        let kept = self.segments[at].end_before(place!(self), offset);
+        let (offset, size) = kept.map_err(|error| self.handle_error(&error))?;
         tracing::info!(log = %self.name, from = %self.end, to = %offset, "truncating the log");
         let before = self.before();
         self.lower_checkpoints(offset)?;
@@ -27,7 +32,7 @@ impl Log {
             if dropped.is_empty() { Ok(()) } else { self.device.disk().sync_directory(&self.directory) };
         let place = place!(self);
         let active = self.segments.last_mut().expect("at least one segment begins at or below the offset");
-        let cut = synced.and_then(|()| active.truncate(place, offset));
+        let cut = synced.and_then(|()| active.truncate(place, offset, size));
         // after any error, the state of the log is undefined
         cut.map_err(|error| self.device.fail(format!("{}: {error}", self.directory.display())))?;
         self.torn = false;
@@ -88,6 +93,8 @@ impl Log {
 
     fn cut_end(&mut self, offset: Offset) {
         self.compaction.revoke();
+        let active = self.active().base;
+        self.change_layout(active..Offset(i64::MAX));
         self.end = offset;
         self.start = self.start.min(offset);
         self.tail.clear();

@@ -15,6 +15,7 @@ const CRITICAL: &[Alert] = &[
     ("PartitionsOffline", "klamm_partitions_offline > 0", 1),
     ("PartitionsUnderMinIsr", "klamm_partitions_under_min_isr > 0", 1),
     ("LogDirectoryOffline", "klamm_log_directories_offline > 0", 1),
+    ("PartitionsDamaged", "klamm_partitions_damaged > 0", 1),
     ("GroupCoordinatorFailed", "klamm_group_coordinators{state=\"failed\"} > 0", 1),
 ];
 
@@ -32,6 +33,8 @@ const WARNINGS: &[Alert] = &[
     ("RequestMemoryLow", "klamm_memory_requests_free_bytes < 0.1 * klamm_memory_requests_bytes", 10),
     ("ConnectionsRefused", "rate(klamm_connections_refused_total[5m]) > 0", 10),
     ("AuthenticationsFail", "rate(klamm_failed_authentications_total[5m]) > 0.1", 15),
+    ("LogsRepaired", "rate(klamm_log_repairs_total[1h]) > 0", 1),
+    ("CommittedRecordsCut", "rate(klamm_log_cut_committed_records_total[1h]) > 0", 1),
     ("CompactionFails", "klamm_compaction_uncleanable_partitions > 0", 10),
     ("TelemetryDropped", "rate(klamm_otlp_dropped_items_total[5m]) > 0", 15),
     ("OperatorWithoutLeader", "max by (job, namespace) (klamm_operator_leading) == 0", 5),

@@ -47,7 +47,7 @@ fn finish((change, before): (Change<'_>, &Partition), leader: BrokerId) -> IsrDe
         true => Ok(after),
         false => Err(Refused::new(
             ErrorCode::NewLeaderElected,
-            format!("the reassignment is complete, and broker {} is the new leader", after.leader),
+            format!("broker {} is the new leader", after.leader),
         )),
     };
     IsrDecision { records: record.into_iter().collect(), result }
@@ -88,7 +88,10 @@ fn check<'a>(
     }
     let ids: Vec<BrokerId> = new.isr.iter().map(|(id, _)| *id).collect();
     let is_twice = ids.iter().enumerate().any(|(place, id)| ids[..place].contains(id));
-    if is_twice || !ids.contains(&leader) || ids.iter().any(|id| !now.replicas.contains(id)) {
+    // beyond Kafka: a leader with damaged records resigns in favour of the other members
+    let resigns =
+        now.isr.len() > 1 && ids.len() + 1 == now.isr.len() && ids.iter().all(|id| now.isr.contains(id));
+    if is_twice || !(ids.contains(&leader) || resigns) || ids.iter().any(|id| !now.replicas.contains(id)) {
         let text =
             format!("the ISR of {name} must consist of its leader {leader} and other replicas, each once");
         return no(ErrorCode::InvalidRequest, text);

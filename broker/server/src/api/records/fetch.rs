@@ -8,8 +8,8 @@ use crate::{
     state::RequiredRole,
 };
 use klamm_partition::{
-    FetchClient, FollowerId, LocalPartition, PartitionFetch, PartitionKey, ReadRequest, ReadResult, Reader,
-    ResponseRoom,
+    ANY_REPLICA, FetchClient, FollowerId, LocalPartition, PartitionFetch, PartitionKey, ReadRequest,
+    ReadResult, Reader, ResponseRoom,
 };
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse, Records,
@@ -47,6 +47,9 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
         if !is_replica() {
             return authorization_error(&request);
         }
+        call.exempt_from_quotas();
+    }
+    if is_peer(&call, &request) {
         call.exempt_from_quotas();
     }
     let session_request = session_request(&call, &request);
@@ -177,9 +180,17 @@ fn follower_of(call: &Call, request: &FetchRequest) -> Option<FollowerId> {
     (id >= 0).then_some(FollowerId { id: BrokerId(id), epoch: (epoch >= 0).then_some(BrokerEpoch(epoch)) })
 }
 
+/// Returns true if another broker repairs its log.
+fn is_peer(call: &Call, request: &FetchRequest) -> bool {
+    request.replica_state.replica_id == ANY_REPLICA
+        && call.is_between_brokers()
+        && call.may_on_cluster(Operation::ClusterAction)
+}
+
 fn client_of(call: &Call, request: &FetchRequest) -> FetchClient {
     match follower_of(call, request) {
         Some(follower) => FetchClient::Follower(follower),
+        None if is_peer(call, request) => FetchClient::Peer,
         None if call.version < ANY_REPLICA_FROM => FetchClient::LeaderOnlyConsumer,
         None => FetchClient::Consumer { same_rack: brokers_in_rack(call, &request.rack_id) },
     }
@@ -206,7 +217,7 @@ fn reader_of(call: &Call, request: &FetchRequest) -> Reader {
 /// The end of the records that the client may read.
 fn limit_of(call: &Call, request: &FetchRequest) -> Limit {
     match request.isolation_level {
-        _ if follower_of(call, request).is_some() => Limit::End,
+        _ if follower_of(call, request).is_some() || is_peer(call, request) => Limit::End,
         READ_COMMITTED => Limit::LastStable,
         _ => Limit::HighWatermark,
     }
@@ -279,10 +290,10 @@ fn local_partition(
 ) -> Result<LocalPartition, ErrorCode> {
     let (broker, PartitionKey { id, name, partition }) = (&call.broker, key);
     let role = match client {
-        FetchClient::Consumer { .. } => RequiredRole::Replica,
+        FetchClient::Consumer { .. } | FetchClient::Peer => RequiredRole::Replica,
         FetchClient::LeaderOnlyConsumer | FetchClient::Follower(_) => RequiredRole::Leader,
     };
-    let is_follower = matches!(client, FetchClient::Follower(_)); // its permission is checked once for the request
+    let is_follower = matches!(client, FetchClient::Follower(_) | FetchClient::Peer); // its permission is checked once for the request
     if call.version >= TOPIC_IDS_FROM {
         if !is_follower {
             call.check_topic_id(Operation::Read, id.0)?;

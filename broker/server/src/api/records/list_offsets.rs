@@ -2,7 +2,7 @@
 
 use crate::{api::call::Call, lag::measure_backlogs, state::RequiredRole};
 use klamm_client::Backlog;
-use klamm_partition::{Shard, TimestampAndOffset};
+use klamm_partition::{ANY_REPLICA, Shard, TimestampAndOffset};
 use klamm_protocol::{
     ErrorCode, ListOffsetsRequest, ListOffsetsResponse,
     list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse},
@@ -20,9 +20,6 @@ const NOT_AVAILABLE_FROM: i16 = 5;
 
 /// The replica id of consumers.
 const CONSUMER: i32 = -1;
-
-/// The replica id of tools that read from any replica, up to the end of its log.
-const ANY_REPLICA: i32 = -2;
 
 /// The timestamps with a special meaning, and the first versions that have them: latest, earliest, the greatest timestamp (KIP-734), and
 /// three for tiered storage.

@@ -6,11 +6,13 @@ mod names;
 mod obsolete;
 mod permission;
 mod reader;
+mod repair;
 mod target;
 
 pub use job::{Compaction, CompactionEnd, CompactionLimits, CompactionStats, CompactionStep};
 pub(super) use names::recover_replacement;
 pub(super) use permission::Permission;
+pub use repair::{Offer, Repair, RepairStep};
 pub use target::CompactedSegment;
 
 use super::{Change, Log, place};
@@ -20,7 +22,7 @@ use klamm_types::{Mutant, Now, Offset, invariant};
 
 impl Log {
     /// Returns the part that can be compacted after a flush. Returns `None` if `cleanup.policy` does not contain `compact`, or
-    /// if the log is being compacted.
+    /// if the log is being compacted or is damaged.
     pub fn dirty_part(&mut self, now: Now) -> Result<Option<DirtyPart>, StorageError> {
         self.dirty_part_before(self.end, now)
     }
@@ -30,7 +32,10 @@ impl Log {
         durable_end: Offset,
         now: Now,
     ) -> Result<Option<DirtyPart>, StorageError> {
-        if !self.config.cleanup_policy.compact || self.compaction.is_granted() {
+        if !self.config.cleanup_policy.compact
+            || self.compaction.is_granted()
+            || self.damage().next().is_some()
+        {
             return Ok(None);
         }
         self.device.check()?;
@@ -114,6 +119,7 @@ impl Log {
         let before = self.before();
         segment.created = self.segments[old.start].created;
         segment.last_write = self.segments[old.end - 1].last_write;
+        self.change_layout(base..self.end_of_segment(old.end - 1));
         let old: Vec<_> = self.segments.splice(old, [*segment]).collect();
         let removal = self.replace_files(base, &old)?;
         self.high_watermark = self.mark(self.high_watermark.offset); // its file position may belong to an old segment
