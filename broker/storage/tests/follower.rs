@@ -52,7 +52,7 @@ fn offsets_and_epochs_come_from_the_leader() {
         assert_eq!(first.base_offset.0, (offset + 8) / 10 * 10, "the batch with {offset}, or the next");
     }
     log.truncate_to(Offset(605), now(0)).expect("truncates").run();
-    assert_eq!(log.end(), Offset(605));
+    assert_eq!(log.end(), Offset(602), "the log ends after its last batch");
     assert_eq!(append(&mut log, leader_batches(&[(605, 5)])), Ok(Offset(607)));
     assert_eq!(batches_from(&mut log, 590), [(590, 1), (600, 2), (605, 5)]);
 }

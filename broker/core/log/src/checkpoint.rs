@@ -15,6 +15,8 @@ pub enum BadCheckpoint {
     /// The last line has no line feed.
     #[error("the last line of the checkpoint has no line feed: the file is incomplete")]
     Cut,
+    #[error("the checksum of the checkpoint is wrong")]
+    Checksum,
     /// The number of entries is wrong.
     #[error("the checkpoint declares {declared:?} entries and has {found}")]
     Count {
@@ -51,22 +53,27 @@ pub(crate) fn entries(text: &str) -> Result<Vec<(usize, &str)>, BadCheckpoint> {
     Ok(entries)
 }
 
+/// The last entry has this name, which no topic can have, and the CRC-32C of the other entries' lines as its offset. Apache
+/// Kafka and earlier versions ignore it as an unknown partition. Without it, one wrong digit in a log start would delete
+/// records on all replicas.
+const CHECKSUM: &str = "#crc32c";
+
 /// Formats an offset checkpoint.
 #[must_use]
 pub fn format_offsets<'a>(
     offsets: impl ExactSizeIterator<Item = (&'a TopicPartition, &'a Offset)>,
 ) -> String {
-    let mut text = format!("0\n{}\n", offsets.len());
+    let (count, mut lines) = (offsets.len(), String::new());
     for (name, offset) in offsets {
-        writeln!(text, "{} {} {offset}", name.topic, name.partition)
+        writeln!(lines, "{} {} {offset}", name.topic, name.partition)
             .expect("writing to a String cannot fail");
     }
-    text
+    format!("0\n{}\n{lines}{CHECKSUM} 0 {}\n", count + 1, crc32c::crc32c(lines.as_bytes()))
 }
 
-/// Parses an offset checkpoint.
+/// Parses an offset checkpoint. Those of Apache Kafka and of earlier versions have no checksum.
 pub fn parse_offsets(text: &str) -> Result<BTreeMap<TopicPartition, Offset>, BadCheckpoint> {
-    let mut offsets = BTreeMap::new();
+    let (mut offsets, mut crc) = (BTreeMap::new(), 0);
     for (number, line) in entries(text)? {
         let bad = || BadCheckpoint::Line { number, line: line.to_owned(), form: "topic partition offset" };
         let mut words = line.split(' ');
@@ -77,7 +84,13 @@ pub fn parse_offsets(text: &str) -> Result<BTreeMap<TopicPartition, Offset>, Bad
         };
         let partition = PartitionIndex(partition.parse().map_err(|_| bad())?);
         let offset = Offset(offset.parse().map_err(|_| bad())?);
-        offsets.insert(TopicPartition { topic: Str::from(topic), partition }, offset);
+        if topic == CHECKSUM && number == text.lines().count() && offset.0 != i64::from(crc) {
+            return Err(BadCheckpoint::Checksum);
+        }
+        crc = crc32c::crc32c_append(crc32c::crc32c_append(crc, line.as_bytes()), b"\n");
+        if topic != CHECKSUM {
+            offsets.insert(TopicPartition { topic: Str::from(topic), partition }, offset);
+        }
     }
     Ok(offsets)
 }
@@ -94,8 +107,19 @@ mod tests {
         };
         let offsets = BTreeMap::from([(name("a.b-c", 3), Offset(7)), (name("z", 0), Offset(0))]);
         let text = format_offsets(offsets.iter());
-        assert_eq!(text, "0\n2\na.b-c 3 7\nz 0 0\n");
-        assert_eq!(parse_offsets(&text), Ok(offsets));
+        assert_eq!(text, "0\n3\na.b-c 3 7\nz 0 0\n#crc32c 0 838000774\n");
+        assert_eq!(parse_offsets(&text).as_ref(), Ok(&offsets));
+        assert_eq!(
+            parse_offsets("0\n2\na.b-c 3 7\nz 0 0\n").as_ref(),
+            Ok(&offsets),
+            "Kafka's has no checksum"
+        );
+        for bit in 0..text.len() * 8 {
+            let mut bytes = text.clone().into_bytes();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            let Ok(read) = parse_offsets(&String::from_utf8_lossy(&bytes)) else { continue };
+            assert!(offsets.iter().all(|(name, offset)| read.get(name) == Some(offset)), "bit {bit}");
+        }
     }
 
     #[test]

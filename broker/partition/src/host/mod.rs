@@ -7,7 +7,9 @@ use super::{Partition, Shard};
 use klamm_metadata::decide::METADATA_TOPIC;
 use klamm_replication::{Leadership, ReplicaSettings};
 use klamm_storage::{Device, Log, LogConfig, LogDir, Removal, StorageError};
-use klamm_types::{BrokerId, DirectoryId, LeaderEpoch, Mutant, TopicIdPartition, TopicPartition, Uuid};
+use klamm_types::{
+    BrokerId, DirectoryId, LeaderEpoch, Mutant, TopicId, TopicIdPartition, TopicPartition, Uuid,
+};
 use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeSet,
@@ -240,8 +242,9 @@ impl Shard {
         for at in found {
             let dir = &self.dirs.all()[at];
             let mut log = dir.open_log(&replica.name, Arc::clone(&replica.config), self.world.clock.now())?;
-            if log.topic_id().is_none() {
-                log.set_topic_id(replica.id.topic)?; // partition.metadata was lost in a power failure
+            // partition.metadata was lost in a power failure, or has a wrong bit
+            if log.topic_id().is_none_or(|id| differ_in_one_letter(id, replica.id.topic)) {
+                log.set_topic_id(replica.id.topic)?;
             }
             if log.topic_id() != Some(replica.id.topic) {
                 drop(log);
@@ -295,6 +298,13 @@ impl Shard {
     pub(super) fn unlink(&self, removal: Removal) {
         self.outbox.unlink(removal);
     }
+}
+
+/// Topic ids are random, so those of two topics differ in nearly all of their 22 letters.
+fn differ_in_one_letter(one: TopicId, other: TopicId) -> bool {
+    one != other
+        && one.to_string().bytes().zip(other.to_string().bytes()).filter(|(one, other)| one != other).count()
+            == 1
 }
 
 fn warn_of_stray(name: &TopicPartition, aside: &Path, reason: &'static str) {

@@ -196,3 +196,20 @@ fn host(shard: &mut Shard, topic: &str) {
     };
     shard.host(replica).expect("the directory works");
 }
+
+#[tokio::test]
+async fn a_wrong_letter_in_the_topic_id_does_not_set_the_log_aside() {
+    let home = Home::new("letter");
+    let mut shard = start_shard(&home);
+    host(&mut shard, "a");
+    let file =
+        shard.partitions.values().map(|one| one.log.directory().join("partition.metadata")).next().unwrap();
+    drop(shard);
+    let text = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, text.replacen("YWFh", "YWFi", 1)).unwrap();
+    assert_ne!(std::fs::read_to_string(&file).unwrap(), text);
+    let marker = file.with_file_name("marker");
+    std::fs::write(&marker, "").unwrap();
+    host(&mut start_shard(&home), "a");
+    assert_eq!((std::fs::read_to_string(&file).unwrap(), marker.exists()), (text, true));
+}

@@ -141,7 +141,10 @@ impl Cleaner {
             Ok(false) => tracing::debug!(%log, "the compaction was cancelled"),
             Err(error) => {
                 tracing::warn!(%log, %error, "the compaction failed");
-                if matches!(error, StorageError::Damaged { .. }) {
+                // a log is not compacted during its repair
+                if matches!(error, StorageError::Damaged { .. })
+                    && !crate::repair::find_damage(&self.broker, id).await
+                {
                     self.uncleanable.lock().insert(id);
                 }
             }

@@ -8,6 +8,8 @@ mod scrubber;
 mod segments;
 mod short_logs;
 
+pub use scrubber::find_damage;
+
 use crate::state::Broker;
 use klamm_net::ShutdownSignal;
 use klamm_partition::Shard;

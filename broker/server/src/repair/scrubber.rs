@@ -50,18 +50,30 @@ async fn scrub_all(broker: &Broker) {
     let first = broker.node.world.random_u64() as usize % ids.len().max(1);
     ids.rotate_left(first);
     for id in ids {
-        // without a fixed end, a log that grows faster than the scrubber reads would take the whole round
-        let end = ask(broker, id, move |shard| shard.with_log(id, |log, _| log.end())).await.flatten();
-        let mut offset = Offset(0);
-        while end.is_some_and(|end| offset < end)
-            && let Some(next) = scrub_segment(broker, id, offset, Pace::Background).await
-        {
-            offset = next.max(offset.plus(1));
-        }
+        scrub_log(broker, id, Pace::Background).await;
     }
     if rate(broker) > 0 {
         broker.node.metrics.damage().finish_round(broker.node.world.clock.now().wall);
     }
+}
+
+async fn scrub_log(broker: &Broker, id: TopicIdPartition, pace: Pace) {
+    // without a fixed end, a log that grows faster than the scrubber reads would take the whole round
+    let end = ask(broker, id, move |shard| shard.with_log(id, |log, _| log.end())).await.flatten();
+    let mut offset = Offset(0);
+    while end.is_some_and(|end| offset < end)
+        && let Some(next) = scrub_segment(broker, id, offset, pace).await
+    {
+        offset = next.max(offset.plus(1));
+    }
+}
+
+/// Checks a whole log at once. Returns true if it needs a repair, which has then begun.
+pub async fn find_damage(broker: &Broker, id: TopicIdPartition) -> bool {
+    let repairs = || broker.node.metrics.damage().repairs.get();
+    let before = repairs();
+    scrub_log(broker, id, Pace::Urgent).await;
+    ask(broker, id, move |shard| shard.has_damage(id)).await == Some(true) || repairs() > before
 }
 
 /// Checks the segment that contains `offset`. Returns the start of the next one, or `None` if there is nothing to check.

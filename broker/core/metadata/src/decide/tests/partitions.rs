@@ -412,7 +412,9 @@ fn isr_changes_are_validated() {
     check(2, at(of_partition + 1), Err(ErrorCode::NotController));
     check(2, at(of_partition - 1), Err(ErrorCode::InvalidUpdateVersion));
     check(1, good.clone(), Err(ErrorCode::InvalidRequest));
-    check(2, cluster.in_sync(&[1]), Err(ErrorCode::InvalidRequest));
+    check(2, cluster.in_sync(&[1]), Err(ErrorCode::NewLeaderElected)); // the leader resigns
+    check(2, cluster.in_sync(&[3]), Err(ErrorCode::InvalidRequest));
+    check(2, cluster.in_sync(&[]), Err(ErrorCode::InvalidRequest));
     check(2, cluster.in_sync(&[2, 2]), Err(ErrorCode::InvalidRequest));
     check(2, cluster.in_sync(&[2, 4]), Err(ErrorCode::InvalidRequest));
     check(2, IsrChange { recovery_state: 1, ..cluster.in_sync(&[2]) }, Err(ErrorCode::InvalidRequest));
