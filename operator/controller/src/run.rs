@@ -21,7 +21,6 @@ use kube::{
 };
 use std::sync::Arc;
 use tokio::{
-    net::TcpListener,
     signal::unix::{SignalKind, signal},
     sync::watch as channel,
 };
@@ -39,8 +38,7 @@ pub async fn run(options: Options) -> Result<()> {
         return uninstall::run(&client, &options.namespaces(&namespace), namespace.clone(), identity).await;
     }
 
-    let listener = TcpListener::bind(options.http_listener)
-        .await
+    let listener = klamm_world::real::listen(options.http_listener)
         .with_context(|| format!("cannot listen on {}", options.http_listener))?;
     let health = Arc::new(Health { metrics, contexts: Default::default() });
     let http = tokio::spawn(health::serve(listener, Arc::clone(&health)));

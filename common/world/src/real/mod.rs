@@ -8,6 +8,7 @@ mod runtime;
 mod unused_port;
 
 pub use limits::{hostname, memory_limit_bytes, raise_open_files};
+pub use network::listen;
 pub use runtime::runtime;
 pub use unused_port::unused_port;
 

@@ -5,7 +5,7 @@ use crate::{BoxFuture, ByteSink, Connection, Listener, Network, file_of};
 use klamm_types::FileSlice;
 use std::{
     io,
-    net::SocketAddr,
+    net::{Ipv6Addr, SocketAddr},
     pin::Pin,
     task::{Context, Poll, ready},
 };
@@ -20,18 +20,19 @@ const BACKLOG: i32 = 1024;
 
 pub(super) struct RealNetwork;
 
-struct RealListener(TcpListener);
+struct RealListener {
+    listener: TcpListener,
+    /// The requested host, and the actual port.
+    address: SocketAddr,
+}
 
 struct RealSink(OwnedWriteHalf);
 
 impl Network for RealNetwork {
     fn listen(&self, address: SocketAddr) -> io::Result<Box<dyn Listener>> {
-        let domain = socket2::Domain::for_address(address);
-        let socket = socket2::Socket::new(domain, socket2::Type::STREAM.nonblocking().cloexec(), None)?;
-        socket.set_reuse_address(true)?; // a restarted broker can use its port while old connections are closing
-        socket.bind(&address.into())?;
-        socket.listen(BACKLOG)?;
-        Ok(Box::new(RealListener(TcpListener::from_std(socket.into())?)))
+        let listener = listen(address)?;
+        let address = SocketAddr::new(address.ip(), listener.local_addr()?.port());
+        Ok(Box::new(RealListener { listener, address }))
     }
 
     fn resolve(&self, host: &str, port: u16) -> BoxFuture<'static, io::Result<SocketAddr>> {
@@ -50,22 +51,50 @@ impl Network for RealNetwork {
     }
 }
 
+/// Listens on an address. As in Java, `0.0.0.0` stands for all addresses, also those of IPv6 if the host has it.
+///
+/// # Errors
+/// Fails if the address is in use or does not belong to this host.
+pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = bind(address)?;
+    socket.listen(BACKLOG)?;
+    TcpListener::from_std(socket.into())
+}
+
+fn bind(address: SocketAddr) -> io::Result<socket2::Socket> {
+    let bind_to = |address: SocketAddr| {
+        let domain = socket2::Domain::for_address(address);
+        let socket = socket2::Socket::new(domain, socket2::Type::STREAM.nonblocking().cloexec(), None)?;
+        socket.set_reuse_address(true)?; // a restarted broker can use its port while old connections are closing
+        if address.is_ipv6() {
+            socket.set_only_v6(false)?;
+        }
+        socket.bind(&address.into())?;
+        Ok(socket)
+    };
+    if address.ip().is_unspecified() {
+        return bind_to((Ipv6Addr::UNSPECIFIED, address.port()).into()).or_else(|_| bind_to(address));
+    }
+    bind_to(address)
+}
+
 impl Listener for RealListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Connection>> {
         Box::pin(async {
-            let (stream, _) = self.0.accept().await?;
+            let (stream, _) = self.listener.accept().await?;
             connection(stream)
         })
     }
 
     fn local_address(&self) -> io::Result<SocketAddr> {
-        self.0.local_addr()
+        Ok(self.address)
     }
 }
 
 fn connection(stream: TcpStream) -> io::Result<Connection> {
     stream.set_nodelay(true)?; // responses are written as a whole, so that there is nothing to wait for
-    let peer = stream.peer_addr()?;
+    let mut peer = stream.peer_addr()?;
+    peer.set_ip(peer.ip().to_canonical()); // an IPv4 client of a dual-stack socket
     let (stream, sink) = stream.into_split();
     Ok(Connection { peer, stream: Box::new(stream), sink: Box::new(RealSink(sink)) })
 }
@@ -125,5 +154,18 @@ impl ByteSink for RealSink {
     fn set_cork(&mut self, cork: bool) {
         let stream: &TcpStream = self.0.as_ref();
         let _ = rustix::net::sockopt::set_tcp_cork(stream, cork); // a failure only causes more packets
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The sockets do not listen, so nobody can connect to them.
+    #[test]
+    fn only_the_wildcard_covers_both_families() {
+        let has_ipv6 = socket2::Socket::new(socket2::Domain::IPV6, socket2::Type::STREAM, None).is_ok();
+        let covers_both = |host: [u8; 4]| bind((host, 0).into()).unwrap().only_v6().is_ok_and(|only| !only);
+        assert_eq!((covers_both([0, 0, 0, 0]), covers_both([127, 0, 0, 1])), (has_ipv6, false));
     }
 }

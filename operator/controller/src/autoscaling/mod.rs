@@ -39,7 +39,7 @@ impl Autoscaling {
     /// Opens the ports. Removes the label that an earlier process in this pod may have left.
     pub(crate) async fn bind(options: &Options, client: Client, namespace: &str, pod: &str) -> Result<Self> {
         let (keda, external_metrics) =
-            (bind(options.keda_listener).await?, bind(options.external_metrics_listener).await?);
+            (bind(options.keda_listener)?, bind(options.external_metrics_listener)?);
         let this =
             Self { client, namespace: namespace.to_owned(), pod: pod.to_owned(), keda, external_metrics };
         this.label_pod(None).await;
@@ -102,7 +102,7 @@ impl Autoscaling {
     }
 }
 
-async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>> {
+fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>> {
     let Some(address) = address else { return Ok(None) };
-    TcpListener::bind(address).await.map(Some).with_context(|| format!("cannot listen on {address}"))
+    klamm_world::real::listen(address).map(Some).with_context(|| format!("cannot listen on {address}"))
 }

@@ -44,8 +44,14 @@ fn assignment(status: &Value) -> Assignment {
         Some("RESTARTING") => RunState::Restarting,
         _ => RunState::Unassigned,
     };
-    let worker = status["worker_id"].as_str().and_then(|id| id.parse().ok());
+    let worker = status["worker_id"].as_str().and_then(worker_address);
     Assignment { state, worker, trace: text(&status["trace"]) }
+}
+
+/// Connect joins host and port with a colon, whether or not an IPv6 host has brackets.
+fn worker_address(id: &str) -> Option<std::net::SocketAddr> {
+    let (host, port) = id.rsplit_once(':')?;
+    Some(std::net::SocketAddr::new(host.trim_matches(['[', ']']).parse().ok()?, port.parse().ok()?))
 }
 
 pub(super) fn validation(response: &Value) -> Validation {
@@ -60,4 +66,18 @@ pub(super) fn validation(response: &Value) -> Validation {
         }
     }
     validation
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn workers_have_addresses_of_both_families() {
+        for (id, expected) in [
+            ("192.0.2.1:8083", "192.0.2.1:8083"),
+            ("[fd00:0:0:0:0:0:0:1]:8083", "[fd00::1]:8083"),
+            ("fd00:0:0:0:0:0:0:1:8083", "[fd00::1]:8083"),
+        ] {
+            assert_eq!(super::worker_address(id).unwrap().to_string(), expected);
+        }
+    }
 }
