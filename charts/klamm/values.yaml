@@ -24,3 +24,14 @@ resources:
     memory: 64Mi
   limits:
     memory: 256Mi
+
+# Pods of the operator. One holds the Lease, and the others stand by.
+replicas: 1
+
+# For the operator's pods. Those of brokers and workers take these from the `template` in their Cluster.
+imagePullSecrets: []
+nodeSelector: {}
+tolerations: []
+
+# Whether the platform assigns the user id of the operator's pods, as OpenShift does.
+assignedUserId: false

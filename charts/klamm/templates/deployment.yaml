@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/version: {{ .Chart.AppVersion }}
 spec:
-  replicas: 1
+  replicas: {{ hasKey .Values "replicas" | ternary .Values.replicas 1 }}
   selector:
     matchLabels:
       app.kubernetes.io/name: klamm-operator
@@ -21,10 +21,21 @@ spec:
     spec:
       serviceAccountName: klamm-operator
       terminationGracePeriodSeconds: 60
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
       securityContext:
         runAsNonRoot: true
+        {{- if not .Values.assignedUserId }}
         runAsUser: 65532
         runAsGroup: 65532
+        {{- end }}
         seccompProfile:
           type: RuntimeDefault
       containers:

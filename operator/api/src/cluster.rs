@@ -83,6 +83,13 @@ pub struct ClusterSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 317))]
     pub rack_key: Option<String>,
+    /// DNS domain of the Kubernetes cluster, for the fully qualified names in certificates. Default: cluster.local.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(
+        length(max = 120),
+        regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$")
+    )]
+    pub cluster_domain: Option<String>,
     /// Listeners for Kafka clients. Default: one listener named plain on port 9092, inside Kubernetes and without TLS.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 16))]
@@ -120,7 +127,7 @@ pub struct Authorization {
     pub enabled: Option<bool>,
     /// Principals with all permissions, for example `User:admin`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 64), inner(length(max = 512)))]
+    #[schemars(length(max = 64), inner(length(max = 512), regex(pattern = "^User:[^;]*$")))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub super_users: Option<Vec<String>>,
 }

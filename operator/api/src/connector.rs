@@ -114,7 +114,7 @@ pub struct SecretKeyRef {
 pub struct RestartPolicy {
     /// Maximum number of consecutive restarts. The pause between two of them doubles from 10 seconds to 10 minutes. Default: 7.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0))]
+    #[schemars(range(min = 0, max = 2_147_483_647))]
     pub max_attempts: Option<i32>,
 }
 

@@ -39,15 +39,30 @@ fn metadata() -> Value {
 fn spec() -> Value {
     let secret = object("", &[("name", text("Name of the Secret."))]);
     object(
-        "Scheduling of the pods. A value of null removes the operator's own value.",
+        "Scheduling and further content of the pods. A value of null removes the operator's own value.",
         &[
             ("affinity", affinity()),
+            (
+                "containers",
+                list(
+                    "Further containers. One named broker or worker adds env, envFrom, volumeMounts and securityContext to the operator's.",
+                    object("", &[]),
+                ),
+            ),
             ("imagePullSecrets", list("Secrets with which the nodes pull the images.", secret)),
+            ("initContainers", list("Containers that run first.", object("", &[]))),
             ("nodeSelector", texts("Labels that a node must have.")),
             ("preemptionPolicy", text("Whether the pods may replace others: PreemptLowerPriority or Never.")),
             ("priorityClassName", text("PriorityClass of the pods.")),
             ("runtimeClassName", text("RuntimeClass of the pods.")),
             ("schedulerName", text("Scheduler of the pods.")),
+            (
+                "securityContext",
+                object(
+                    "Security context of the pods. An empty one leaves the user and group ids to the platform, as OpenShift demands.",
+                    &[],
+                ),
+            ),
             ("tolerations", list("Taints of nodes that the pods tolerate.", toleration())),
             (
                 "topologySpreadConstraints",
@@ -56,6 +71,7 @@ fn spec() -> Value {
                     spread(),
                 ),
             ),
+            ("volumes", list("Further volumes.", object("", &[]))),
         ],
     )
 }

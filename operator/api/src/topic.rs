@@ -53,8 +53,9 @@ pub struct TopicSpec {
     /// Name of the topic in Kafka. It cannot be changed. Default: the name of the Topic object.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 249), regex(pattern = "^[a-zA-Z0-9._-]+$"))]
-    #[x_kube(validation = Rule::new("!(self in ['.', '..', '__cluster_metadata'])")
-        .message("Kafka takes no topic of the name ., .. or __cluster_metadata"))]
+    #[x_kube(validation = Rule::new(
+        "!(self in ['.', '..', '__cluster_metadata', '__consumer_offsets', '__transaction_state', '__share_group_state'])")
+        .message("Kafka takes no topic of the name ., .. or of one of its internal topics"))]
     pub topic_name: Option<String>,
     /// Number of partitions. It can only be raised. Default: 1, or the current number if the topic existed before the Topic object.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -115,6 +115,8 @@ fn the_valid_half_of_an_edit_does_no_harm() {
     check(secured.clone(), with_typo("authorization", admin("User:b")), Some("spec.authorization"));
     let pools = json!([{"name": "brokers", "replicas": 1, "storage": {"onDelete": "Delete"}}]);
     check(json!({}), with_typo("pools", pools), Some("spec.pools.brokers.storage.onDelete"));
+    let pools = json!([{"name": "brokers", "replicas": 1, "template": {"spec": {"containers": [{"name": "proxy"}]}}}]);
+    check(json!({}), with_typo("pools", pools), Some("spec.pools.brokers.template"));
     // Access narrows at once.
     check(secured, with_typo("listeners", json!([plain])), None);
     check(json!({}), with_typo("authorization", json!({"enabled": true})), None);

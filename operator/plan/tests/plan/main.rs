@@ -20,6 +20,7 @@ mod formation;
 mod invariants;
 mod manual;
 mod nodes;
+mod platforms;
 mod preview;
 mod quickstart;
 mod quorum;

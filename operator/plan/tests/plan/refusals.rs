@@ -44,13 +44,35 @@ fn unsupported_fields_are_refused() {
     );
     check(pool(json!({"resources": {"limits": {"cpu": [1]}}})), "InvalidSpec", "limits.cpu must be a number");
     check(json!({"version": "0.1.1"}), unsupported, "versions up to 0.1.0; upgrade the operator first");
-    check(pool(json!({"template": {"spec": {"containers": []}}})), unsupported, "template.spec.containers");
+    check(
+        pool(json!({"template": {"spec": {"hostNetwork": true}}})),
+        unsupported,
+        "template.spec.hostNetwork",
+    );
+    let broker =
+        |fields: &str, value: Value| json!({"spec": {"containers": [{"name": "broker", fields: value}]}});
+    check(
+        pool(json!({"template": broker("image", json!("other"))})),
+        unsupported,
+        "containers[broker].image",
+    );
     for (template, text) in [
         (json!({"metadata": "a"}), "template.metadata must be a map"),
         (json!({"metadata": {"labels": null}}), "template.metadata.labels must be a map"),
         (json!({"metadata": {"annotations": [{"a": "b"}]}}), "template.metadata.annotations must be a map"),
         (json!({"metadata": {"labels": {"on": true}}}), "template.metadata.labels.on must be a string"),
         (json!({"spec": []}), "template.spec must be a map"),
+        (json!({"spec": {"volumes": null}}), "template.spec.volumes must be a list"),
+        (json!({"spec": {"volumes": [{"name": "data", "emptyDir": {}}]}}), "the operator uses data"),
+        (json!({"spec": {"containers": [{"image": "a"}]}}), "each element needs name"),
+        (
+            broker("volumeMounts", json!([{"name": "a", "mountPath": "/var/lib/klamm/data"}])),
+            "the operator uses /var",
+        ),
+        (
+            broker("env", json!([{"name": "KLAMM_BROKER_ID", "value": "7"}])),
+            "the operator uses KLAMM_BROKER_ID",
+        ),
     ] {
         check(pool(json!({ "template": template })), "InvalidSpec", text);
     }

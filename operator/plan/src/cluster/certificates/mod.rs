@@ -64,21 +64,17 @@ pub struct CertificateRequest {
 /// Returns a request for each broker.
 #[must_use]
 pub fn certificate_requests(cluster: &ValidatedCluster) -> Vec<CertificateRequest> {
-    cluster.brokers().map(|(pool, id)| request(&cluster.names, &pool.name, id)).collect()
+    let domain = cluster.accepted.spec.cluster_domain.as_deref().unwrap_or("cluster.local");
+    cluster.brokers().map(|(pool, id)| request(&cluster.names, domain, &pool.name, id)).collect()
 }
 
-fn request(names: &Names, pool: &str, id: BrokerId) -> CertificateRequest {
+fn request(names: &Names, domain: &str, pool: &str, id: BrokerId) -> CertificateRequest {
     let (headless, broker) = (names.headless(), names.broker(pool, id));
     let pod = format!("{broker}.{headless}");
     // Short name, name with namespace, name with domain, and the full name for clients that do not use the DNS search list.
     let forms = |name: &str| {
         let host = names.host(name);
-        [
-            name.to_owned(),
-            format!("{name}.{}", names.namespace),
-            host.clone(),
-            format!("{host}.cluster.local"),
-        ]
+        [name.to_owned(), format!("{name}.{}", names.namespace), host.clone(), format!("{host}.{domain}")]
     };
     let dns_names = [pod, broker, headless, names.bootstrap()].iter().flat_map(|name| forms(name)).collect();
     CertificateRequest { file: format!("broker-{}", id.0), dns_names, identity: names.broker_identity(id) }

@@ -47,14 +47,22 @@ impl Change {
         let path: Vec<&str> = self.path.iter().map(String::as_str).collect();
         let value = self.value.as_ref().unwrap_or(&Value::Null);
         match path[..] {
-            ["version" | "image" | "rackKey" | "rollout" | "balance" | "metrics" | "connect", ..] => true,
+            [
+                "version" | "image" | "rackKey" | "clusterDomain" | "rollout" | "balance" | "metrics"
+                | "connect",
+                ..,
+            ] => true,
             ["config", key] | ["pools", _, "config", key] => kafka_settings::is_harmless(key),
-            ["pools", _] => value["config"]
-                .as_object()
-                .into_iter()
-                .flatten()
-                .all(|(key, _)| kafka_settings::is_harmless(key)),
-            ["pools", _, "replicas" | "firstId" | "roles" | "resources" | "template"] => true,
+            ["pools", _] => {
+                has_same_content(&value["template"], &Value::Null)
+                    && value["config"]
+                        .as_object()
+                        .into_iter()
+                        .flatten()
+                        .all(|(key, _)| kafka_settings::is_harmless(key))
+            }
+            ["pools", _, "replicas" | "firstId" | "roles" | "resources"] => true,
+            ["pools", pool, "template"] => has_same_content(value, &previous["pools"][pool]["template"]),
             ["pools", _, "storage", "size" | "maxSize" | "class"] => true,
             ["pools", _, "storage", "onDelete"] => value != "Delete",
             ["pools", _, "storage", "replaceOnDrainAfter"] => value == "Never",
@@ -63,6 +71,10 @@ impl Change {
             _ => false,
         }
     }
+}
+
+fn has_same_content(template: &Value, other: &Value) -> bool {
+    super::template::CONTENT.iter().all(|field| template["spec"][field] == other["spec"][field])
 }
 
 /// An absent list stands for a default, which is no subset.

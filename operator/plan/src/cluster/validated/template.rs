@@ -1,20 +1,40 @@
 //! The part of a pod template that users can set.
 
-use crate::{Reason, Refusal};
+use crate::{
+    Reason, Refusal,
+    cluster::{CONFIG_FOLDER, DATA_FOLDER},
+};
 use serde_json::{Map, Value, json};
+use std::path::Path;
 
 /// Supported fields of the pod spec: those that the operator does not set itself, or that may replace its values.
 const SPEC: &[&str] = &[
     "affinity",
+    "containers",
     "imagePullSecrets",
+    "initContainers",
     "nodeSelector",
     "preemptionPolicy",
     "priorityClassName",
     "runtimeClassName",
     "schedulerName",
+    "securityContext",
     "tolerations",
     "topologySpreadConstraints",
+    "volumes",
 ];
+
+/// The fields of [`SPEC`] that decide what runs in a pod and what it can read.
+pub(super) const CONTENT: [&str; 4] = ["containers", "initContainers", "securityContext", "volumes"];
+
+/// The operator's containers, and their fields that a template may extend.
+const OWN_CONTAINERS: [&str; 2] = ["broker", "worker"];
+const OWN_CONTAINER_FIELDS: &[&str] = &["env", "envFrom", "name", "securityContext", "volumeMounts"];
+const OWN_VOLUMES: [&str; 5] = ["config", "data", "secrets", "tmp", "user"];
+
+/// Lists whose elements are merged by a key. All others are replaced.
+const KEYED_LISTS: [(&str, &str); 4] =
+    [("containers", "name"), ("env", "name"), ("volumeMounts", "mountPath"), ("volumes", "name")];
 
 /// Returns the template if it only contains `metadata.labels`, `metadata.annotations` and the fields of [`SPEC`]. The CRD has no schema
 /// for the template, so the types of the maps are checked here.
@@ -29,6 +49,7 @@ pub(crate) fn check(field: &str, template: Option<&Value>) -> Result<Value, Refu
             .try_for_each(|(name, all)| check_strings(&format!("{field}.{name}"), all))?;
     }
     template.get("spec").map_or(Ok(()), |spec| check_keys(&format!("{field}.template.spec"), spec, SPEC))?;
+    check_content(&format!("{field}.template.spec"), &template["spec"])?;
     let is_reserved = |key: &&String| key.starts_with("klamm.dev/") || key.starts_with("app.kubernetes.io/");
     let labels = template["metadata"]["labels"].as_object().into_iter().flatten();
     match labels.map(|(key, _)| key).find(is_reserved) {
@@ -37,6 +58,49 @@ pub(crate) fn check(field: &str, template: Option<&Value>) -> Result<Value, Refu
         ))),
         None => Ok(template.clone()),
     }
+}
+
+/// A template adds to the operator's containers and volumes, and replaces nothing that a broker needs for its data.
+fn check_content(field: &str, spec: &Value) -> Result<(), Refusal> {
+    let is_own_volume = |name: &str| {
+        OWN_VOLUMES.contains(&name) || name.starts_with("plugin-") || name.starts_with("volume-")
+    };
+    check_additions(field, spec, "volumes", "name", is_own_volume)?;
+    check_additions(field, spec, "containers", "name", |_| false)?;
+    for container in spec["containers"].as_array().into_iter().flatten() {
+        let Some(name) = container["name"].as_str().filter(|name| OWN_CONTAINERS.contains(name)) else {
+            continue;
+        };
+        let field = format!("{field}.containers[{name}]");
+        check_keys(&field, container, OWN_CONTAINER_FIELDS)?;
+        check_additions(&field, container, "env", "name", |name| name.starts_with("KLAMM_"))?;
+        let is_own_folder = |path: &str| {
+            [CONFIG_FOLDER, DATA_FOLDER, "/run/klamm"].iter().any(|own| Path::new(path).starts_with(own))
+        };
+        check_additions(&field, container, "volumeMounts", "mountPath", is_own_folder)?;
+    }
+    Ok(())
+}
+
+/// Checks that each element of the list has a key, and none of the operator.
+fn check_additions(
+    field: &str,
+    parent: &Value,
+    list: &str,
+    key: &str,
+    is_own: impl Fn(&str) -> bool,
+) -> Result<(), Refusal> {
+    let Some(elements) = parent.get(list) else { return Ok(()) };
+    for element in elements.as_array().ok_or_else(|| invalid(format!("{field}.{list} must be a list")))? {
+        match element[key].as_str() {
+            None => return Err(invalid(format!("{field}.{list}: each element needs {key}"))),
+            Some(own) if is_own(own) => {
+                return Err(invalid(format!("{field}.{list}: the operator uses {own}; choose another {key}")));
+            }
+            Some(_) => {}
+        }
+    }
+    Ok(())
 }
 
 fn check_keys(field: &str, value: &Value, supported: &[&str]) -> Result<(), Refusal> {
@@ -62,8 +126,20 @@ fn invalid(message: String) -> Refusal {
     Refusal::new(Reason::InvalidSpec, message)
 }
 
-/// Applies a JSON merge patch (RFC 7386) to `target`.
-pub(crate) fn merge(target: &mut Value, patch: &Value) {
+/// Merges a user's template into the operator's. An empty `securityContext` leaves the ids to the platform, as OpenShift
+/// demands. A null for each id does the same, but `kubectl apply` drops nulls from later changes.
+pub(crate) fn merge(target: &mut Value, template: &Value) {
+    if template["spec"]["securityContext"] == json!({}) {
+        merge_patch(
+            &mut target["spec"]["securityContext"],
+            &json!({"runAsUser": null, "runAsGroup": null, "fsGroup": null}),
+        );
+    }
+    merge_patch(target, template);
+}
+
+/// Applies a JSON merge patch (RFC 7386) to `target`, except that it merges the [`KEYED_LISTS`].
+fn merge_patch(target: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
         *target = patch.clone();
         return;
@@ -76,8 +152,19 @@ pub(crate) fn merge(target: &mut Value, patch: &Value) {
             if let Some(fields) = target.as_object_mut() {
                 fields.remove(key);
             }
+        } else if let Some((_, id)) = KEYED_LISTS.iter().find(|(list, _)| list == key)
+            && let (Some(elements), Some(patches)) = (target[key].as_array_mut(), value.as_array())
+        {
+            patches.iter().for_each(|patch| merge_element(elements, id, patch));
         } else {
-            merge(&mut target[key], value);
+            merge_patch(&mut target[key], value);
         }
+    }
+}
+
+fn merge_element(elements: &mut Vec<Value>, key: &str, patch: &Value) {
+    match elements.iter_mut().find(|element| element[key] == patch[key]) {
+        Some(element) => merge_patch(element, patch),
+        None => elements.push(patch.clone()),
     }
 }
