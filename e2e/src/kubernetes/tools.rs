@@ -57,9 +57,12 @@ impl Tools {
                 "the local Kubernetes needs root: it makes network namespaces and mounts; or set KUBECONFIG"
             );
         }
-        install("the local Kubernetes", PROGRAMS)?;
         let tools = Tools { folder: cache().join("kubernetes") };
         fs::create_dir_all(tools.folder.join("bin"))?;
+        // Processes that prepare at the same time would use the same temporary names.
+        let lock = fs::File::create(tools.folder.join("prepare.lock"))?;
+        lock.lock()?;
+        install("the local Kubernetes", PROGRAMS)?;
         tools.build_program()?;
         tools.build_image("pause", &|folder| {
             let source = sources().join("pause.c");

@@ -95,7 +95,9 @@ fn check_additions(
         match element[key].as_str() {
             None => return Err(invalid(format!("{field}.{list}: each element needs {key}"))),
             Some(own) if is_own(own) => {
-                return Err(invalid(format!("{field}.{list}: the operator uses {own}; choose another {key}")));
+                return Err(invalid(format!(
+                    "{field}.{list}: the operator uses {own}; choose another {key}"
+                )));
             }
             Some(_) => {}
         }
