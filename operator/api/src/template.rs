@@ -45,7 +45,8 @@ fn spec() -> Value {
             (
                 "containers",
                 list(
-                    "Further containers. One named broker or worker adds env, envFrom, volumeMounts and securityContext to the operator's.",
+                    "Further containers. One named broker or worker adds env, envFrom, volumeMounts and \
+                     securityContext to the operator's.",
                     object("", &[]),
                 ),
             ),
@@ -59,7 +60,8 @@ fn spec() -> Value {
             (
                 "securityContext",
                 object(
-                    "Security context of the pods. An empty one leaves the user and group ids to the platform, as OpenShift demands.",
+                    "Security context of the pods. An empty one leaves the user and group ids to the platform, \
+                     as OpenShift demands.",
                     &[],
                 ),
             ),

@@ -54,7 +54,8 @@ pub struct TopicSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 249), regex(pattern = "^[a-zA-Z0-9._-]+$"))]
     #[x_kube(validation = Rule::new(
-        "!(self in ['.', '..', '__cluster_metadata', '__consumer_offsets', '__transaction_state', '__share_group_state'])")
+        "!(self in ['.', '..', '__cluster_metadata', '__consumer_offsets', \
+         '__transaction_state', '__share_group_state'])")
         .message("Kafka takes no topic of the name ., .. or of one of its internal topics"))]
     pub topic_name: Option<String>,
     /// Number of partitions. It can only be raised. Default: 1, or the current number if the topic existed before the Topic object.

@@ -24,8 +24,8 @@ const EXCLUDED: [&str; 1] = ["f:maxUnavailable"];
 const TEMPLATE_ANNOTATIONS: [&str; 4] = ["f:spec", "f:template", "f:metadata", "f:annotations"];
 
 /// Makes `manager` the owner of the fields that other managers have set, for example of an additional key of a Service's selector. Its next
-/// server-side apply then removes the fields that it does not set. A field of the spec that `manager` does not use stays
-/// with its owner, for example `loadBalancerSourceRanges`. Returns `None` if there is nothing to take back.
+/// server-side apply then removes the fields that it does not set. A field of the spec that `manager` does not use
+/// stays with its owner, for example `loadBalancerSourceRanges`. Returns `None` if there is nothing to take back.
 #[must_use]
 pub fn take_back(entries: &[ManagedFieldsEntry], manager: &str) -> Option<Vec<ManagedFieldsEntry>> {
     let is_own = |entry: &ManagedFieldsEntry| {

@@ -36,7 +36,8 @@ struct Orphan {
     is_unseen: bool,
 }
 
-/// Carries out the next step of each orphan. `kafka` is `None` while the Cluster is not available. Returns true if there were orphans.
+/// Carries out the next step of each orphan. `kafka` is `None` while the Cluster is not available. Returns true if
+/// there were orphans.
 pub(super) async fn settle(
     context: &Context,
     cluster: &Cluster,

@@ -1,8 +1,8 @@
 //! A Cluster that was restored into another namespace together with its pods.
 //!
-//! These pods have started with the ConfigMap of the original. They advertise its addresses, so their clients write into
-//! the original. They may be ready, but the plan treats them as brokers that do not run, and replaces them all at once:
-//! a new pod cannot catch up with a leader whose address leads to the original.
+//! These pods have started with the ConfigMap of the original. They advertise its addresses, so their clients write
+//! into the original. They may be ready, but the plan treats them as brokers that do not run, and replaces them all at
+//! once: a new pod cannot catch up with a leader whose address leads to the original.
 
 use super::{Names, Observed, ValidatedCluster};
 use crate::resources::config_hash;
@@ -17,8 +17,8 @@ pub fn has_foreign_address(names: &Names, settings: &str) -> bool {
     namespace.is_some_and(|namespace| namespace != names.namespace)
 }
 
-/// Returns true from the first sight of the original's ConfigMap until none of its pods is left. The plan overwrites the
-/// ConfigMap, so the accepted spec stores the answer.
+/// Returns true from the first sight of the original's ConfigMap until none of its pods is left. The plan overwrites
+/// the ConfigMap, so the accepted spec stores the answer.
 pub(super) fn is_copied(cluster: &ValidatedCluster, observed: &Observed) -> bool {
     let has_foreign_files = observed.objects.values().any(|object| object.ours && object.has_foreign_address);
     // A restored StatefulSet creates pods of the original until it is applied.

@@ -60,7 +60,8 @@ fn lowest_request(pool: &ValidatedPool, claim: &ObservedClaim) -> Option<String>
     (size_bytes(&size) < size_bytes(&claim.requested_size)).then_some(size)
 }
 
-/// Returns the size to which the pool's volumes have grown by themselves. A new volume gets as many records as they have.
+/// Returns the size to which the pool's volumes have grown by themselves. A new volume gets as many records as they
+/// have.
 fn size_of_others(pool: &ValidatedPool, observed: &Observed) -> Option<u64> {
     let claims = pool.brokers.iter().filter_map(|id| observed.claims.get(id));
     let largest =

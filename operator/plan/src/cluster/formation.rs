@@ -186,8 +186,8 @@ fn format_observers(
     Ok(Formation::Wait(unknown.cloned().unwrap_or(Wait::QuorumLeader)))
 }
 
-/// Checks, for a quorum without a leader, that a majority of the voters still have their volumes. A volume that was lost
-/// and formatted again has another directory and is no voter.
+/// Checks, for a quorum without a leader, that a majority of the voters still have their volumes. A volume that was
+/// lost and formatted again has another directory and is no voter.
 fn check_majority(volumes: &[Volume<'_>], observed: &Observed) -> Result<(), Refusal> {
     let voters = known_voters::read(observed);
     let is_lost = |(id, directory): &(&BrokerId, &Option<String>)| {

@@ -31,8 +31,8 @@ pub(super) fn age_millis(observed: &Observed, time: &Time) -> u64 {
     u64::try_from(observed.now.0.duration_since(time.0).as_millis()).unwrap_or_default()
 }
 
-/// Returns true if the operator cannot ask the brokers, because it lacks the key for its certificate. Their pods' readiness
-/// is then all that it knows.
+/// Returns true if the operator cannot ask the brokers, because it lacks the key for its certificate. Their pods'
+/// readiness is then all that it knows.
 pub(super) fn is_unasked(observed: &Observed) -> bool {
     observed.certificates.keyless.contains(&Authority::Cluster) && answers(observed).next().is_none()
 }
@@ -164,8 +164,8 @@ fn broker_problem(id: BrokerId, broker: &ObservedBroker) -> Option<Problem> {
     broker.quorum_leader.is_none().then(no_quorum_leader)
 }
 
-/// Returns the first broker whose pod is not ready. Clients can use such a broker as soon as it serves, because its Service publishes
-/// addresses that are not ready.
+/// Returns the first broker whose pod is not ready. Clients can use such a broker as soon as it serves, because its
+/// Service publishes addresses that are not ready.
 pub(super) fn unready_pod(valid: &ValidatedCluster, observed: &Observed) -> Option<Problem> {
     let is_ready = |id: &BrokerId| observed.pods.get(id).is_some_and(|pod| pod.ready);
     let (_, id) = valid.brokers().find(|(_, id)| !is_ready(id))?;

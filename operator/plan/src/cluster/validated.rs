@@ -179,8 +179,8 @@ impl ValidatedCluster {
         })
     }
 
-    /// Returns true if this Secret outlives the Cluster. Clients rely on the authorities as on the records, so they stay
-    /// as long as any volume.
+    /// Returns true if this Secret outlives the Cluster. Clients rely on the authorities as on the records, so they
+    /// stay as long as any volume.
     #[must_use]
     pub fn keeps_secret(&self, name: &str) -> bool {
         self.pools.iter().any(|pool| pool.storage.on_delete == OnDelete::Retain)

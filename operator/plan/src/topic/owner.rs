@@ -72,8 +72,8 @@ impl Owner {
     }
 
     /// Returns the next step after the owner was deleted. `is_kept` is true if another Topic object for the Kafka topic
-    /// exists, or if it is not known that the owner wanted the deletion. `latest` is the time of the last deletion of an
-    /// owner in the Cluster.
+    /// exists, or if it is not known that the owner wanted the deletion. `latest` is the time of the last deletion of
+    /// an owner in the Cluster.
     #[must_use]
     pub fn orphan_step(&self, is_kept: bool, latest: &Time, now: &Time) -> OrphanStep {
         match (&self.deletion, is_kept) {

@@ -78,10 +78,14 @@ fn access(settings: &BTreeMap<String, String>) -> BTreeSet<String> {
 }
 
 fn cluster_fields() -> Vec<Field> {
-    let listener = |name: &str, port: i32, kind: &str| json!({"name": name, "port": port, "authentication": {"type": kind}});
+    let listener = |name: &str, port: i32, kind: &str| {
+        let authentication = json!({"type": kind});
+        json!({"name": name, "port": port, "authentication": authentication})
+    };
     let (login, open) = (listener("login", 9093, "scram-sha-512"), listener("open", 9094, "none"));
     let admin = |name: &str| json!({"enabled": true, "superUsers": [name]});
-    let pool = |name: &str, replicas: i32, storage: Value| json!([{"name": name, "replicas": replicas, "storage": storage}]);
+    let pool =
+        |name, count: i32, storage: Value| json!([{"name": name, "replicas": count, "storage": storage}]);
     vec![
         (
             "listeners",
@@ -214,7 +218,8 @@ fn edits_of_a_topic() {
 
 #[test]
 fn edits_of_a_user() {
-    let rule = |name: &str, effect: &str| json!({"resource": "topic", "name": name, "operations": ["Read"], "effect": effect});
+    let rule =
+        |name, effect| json!({"resource": "topic", "name": name, "operations": ["Read"], "effect": effect});
     let fields = vec![
         (
             "access",

@@ -56,8 +56,8 @@ fn hosts(cluster: &ValidatedCluster, observed: &Observed, listener: &ValidatedLi
 
 /// Returns the name and the content of the Secret in `certificateRef`.
 ///
-/// A certificate that lacks hosts is unusable only if the present one has more of them. Otherwise a Cluster whose clients
-/// do not verify host names would never get the successor of a certificate that expires.
+/// A certificate that lacks hosts is unusable only if the present one has more of them. Otherwise a Cluster whose
+/// clients do not verify host names would never get the successor of a certificate that expires.
 fn referenced_secret<'a>(
     cluster: &ValidatedCluster,
     observed: &'a Observed,

@@ -128,8 +128,8 @@ fn invalid(message: String) -> Refusal {
     Refusal::new(Reason::InvalidSpec, message)
 }
 
-/// Merges a user's template into the operator's. An empty `securityContext` leaves the ids to the platform, as OpenShift
-/// demands. A null for each id does the same, but `kubectl apply` drops nulls from later changes.
+/// Merges a user's template into the operator's. An empty `securityContext` leaves the ids to the platform, as
+/// OpenShift demands. A null for each id does the same, but `kubectl apply` drops nulls from later changes.
 pub(crate) fn merge(target: &mut Value, template: &Value) {
     if template["spec"]["securityContext"] == json!({}) {
         merge_patch(
