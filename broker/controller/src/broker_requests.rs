@@ -234,17 +234,19 @@ impl Controller {
         let HeartbeatState { image, handed_over, ref request } = broker_sessions.state_of(request);
         let (answer, records) = heartbeat(self.context.rules(&image), request, handed_over)?;
         broker_sessions.record_heartbeat((request.id, request.epoch), request.applied, from);
-        // Another node may be the leader without this one knowing. An answer would then extend the broker's session wrongly.
-        if !self.is_followed() {
-            return Err(NotController.into());
-        }
         if records.is_empty() {
             // a new active controller learns here of controlled shutdowns that are in progress
             if request.want_shut_down && !answer.should_shut_down {
                 broker_sessions.start_hand_over(request.id, image.offset());
             }
+            // Another node may be the leader without this one knowing. An answer would then extend the broker's session
+            // wrongly. A heartbeat with records needs no such check, since only the leader can commit them.
+            if !self.is_followed() {
+                return Err(NotController.into());
+            }
             return Ok(answer);
         }
+        let _held = broker_sessions.hold_heartbeat(request.id);
         let (context, owned) = (self.context.clone(), request.clone());
         let decided = self.try_decide(move |image| {
             let (answer, records) = heartbeat(context.rules(image), &owned, handed_over)?;

@@ -216,6 +216,22 @@ impl ControllerChannel {
         }
     }
 
+    /// Opens a connection to the leader in `seen` unless there is one, so that the deadline of the next request need not
+    /// cover the handshakes.
+    ///
+    /// # Errors
+    /// [`AttemptError`].
+    pub async fn connect(&self, seen: &Leadership) -> Result<(), AttemptError> {
+        if seen.active {
+            return Ok(());
+        }
+        tokio::select! {
+            biased;
+            connection = self.connection(seen) => connection.map(|connection| self.give_back(seen, connection)),
+            () = self.leadership_moved(seen) => Err(AttemptError::Moved),
+        }
+    }
+
     /// Waits before a retry, or until the leadership changes. Returns false if `deadline` has passed.
     pub async fn pause(&self, seen: &Leadership, deadline: Mono) -> bool {
         let now = self.world.clock.now().mono;

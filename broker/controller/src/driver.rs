@@ -10,28 +10,34 @@ use super::{
     image_history::{ImageHistory, Publish, PublishStep, publish_steps},
     leadership::LeadershipView,
     metadata_log::MetadataLog,
+    outage::OutageWatch,
     quorum_client::QuorumClients,
 };
 use crate::Peers;
 use klamm_metadata::{Position, Record, decide::agree_on_minimum};
 use klamm_protocol::AbortTransactionRecord;
 use klamm_quorum::{
-    CallId, Endpoint, Event, Quorum, ReplicaKey, Request, SnapshotId, SnapshotPolicy, Start, Timeouts,
+    CallId, Delay, Effect, Endpoint, Event, Quorum, ReplicaKey, Request, SnapshotId, SnapshotPolicy, Start,
+    Timeouts,
 };
 use klamm_settings::{Settings, Values, keys};
 use klamm_storage::LogDir;
-use klamm_types::{Bytes, LeaderEpoch, Str};
+use klamm_types::{Bytes, LeaderEpoch, Mono, Now, Str};
 use klamm_world::World;
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
     path::PathBuf,
     sync::Arc,
+    time::Duration,
 };
 use tokio::sync::{mpsc, oneshot};
 
 /// The maximum number of commands that are received at once.
 const DRAIN_MAX: usize = 1024;
+
+/// Effects that take less time have not waited for a slow disk.
+const DISK_DELAY_MIN: Duration = Duration::from_millis(10);
 
 /// The sender of a request to the quorum.
 pub(super) struct Caller {
@@ -64,6 +70,7 @@ pub struct Driver {
     file: Values,
     /// The last epoch in which this node, as the leader, has made `min.insync.replicas` the same for all brokers.
     minimum_checked: Option<LeaderEpoch>,
+    outage: OutageWatch,
 }
 
 impl Controller {
@@ -119,6 +126,7 @@ impl Controller {
             broker_sessions: Arc::clone(&context.broker_sessions),
             file: settings.values().clone(),
             minimum_checked: None,
+            outage: OutageWatch::default(),
             world,
             mailbox,
             log,
@@ -207,8 +215,16 @@ impl Driver {
                 let (records, answer) = decide(self.images.newest(self.quorum.end()));
                 self.propose(records, Some(answer)).await
             }
-            Command::QuorumRequest { request, bytes_max, reply } => {
-                self.handle_request(request, bytes_max, reply).await
+            Command::QuorumRequest { request, bytes_max, reply, arrived } => {
+                self.handle_request(request, bytes_max, reply, arrived).await
+            }
+            Command::PeerResponded { address, took } => {
+                self.outage.record_response(&address);
+                self.apply_event(Event::Delay(Delay::Response(took))).await
+            }
+            Command::PeerFailed { address, error } => {
+                self.outage.record_error(address, error);
+                Ok(())
             }
             Command::QuorumResponse(request, answer) => {
                 self.apply_event(Event::Response { request, answer }).await
@@ -229,6 +245,7 @@ impl Driver {
         request: Request,
         bytes_max: u32,
         reply: oneshot::Sender<Reply>,
+        arrived: Mono,
     ) -> Result<(), ControllerError> {
         let call = CallId(self.next_call);
         self.next_call += 1;
@@ -237,7 +254,11 @@ impl Driver {
             _ => None,
         };
         self.calls.insert(call, Caller { reply, bytes_max, snapshot });
-        self.apply_event(Event::Request { call, request }).await
+        let mut now = self.world.clock.now();
+        if matches!(request, Request::Fetch { .. } | Request::FetchSnapshot { .. }) {
+            now.mono = arrived; // a fetch that has waited for a stalled disk does not show that its sender still follows
+        }
+        self.apply_events(now, VecDeque::from([Event::Request { call, request }])).await
     }
 
     /// Appends records. The answer is sent when they are committed. Without records it is sent when all earlier ones are committed.
@@ -294,25 +315,47 @@ impl Driver {
             if self.quorum.durable() >= self.quorum.end() {
                 break;
             }
+            let began = self.world.clock.now().mono;
             let end = self.log.sync().await?;
-            self.apply_event(Event::Durable { end }).await?;
+            let now = self.world.clock.now();
+            let delay = Event::Delay(Delay::Disk(now.mono.since(began)));
+            self.apply_events(now, VecDeque::from([delay, Event::Durable { end }])).await?;
         }
         self.images.publish_committed(&self.quorum)?;
         if let Some(image) = self.images.committed() {
             self.broker_sessions.set_image(image);
         }
         self.publish_progress();
+        self.outage.log(self.world.clock.now().mono, &self.quorum);
         Ok(())
     }
 
-    /// Passes an event to the state machine, and executes its effects in order. Effects may cause further events.
     async fn apply_event(&mut self, event: Event) -> Result<(), ControllerError> {
-        let mut events = VecDeque::from([event]);
+        self.apply_events(self.world.clock.now(), VecDeque::from([event])).await
+    }
+
+    /// Passes events to the state machine, the first at `now`, and executes their effects in order. Effects may cause
+    /// further events.
+    async fn apply_events(
+        &mut self,
+        mut now: Now,
+        mut events: VecDeque<Event>,
+    ) -> Result<(), ControllerError> {
         while let Some(event) = events.pop_front() {
             let mut effects = Vec::new();
-            self.quorum.on_event(self.world.clock.now(), event, &mut effects)?;
-            for effect in effects {
-                events.extend(self.execute(effect).await?);
+            self.quorum.on_event(now, event, &mut effects)?;
+            let began = self.world.clock.now().mono;
+            let mut effects = effects.into_iter().peekable();
+            while let Some(effect) = effects.next() {
+                // a state that is replaced before anything depends on it would only cost two syncs
+                if !matches!((&effect, effects.peek()), (Effect::Persist(_), Some(Effect::Persist(_)))) {
+                    events.extend(self.execute(effect).await?);
+                }
+            }
+            now = self.world.clock.now();
+            let took = now.mono.since(began);
+            if took >= DISK_DELAY_MIN {
+                events.push_front(Event::Delay(Delay::Disk(took)));
             }
         }
         Ok(())
@@ -321,6 +364,10 @@ impl Driver {
     /// Makes the state of the quorum visible to the rest of this node.
     pub(super) fn publish_progress(&self) {
         self.view.lock().clone_from(&self.quorum);
+        self.publish_leadership();
+    }
+
+    pub(super) fn publish_leadership(&self) {
         let leader = self.quorum.leader();
         self.leadership.set(Leadership {
             epoch: self.quorum.epoch(),

@@ -17,6 +17,9 @@ impl Driver {
     pub(super) async fn execute(&mut self, effect: Effect) -> Result<Option<Event>, ControllerError> {
         match effect {
             Effect::Persist(state) => {
+                if state.leader.is_some_and(|leader| leader != self.quorum.me().id) {
+                    self.publish_leadership(); // heartbeats to the new leader must not wait for this disk
+                }
                 self.log.persist(state).await?;
                 self.durable_epoch = state.epoch;
             }

@@ -25,6 +25,9 @@ const PROBE_MAX: Duration = Duration::from_secs(1);
 /// socket may be the last. [`Sessions`] requests further probes at every missing heartbeat.
 const PROBE_PAUSES_MS: [u64; 3] = [10, 20, 40];
 
+/// A broker needs up to this many round trips for a new connection with TLS and a login, and its first heartbeat.
+const RECONNECT_ROUND_TRIPS: u32 = 8;
+
 /// The sessions of the brokers. They are empty while this node is not the active controller.
 pub struct BrokerSessions {
     world: World,
@@ -67,6 +70,18 @@ impl Drop for HeartbeatConnection {
         if let Some((sessions, id, epoch)) = broker {
             sessions.apply_event(SessionEvent::Closed { id, epoch });
         }
+    }
+}
+
+/// A heartbeat whose answer waits for a commit. Its broker sends no other one meanwhile.
+pub(super) struct HeldHeartbeat<'a> {
+    sessions: &'a BrokerSessions,
+    id: BrokerId,
+}
+
+impl Drop for HeldHeartbeat<'_> {
+    fn drop(&mut self) {
+        self.sessions.apply_event(SessionEvent::Released { id: self.id });
     }
 }
 
@@ -145,6 +160,12 @@ impl BrokerSessions {
         self.apply_event(SessionEvent::Heartbeat { id, epoch, applied });
     }
 
+    /// Keeps the session of a broker until the result is dropped.
+    pub(super) fn hold_heartbeat(&self, id: BrokerId) -> HeldHeartbeat<'_> {
+        self.apply_event(SessionEvent::Held { id });
+        HeldHeartbeat { sessions: self, id }
+    }
+
     /// Notes a controlled shutdown. `at` is the offset of the record after which the broker does not lead any partition.
     pub(super) fn start_hand_over(&self, id: BrokerId, at: Offset) {
         self.apply_event(SessionEvent::Leaving { id, at });
@@ -181,15 +202,20 @@ impl BrokerSessions {
     }
 
     /// Discards the sessions if this node has become the active controller, or is not any more. Each epoch starts with new sessions.
-    fn set_leadership(&self, seen: &Leadership) {
+    /// The brokers have at least the time `within` to find this node.
+    fn set_leadership(&self, seen: &Leadership, within: Duration) {
         let mut state = self.state();
         let leads = seen.active.then_some(seen.epoch);
-        if state.leads != leads {
+        let is_new = state.leads != leads;
+        if is_new {
             self.apply_event_to(&mut state, SessionEvent::Resigned);
             state.leads = leads;
         }
         if leads.is_some() {
             self.apply_image(&mut state);
+        }
+        if is_new {
+            self.apply_event_to(&mut state, SessionEvent::Reconnects { id: None, within });
         }
     }
 
@@ -200,7 +226,7 @@ impl BrokerSessions {
         };
         loop {
             let seen = controller.leadership();
-            self.set_leadership(&seen);
+            self.set_leadership(&seen, controller.stretch(Duration::ZERO));
             let deadline = self.state().sessions.deadline();
             let tick = async {
                 match deadline {
@@ -263,9 +289,13 @@ impl BrokerSessions {
             endpoint.map(|one| (host.unwrap_or_else(|| one.host.to_string()), one.port))
         };
         let Some((host, port)) = address else { return false };
-        let deadline = self.now().plus(PROBE_MAX);
+        let began = self.now();
         let connecting = self.world.network.connect(&host, port);
-        let connected = self.world.deadline(deadline, connecting).await;
+        let connected = self.world.deadline(began.plus(PROBE_MAX), connecting).await;
+        if matches!(connected, Ok(Ok(_))) {
+            let within = self.now().since(began) * RECONNECT_ROUND_TRIPS;
+            self.apply_event(SessionEvent::Reconnects { id: Some(id), within });
+        }
         matches!(connected, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
     }
 }

@@ -15,7 +15,7 @@ use klamm_protocol::{
     EndQuorumEpochRequest, EndQuorumEpochResponse,
     end_quorum_epoch_request::{PartitionData, TopicData},
 };
-use klamm_types::{BrokerId, Str};
+use klamm_types::{BrokerId, Mutant, Str};
 use klamm_world::World;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,8 +23,8 @@ use std::{
     time::Duration,
 };
 
-/// The maximum time for a hand-over. After it the controller elects the new leaders anyway.
-pub const HAND_OVER_MAX: Duration = Duration::from_secs(1);
+/// The maximum time for a hand-over on a fast cluster. After it the controller elects the new leaders anyway.
+const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 
 /// Sends hand-over requests to leaders.
 pub(super) struct HandOverClient {
@@ -34,6 +34,12 @@ pub(super) struct HandOverClient {
 }
 
 impl Controller {
+    /// The maximum time for a hand-over, with the measured delays.
+    #[must_use]
+    pub fn hand_over_max(&self) -> Duration {
+        if Mutant::FixedHandOverLimits.active() { HAND_OVER_MAX } else { self.stretch(HAND_OVER_MAX) }
+    }
+
     /// Makes a decision that may elect new leaders. The current leaders hand over first.
     ///
     /// # Errors
@@ -68,31 +74,38 @@ impl Controller {
     /// Asks leaders to hand over their partitions. Returns when all have answered, or at the timeout.
     async fn request_hand_overs(&self, partitions: BTreeMap<BrokerId, Vec<LedPartition>>) {
         let image = self.context.broker_sessions.image();
-        let HandOverClient { world, peers, cluster_id } = &self.context.hand_over_client;
+        let (client, limit) = (&self.context.hand_over_client, self.hand_over_max());
         let requests = partitions.into_iter().map(async |(leader, led)| {
             let controller = image.controllers().find(|one| one.id == leader);
             let Some(endpoint) = controller.and_then(|one| one.endpoints.first()) else { return };
-            match ask(peers, endpoint, &request(cluster_id.clone(), leader, led)).await {
+            match client.ask(endpoint, &request(client.cluster_id.clone(), leader, led), limit).await {
                 Ok(EndQuorumEpochResponse { error_code: 0, .. }) => {}
                 outcome => {
                     tracing::warn!(%leader, ?outcome, "a leader is replaced without a hand-over")
                 }
             }
         });
-        let deadline = world.clock.now().mono.plus(HAND_OVER_MAX);
-        if world.deadline(deadline, futures::future::join_all(requests)).await.is_err() {
-            tracing::warn!("some leaders have not handed over within {HAND_OVER_MAX:?} and are replaced");
-        }
+        futures::future::join_all(requests).await;
     }
 }
 
-async fn ask(
-    peers: &Peers,
-    endpoint: &Endpoint,
-    request: &EndQuorumEpochRequest,
-) -> Result<EndQuorumEpochResponse, ClientError> {
-    let mut connection = peers.connect(&endpoint.listener, &endpoint.host, endpoint.port).await?;
-    connection.call(request).await
+impl HandOverClient {
+    /// A leader that is farther away than the voters takes longer to connect to, and gets that time once more.
+    async fn ask(
+        &self,
+        endpoint: &Endpoint,
+        request: &EndQuorumEpochRequest,
+        limit: Duration,
+    ) -> Result<EndQuorumEpochResponse, ClientError> {
+        let began = self.world.clock.now().mono;
+        let connecting = self.peers.connect(&endpoint.listener, &endpoint.host, endpoint.port);
+        let connection =
+            self.world.deadline(began.plus(limit + HAND_OVER_MAX), connecting).await.map_err(|_| {
+                let broker = format!("{}:{}", endpoint.host, endpoint.port);
+                ClientError::Io { broker, error: std::io::ErrorKind::TimedOut.into() }
+            })??;
+        connection.with_timeout(limit + self.world.clock.now().mono.since(began)).call(request).await
+    }
 }
 
 fn request(cluster_id: Str, leader: BrokerId, led: Vec<LedPartition>) -> EndQuorumEpochRequest {

@@ -19,8 +19,10 @@ pub mod leader_balancing;
 mod leadership;
 mod metadata_log;
 mod operator_requests;
+mod outage;
 mod peer;
 mod quorum_client;
+mod quorum_lane;
 mod quorum_state;
 mod snapshots;
 pub mod wire;
@@ -30,7 +32,6 @@ pub use channel::{AttemptError, ChannelError, ControllerChannel, ControllerReque
 pub use driver::Driver;
 pub use fencing::{BrokerSessions, HeartbeatConnection};
 pub use format::{directories, format, format_with_users, metadata_directory};
-pub use hand_over::HAND_OVER_MAX;
 pub use image_history::Publish;
 pub use initial_voters::{BadVoters, InitialVoters};
 pub use leadership::Leadership;
@@ -42,7 +43,7 @@ use klamm_metadata::{ApplyError, Image, Record, UnsupportedFeature, decide::Refu
 use klamm_protocol::ErrorCode;
 use klamm_quorum::{Failure, InvalidEvent, Quorum, RequestId};
 use klamm_storage::{OpenError, StorageError};
-use klamm_types::{BrokerId, Bytes, Offset};
+use klamm_types::{BrokerId, Bytes, Mono, Offset};
 use parking_lot::Mutex;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use thiserror::Error;
@@ -166,6 +167,18 @@ enum Command {
         /// The maximum size of the records or of the snapshot chunk in the answer.
         bytes_max: u32,
         reply: oneshot::Sender<Reply>,
+        /// The time at which it entered the mailbox.
+        arrived: Mono,
+    },
+    /// Another node has accepted a connection or answered a request.
+    PeerResponded {
+        address: quorum_lane::Address,
+        took: Duration,
+    },
+    /// A connection or a request to another node has failed.
+    PeerFailed {
+        address: quorum_lane::Address,
+        error: String,
     },
     /// The result of a request that this node has sent.
     QuorumResponse(RequestId, Result<klamm_quorum::Answer, Failure>),
@@ -176,6 +189,11 @@ enum Command {
     SnapshotResult(klamm_quorum::SnapshotId, bool),
     /// Flush the log, then answer and stop.
     Stop(Answer),
+}
+
+/// Adds the time of a commit to a limit: a running and a new sync on the leader, a round trip, and a follower's sync.
+fn stretch(limit: Duration, delay: Duration) -> Duration {
+    limit + delay * 4
 }
 
 /// A handle to the controller of this node. Cheap to clone.
@@ -230,6 +248,14 @@ impl Controller {
         self.view.lock().is_followed(now)
     }
 
+    /// Lengthens the limit of a wait for other nodes by the measured delays of the network and the disks. On a fast
+    /// cluster it adds some milliseconds.
+    #[must_use]
+    pub fn stretch(&self, limit: Duration) -> Duration {
+        let now = self.context.broker_sessions.now();
+        stretch(limit, self.view.lock().expected_delay(now))
+    }
+
     /// The leader of the quorum that this node knows.
     #[must_use]
     pub fn leadership(&self) -> Leadership {
@@ -257,16 +283,17 @@ impl Controller {
         bytes_max: u32,
     ) -> Result<Reply, NotController> {
         let (reply, receive) = oneshot::channel();
-        let command = Command::QuorumRequest { request, bytes_max, reply };
+        let arrived = self.context.broker_sessions.now();
+        let command = Command::QuorumRequest { request, bytes_max, reply, arrived };
         self.mailbox.send(command).map_err(|_| NotController)?;
         receive.await.map_err(|_| NotController)
     }
 
     /// Hands the leadership of the quorum over if this node has it and there is another voter. Returns when another node leads, or after
-    /// a second.
+    /// a second and the measured delays.
     pub async fn resign(&self) {
         let (me, world) = (self.context.me, &self.context.hand_over_client.world);
-        let deadline = self.context.broker_sessions.now().plus(Duration::from_secs(1));
+        let deadline = self.context.broker_sessions.now().plus(self.stretch(Duration::from_secs(1)));
         let mut seen = self.leadership();
         if seen.leader != Some(me) || self.mailbox.send(Command::Resign).is_err() {
             return;

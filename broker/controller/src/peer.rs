@@ -10,9 +10,13 @@ use klamm_types::Str;
 use klamm_world::World;
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
-/// The longest time for a connection and its ApiVersions response. Nodes of a cluster are close to each other, so a slower node has failed.
-/// The caller tries again.
+/// The longest time for a TCP connection. It takes one round trip, so a new attempt loses nothing, and finds a node that
+/// has moved to another address.
 const CONNECT_MAX: Duration = Duration::from_secs(2);
+
+/// The longest time for the TLS handshake, and for each request that opens a connection. The other node is there, and
+/// a new attempt would start over.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
 /// Opens connections to other nodes. Cheap to clone.
 #[derive(Clone)]
@@ -90,7 +94,10 @@ impl Peers {
         if tls.is_none() && self.settings.listener_protocol(listener).has_tls() {
             return Err(invalid(format!("{listener} speaks SSL and is no listener between nodes")));
         }
-        let open = || Connection::open(&self.world, (host, port), tls, self.client_id.clone(), CONNECT_MAX);
+        let open = || {
+            let client_id = self.client_id.clone();
+            Connection::open_within(&self.world, (host, port), tls, client_id, CONNECT_MAX, HANDSHAKE_MAX)
+        };
         let mut connection = open().await?;
         if let Some(login) = self.logins.get(listener) {
             let of_file = login.of_file().map_err(|reason| invalid(reason.clone()));

@@ -126,30 +126,37 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects and negotiates the versions. `timeout` applies to this and to every request. A long poll adds its own
-    /// time.
+    /// Connects and negotiates the versions. `timeout` applies to each step of this and to every request. A long poll
+    /// adds its own time.
     pub async fn open(
         world: &World,
-        (host, port): (&str, u16),
+        address: (&str, u16),
         tls: Option<&TlsConnector>,
         client_id: Str,
         timeout: Duration,
     ) -> Result<Self, ClientError> {
+        Self::open_within(world, address, tls, client_id, timeout, timeout).await
+    }
+
+    /// Like [`Connection::open`], with a limit of its own for the TCP connection.
+    pub async fn open_within(
+        world: &World,
+        (host, port): (&str, u16),
+        tls: Option<&TlsConnector>,
+        client_id: Str,
+        connect_max: Duration,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
         let broker = format!("{host}:{port}");
         let io = |error| ClientError::Io { broker: broker.clone(), error };
-        let connecting = async {
-            let connection = world.network.connect(host, port).await?;
-            match tls {
-                None => Ok(connection),
-                Some(tls) => tls.connect(host, connection).await,
-            }
-        };
-        let deadline = world.clock.now().mono.plus(timeout);
-        let connection = world
-            .deadline(deadline, connecting)
-            .await
-            .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-            .map_err(io)?;
+        let after = |limit| world.clock.now().mono.plus(limit);
+        let timed_out = |_| Err(io::ErrorKind::TimedOut.into());
+        let connecting = world.deadline(after(connect_max), world.network.connect(host, port));
+        let mut connection = connecting.await.unwrap_or_else(timed_out).map_err(io)?;
+        if let Some(tls) = tls {
+            let handshake = world.deadline(after(timeout), tls.connect(host, connection));
+            connection = handshake.await.unwrap_or_else(timed_out).map_err(io)?;
+        }
         let mut this = Self {
             world: world.clone(),
             renewal: None,

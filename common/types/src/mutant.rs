@@ -100,6 +100,14 @@ mutants! {
     KeepSyncedEndOnReset,
     /// A replica joins the ISR while its log still has records that were deleted.
     JoinIsrWithDeletedRecords,
+    /// The timers of the quorum ignore slow links, slow disks and failed elections.
+    FixedQuorumTimeouts,
+    /// A connection to a node of the quorum is given up if it is not open within the fetch timeout.
+    ConnectWithinDeadline,
+    /// A broker's session ignores slow links, and the time for which the controller holds its heartbeat.
+    FixedSessions,
+    /// The limits of a hand-over ignore slow links and slow disks.
+    FixedHandOverLimits,
     /// A voter forgets its vote and votes twice in an epoch.
     ForgetVote,
     /// The leader accepts a change of voters while another is not committed (KIP-853).

@@ -6,7 +6,7 @@ use crate::{
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Mutant, Now};
-use std::{cmp::Reverse, mem};
+use std::{cmp::Reverse, mem, time::Duration};
 
 impl Quorum {
     /// Acts when the timer of the present role has expired.
@@ -108,7 +108,11 @@ impl Quorum {
             return true;
         }
         if !campaign.lost && voters.len() - rejected < voters.majority() {
-            let backoff = self.random_up_to(self.timeouts.backoff_max);
+            // another candidate may have won these votes, and syncs its state before it announces that
+            let may_have_winner =
+                matches!(self.role, Role::Candidate(_)) && campaign.rejected.len() >= voters.majority();
+            let announcement = if may_have_winner { self.pace.delay(now.mono) * 2 } else { Duration::ZERO };
+            let backoff = announcement + self.random_up_to(self.timeouts.backoff_max);
             self.timer = self.timer.min(now.mono.plus(self.timeouts.retry + backoff));
             if let Some(campaign) = campaign_of_mut(&mut self.role) {
                 campaign.lost = true;
@@ -133,6 +137,8 @@ impl Quorum {
             _ => false,
         };
         let again = now.mono.plus(self.timeouts.retry);
+        let same = PendingRequest::Vote { voter, epoch, pre_vote };
+        let is_repeated = self.pending_requests.values().any(|pending| *pending == same);
         let Some(campaign) =
             campaign_of_mut(&mut self.role).filter(|_| is_current && epoch == self.state.epoch)
         else {
@@ -146,7 +152,9 @@ impl Quorum {
                 campaign.rejected.insert(voter);
             }
             Err(failure) => {
-                campaign.again.insert(voter, again);
+                if !is_repeated {
+                    campaign.again.insert(voter, again);
+                }
                 if failure == Failure::Refused {
                     campaign.dead.insert(voter);
                 }
@@ -262,7 +270,7 @@ impl Quorum {
         self.role = Role::Follower;
         self.leader_endpoints = endpoints;
         self.timer = now.mono.plus(self.timeouts.fetch);
-        self.fetcher = self.fetcher.of_new_leader(now.mono);
+        self.fetcher = self.fetcher.of_new_leader(now.mono, epoch);
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are the request's fields")]

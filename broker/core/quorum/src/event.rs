@@ -1,8 +1,8 @@
 //! Events that the quorum handles, and the effects that it returns.
 
 use crate::{
-    Answer, CallId, ControlRecord, ElectionState, Failure, FetchedBatch, Request, RequestId, SnapshotId,
-    Target, Voters,
+    Answer, CallId, ControlRecord, Delay, ElectionState, Failure, FetchedBatch, Request, RequestId,
+    SnapshotId, Target, Voters,
 };
 use klamm_types::{Bytes, LeaderEpoch, Offset};
 use thiserror::Error;
@@ -22,8 +22,10 @@ pub enum Event {
     Durable { end: Offset },
     /// A replica or a tool has sent a request. [`Effect::Answer`] answers each call exactly once.
     Request { call: CallId, request: Request },
-    /// Result of an [`Effect::Send`]. The driver reports exactly one for each, a failure after the request timeout.
+    /// Result of an [`Effect::Send`]. The driver reports exactly one for each, also if the answer is late.
     Response { request: RequestId, answer: Result<Answer, Failure> },
+    /// Work has ended after this delay. The driver reports it before the result of that work.
+    Delay(Delay),
     /// The snapshot of an [`Effect::Snapshot`] is on disk.
     SnapshotWritten(SnapshotId),
     /// A snapshot could not be written or installed.

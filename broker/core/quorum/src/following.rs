@@ -5,14 +5,16 @@ use crate::{
     SnapshotId, Target, Voter, Voters, requests::PendingRequest,
 };
 use klamm_protocol::ErrorCode;
-use klamm_types::{Bytes, Mono, Mutant, Now, Offset};
+use klamm_types::{Bytes, LeaderEpoch, Mono, Mutant, Now, Offset};
 use std::time::Duration;
 
-/// Fetch state of this node. There is at most one request at a time.
+/// Fetch state of this node. It waits for one request at a time, but also accepts late answers to earlier ones.
 #[derive(Clone, Debug)]
 pub(crate) struct Fetcher {
     under_way: Option<RequestId>,
     not_before: Mono,
+    /// Time at which an observer without a leader stops waiting for `under_way`, and asks the next address.
+    search_until: Mono,
     /// The leader has responded in this epoch.
     pub leader_responded: bool,
     /// The leader has resigned.
@@ -28,6 +30,8 @@ pub(crate) struct Fetcher {
 /// A snapshot that is being fetched or installed.
 #[derive(Clone, Copy, Debug)]
 struct Download {
+    /// Epoch of the leader that sends it. Another leader's snapshot with the same id has other bytes.
+    epoch: LeaderEpoch,
     id: SnapshotId,
     position: u64,
     installing: bool,
@@ -38,6 +42,7 @@ impl Fetcher {
         Self {
             under_way: None,
             not_before: now,
+            search_until: now,
             leader_responded: false,
             resigned: false,
             leader_high_watermark: None,
@@ -53,17 +58,27 @@ impl Fetcher {
         self.leader_high_watermark
     }
 
-    /// Starts with a new leader. If that cannot be reached, the search continues with the next address, not with the first. The
-    /// first may be that of this node, which knows the leader but not its endpoints.
-    pub fn of_new_leader(&self, now: Mono) -> Self {
-        let next_address = if Mutant::RetryFirstAddressOnly.active() { 0 } else { self.next_address };
-        Self { next_address, ..Self::new(now, self.bootstrap) }
+    /// The leader has sent its high watermark, or sends a snapshot.
+    pub fn is_served(&self) -> bool {
+        self.leader_responded && (self.leader_high_watermark.is_some() || self.download.is_some())
     }
 
-    /// Starts without a leader. A snapshot that is being installed is kept, since it is committed.
+    /// Starts with a new leader. If that cannot be reached, the search continues with the next address, not with the first. The
+    /// first may be that of this node, which knows the leader but not its endpoints.
+    /// A download continues if the leader is the same as before.
+    pub fn of_new_leader(&self, now: Mono, epoch: LeaderEpoch) -> Self {
+        let next_address = if Mutant::RetryFirstAddressOnly.active() { 0 } else { self.next_address };
+        let download = self.download.filter(|one| one.installing || one.epoch == epoch);
+        Self { download, next_address, ..Self::new(now, self.bootstrap) }
+    }
+
+    /// Starts without a leader. A download is kept, since the leader may only be slow.
     pub fn forget_leader(&mut self, now: Mono) {
-        let (download, next_address) = (self.download.filter(|one| one.installing), self.next_address);
-        *self = Self { download, next_address, ..Self::new(now, self.bootstrap) };
+        *self = Self {
+            download: self.download,
+            next_address: self.next_address,
+            ..Self::new(now, self.bootstrap)
+        };
     }
 }
 
@@ -84,7 +99,12 @@ impl Quorum {
     pub(crate) fn fetch_due(&self) -> Option<Mono> {
         let fetch = (self.wants_to_fetch() && self.has_target()).then_some(self.fetcher.not_before);
         let update = self.wants_update().then_some(self.fetcher.update_at);
-        [fetch, update, self.vote_request_due()].into_iter().flatten().min()
+        [fetch, update, self.search_due(), self.vote_request_due()].into_iter().flatten().min()
+    }
+
+    fn search_due(&self) -> Option<Mono> {
+        (self.role == Role::Unattached && self.fetcher.under_way.is_some())
+            .then_some(self.fetcher.search_until)
     }
 
     /// Sends the requests that are due: fetches, repeated vote requests and updates of this voter.
@@ -93,12 +113,15 @@ impl Quorum {
         if self.wants_update() && now.mono >= self.fetcher.update_at {
             self.send_update_voter(now, out);
         }
+        if self.search_due().is_some_and(|due| now.mono >= due) {
+            self.fetcher.under_way = None;
+        }
         if !self.wants_to_fetch() || now.mono < self.fetcher.not_before {
             return;
         }
         let Some(to) = self.target() else { return };
         let epoch = self.state.epoch;
-        let (request, pending) = match self.fetcher.download {
+        let (request, pending) = match self.fetcher.download.filter(|_| self.role == Role::Follower) {
             Some(Download { id, position, .. }) => (
                 Request::FetchSnapshot { epoch, replica: self.me, snapshot: id, position },
                 PendingRequest::Piece { id, position },
@@ -119,6 +142,7 @@ impl Quorum {
         // must be on disk, and so must the epoch: after a restart this node must not help a leader of an earlier one.
         let id = self.send(to, request, pending, After::StateAndLog(epoch, self.log.end()), out);
         self.fetcher.under_way = Some(id);
+        self.fetcher.search_until = now.mono.plus(self.timeouts.fetch);
     }
 
     fn has_target(&self) -> bool {
@@ -173,14 +197,18 @@ impl Quorum {
             return Ok(()); // the log has changed since the request
         }
         match body {
+            _ if self.is_installing() => {}
             Body::Records { batches, high_watermark, .. } => {
+                self.fetcher.download = None; // its installation would remove these records
                 self.append_batches(now, batches, out);
                 self.fetcher.leader_high_watermark = self.fetcher.leader_high_watermark.max(high_watermark);
                 self.commit_leader_high_watermark(out);
             }
             Body::Diverging(theirs) => self.truncate(theirs, out)?,
+            Body::Snapshot(id) if self.fetcher.download.is_some_and(|one| one.id == id) => {}
             Body::Snapshot(id) if Some(id.end) > self.committed => {
-                self.fetcher.download = Some(Download { id, position: 0, installing: false });
+                self.fetcher.download =
+                    Some(Download { epoch: self.state.epoch, id, position: 0, installing: false });
             }
             _ => self.fetcher.not_before = now.mono.plus(self.timeouts.retry),
         }
@@ -303,7 +331,7 @@ impl Quorum {
                 }
             }
             // the leader may have a later snapshot by now
-            _ if refused => self.fetcher.download = None,
+            _ if refused && current => self.fetcher.download = None,
             _ => {}
         }
     }

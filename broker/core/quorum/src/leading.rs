@@ -6,7 +6,11 @@ use crate::{
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{Bytes, LeaderEpoch, Mono, Mutant, Now, Offset};
-use std::{collections::BTreeSet, mem};
+use std::{collections::BTreeSet, mem, time::Duration};
+
+/// Additional time for the voters while records are uncommitted. A voter does not fetch while it syncs records, or the
+/// two syncs of `quorum-state`, and a leader with a fast disk cannot measure that beforehand.
+const VOTER_SYNC_MAX: Duration = Duration::from_secs(2);
 
 /// A fetch without an answer yet, since there are no new records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +69,7 @@ impl Quorum {
     /// Runs the periodic work of a leader: answers due fetches, announces itself to voters that do not fetch, and resigns
     /// without a majority.
     pub(crate) fn tick_leader(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let check = self.timeouts.check_quorum();
+        let check = self.voter_silence_max();
         let Role::Leader(leader) = &mut self.role else { return };
         if leader.majority_contact(self.me).is_some_and(|at| now.mono.since(at) >= check) {
             self.resign(now, out);
@@ -76,19 +80,26 @@ impl Quorum {
         self.update_own_endpoints(out);
     }
 
+    /// Time without fetches of a majority after which the leader resigns.
+    fn voter_silence_max(&self) -> Duration {
+        let may_sync = self.committed < Some(self.log.end()) && !Mutant::FixedQuorumTimeouts.active();
+        self.timeouts.check_quorum() + if may_sync { VOTER_SYNC_MAX } else { Duration::ZERO }
+    }
+
     /// This node leads, and a majority of the voters has fetched within the fetch timeout. After that time the others may have
     /// elected a new leader. (A voter that misses a response may start an election earlier, by the time that it waited for it.)
     /// A leader with a stalled disk does not receive the news of that election, since it processes no events.
+    /// The configured timeout applies, because the other voters may have measured no delay.
     #[must_use]
     pub fn is_followed(&self, now: Mono) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        leader.majority_contact(self.me).is_none_or(|at| now.since(at) < self.timeouts.fetch)
+        leader.majority_contact(self.me).is_none_or(|at| now.since(at) < self.pace.configured.fetch)
             || Mutant::AnswerHeartbeatsWhenDeposed.active()
     }
 
     pub(crate) fn leading_due(&self) -> Option<Mono> {
         let Role::Leader(leader) = &self.role else { return None };
-        let check = leader.majority_contact(self.me).map(|at| at.plus(self.timeouts.check_quorum()));
+        let check = leader.majority_contact(self.me).map(|at| at.plus(self.voter_silence_max()));
         let fetch = leader.pending_fetches.iter().map(|one| one.until).min();
         let begin = self.silent(leader).next().map(|_| leader.begin_at);
         [check, fetch, begin].into_iter().flatten().min()

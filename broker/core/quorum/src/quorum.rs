@@ -3,7 +3,7 @@
 use crate::{
     After, Answer, Body, ControlRecord, Effect, ElectionState, Endpoint, Event, InvalidEvent, LogShape,
     Payload, ReplicaKey, RequestId, Role, SnapshotId, SnapshotPolicy, Timeouts, VoterHistory, Voters,
-    following::Fetcher, requests::PendingRequest, snapshot::SinceSnapshot,
+    following::Fetcher, pace::Pace, requests::PendingRequest, snapshot::SinceSnapshot,
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset};
@@ -47,6 +47,8 @@ pub struct Quorum {
     pub(crate) committed: Option<Offset>,
     pub(crate) policy: SnapshotPolicy,
     pub(crate) since: SinceSnapshot,
+    pub(crate) pace: Pace,
+    /// The timeouts of `pace` at the last event.
     pub(crate) timeouts: Timeouts,
     pub(crate) fetcher: Fetcher,
     /// Controller listeners that the leader reported. They may be newer than those in `voters`.
@@ -76,6 +78,7 @@ impl Quorum {
             committed: None,
             policy: start.policy,
             since: SinceSnapshot::new(now.mono, start.snapshot, start.bytes_since_snapshot),
+            pace: Pace::new(start.timeouts),
             timeouts: start.timeouts,
             fetcher: Fetcher::new(now.mono, start.bootstrap),
             leader_endpoints: Vec::new(),
@@ -107,8 +110,10 @@ impl Quorum {
 
     fn handle(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) -> Result<(), InvalidEvent> {
         let proposed = matches!(event, Event::Propose { .. });
+        self.timeouts = self.pace.timeouts(now.mono);
         match event {
             Event::Tick => {}
+            Event::Delay(delay) => self.record_delay(now.mono, delay),
             Event::Propose { epoch, records } => self.propose(now, epoch, records, out)?,
             Event::Durable { end } => self.handle_durable_log_end(now, end, out)?,
             Event::Request { call, request } => self.handle_request(now, call, request, out),
@@ -118,6 +123,9 @@ impl Quorum {
             Event::SnapshotInstalled { id, voters } => self.snapshot_installed(now, id, voters, out)?,
             Event::Resign => self.resign(now, out),
             Event::BecomeOnlyVoter => self.become_only_voter(now, out),
+        }
+        if self.has_working_leader() {
+            self.pace.failed_epochs = 0;
         }
         self.check_timer(now, out);
         self.tick_leader(now, out);
@@ -129,6 +137,9 @@ impl Quorum {
     }
 
     pub(crate) fn set_state(&mut self, state: ElectionState, out: &mut Vec<Effect>) {
+        if state.epoch > self.state.epoch {
+            self.pace.failed_epochs = self.pace.failed_epochs.saturating_add(1);
+        }
         if self.state != state {
             self.state = state;
             out.push(Effect::Persist(state));

@@ -1,9 +1,10 @@
 //! Pending requests, and the dispatch of requests and responses.
 
 use crate::{
-    After, Answer, CallId, Effect, Failure, InvalidEvent, Quorum, ReplicaKey, Request, RequestId, Role,
+    After, Answer, Body, CallId, Effect, Failure, InvalidEvent, Quorum, ReplicaKey, Request, RequestId, Role,
     SnapshotId, Target,
 };
+use klamm_protocol::ErrorCode;
 use klamm_types::{LeaderEpoch, Now};
 
 /// A request without a response yet.
@@ -109,13 +110,21 @@ impl Quorum {
                 None => self.unattach(now, answer.epoch, out),
             }
         } else if let (true, Some(leader)) = (answer.epoch == self.state.epoch, leader) {
+            // Only the leader sends these. Its answer to a fetch comes late, but it is alive.
+            let is_served = matches!(
+                answer.body,
+                Body::Records { .. } | Body::Diverging(_) | Body::Snapshot(_) | Body::Piece { .. }
+            ) && answer.error == ErrorCode::None;
             let news = match self.role {
                 Role::Unattached => true,
+                Role::Prospective(_) if is_served && !self.fetcher.resigned => true,
                 Role::Prospective(_) | Role::Candidate(_) => self.state.leader.is_none(),
                 Role::Leader(_) | Role::Follower | Role::Resigned => false,
             };
             if news {
-                self.follow(now, answer.epoch, leader, answer.endpoints.clone(), out);
+                let endpoints =
+                    if answer.endpoints.is_empty() { &self.leader_endpoints } else { &answer.endpoints };
+                self.follow(now, answer.epoch, leader, endpoints.clone(), out);
             }
         }
     }

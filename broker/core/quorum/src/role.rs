@@ -36,7 +36,7 @@ pub struct Campaign {
     pub(crate) lost: bool,
 }
 
-/// Timeouts, with the names of their settings `controller.quorum.…`.
+/// Timeouts, with the names of their settings `controller.quorum.…`. Delays and failed elections lengthen the first three.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     /// `election.timeout.ms`: minimum time that a voter without a leader waits before an election, and that a candidate waits

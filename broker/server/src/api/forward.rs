@@ -135,7 +135,7 @@ async fn wait_for_metadata(call: &Call) {
     if seen.active {
         return; // this broker has decided the request, and applied the result
     }
-    let until = call.broker.node.now().plus(METADATA_WAIT_MAX);
+    let until = call.broker.node.now().plus(call.broker.controller.stretch(METADATA_WAIT_MAX));
     let partitions = vec![PartitionData { partition_index: 0 }];
     let topics = vec![TopicData { topic_name: Str::from_static(METADATA_TOPIC), partitions }];
     // an error is ignored here: the client's request has its response already

@@ -40,7 +40,11 @@ pub async fn report_changed(broker: Arc<Broker>) {
         return;
     }
     let request = AssignReplicasToDirsRequest { broker_id: me.0, broker_epoch: epoch.0, directories };
-    match broker.channel.request(&request, broker.node.now().plus(RESPONSE_MAX)).await {
+    match broker
+        .channel
+        .request(&request, broker.node.now().plus(broker.controller.stretch(RESPONSE_MAX)))
+        .await
+    {
         Ok(response) if response.error_code == ErrorCode::None.code() => {}
         Ok(response) => {
             tracing::warn!(

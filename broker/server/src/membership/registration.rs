@@ -3,11 +3,12 @@
 //! `klamm_metadata::Membership` decides what to send next. The task here sends it, over a connection of its own, so that no other request
 //! delays a heartbeat.
 
-use crate::state::{Broker, Node, broker_session::BrokerSession};
+use crate::state::Broker;
 use klamm_broker_controller::{AttemptError, ChannelError, ControllerChannel, metadata_directory};
 use klamm_metadata::{
     Endpoint, Image, Membership, NextRequest,
     decide::{HeartbeatAnswer, Refused, Registration},
+    sessions::RoundTrips,
 };
 use klamm_net::ShutdownSignal;
 use klamm_protocol::{
@@ -19,8 +20,8 @@ use klamm_types::{BrokerEpoch, BrokerId, Mono, Str};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::{Notify, mpsc, watch};
 
-/// The longest wait for the response to a registration. Then the broker registers again.
-const REGISTER_MAX: Duration = Duration::from_secs(5);
+/// The longest wait for a response that needs a commit, on a fast cluster. Then the broker asks again.
+const COMMIT_MAX: Duration = Duration::from_secs(5);
 
 /// The longest wait for another active controller of a broker that shuts down after its session has expired.
 const ELECTED_WITHIN: Duration = Duration::from_secs(1);
@@ -33,6 +34,9 @@ const SHUTDOWN_HEARTBEATS: u32 = 5;
 enum RegistrationState {
     Member(Membership),
     Refused(Refused),
+    /// The broker shuts down, and no active controller has answered for longer than an election takes. By then the next
+    /// one has fenced this broker.
+    Abandoned,
 }
 
 /// A handle to the task that registers this broker and sends its heartbeats.
@@ -72,6 +76,8 @@ pub fn start(
         leave: Arc::clone(&leave),
         fail,
         metadata: metadata_directory(settings),
+        round_trips: RoundTrips::default(),
+        leaving_since: None,
         interval: millis(keys::BROKER_HEARTBEAT_INTERVAL_MS),
         session: millis(keys::BROKER_SESSION_TIMEOUT_MS),
         register_within: millis(keys::INITIAL_BROKER_REGISTRATION_TIMEOUT_MS),
@@ -96,12 +102,14 @@ impl RegistrationHandle {
     pub async fn unfenced(&mut self) -> Result<(), Refused> {
         let is_final = |state: &RegistrationState| match state {
             RegistrationState::Member(membership) => membership.is_active(),
-            RegistrationState::Refused(_) => true,
+            RegistrationState::Refused(_) | RegistrationState::Abandoned => true,
         };
         match self.state.wait_for(is_final).await.as_deref() {
             Ok(RegistrationState::Refused(refused)) => Err(refused.clone()),
             Ok(RegistrationState::Member(_)) => Ok(()),
-            Err(_) => Err(Refused::new(ErrorCode::NotController, "the broker stops before it is unfenced")),
+            Ok(RegistrationState::Abandoned) | Err(_) => {
+                Err(Refused::new(ErrorCode::NotController, "the broker stops before it is unfenced"))
+            }
         }
     }
 
@@ -110,26 +118,14 @@ impl RegistrationHandle {
     pub async fn leave(&mut self, broker: &Broker, deadline: Mono) -> bool {
         self.leave.notify_one();
         let is_released = |state: &RegistrationState| matches!(state, RegistrationState::Member(member) if member.is_released());
+        let is_over =
+            |state: &RegistrationState| is_released(state) || matches!(state, RegistrationState::Abandoned);
         let is_alone = |image: &Image| !others_are_active(image, broker.node.id);
         tokio::select! {
             biased;
-            released = self.state.wait_for(is_released) => released.is_ok(),
+            state = self.state.wait_for(is_over) => state.is_ok_and(|state| is_released(&state)),
             alone = broker.metadata.wait_until(deadline, is_alone) => alone,
-            () = controller_is_gone(&broker.node, &broker.session) => false,
         }
-    }
-}
-
-/// Waits until no active controller has answered for longer than an election takes. By then the next one has fenced this broker.
-async fn controller_is_gone(node: &Node, session: &BrokerSession) {
-    let started = node.now();
-    loop {
-        let now = node.now();
-        let until = session.end().max(started).plus(ELECTED_WITHIN);
-        if now >= until {
-            return;
-        }
-        node.world.sleep(until.since(now)).await;
     }
 }
 
@@ -150,8 +146,11 @@ struct RegistrationTask {
     metadata: PathBuf,
     /// The interval between heartbeats.
     interval: Duration,
-    /// The length of a session.
+    /// The length of a session on a fast link.
     session: Duration,
+    round_trips: RoundTrips,
+    /// The start of the controlled shutdown.
+    leaving_since: Option<Mono>,
     /// A refusal that may be temporary becomes final after this time.
     register_within: Duration,
 }
@@ -186,15 +185,24 @@ impl RegistrationTask {
                 },
                 NextRequest::Heartbeat { epoch, want_shut_down } => {
                     let answer = self.send_heartbeat(epoch, want_shut_down).await;
-                    if answer.is_ok_and(|answer| !answer.is_fenced) {
-                        self.broker.session.extend(started.plus(self.session));
-                    }
                     self.apply_heartbeat_answer(epoch, answer);
                     self.publish_state();
                 }
             }
+            if self.is_abandoned() {
+                let _ = self.state.send(RegistrationState::Abandoned); // the receiver may be gone
+                return;
+            }
             self.wait_for_next(started).await;
         }
+    }
+
+    /// Asked only between two requests, because a controller that holds a heartbeat may be waiting for a slow disk.
+    fn is_abandoned(&self) -> bool {
+        let Some(since) = self.leaving_since.filter(|_| !self.membership.is_released()) else { return false };
+        // an election has about twice the syncs and round trips of a commit
+        let elected_within = self.broker.controller.stretch(self.broker.controller.stretch(ELECTED_WITHIN));
+        self.now() >= self.broker.session.end().max(since).plus(elected_within)
     }
 
     /// Waits until the next heartbeat is due, or until the controlled shutdown starts.
@@ -206,6 +214,7 @@ impl RegistrationTask {
         };
         let due = started.plus(interval);
         if self.broker.node.world.deadline(due, self.leave.notified()).await.is_ok() {
+            self.leaving_since.get_or_insert(self.broker.node.now());
             self.membership.leave();
             self.publish_state();
         }
@@ -245,24 +254,27 @@ impl RegistrationTask {
 
     /// Registers the node's controller if it has one, then the broker. Fails with `None` if no controller answers.
     async fn register(&self, previous_epoch: BrokerEpoch) -> Result<BrokerEpoch, Option<Refused>> {
-        let deadline = self.now().plus(REGISTER_MAX);
+        let deadline = || self.now().plus(self.broker.controller.stretch(COMMIT_MAX));
         let NodeRegistrations { broker, controller } = &self.registrations;
         if !controller.endpoints.is_empty() {
             let request = controller_registration(controller);
-            let response = self.channel.request(&request, deadline).await.map_err(channel_error)?;
+            let response = self.channel.request(&request, deadline()).await.map_err(channel_error)?;
             check_response(response.error_code, response.error_message.as_deref())?;
         }
         let request = broker_registration(broker, self.broker.node.cluster_id.clone(), previous_epoch);
-        let response = self.channel.request(&request, deadline).await.map_err(channel_error)?;
+        let response = self.channel.request(&request, deadline()).await.map_err(channel_error)?;
         check_response(response.error_code, None)?;
         Ok(BrokerEpoch(response.broker_epoch))
     }
 
+    /// Sends a heartbeat. An answer extends the session unless the broker is fenced.
     async fn send_heartbeat(
-        &self,
+        &mut self,
         epoch: BrokerEpoch,
         want_shut_down: bool,
     ) -> Result<HeartbeatAnswer, ErrorCode> {
+        let leadership = self.broker.controller.leadership();
+        self.channel.connect(&leadership).await.map_err(heartbeat_error)?;
         let request = BrokerHeartbeatRequest {
             broker_id: self.broker.node.id.0,
             broker_epoch: epoch.0,
@@ -271,24 +283,37 @@ impl RegistrationTask {
             offline_log_dirs: self.broker.shards.dirs().offline().into_iter().map(|id| id.0).collect(),
             ..Default::default()
         };
-        let leadership = self.broker.controller.leadership();
-        // an answer that comes after the end of the session has no use
-        let deadline = self.now().plus(self.session);
-        let response = self.channel.attempt(&leadership, &request, deadline).await.map_err(|error| {
-            if let AttemptError::Failed(error) = &error {
-                tracing::error!(%error, "the active controller accepts no heartbeats");
-            }
-            ErrorCode::NotController
-        })?;
+        // The controller commits before it unfences a broker or lets it stop. Other heartbeats are answered at once, and
+        // a connection that is silent for a session is replaced.
+        let may_commit = want_shut_down || !self.membership.is_active();
+        let limit = if may_commit { COMMIT_MAX.max(self.session) } else { self.session };
+        let sent = self.now();
+        let deadline = sent.plus(self.broker.controller.stretch(limit));
+        let response =
+            self.channel.attempt(&leadership, &request, deadline).await.map_err(heartbeat_error)?;
         match ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError) {
-            ErrorCode::None => Ok(HeartbeatAnswer {
-                is_caught_up: response.is_caught_up,
-                is_fenced: response.is_fenced,
-                should_shut_down: response.should_shut_down,
-            }),
-            code => Err(code),
+            ErrorCode::None => {}
+            code => return Err(code),
         }
+        self.round_trips.record(self.now().since(sent));
+        if !response.is_fenced {
+            self.broker
+                .session
+                .extend(sent.plus(self.round_trips.session_of_broker(self.interval, self.session)));
+        }
+        Ok(HeartbeatAnswer {
+            is_caught_up: response.is_caught_up,
+            is_fenced: response.is_fenced,
+            should_shut_down: response.should_shut_down,
+        })
     }
+}
+
+fn heartbeat_error(error: AttemptError) -> ErrorCode {
+    if let AttemptError::Failed(error) = &error {
+        tracing::error!(%error, "the active controller accepts no heartbeats");
+    }
+    ErrorCode::NotController
 }
 
 fn channel_error(error: ChannelError) -> Option<Refused> {

@@ -3,19 +3,18 @@
 use crate::state::Broker;
 use klamm_partition::Shard;
 use klamm_types::{Mono, TopicIdPartition};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
-
-/// The longest wait for the next leader. The active controller elects it within a second.
-const REPLACED_WITHIN: Duration = Duration::from_secs(2);
+use std::{collections::BTreeSet, sync::Arc};
 
 impl Broker {
     /// Hands over partitions that the active controller is about to give to other leaders. Returns true if every in-sync replica has
     /// all records.
     pub(crate) async fn hand_over(self: &Arc<Self>, partitions: BTreeSet<TopicIdPartition>) -> bool {
-        let (partitions, deadline) = (Arc::new(partitions), self.node.now().plus(REPLACED_WITHIN));
+        // the controller waits for the other leaders too, and then commits the election
+        let replaced_within = self.controller.hand_over_max() * 2;
+        let (partitions, deadline) = (Arc::new(partitions), self.node.now().plus(replaced_within));
         let broker = Arc::clone(self);
         let resume = async move {
-            broker.node.world.sleep(REPLACED_WITHIN).await;
+            broker.node.world.sleep(replaced_within).await;
             for shard in broker.shards.all() {
                 shard.ask(Shard::tick).await; // ends the hand-over if no follower's fetch does
             }

@@ -65,7 +65,7 @@ where
     };
     let mut results = response.map(results_of).unwrap_or_default();
     // The controller has decided by topic settings that come before the new ISR in the metadata. The leader must use the same.
-    let deadline = broker.node.now().plus(APPLIED_WITHIN);
+    let deadline = broker.node.now().plus(broker.controller.stretch(APPLIED_WITHIN));
     let all_applied = |image: &Image| results.iter().all(|(id, result)| is_applied(image, id, result));
     if !broker.metadata.wait_until(deadline, all_applied).await {
         let image = broker.metadata.image();

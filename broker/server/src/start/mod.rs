@@ -138,7 +138,7 @@ fn start_isr_changes(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     isr_changes::start(broker, shutdown, move |request| {
         let broker = Arc::clone(&sender);
         async move {
-            let deadline = broker.node.now().plus(ALTER_MAX);
+            let deadline = broker.node.now().plus(broker.controller.stretch(ALTER_MAX));
             let response = broker.channel.request(&request, deadline).await;
             response.inspect_err(|error| tracing::warn!(%error, "ISRs cannot be changed now")).ok()
         }

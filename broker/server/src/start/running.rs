@@ -91,9 +91,10 @@ impl Running {
 /// Moves all leaderships to other brokers.
 async fn hand_over(broker: &Broker, registration: &mut RegistrationHandle) {
     let now = broker.node.now();
-    let deadline = now.plus(HAND_OVER_MAX);
+    let catch_up_max = broker.controller.stretch(CATCH_UP_MAX);
+    let deadline = now.plus(broker.controller.stretch(HAND_OVER_MAX) + catch_up_max - CATCH_UP_MAX);
     // After this every in-sync replica can lead at once, and no acknowledged record is lost.
-    let drained = broker.node.world.deadline(now.plus(CATCH_UP_MAX), broker.drain(|_| true, deadline)).await;
+    let drained = broker.node.world.deadline(now.plus(catch_up_max), broker.drain(|_| true, deadline)).await;
     if drained != Ok(true) {
         tracing::warn!(
             "some in-sync replicas lack records: those that only this broker has acknowledged may be lost"

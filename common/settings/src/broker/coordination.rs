@@ -177,7 +177,7 @@ pub(super) const QUORUM: &[ConfigDef] = &[
         "Moves partition leadership back to the preferred leaders.",
     ),
     int("broker.heartbeat.interval.ms", "150", From(1), "Interval between the heartbeats that a broker sends to the active controller."),
-    int("broker.session.timeout.ms", "600", From(1), "Time without a heartbeat after which the controller fences a broker. A broker whose process has died is fenced earlier."),
+    int("broker.session.timeout.ms", "600", From(1), "Time without a heartbeat after which the controller fences a broker. A broker whose process has died is fenced earlier, and one with long round trips later."),
     flag("controlled.shutdown.enable", "true", "Hands over partition leadership before the broker stops."),
     list("controller.listener.names", "CONTROLLER", Normal(upper_case, "a comma-separated list"), "Listeners of the controllers. Only nodes of the cluster use them."),
     int(
@@ -192,20 +192,20 @@ pub(super) const QUORUM: &[ConfigDef] = &[
         "controller.quorum.election.backoff.max.ms",
         "200",
         From(0),
-        "Largest random time that a candidate waits after a lost election before it starts another.",
+        "Largest random time that a candidate waits after a lost election before it starts another. Measured delays and failed elections lengthen it.",
     ),
-    int("controller.quorum.election.timeout.ms", "300", From(1), "Time that a candidate waits for votes, and a voter without a leader before it starts an election. Up to the same time is added at random."),
+    int("controller.quorum.election.timeout.ms", "300", From(1), "Time that a candidate waits for votes, and a voter without a leader before it starts an election. Measured delays and failed elections lengthen it. Up to the same time is added at random."),
     int(
         "controller.quorum.fetch.timeout.ms",
         "600",
         From(1),
-        "Time without a response of the leader after which a voter starts an election.",
+        "Time without a response of the leader after which a voter starts an election. Measured delays and failed elections lengthen it.",
     ),
     int(
         "controller.quorum.request.timeout.ms",
         "2000",
         From(1),
-        "Time that a node waits for the response of another node of the metadata quorum.",
+        "Time without a response after which a node closes its connection to another node of the metadata quorum. Measured delays and earlier timeouts lengthen it.",
     ),
     int("controller.quorum.retry.backoff.ms", "20", From(0), "Time before a failed request to the metadata quorum is repeated."),
     list(

@@ -1,7 +1,7 @@
 //! Liveness of brokers, as the active controller sees it. Heartbeats come in as events, decisions to fence go out as effects.
 //!
 //! A broker is fenced in two cases:
-//! - It has sent no heartbeat for `broker.session.timeout.ms`.
+//! - It has sent no heartbeat for `broker.session.timeout.ms`, or longer on a slow link ([`RoundTrips`]).
 //! - Its heartbeat connection is closed, and a connection to its own listener is refused: its process is dead. The probe repeats
 //!   every heartbeat interval until the broker sends a heartbeat.
 //!
@@ -11,8 +11,11 @@
 //! A new active controller grants each broker a full session. It probes the brokers that send no heartbeat within one interval,
 //! since they may have died together with the former controller.
 
+mod length;
 #[cfg(test)]
 mod tests;
+
+pub use length::RoundTrips;
 
 use crate::Image;
 use crate::decide::Heartbeat;
@@ -45,6 +48,12 @@ pub enum SessionEvent<'a> {
         /// Offset of the last metadata record that it has applied.
         applied: Offset,
     },
+    /// The answer to a heartbeat waits for a commit. The broker is not silent until [`SessionEvent::Released`].
+    Held { id: BrokerId },
+    /// The answer to a held heartbeat is sent.
+    Released { id: BrokerId },
+    /// A broker without a heartbeat connection may need this long to open one. `None` stands for all brokers.
+    Reconnects { id: Option<BrokerId>, within: Duration },
     /// A broker has started its controlled shutdown.
     Leaving {
         id: BrokerId,
@@ -83,6 +92,11 @@ pub enum SessionEffect {
 struct Session {
     epoch: BrokerEpoch,
     last_heartbeat: Mono,
+    round_trips: RoundTrips,
+    /// Heartbeats whose answers wait for a commit.
+    held: u32,
+    /// The silence that is allowed until the next heartbeat, because the broker needs a new connection.
+    reconnect: Duration,
     /// Delay of this node since the last heartbeat.
     own_delay: Duration,
     /// No process listens at its address.
@@ -95,6 +109,8 @@ struct Session {
     last_probe: Option<Mono>,
     /// The broker is fenced, or a [`SessionEffect::Fence`] for it is under way.
     fenced: bool,
+    /// A [`SessionEffect::Fence`] was issued since the last heartbeat, and no image shows it yet.
+    fence_issued: bool,
     /// Offset of the metadata log at which the broker was first seen fenced.
     fenced_at: Option<Offset>,
 }
@@ -127,9 +143,30 @@ impl Sessions {
             }
             SessionEvent::Heartbeat { id, epoch, applied } => {
                 if let Some(session) = self.brokers.get_mut(&id).filter(|one| one.epoch == epoch) {
+                    session.round_trips.record(session.silence(now));
+                    (session.reconnect, session.fence_issued) = (Duration::ZERO, false);
                     (session.last_heartbeat, session.own_delay) = (now, Duration::ZERO);
                     (session.dead, session.applied) = (false, applied);
                     (session.missing, session.last_probe) = (false, None);
+                }
+            }
+            SessionEvent::Held { .. } | SessionEvent::Reconnects { .. } if Mutant::FixedSessions.active() => {
+            }
+            SessionEvent::Held { id } => {
+                if let Some(session) = self.brokers.get_mut(&id) {
+                    session.held += 1;
+                }
+            }
+            SessionEvent::Released { id } => {
+                if let Some(session) = self.brokers.get_mut(&id).filter(|one| one.held > 0) {
+                    session.held -= 1;
+                    (session.last_heartbeat, session.own_delay) = (now, Duration::ZERO);
+                }
+            }
+            SessionEvent::Reconnects { id, within } => {
+                let named = self.brokers.iter_mut().filter(|(one, _)| id.is_none_or(|id| id == **one));
+                for (_, session) in named.filter(|(_, session)| session.missing) {
+                    session.reconnect = session.reconnect.max(within);
                 }
             }
             SessionEvent::Leaving { id, at } => {
@@ -166,7 +203,7 @@ impl Sessions {
     /// The broker has sent a heartbeat within its session.
     #[must_use]
     pub fn has_session(&self, now: Mono, id: BrokerId) -> bool {
-        self.brokers.get(&id).is_some_and(|one| !one.is_over(now, self.settings.timeout))
+        self.brokers.get(&id).is_some_and(|one| !one.is_over(now, self.settings))
     }
 
     /// A broker that has applied the metadata up to `applied` knows whether it is fenced. A fenced broker is unfenced only then:
@@ -190,7 +227,7 @@ impl Sessions {
         let Some(at) = self.brokers.get(&id).and_then(|one| one.leaving_at) else { return false };
         let others = self.brokers.iter().filter(|(other, _)| **other != id);
         others
-            .filter(|(_, one)| !one.fenced && !one.is_over(now, self.settings.timeout))
+            .filter(|(_, one)| !one.fenced && !one.is_over(now, self.settings))
             .all(|(_, one)| one.applied >= at)
     }
 
@@ -222,6 +259,9 @@ impl Sessions {
             let new = || Session {
                 epoch: broker.epoch,
                 last_heartbeat: now,
+                round_trips: RoundTrips::default(),
+                held: 0,
+                reconnect: Duration::ZERO,
                 own_delay: Duration::ZERO,
                 dead: false,
                 applied: Offset::NONE,
@@ -229,10 +269,12 @@ impl Sessions {
                 missing: true,
                 last_probe: None,
                 fenced: broker.fenced,
+                fence_issued: false,
                 fenced_at: None,
             };
             let session = self.brokers.entry(broker.id).or_insert_with(new);
-            session.fenced = broker.fenced;
+            session.fence_issued &= !broker.fenced;
+            session.fenced = broker.fenced || session.fence_issued;
             session.fenced_at = broker.fenced.then(|| session.fenced_at.unwrap_or(image.offset()));
         }
         let me = self.settings.me;
@@ -245,9 +287,9 @@ impl Sessions {
         if now < self.grace_until {
             return;
         }
-        let SessionSettings { me, timeout, interval } = self.settings;
+        let SessionSettings { me, interval, .. } = self.settings;
         for (id, session) in self.brokers.iter_mut().filter(|(id, _)| **id != me) {
-            if session.is_over(now, timeout) {
+            if session.is_over(now, self.settings) {
                 session.fence(*id, out);
             } else if session.needs_probe(now, interval) {
                 session.last_probe = Some(now);
@@ -258,8 +300,9 @@ impl Sessions {
 }
 
 impl Session {
-    fn is_over(&self, now: Mono, timeout: Duration) -> bool {
-        self.dead || self.silence(now) > timeout
+    fn is_over(&self, now: Mono, settings: SessionSettings) -> bool {
+        let length = self.round_trips.session_of_controller(settings.interval, settings.timeout);
+        self.dead || (self.held == 0 && self.silence(now) > length.max(self.reconnect))
     }
 
     /// Time since the last heartbeat, without the delay of this node.
@@ -275,7 +318,7 @@ impl Session {
 
     fn fence(&mut self, id: BrokerId, out: &mut Vec<SessionEffect>) {
         if !self.fenced {
-            self.fenced = true;
+            (self.fenced, self.fence_issued) = (true, true);
             out.push(SessionEffect::Fence { id, epoch: self.epoch });
         }
     }

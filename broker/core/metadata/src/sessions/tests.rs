@@ -13,6 +13,9 @@ enum TimedEvent {
     Applied(u64, i32, i64),
     Leave(u64, i32, i64),
     Close(u64, i32),
+    Hold(u64, i32),
+    Release(u64, i32),
+    Reconnect(u64, Option<i32>, u64),
     Dead(u64, i32, u64),
     Register(u64, i32, i64),
     /// All due ticks from the first time to the second.
@@ -81,6 +84,12 @@ impl Controller {
             Leave(at, id, record) => {
                 self.handle_event(at, SessionEvent::Leaving { id: BrokerId(id), at: Offset(record) });
             }
+            Hold(at, id) => self.handle_event(at, SessionEvent::Held { id: BrokerId(id) }),
+            Release(at, id) => self.handle_event(at, SessionEvent::Released { id: BrokerId(id) }),
+            Reconnect(at, id, within) => {
+                let (id, within) = (id.map(BrokerId), Duration::from_millis(within));
+                self.handle_event(at, SessionEvent::Reconnects { id, within });
+            }
             Close(at, id) => {
                 let epoch = self.epoch(id);
                 self.handle_event(at, SessionEvent::Closed { id: BrokerId(id), epoch });
@@ -111,6 +120,41 @@ fn check(events: &[TimedEvent], expected: &[&str]) -> Controller {
     events.iter().for_each(|event| controller.apply(event));
     assert_eq!(controller.effects, expected);
     controller
+}
+
+fn check_fences(events: &[TimedEvent], expected: &[&str]) {
+    let mut controller = Controller::new();
+    events.iter().for_each(|event| controller.apply(event));
+    controller.effects.retain(|effect| effect.contains("fence"));
+    assert_eq!(controller.effects, expected);
+}
+
+#[test]
+fn a_broker_that_waits_for_its_answer_is_not_silent() {
+    check_fences(
+        &[Lead(0), Beat(0, 1), Hold(0, 1), Watch(50, 3000), Release(3000, 1), Watch(3050, 4000)],
+        &["650 fence 2 of 20", "3650 fence 1 of 10"],
+    );
+}
+
+#[test]
+fn a_slow_commit_does_not_repeat_a_fence() {
+    check_fences(
+        &[Lead(0), Watch(50, 700), Lead(700), Watch(750, 2000)],
+        &["650 fence 1 of 10", "650 fence 2 of 20"],
+    );
+}
+
+#[test]
+fn a_far_broker_has_time_to_connect_but_only_once() {
+    check_fences(
+        &[Lead(0), Reconnect(0, Some(2), 2000), Watch(50, 3000)],
+        &["650 fence 1 of 10", "2050 fence 2 of 20"],
+    );
+    check_fences(
+        &[Lead(0), Reconnect(0, None, 2000), Watch(50, 1000), Beat(1000, 1), Watch(1050, 3000)],
+        &["1650 fence 1 of 10", "2050 fence 2 of 20"],
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! Fetch, FetchSnapshot, UpdateRaftVoter.
 
 use crate::api::call::Call;
-use klamm_broker_controller::{HAND_OVER_MAX, NotController, Reply, wire};
+use klamm_broker_controller::{NotController, Reply, wire};
 use klamm_metadata::{
     Image,
     decide::{METADATA_TOPIC, Refused},
@@ -58,7 +58,12 @@ async fn hand_over(call: &Call, request: &EndQuorumEpochRequest) -> EndQuorumEpo
             partition.is_some_and(|partition| partition.leader_epoch.0 >= one.leader_epoch)
         })
     };
-    if !call.broker.metadata.wait_until(call.arrived.plus(HAND_OVER_MAX), is_current).await {
+    if !call
+        .broker
+        .metadata
+        .wait_until(call.arrived.plus(call.broker.controller.hand_over_max()), is_current)
+        .await
+    {
         return answer(ErrorCode::RequestTimedOut);
     }
     let image = call.broker.metadata.image();

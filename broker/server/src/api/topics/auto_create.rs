@@ -38,7 +38,7 @@ pub async fn create_consumer_offsets(broker: &Arc<Broker>) -> Result<(), ErrorCo
 
 async fn create_and_wait(broker: &Arc<Broker>, topic: &Str) -> Result<(), ErrorCode> {
     create(broker, topic).await?;
-    let deadline = broker.node.now().plus(LEARN_MAX);
+    let deadline = broker.node.now().plus(broker.controller.stretch(LEARN_MAX));
     match broker.metadata.wait_until(deadline, |image| image.topic(topic).is_some()).await {
         true => Ok(()),
         false => Err(ErrorCode::LeaderNotAvailable),
