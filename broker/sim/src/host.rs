@@ -47,6 +47,10 @@ pub(crate) struct Schedule {
     pub(crate) cores: usize,
     /// Blocking work that begins earlier ends at this instant or later, because the device stalls.
     stalled_until: u64,
+    /// Duration of each sync of a file or a directory, in nanoseconds.
+    pub(crate) sync_time: u64,
+    /// Number of syncs so far.
+    pub(crate) syncs: u64,
 }
 
 struct Process {
@@ -86,7 +90,13 @@ impl Machine {
             disk: Mutex::new(DiskState::new(random.fork(1))),
             clock: Mutex::default(),
             entropy: Mutex::new(random.fork(2)),
-            schedule: Mutex::new(Schedule { random: schedule, cores, stalled_until: 0 }),
+            schedule: Mutex::new(Schedule {
+                random: schedule,
+                cores,
+                stalled_until: 0,
+                sync_time: 0,
+                syncs: 0,
+            }),
             process: Mutex::new(Process { starts: 0, life: None, program: None }),
         }
     }
@@ -330,6 +340,18 @@ impl Host {
         self.0.trace.count_fault("disk stall");
         let until = self.0.executor.now() + duration.as_nanos() as u64;
         self.0.schedule().stalled_until = until;
+    }
+
+    /// Makes each sync in blocking work take `duration` from now on.
+    pub fn slow_disk(&self, duration: Duration) {
+        self.0.event("slow disk", &[duration.as_nanos() as u64], "");
+        self.0.schedule().sync_time = duration.as_nanos() as u64;
+    }
+
+    /// Moves the host away: a round trip to any other host takes at least `round_trip` from now on.
+    pub fn slow_links(&self, round_trip: Duration) {
+        self.0.event("slow links", &[round_trip.as_nanos() as u64], "");
+        self.0.network.set_distance(self.0.id, round_trip / 2);
     }
 
     /// Kills the process and replaces the disk by an empty one.

@@ -109,10 +109,15 @@ impl Spawn for SimSpawn {
         let (machine, life) = (self.machine.clone(), self.life.clone());
         let task = async move {
             machine.executor.sleep_until(machine.blocking_until()).await;
+            let syncs_before = machine.schedule().syncs;
             if life.alive() {
                 work();
             }
-            machine.executor.sleep_until(machine.blocking_until()).await;
+            let syncing = {
+                let schedule = machine.schedule();
+                (schedule.syncs - syncs_before) * schedule.sync_time
+            };
+            machine.executor.sleep_until(machine.blocking_until() + syncing).await;
             let _ = done.send(());
         };
         self.start("blocking", Box::pin(task));

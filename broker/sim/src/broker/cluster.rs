@@ -154,7 +154,6 @@ pub(super) struct NodeState {
     /// The broker reported a clean shutdown when it ended.
     pub clean: AtomicBool,
     /// The running broker, for checks of state that no request returns.
-    #[cfg(test)]
     pub broker: std::sync::Mutex<std::sync::Weak<klamm_server::state::Broker>>,
 }
 
@@ -176,9 +175,8 @@ impl Node {
         self.state.clean.load(Ordering::Relaxed)
     }
 
-    #[cfg(test)]
     pub(super) fn broker(&self) -> Option<Arc<klamm_server::state::Broker>> {
-        self.state.broker.lock().unwrap().upgrade()
+        self.state.broker.lock().expect("nothing panics under it").upgrade()
     }
 
     /// Selects the release for the next start.

@@ -26,6 +26,7 @@ mod scenarios;
 #[cfg(test)]
 mod scripted;
 mod shared_state;
+mod slow;
 #[cfg(test)]
 mod tests;
 mod voters;

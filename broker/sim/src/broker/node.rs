@@ -10,7 +10,7 @@ use klamm_server::{HostInfo, start};
 use klamm_settings::Settings;
 use klamm_types::Uuid;
 use klamm_world::World;
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::{Arc, Weak, atomic::Ordering};
 
 /// The cluster id. It is fixed, so that traces are easier to compare.
 const CLUSTER_ID: &str = "c2ltdWxhdGlvbnNpbXVsYQ";
@@ -84,6 +84,7 @@ fn initial_controllers(layout: &Layout) -> String {
 /// Formats the disk if it is empty, and runs a broker until it fails or is stopped.
 pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeState>) {
     state.clean.store(false, Ordering::Relaxed);
+    *state.broker.lock().expect("nothing panics under it") = Weak::new();
     let text = settings(&layout, id);
     let pairs = text.lines().filter_map(|line| line.split_once('='));
     let mut settings = Settings::new(pairs).expect("the configuration above is valid");
@@ -101,8 +102,11 @@ pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeSt
     let host_info = HostInfo { memory_bytes: 512 << 20, hostname: name(id), files_max: 20_000 };
     match start(world, settings, &host_info).await {
         Ok(mut running) => {
-            #[cfg(test)]
-            state.broker.lock().unwrap().clone_from(&Arc::downgrade(&running.broker));
+            state
+                .broker
+                .lock()
+                .expect("nothing panics under it")
+                .clone_from(&Arc::downgrade(&running.broker));
             tokio::select! {
                 biased;
                 Some(reason) = running.failed.recv() => tracing::error!(%reason, "the broker has failed"),

@@ -97,6 +97,11 @@ pub const SCENARIOS: &[Scenario] = &[
             Box::pin(cluster(simulation, layout))
         },
     },
+    Scenario {
+        name: "slow",
+        of_clusters: true,
+        play: |simulation| Box::pin(super::slow::random(simulation)),
+    },
 ];
 
 /// One broker with faults that lose no data: kills, torn writes, pauses, network faults, stalls and clock jumps.
@@ -199,7 +204,7 @@ async fn play(
     invariants.result()
 }
 
-fn count_records(simulation: &Simulation, workload: &Workload) {
+pub(super) fn count_records(simulation: &Simulation, workload: &Workload) {
     let history = workload.shared().history();
     let (acknowledged, lost) = (history.acknowledged(), history.lost());
     drop(history);

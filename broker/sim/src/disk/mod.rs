@@ -287,6 +287,7 @@ impl Disk for SimDisk {
     }
 
     fn sync_directory(&self, path: &Path) -> io::Result<()> {
+        self.machine.schedule().syncs += 1;
         self.change("sync_directory", path, |tree| tree.sync_directory(path))
     }
 
@@ -389,6 +390,7 @@ impl File for SimFile {
     }
 
     fn sync(&self) -> io::Result<()> {
+        self.machine.schedule().syncs += 1;
         let mut state = self.operation("sync", &[])?;
         if let Some(death) = state.dies_now() {
             if state.random.once_in(2) {

@@ -79,7 +79,7 @@ impl NetworkState {
     ) -> Poll<io::Result<usize>> {
         let now = self.executor.now();
         let mut links = self.links();
-        let arrival = now + links.delay();
+        let arrival = now + links.delay_of(id);
         let super::Links { connections, random, off, .. } = &mut *links;
         let Some(wire) = connections.get_mut(&id) else { return Poll::Pending };
         let (from, to) = (wire.owners[side], wire.owners[1 - side]);
@@ -114,7 +114,7 @@ impl NetworkState {
 
     fn finish(&self, id: u64, side: usize) {
         let mut links = self.links();
-        let at = self.executor.now() + links.delay();
+        let at = self.executor.now() + links.delay_of(id);
         let Some(wire) = links.connections.get_mut(&id) else { return };
         wire.pipes[side].finish(at);
         let wakers: Vec<_> = wire.pipes[side].wakers().collect();

@@ -42,6 +42,8 @@ struct Links {
     random: Random,
     /// Minimum and maximum latency in nanoseconds.
     latency: std::ops::Range<u64>,
+    /// Additional latency of all links of a host, in nanoseconds.
+    distances: BTreeMap<HostId, u64>,
     names: BTreeMap<String, HostId>,
     addresses: BTreeMap<Ipv4Addr, HostId>,
     listeners: BTreeMap<(HostId, u16), ListenerState>,
@@ -76,6 +78,7 @@ impl NetworkState {
         let links = Links {
             random,
             latency: least..most,
+            distances: BTreeMap::new(),
             names: BTreeMap::new(),
             addresses: BTreeMap::new(),
             listeners: BTreeMap::new(),
@@ -110,6 +113,10 @@ impl NetworkState {
 
     pub(crate) fn set_latency(&self, latency: std::ops::Range<Duration>) {
         self.links().latency = latency.start.as_nanos() as u64..latency.end.as_nanos() as u64;
+    }
+
+    pub(crate) fn set_distance(&self, host: HostId, one_way: Duration) {
+        self.links().distances.insert(host, one_way.as_nanos() as u64);
     }
 
     /// Cuts the link from `from` to `to`.
@@ -184,7 +191,7 @@ impl NetworkState {
         let gone: Vec<_> = gone.iter().filter_map(|key| links.listeners.remove(key)).collect();
         let mut wakers = Vec::new();
         for id in links.connections.keys().copied().collect::<Vec<_>>() {
-            let at = now + links.delay();
+            let at = now + links.delay_of(id);
             let Some(wire) = links.connections.get_mut(&id) else { continue };
             let owners = wire.owners;
             for side in (0..2).filter(|side| owners[*side] == owner) {
@@ -232,9 +239,17 @@ impl NetworkState {
 }
 
 impl Links {
-    fn delay(&mut self) -> u64 {
+    /// The time that one packet takes. The farther of the two hosts determines their distance.
+    fn delay(&mut self, one: HostId, other: HostId) -> u64 {
         let latency = self.latency.clone();
-        self.random.by_magnitude(latency)
+        let distance = self.distances.get(&one).max(self.distances.get(&other)).filter(|_| one != other);
+        distance.copied().unwrap_or(0) + self.random.by_magnitude(latency)
+    }
+
+    fn delay_of(&mut self, connection: u64) -> u64 {
+        let hosts = self.connections.get(&connection).map(|wire| wire.owners.map(|owner| owner.host));
+        let [one, other] = hosts.unwrap_or([HostId(0); 2]);
+        self.delay(one, other)
     }
 
     fn reachable(&self, one: HostId, other: HostId) -> bool {
@@ -298,11 +313,12 @@ impl Network for SimNetwork {
         Box::pin(async move {
             let executor = machine.executor.clone();
             let limit = executor.now() + CONNECT_LIMIT.as_nanos() as u64;
+            let target = machine.network.links().resolve(machine.id, &host).unwrap_or(machine.id);
             loop {
-                let there = machine.network.links().delay();
+                let there = machine.network.links().delay(machine.id, target);
                 executor.sleep_until(executor.now() + there).await;
                 if let Some(done) = try_connect(&machine, &life, &host, port) {
-                    let back = machine.network.links().delay();
+                    let back = machine.network.links().delay(machine.id, target);
                     executor.sleep_until(executor.now() + back).await;
                     return done;
                 }
@@ -348,7 +364,7 @@ fn try_connect(
     let from = SocketAddr::from((machine.address, links.free_port(machine.id)));
     let to = links.addresses.iter().find(|(_, id)| **id == target).map(|(address, _)| *address);
     let to = SocketAddr::from((to.unwrap_or(Ipv4Addr::LOCALHOST), port));
-    let at = now + links.delay();
+    let at = now + links.delay(machine.id, target);
     let accepted = connection(network, id, 1, from);
     let listening = links.listeners.get_mut(&(target, port))?;
     listening.waiting.push_back((at, accepted));
