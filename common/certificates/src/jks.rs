@@ -41,10 +41,11 @@ pub fn read_key(
     Ok(KeyEntry { key, chain })
 }
 
+/// Returns the trusted certificates, and the first certificate of each key.
 pub fn read_trusted(store: &[u8], password: Option<&str>) -> Result<Vec<Vec<u8>>, StoreError> {
     let trusted = entries(store, password)?.into_iter().filter_map(|entry| match entry {
         Entry::Trusted(certificate) => Some(certificate),
-        Entry::Key { .. } => None,
+        Entry::Key { chain, .. } => chain.into_iter().next(),
     });
     Ok(trusted.collect())
 }

@@ -1,4 +1,5 @@
-//! Reads the key stores and trust stores of Kafka's `ssl.*` settings: PEM, PKCS#12 and JKS.
+//! Reads the key stores and trust stores of Kafka's `ssl.*` settings: PEM, PKCS#12 and JKS. Decides
+//! whether a certificate is trusted.
 //!
 //! Errors never contain a password or a part of a key.
 
@@ -10,6 +11,9 @@ mod names;
 mod pem;
 mod pkcs12;
 mod store;
+mod subject;
+mod trust;
 
 pub use names::CertificateNames;
 pub use store::{KeyEntry, StoreError, StoreType, read_key, read_trusted};
+pub use trust::{Certificate, Curve, Hash, Problem, Refusal, Role, Scheme, TrustStore};

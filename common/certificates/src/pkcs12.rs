@@ -12,13 +12,23 @@ pub fn read_key(store: &[u8], password: Option<&str>) -> Result<KeyEntry, StoreE
     Ok(KeyEntry { key: entry.key().as_der().to_vec(), chain })
 }
 
-/// Returns the certificates that Java marks as trusted. OpenSSL does not mark any: then these are all that belong to no key.
+/// Returns the certificates that keytool has marked as trusted, and the certificate of each key. As in Java, the
+/// authorities in the chain of a key are not among them.
 pub fn read_trusted(store: &[u8], password: Option<&str>) -> Result<Vec<Vec<u8>>, StoreError> {
     let archive = Pkcs12Archive::from_pkcs12(store, password.unwrap_or_default())
         .map_err(|error| reason(&error, password))?;
-    let is_marked = archive.certs.iter().any(|one| one.trusted);
-    let trusted = archive.certs.iter().filter(|one| one.trusted || !is_marked && one.local_key_id.is_none());
-    Ok(trusted.map(|one| Certificate::as_der(&one.cert).to_vec()).collect())
+    let of_keys = archive.keys.iter().filter_map(|key| match &key.local_key_id {
+        Some(id) => archive.certs.iter().find(|one| one.local_key_id.as_deref() == Some(id.as_ref())),
+        None => archive.certs.first().filter(|_| archive.keys.len() == 1),
+    });
+    let trusted = archive.certs.iter().filter(|one| one.trusted).chain(of_keys);
+    let trusted: Vec<Vec<u8>> = trusted.map(|one| Certificate::as_der(&one.cert).to_vec()).collect();
+    if trusted.is_empty() && !archive.certs.is_empty() {
+        return Err(StoreError::Unsupported(
+            "none of its certificates is marked as trusted: add them with `keytool -importcert`, or use the type PEM",
+        ));
+    }
+    Ok(trusted)
 }
 
 pub fn reason(error: &Error, password: Option<&str>) -> StoreError {

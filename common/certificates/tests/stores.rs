@@ -56,12 +56,31 @@ fn each_type_of_trust_store_has_the_same_certificate() {
     let check = |name: &str, password: Option<&str>| {
         assert_eq!(read_trusted(&file(name), kind(name), password).as_ref(), Ok(&expected), "{name}");
     };
-    check("openssl-trust.p12", STORE);
     check("keytool-trust.p12", STORE);
     check("keytool-trust.jks", STORE);
     check("keytool-trust.jks", None); // certificates in JKS are not encrypted
-    check("keytool.jks", STORE);
-    check("keytool.p12", STORE);
+}
+
+/// Java's `TrustManagerFactory` finds the same certificates in these files.
+#[test]
+fn a_key_store_trusts_its_own_certificate_and_not_its_chain() {
+    let chain = read_trusted(&file("plain.pem"), StoreType::Pem, None).expect("it has two certificates");
+    let (own, authority) = (&chain[0], &chain[1]);
+    let check = |name: &str, expected: &[&Vec<u8>]| {
+        let trusted = read_trusted(&file(name), kind(name), STORE).expect(name);
+        assert!(
+            trusted.len() == expected.len() && expected.iter().all(|one| trusted.contains(one)),
+            "{name}"
+        );
+    };
+    check("openssl.p12", &[own]);
+    check("openssl-legacy.p12", &[own]);
+    check("keytool-legacy.p12", &[own]);
+    check("keytool.p12", &[own, authority]); // keytool has also imported the authority
+    check("keytool.jks", &[own, authority]);
+    let unmarked =
+        read_trusted(&file("openssl-trust.p12"), StoreType::Java, STORE).expect_err("it trusts none");
+    assert!(unmarked.to_string().contains("keytool -importcert"), "{unmarked}");
 }
 
 #[test]

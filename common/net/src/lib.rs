@@ -12,7 +12,6 @@ mod listener;
 mod pipeline;
 mod quota;
 mod send;
-mod subject;
 pub mod tls;
 
 pub use accept::accept;

@@ -117,7 +117,12 @@ pub async fn serve<F>(
                 }
                 Err(error) => {
                     count(&context.counters.failed_handshakes, 1);
-                    debug!(listener = %context.name, %peer, %error, "TLS handshake failed");
+                    // probes of the port only close it, and are not worth a line
+                    if error.kind() == io::ErrorKind::InvalidData {
+                        tracing::info!(listener = %context.name, %peer, %error, "TLS handshake failed");
+                    } else {
+                        debug!(listener = %context.name, %peer, %error, "TLS handshake failed");
+                    }
                 }
             }
             context.counters.open.fetch_sub(1, Ordering::Relaxed);

@@ -1,10 +1,14 @@
 //! TLS for connections. An acceptor with a client CA requires a certificate of that CA.
 
-use crate::{Duplex, subject::subject_name};
+use crate::Duplex;
+use klamm_certificates::Certificate;
 use klamm_types::{FileSlice, Str};
 use klamm_world::{ByteSink, Connection};
 use parking_lot::RwLock;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{
+    AlertDescription, CertificateError, Error,
+    pki_types::{CertificateDer, ServerName},
+};
 use std::{
     io,
     pin::Pin,
@@ -49,9 +53,12 @@ impl TlsAcceptor {
     pub async fn accept(&self, connection: Connection) -> io::Result<(Connection, ClientNames)> {
         let peer = connection.peer;
         let config = Arc::clone(&self.0.read());
-        let stream = tokio_rustls::TlsAcceptor::from(config).accept(Duplex::from(connection)).await?;
+        let stream = tokio_rustls::TlsAcceptor::from(config)
+            .accept(Duplex::from(connection))
+            .await
+            .map_err(explained)?;
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
-        let names = certificate.map(ClientNames::of).unwrap_or_default();
+        let names = certificate.map(ClientNames::of).transpose()?.unwrap_or_default();
         Ok((tls_connection(peer, stream), names))
     }
 }
@@ -77,24 +84,50 @@ impl TlsConnector {
         let name = ServerName::try_from(host.to_owned())
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
         let config = Arc::clone(&self.0.read());
-        let stream = tokio_rustls::TlsConnector::from(config).connect(name, Duplex::from(connection)).await?;
+        let stream = tokio_rustls::TlsConnector::from(config)
+            .connect(name, Duplex::from(connection))
+            .await
+            .map_err(explained)?;
         Ok(tls_connection(peer, stream))
     }
 }
 
 impl ClientNames {
-    fn of(certificate: &CertificateDer<'_>) -> Self {
-        let parsed = webpki::EndEntityCert::try_from(certificate).ok();
-        let subject = parsed.and_then(|parsed| subject_name(parsed.subject())).map(Str::from);
-        Self { identity: identity(certificate), subject }
+    /// Fails for a certificate without readable names, since its client would count as anonymous.
+    fn of(certificate: &CertificateDer<'_>) -> io::Result<Self> {
+        let parsed = Certificate::parse(certificate)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        Ok(Self { identity: parsed.uri().map(Str::from), subject: Some(Str::from(parsed.subject())) })
     }
 }
 
 /// The first URI among the subject alternative names of a certificate, such as `klamm://<namespace>/<cluster>/broker/3`.
 #[must_use]
 pub fn identity(certificate: &CertificateDer<'_>) -> Option<Str> {
-    let certificate = webpki::EndEntityCert::try_from(certificate).ok()?;
-    certificate.valid_uri_names().next().map(Str::from)
+    Certificate::parse(certificate).ok()?.uri().map(Str::from)
+}
+
+/// Puts rustls's errors about certificates into words that say what to change.
+fn explained(error: io::Error) -> io::Error {
+    use AlertDescription::*;
+    let text = match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+        Some(Error::InvalidCertificate(CertificateError::Other(reason))) => reason.to_string(),
+        Some(Error::NoCertificatesPresented) => {
+            "the client has sent no certificate: it needs one from an authority in the trust store".to_owned()
+        }
+        Some(Error::AlertReceived(CertificateRequired)) => {
+            "the server requires a certificate: set ssl.keystore.location".to_owned()
+        }
+        Some(Error::AlertReceived(
+            alert @ (BadCertificate
+            | CertificateExpired
+            | CertificateUnknown
+            | UnknownCA
+            | UnsupportedCertificate),
+        )) => format!("the peer refuses the certificate of this side ({alert:?}): its log has the reason"),
+        _ => return error,
+    };
+    io::Error::new(error.kind(), text)
 }
 
 fn tls_connection<S: AsyncRead + AsyncWrite + Send + 'static>(
@@ -127,7 +160,8 @@ impl<S: AsyncRead> AsyncRead for TlsReader<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.0.as_mut().poll_read(context, buffer)
+        // with TLS 1.3 a client learns only now that the server refuses its certificate
+        self.0.as_mut().poll_read(context, buffer).map_err(explained)
     }
 }
 

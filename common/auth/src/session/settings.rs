@@ -57,7 +57,9 @@ impl ListenerAuthentication {
         let address = peer.address.ip();
         let client = match (&peer.identity, &peer.subject) {
             (Some(identity), _) if is_member => Client::new(Principal::member(identity), address),
-            (_, Some(subject)) => Client::new(Principal::user(&self.mapping.apply(subject)?), address),
+            (_, Some(subject)) if self.sasl.is_none() => {
+                Client::new(Principal::user(&self.mapping.apply(subject)?), address)
+            }
             _ => Client::new(Principal::anonymous(), address),
         };
         Ok(Session::new(self.sasl.clone(), client))
@@ -96,5 +98,36 @@ impl SaslListener {
         }
         let delay = layers.read(keys::CONNECTION_FAILED_AUTHENTICATION_DELAY_MS);
         Ok(Self { offers, workers: Workers::new(world), failure_delay: delay })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_settings::Settings;
+    use klamm_world::real;
+
+    #[tokio::test]
+    async fn mapping_rules_apply_only_without_sasl() {
+        let rules = ("ssl.principal.mapping.rules", "RULE:^CN=(.*),OU=services$/$1/");
+        let settings =
+            Settings::new([("node.id", "1"), ("sasl.enabled.mechanisms", "SCRAM-SHA-256"), rules]).unwrap();
+        let principal = |protocol, subject: &str| {
+            let listener =
+                ListenerAuthentication::of(&real::world(), settings.layers(), "A", protocol).unwrap();
+            let address = ([127, 0, 0, 1], 1).into();
+            let peer = Peer {
+                address,
+                listener: "A".into(),
+                protocol,
+                identity: None,
+                subject: Some(subject.into()),
+            };
+            listener.session(&peer, false).ok().map(|session| session.client().principal.clone())
+        };
+        assert_eq!(principal(SecurityProtocol::Ssl, "CN=shop,OU=services"), Some(Principal::user("shop")));
+        assert_eq!(principal(SecurityProtocol::Ssl, "CN=laptop"), None);
+        assert_eq!(principal(SecurityProtocol::SaslSsl, "CN=laptop"), Some(Principal::anonymous()));
+        assert_eq!(principal(SecurityProtocol::SaslSsl, "CN=shop,OU=services"), Some(Principal::anonymous()));
     }
 }

@@ -1,17 +1,13 @@
 //! TLS of this node's connections to other nodes. It presents its own certificate, and accepts only brokers of its cluster.
 
 use super::{
-    Members, TlsError, authorities, certificates, read,
-    server_verifier::{NameCheck, ServerVerifier},
+    Members, TlsError, authorities, node_key,
+    verifier::{NameCheck, ServerVerifier},
 };
 use klamm_net::tls::TlsConnector;
-use klamm_settings::{Settings, keys};
+use klamm_settings::Settings;
 use klamm_world::Disk;
-use rustls::{
-    ClientConfig,
-    crypto::ring,
-    pki_types::{PrivateKeyDer, pem::PemObject},
-};
+use rustls::{ClientConfig, crypto::ring};
 use std::sync::Arc;
 
 /// Creates a connector with the certificate in the settings. The server's certificate must be from an authority in
@@ -28,19 +24,15 @@ pub fn connector(disk: &dyn Disk, settings: &Settings) -> Result<TlsConnector, T
 }
 
 pub(super) fn client_config(disk: &dyn Disk, settings: &Settings) -> Result<ClientConfig, TlsError> {
-    let unusable = |error: &dyn std::fmt::Display| TlsError::Unusable(error.to_string());
-    let chain = certificates(disk, settings, keys::KLAMM_TLS_CERTIFICATE_FILE)?;
-    let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, keys::KLAMM_TLS_KEY_FILE)?)
-        .map_err(|e| unusable(&e))?;
-    let roots = authorities(disk, settings)?;
     let provider = Arc::new(ring::default_provider());
+    let key = node_key(disk, settings, &provider)?;
     let names = Members::of_certificate(disk, settings)?.map_or(NameCheck::Host, NameCheck::Member);
-    let verifier = ServerVerifier { names, roots, trusted: Vec::new(), provider: Arc::clone(&provider) };
-    ClientConfig::builder_with_provider(provider)
+    let verifier = ServerVerifier { names, trust: authorities(disk, settings)? };
+    let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|e| unusable(&e))?
+        .map_err(|error| TlsError::Unusable(error.to_string()))?;
+    Ok(builder
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_client_auth_cert(chain, key)
-        .map_err(|e| unusable(&e))
+        .with_client_cert_resolver(key))
 }

@@ -1,33 +1,38 @@
 //! TLS of the listeners and of connections between nodes: certificates, trusted authorities, and the members of the cluster.
 
-mod client_verifier;
 mod connector;
 #[cfg(test)]
 mod handshakes;
+#[cfg(test)]
+mod kinds;
 mod node_certificate;
+mod own_certificate;
 pub mod reload;
-mod server_verifier;
 mod ssl_config;
 mod ssl_settings;
 mod stores;
+mod verifier;
 
 pub use connector::connector;
 pub use node_certificate::NodeCertificate;
+pub use own_certificate::check_own_certificates;
 pub use ssl_config::{client_config as ssl_client_config, server_config as ssl_server_config};
 pub use ssl_settings::SslSettings;
 pub use stores::Stores;
 
+use klamm_certificates::TrustStore;
 use klamm_net::tls::{TlsAcceptor, identity};
 use klamm_settings::{Key, Settings, keys};
 use klamm_types::Str;
 use klamm_world::Disk;
 use rustls::{
-    RootCertStore, ServerConfig,
-    crypto::ring,
+    ServerConfig,
+    crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    server::WebPkiClientVerifier,
+    sign::SingleCertAndKey,
 };
 use std::{io, path::Path, sync::Arc};
+use verifier::ClientVerifier;
 
 /// The maximum size of a file with certificates.
 const FILE_BYTES_MAX: u64 = 8 << 20;
@@ -69,30 +74,36 @@ pub fn acceptor(disk: &dyn Disk, settings: &Settings) -> Result<TlsAcceptor, Tls
 /// See [`TlsError`].
 pub fn server_config(disk: &dyn Disk, settings: &Settings) -> Result<ServerConfig, TlsError> {
     let unusable = |error: &dyn std::fmt::Display| TlsError::Unusable(error.to_string());
-    let chain = certificates(disk, settings, keys::KLAMM_TLS_CERTIFICATE_FILE)?;
-    let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, keys::KLAMM_TLS_KEY_FILE)?)
-        .map_err(|e| unusable(&e))?;
     let provider = Arc::new(ring::default_provider());
+    let key = node_key(disk, settings, &provider)?;
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|e| unusable(&e))?;
     let builder = if settings.read(keys::KLAMM_TLS_TRUST_FILE).is_none() {
         builder.with_no_client_auth()
     } else {
-        let roots = Arc::new(authorities(disk, settings)?);
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider).build();
-        builder.with_client_cert_verifier(verifier.map_err(|e| unusable(&e))?)
+        builder.with_client_cert_verifier(Arc::new(ClientVerifier::new(authorities(disk, settings)?, true)))
     };
-    builder.with_single_cert(chain, key).map_err(|e| unusable(&e))
+    Ok(builder.with_cert_resolver(key))
+}
+
+/// The certificate in `klamm.tls.certificate.file` with its key.
+fn node_key(
+    disk: &dyn Disk,
+    settings: &Settings,
+    provider: &CryptoProvider,
+) -> Result<Arc<SingleCertAndKey>, TlsError> {
+    let chain = certificates(disk, settings, keys::KLAMM_TLS_CERTIFICATE_FILE)?;
+    let key = PrivateKeyDer::from_pem_slice(&read(disk, settings, keys::KLAMM_TLS_KEY_FILE)?)
+        .map_err(|error| TlsError::Unusable(error.to_string()))?;
+    ssl_config::signer(provider, key, chain)
+        .map_err(|reason| TlsError::Unusable(format!("the private key {reason}")))
 }
 
 /// The authorities in `klamm.tls.trust.file`.
-fn authorities(disk: &dyn Disk, settings: &Settings) -> Result<RootCertStore, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for authority in certificates(disk, settings, keys::KLAMM_TLS_TRUST_FILE)? {
-        roots.add(authority).map_err(|error| TlsError::Unusable(error.to_string()))?;
-    }
-    Ok(roots)
+fn authorities(disk: &dyn Disk, settings: &Settings) -> Result<TrustStore, TlsError> {
+    TrustStore::new(&certificates(disk, settings, keys::KLAMM_TLS_TRUST_FILE)?)
+        .ok_or_else(|| TlsError::Unusable("no authority is a valid X.509 certificate".to_owned()))
 }
 
 /// The members of this broker's cluster: its brokers and its operator. Only they may use internal listeners. Their certificates have a URI

@@ -1,6 +1,9 @@
 //! New certificates while the broker runs, because a setting or the content of a file has changed. Open connections stay.
 
-use super::{SslSettings, Stores, TlsError, ssl_client_config, ssl_server_config, stores::version_of_files};
+use super::{
+    SslSettings, Stores, TlsError, own_certificate::try_stores, ssl_client_config, ssl_server_config,
+    stores::version_of_files,
+};
 use klamm_certificates::CertificateNames;
 use klamm_net::tls::{TlsAcceptor, TlsConnector};
 use klamm_settings::{Layers, keys};
@@ -26,12 +29,14 @@ pub struct Listener {
     present: Mutex<Present>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Present {
     /// The settings and the version of the files that were read last, also if they cannot be used.
     seen: Option<(SslSettings, u64)>,
     /// The names in the certificate in use.
     names: Option<CertificateNames>,
+    /// Nodes connect to the listener, and its trust store accepts its certificate. New stores must keep it so.
+    trusts_itself: bool,
     in_use: Vec<Vec<u8>>,
 }
 
@@ -84,9 +89,11 @@ impl ListenerCertificates {
             }
             let is_first = present.seen.is_none();
             present.seen = seen;
-            match load(disk, listener, &settings, present.names.as_ref()) {
+            match load(disk, listener, &settings, &present) {
                 Ok(stores) => {
                     present.names = stores.names();
+                    present.trusts_itself =
+                        listener.connector.is_some() && try_stores(&settings, &stores).is_ok();
                     let chain = stores.key.iter().flat_map(|key| &key.chain);
                     present.in_use = chain.chain(&stores.trusted).cloned().collect();
                     if !is_first {
@@ -105,8 +112,8 @@ impl ListenerCertificates {
     pub fn check(&self, disk: &dyn Disk, layers: Layers<'_>) -> Result<(), TlsError> {
         self.listeners.iter().try_for_each(|listener| {
             let settings = SslSettings::of(layers, &listener.name);
-            let present = listener.present.lock().names.clone();
-            read(disk, &settings, present.as_ref()).map(drop)
+            let present = listener.present.lock().clone();
+            read(disk, &settings, &present).map(drop)
         })
     }
 }
@@ -116,7 +123,7 @@ fn load(
     disk: &dyn Disk,
     listener: &Listener,
     settings: &SslSettings,
-    present: Option<&CertificateNames>,
+    present: &Present,
 ) -> Result<Stores, TlsError> {
     let (stores, server) = read(disk, settings, present)?;
     if let Some(connector) = &listener.connector {
@@ -130,11 +137,14 @@ fn load(
 fn read(
     disk: &dyn Disk,
     settings: &SslSettings,
-    present: Option<&CertificateNames>,
+    present: &Present,
 ) -> Result<(Stores, ServerConfig), TlsError> {
     let stores = Stores::read(disk, settings)?;
     let server = ssl_server_config(settings, &stores)?;
-    if let (Some(present), Some(new)) = (present, stores.names()) {
+    if present.trusts_itself {
+        try_stores(settings, &stores)?;
+    }
+    if let (Some(present), Some(new)) = (&present.names, stores.names()) {
         let [dn_changes, san_changes] = [keys::SSL_ALLOW_DN_CHANGES.name, keys::SSL_ALLOW_SAN_CHANGES.name]
             .map(|name| settings.flag(name));
         let allowed = present.check_replacement(&new, dn_changes, san_changes);

@@ -2,14 +2,13 @@
 
 use super::{
     SslSettings, Stores, TlsError,
-    client_verifier::ClientVerifier,
-    server_verifier::{NameCheck, ServerVerifier},
     stores::failure,
+    verifier::{ClientVerifier, NameCheck, ServerVerifier},
 };
-use klamm_certificates::KeyEntry;
+use klamm_certificates::{Certificate, KeyEntry, TrustStore};
 use klamm_settings::{elements, keys};
 use rustls::{
-    ClientConfig, Error, InconsistentKeys, RootCertStore, ServerConfig, SupportedProtocolVersion,
+    ClientConfig, ServerConfig, SupportedProtocolVersion,
     crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer},
     sign::{CertifiedKey, SingleCertAndKey},
@@ -38,12 +37,11 @@ pub fn server_config(settings: &SslSettings, stores: &Stores) -> Result<ServerCo
             return Err(fail("ssl.client.auth needs the certificates in ssl.truststore.location".to_owned()));
         }
         Some(auth) => {
-            let roots = roots(settings, stores)?;
-            let verifier = ClientVerifier::new(roots, &stores.trusted, auth == "required", provider);
-            builder.with_client_cert_verifier(Arc::new(verifier.map_err(|e| fail(e.to_string()))?))
+            let verifier = ClientVerifier::new(trust(settings, stores)?, auth == "required");
+            builder.with_client_cert_verifier(Arc::new(verifier))
         }
     };
-    Ok(builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key))))
+    Ok(builder.with_cert_resolver(key))
 }
 
 /// Creates the configuration for connections to other nodes. It presents the certificate of the listener, if there is one.
@@ -61,9 +59,7 @@ pub fn client_config(settings: &SslSettings, stores: &Stores) -> Result<ClientCo
     let checks_hosts = settings.get(keys::SSL_ENDPOINT_IDENTIFICATION_ALGORITHM.name).is_some();
     let verifier = ServerVerifier {
         names: if checks_hosts { NameCheck::Host } else { NameCheck::None },
-        roots: roots(settings, stores)?,
-        trusted: stores.trusted.clone(),
-        provider: Arc::clone(&provider),
+        trust: trust(settings, stores)?,
     };
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&versions(settings)?)
@@ -72,7 +68,7 @@ pub fn client_config(settings: &SslSettings, stores: &Stores) -> Result<ClientCo
         .with_custom_certificate_verifier(Arc::new(verifier));
     let Some(key) = &stores.key else { return Ok(builder.with_no_client_auth()) };
     let key = certified_key(settings, &provider, key)?;
-    Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))))
+    Ok(builder.with_client_cert_resolver(key))
 }
 
 /// The versions in `ssl.enabled.protocols` that rustls has.
@@ -107,32 +103,33 @@ fn certified_key(
     settings: &SslSettings,
     provider: &CryptoProvider,
     entry: &KeyEntry,
-) -> Result<CertifiedKey, TlsError> {
-    const KINDS: &str = "use RSA with at least 2048 bits, P-256, P-384 or Ed25519";
+) -> Result<Arc<SingleCertAndKey>, TlsError> {
     let fail = |reason: &str| failure(settings, format!("the private key of the key store {reason}"));
     let key = PrivateKeyDer::try_from(entry.key.clone()).map_err(|_| fail("has an unknown form"))?;
-    let key = provider.key_provider.load_private_key(key);
-    let key = key.map_err(|_| fail(&format!("is of a kind that is not supported: {KINDS}")))?;
-    let chain = entry.chain.iter().cloned().map(CertificateDer::from).collect();
-    let certified = CertifiedKey::new(chain, key);
-    // Other errors are about the form of the certificate. Clients may accept it, for example X.509 version 1.
-    match certified.keys_match() {
-        Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => {
-            Err(fail("does not belong to the certificate"))
-        }
-        _ => Ok(certified),
-    }
+    signer(provider, key, entry.chain.iter().cloned().map(CertificateDer::from).collect()).map_err(fail)
 }
 
-/// The trusted certificates as authorities. rustls cannot use all forms of certificates.
-fn roots(settings: &SslSettings, stores: &Stores) -> Result<RootCertStore, TlsError> {
-    let mut roots = RootCertStore::empty();
-    let (added, _) =
-        roots.add_parsable_certificates(stores.trusted.iter().cloned().map(CertificateDer::from));
-    if added == 0 {
-        return Err(failure(settings, "the trust store contains no valid X.509 certificate".to_owned()));
+/// Joins a key with its certificates. The error says what is wrong with the key. rustls's own comparison of the two
+/// cannot read X.509 version 1.
+pub(super) fn signer(
+    provider: &CryptoProvider,
+    key: PrivateKeyDer<'static>,
+    chain: Vec<CertificateDer<'static>>,
+) -> Result<Arc<SingleCertAndKey>, &'static str> {
+    const KINDS: &str =
+        "is of a kind that is not supported: use RSA with at least 2048 bits, P-256, P-384 or Ed25519";
+    let key = provider.key_provider.load_private_key(key).map_err(|_| KINDS)?;
+    let certificate = chain.first().and_then(|one| Certificate::parse(one).ok());
+    let certificate = certificate.ok_or("has no valid X.509 certificate")?;
+    if key.public_key().is_some_and(|public| public.as_ref() != certificate.public_key()) {
+        return Err("does not belong to the certificate");
     }
-    Ok(roots)
+    Ok(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key))))
+}
+
+fn trust(settings: &SslSettings, stores: &Stores) -> Result<TrustStore, TlsError> {
+    TrustStore::new(&stores.trusted)
+        .ok_or_else(|| failure(settings, "the trust store contains no valid X.509 certificate".to_owned()))
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ fn sign(header: &Value, claims: &Value) -> String {
 fn signatures_of_all_algorithms_are_verified() {
     let (keys, tokens) = EXAMPLES.split_once('\n').unwrap();
     let keys = KeySet::parse(keys).unwrap();
-    assert_eq!(tokens.lines().count(), 8);
+    assert_eq!(tokens.lines().count(), 9);
     for token in tokens.lines() {
         let valid = Validator::default().validate(token, &keys, NOW).expect(token);
         assert_eq!(
@@ -66,6 +66,48 @@ fn keys_are_selected_by_the_header() {
     check(json!({}), json!({"alg": "EdDSA", "crit": ["x"]}), Err(InvalidToken::Malformed));
     check(json!({}), json!({}), Err(InvalidToken::Malformed));
     assert!(KeySet::parse("[]").is_err() && KeySet::parse("{}").is_err());
+}
+
+#[test]
+fn keys_are_selected_by_thumbprints() {
+    let check = |other: Value, own: Value, header: Value| {
+        let key = |mut fields: Value, seed: u8| {
+            let pair = Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
+            let public = json!({"kty": "OKP", "crv": "Ed25519", "x": BASE64.encode(pair.public_key())});
+            fields.as_object_mut().unwrap().extend(public.as_object().unwrap().clone());
+            fields
+        };
+        let keys = KeySet::parse(&json!({"keys": [key(other, 1), key(own, 7)]}).to_string()).unwrap();
+        let token = sign(&header, &json!({"sub": "alice", "iat": 1000, "exp": 2000}));
+        assert_eq!(Validator::default().validate(&token, &keys, NOW).map(drop), Ok(()), "{header}");
+    };
+    check(json!({"x5t": "AAAA"}), json!({"x5t": "BBBB"}), json!({"alg": "EdDSA", "x5t": "BBBB"}));
+    check(json!({}), json!({"x5t#S256": "BB+/"}), json!({"alg": "EdDSA", "x5t#S256": "BB-_"}));
+    check(json!({"x5t": "AAAA"}), json!({}), json!({"alg": "EdDSA", "x5t": "BBBB"}));
+    // the SHA-1 of "abc"
+    let header = json!({"alg": "EdDSA", "x5t": "qZk-NkcGgWq6PiVxeFDCbJzQ2J0"});
+    check(json!({"x5c": ["AAAA"]}), json!({"x5c": ["YWJj"]}), header);
+}
+
+#[test]
+fn the_numbers_of_keys_may_have_other_forms() {
+    let (keys, tokens) = EXAMPLES.split_once('\n').unwrap();
+    let mut keys: Value = serde_json::from_str(keys).unwrap();
+    for key in keys["keys"].as_array_mut().unwrap() {
+        let fields: &[&str] = match key["kty"].as_str() {
+            Some("RSA") => &["n", "e"],
+            Some("EC") => &["x", "y"],
+            _ => &[],
+        };
+        for field in fields {
+            let number = [vec![0], BASE64.decode(key[field].as_str().unwrap()).unwrap()].concat();
+            key[field] = json!(base64::prelude::BASE64_STANDARD.encode(number) + "\r\n");
+        }
+    }
+    let keys = KeySet::parse(&keys.to_string()).unwrap();
+    for token in tokens.lines() {
+        Validator::default().validate(token, &keys, NOW).expect(token);
+    }
 }
 
 /// Validates a token with these claims, beside `sub`, `iat` and `exp`. Returns the name of the refused claim.

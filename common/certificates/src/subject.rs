@@ -2,7 +2,7 @@
 
 use x509_parser::{
     asn1_rs::{Any, Class, FromDer, Oid, Tag, ToDer},
-    x509::AttributeTypeAndValue,
+    x509::{AttributeTypeAndValue, X509Name},
 };
 
 /// The attributes that RFC 2253 names.
@@ -20,15 +20,33 @@ const KEYWORDS: &[(&str, &str)] = &[
 
 /// Writes a distinguished name as Java's `X500Principal.getName` does, since Kafka's `ssl.principal.mapping.rules` and
 /// ACLs refer to that text. `name` is the content of the sequence in DER. `None` if it is malformed.
-pub fn subject_name(mut name: &[u8]) -> Option<String> {
+fn subject_name(name: &[u8]) -> Option<String> {
+    let mut parts = name_parts(name)?;
+    parts.reverse(); // the text begins with the last part
+    Some(parts.join(","))
+}
+
+/// The text of a name in a certificate. `None` if it is malformed.
+pub fn name_text(name: &X509Name<'_>) -> Option<String> {
+    subject_name(Any::from_der(name.as_raw()).ok()?.1.data)
+}
+
+/// The parts of a name, from the country to the common name, in a form for comparisons: the type of a string, the
+/// case of its letters and the number of its spaces do not matter (RFC 5280 §7.1).
+pub fn comparable_name(name: &X509Name<'_>) -> Option<Vec<String>> {
+    let parts = name_parts(Any::from_der(name.as_raw()).ok()?.1.data)?;
+    let comparable = |part: &String| part.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ");
+    Some(parts.iter().map(comparable).collect())
+}
+
+fn name_parts(mut name: &[u8]) -> Option<Vec<String>> {
     let mut parts = Vec::new();
     while !name.is_empty() {
         let (rest, set) = Any::from_der(name).ok()?;
         parts.push(relative_name(set.data)?);
         name = rest;
     }
-    parts.reverse(); // the text begins with the last part
-    Some(parts.join(","))
+    Some(parts)
 }
 
 /// One part of a name. It usually has one attribute. The library's parser of whole names would stop at a malformed
@@ -54,7 +72,7 @@ fn attribute_text(kind: &Oid<'_>, value: &Any<'_>) -> Option<String> {
 }
 
 /// The text of a string type. `None` for other types and for invalid text, so that different values stay different.
-fn text(value: &Any<'_>) -> Option<String> {
+pub fn text(value: &Any<'_>) -> Option<String> {
     match (value.class() == Class::Universal).then(|| value.tag())? {
         Tag::Utf8String | Tag::PrintableString | Tag::Ia5String => {
             String::from_utf8(value.data.to_vec()).ok()
