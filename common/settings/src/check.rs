@@ -93,15 +93,18 @@ pub(super) fn listener_setting(name: &str) -> Option<(&str, &str)> {
     Some((listener, of_mechanism.unwrap_or(setting)))
 }
 
-/// Returns true if a value of the undefined broker setting `name` changes nothing. `listener.name.NAME.SETTING` may repeat the default of
-/// SETTING.
+/// Returns true if a value of the undefined broker setting `name` changes nothing. `listener.name.NAME.SETTING` may
+/// repeat the default of SETTING, or have any value that has no effect for the whole broker either.
 pub(super) fn is_idle(name: &str, value: &str) -> bool {
     let Some((_, setting)) = listener_setting(name) else {
-        return broker::NOT_SERVED.iter().any(|(prefix, _)| name.starts_with(prefix))
-            && trimmed(value).is_empty();
+        let is_not_served = broker::NOT_SERVED.iter().any(|(prefix, _)| name.starts_with(prefix));
+        return is_not_served && (trimmed(value).is_empty() || broker::only_tunes(name, trimmed(value)));
     };
-    let definition = broker::definitions().find(|definition| definition.name == setting);
-    trimmed(value).is_empty() || definition.is_some_and(|definition| definition.is_default(value))
+    let is_idle = |definition: &ConfigDef| {
+        let has_no_effect = definition.is_unused() || matches!(definition.support, Support::NoEffect(_));
+        definition.is_default(value) || has_no_effect && definition.check(value).is_ok()
+    };
+    trimmed(value).is_empty() || broker::definitions().find(|one| one.name == setting).is_some_and(is_idle)
 }
 
 fn find(
@@ -261,9 +264,9 @@ mod tests {
         );
         check(broker_def("num.io.threads"), "16", "");
         check(
-            broker_def("sasl.oauthbearer.assertion.private.key.passphrase"),
+            Ok(&crate::definition::refused("secret", Kind::Password, None, ValidValues::Any, "it is new")),
             "…",
-            "sasl.oauthbearer.assertion.private.key.passphrase=[hidden] is not supported: Klamm requests tokens with a client secret, or reads them from a file; remove it",
+            "secret=[hidden] is not supported: it is new; remove it",
         );
         let selector = broker_def("replica.selector.class");
         check(selector.clone(), "org.apache.kafka.common.replica.RackAwareReplicaSelector", "");

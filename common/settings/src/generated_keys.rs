@@ -22,6 +22,12 @@ pub const BROKER_RACK: Key<Option<Str>> =
     Key::new("broker.rack", None);
 pub const BROKER_SESSION_TIMEOUT_MS: Key<Duration> =
     Key::new("broker.session.timeout.ms", Some("600"));
+pub const COMPRESSION_GZIP_LEVEL: Key<i32> =
+    Key::new("compression.gzip.level", Some("-1"));
+pub const COMPRESSION_TYPE: Key<Str> =
+    Key::new("compression.type", Some("producer"));
+pub const COMPRESSION_ZSTD_LEVEL: Key<i32> =
+    Key::new("compression.zstd.level", Some("3"));
 pub const CONFIG_PROVIDERS: Key<Str> =
     Key::new("config.providers", Some(""));
 pub const CONNECTION_FAILED_AUTHENTICATION_DELAY_MS: Key<Duration> =
@@ -64,12 +70,12 @@ pub const DELEGATION_TOKEN_SECRET_KEY: Key<Option<Str>> =
     Key::new("delegation.token.secret.key", None);
 pub const DELETE_TOPIC_ENABLE: Key<bool> =
     Key::new("delete.topic.enable", Some("true"));
+pub const EARLY_START_LISTENERS: Key<Option<Str>> =
+    Key::new("early.start.listeners", None);
 pub const FETCH_MAX_BYTES: Key<u32> =
     Key::new("fetch.max.bytes", Some("57671680"));
 pub const FOLLOWER_REPLICATION_THROTTLED_RATE: Key<u64> =
     Key::new("follower.replication.throttled.rate", Some("9223372036854775807"));
-pub const GROUP_COORDINATOR_REBALANCE_PROTOCOLS: Key<Str> =
-    Key::new("group.coordinator.rebalance.protocols", Some("classic"));
 pub const GROUP_INITIAL_REBALANCE_DELAY_MS: Key<Duration> =
     Key::new("group.initial.rebalance.delay.ms", Some("3000"));
 pub const GROUP_MAX_SESSION_TIMEOUT_MS: Key<Duration> =
@@ -170,10 +176,6 @@ pub const LOG_INDEX_INTERVAL_BYTES: Key<u32> =
     Key::new("log.index.interval.bytes", Some("4096"));
 pub const LOG_INDEX_SIZE_MAX_BYTES: Key<u32> =
     Key::new("log.index.size.max.bytes", Some("10485760"));
-pub const LOG_LOCAL_RETENTION_BYTES: Key<i64> =
-    Key::new("log.local.retention.bytes", Some("-2"));
-pub const LOG_LOCAL_RETENTION_MS: Key<i64> =
-    Key::new("log.local.retention.ms", Some("-2"));
 pub const LOG_MESSAGE_TIMESTAMP_AFTER_MAX_MS: Key<Duration> =
     Key::new("log.message.timestamp.after.max.ms", Some("3600000"));
 pub const LOG_MESSAGE_TIMESTAMP_BEFORE_MAX_MS: Key<Duration> =
@@ -380,6 +382,9 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(BROKER_ID);
     let _ = settings.read(BROKER_RACK);
     let _ = settings.read(BROKER_SESSION_TIMEOUT_MS);
+    let _ = settings.read(COMPRESSION_GZIP_LEVEL);
+    let _ = settings.read(COMPRESSION_TYPE);
+    let _ = settings.read(COMPRESSION_ZSTD_LEVEL);
     let _ = settings.read(CONFIG_PROVIDERS);
     let _ = settings.read(CONNECTION_FAILED_AUTHENTICATION_DELAY_MS);
     let _ = settings.read(CONNECTIONS_MAX_IDLE_MS);
@@ -401,9 +406,9 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(DELEGATION_TOKEN_MAX_LIFETIME_MS);
     let _ = settings.read(DELEGATION_TOKEN_SECRET_KEY);
     let _ = settings.read(DELETE_TOPIC_ENABLE);
+    let _ = settings.read(EARLY_START_LISTENERS);
     let _ = settings.read(FETCH_MAX_BYTES);
     let _ = settings.read(FOLLOWER_REPLICATION_THROTTLED_RATE);
-    let _ = settings.read(GROUP_COORDINATOR_REBALANCE_PROTOCOLS);
     let _ = settings.read(GROUP_INITIAL_REBALANCE_DELAY_MS);
     let _ = settings.read(GROUP_MAX_SESSION_TIMEOUT_MS);
     let _ = settings.read(GROUP_MAX_SIZE);
@@ -452,8 +457,6 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(LOG_FLUSH_START_OFFSET_CHECKPOINT_INTERVAL_MS);
     let _ = settings.read(LOG_INDEX_INTERVAL_BYTES);
     let _ = settings.read(LOG_INDEX_SIZE_MAX_BYTES);
-    let _ = settings.read(LOG_LOCAL_RETENTION_BYTES);
-    let _ = settings.read(LOG_LOCAL_RETENTION_MS);
     let _ = settings.read(LOG_MESSAGE_TIMESTAMP_AFTER_MAX_MS);
     let _ = settings.read(LOG_MESSAGE_TIMESTAMP_BEFORE_MAX_MS);
     let _ = settings.read(LOG_MESSAGE_TIMESTAMP_TYPE);

@@ -24,6 +24,7 @@ impl Settings {
         let texts = [
             self.advertised_error(&names),
             self.role_error(&names, &controllers),
+            self.early_error(&controllers),
             self.internal_error(&names),
             self.protocol_error(&names, &controllers),
         ];
@@ -54,6 +55,15 @@ impl Settings {
                 internal.join(", ")
             )
         })
+    }
+
+    fn early_error(&self, controllers: &str) -> Option<String> {
+        let early = self.read(keys::EARLY_START_LISTENERS)?;
+        let other =
+            elements(&early).find(|name| !elements(controllers).any(|one| one.eq_ignore_ascii_case(name)))?;
+        Some(format!(
+            "early.start.listeners contains {other}, but only controller listeners open early: remove it"
+        ))
     }
 
     /// Checks that the node has the listeners that other nodes use.

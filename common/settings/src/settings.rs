@@ -222,8 +222,42 @@ mod tests {
         check(&[node, ("ssl.endpoint.identification.algorithm", "")], "");
         check(&[node, ("listener.name.plaintext.num.io.threads", "8")], "");
         check(
-            &[node, ("listener.name.plaintext.num.io.threads", "9")],
-            "listener.name.plaintext.num.io.threads is not supported: all listeners share the same value",
+            &[node, ("listener.name.plaintext.num.partitions", "9")],
+            "listener.name.plaintext.num.partitions is not supported: all listeners share the same value",
         );
+    }
+
+    #[test]
+    fn only_values_that_ask_for_something_stop_the_start() {
+        let is_taken = |line: &str| Settings::new([("node.id", "1"), line.split_once('=').unwrap()]).is_ok();
+        for line in [
+            "group.coordinator.rebalance.protocols=classic,consumer",
+            "group.coordinator.rebalance.protocols=share, streams, classic",
+            "early.start.listeners=CONTROLLER",
+            "log.local.retention.ms=1000",
+            "listener.name.plaintext.num.network.threads=9",
+            "rsm.config.bucket=a",
+            "zookeeper.connection.timeout.ms=18000",
+            "zookeeper.metadata.migration.enable=false",
+            "ssl.provider=SunJSSE",
+            "ssl.engine.factory.class=org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
+            "listener.name.a.plain.sasl.login.class=org.apache.kafka.common.security.authenticator.DefaultLogin",
+            "sasl.oauthbearer.assertion.claim.exp.seconds=60",
+        ] {
+            assert!(is_taken(line), "{line}");
+        }
+        for line in [
+            "group.coordinator.rebalance.protocols=consumer",
+            "group.coordinator.rebalance.protocols=classic,other",
+            "early.start.listeners=CONTROLLER,PLAINTEXT",
+            "remote.log.storage.system.enable=true",
+            "listener.name.plaintext.num.network.threads=many",
+            "listener.name.plaintext.principal.builder.class=com.example.Mine",
+            "zookeeper.connect=a:2181",
+            "zookeeper.metadata.migration.enable=true",
+            "sasl.oauthbearer.assertion.file=/a",
+        ] {
+            assert!(!is_taken(line), "{line}");
+        }
     }
 }

@@ -49,10 +49,10 @@ pub const TOPIC: &[ConfigDef] = &[
     list("leader.replication.throttled.replicas", "", Check(is_throttle, THROTTLE), "Replicas that limit what followers outside of the ISR fetch from them to leader.replication.throttled.rate (KIP-73): partition:broker pairs, or * for all.")
         .topic(&[]),
     long("local.retention.bytes", "-2", From(-2), "Number of bytes of a partition that stay on the local disk if segments are tiered. -2 is the value of retention.bytes.")
-        .only(&["-2"], NOT_TIERED)
+        .no_effect(NOT_TIERED)
         .topic(&[same("log.local.retention.bytes")]),
     long("local.retention.ms", "-2", From(-2), "Time for which segments stay on the local disk if they are tiered. -2 is the value of retention.ms.")
-        .only(&["-2"], NOT_TIERED)
+        .no_effect(NOT_TIERED)
         .topic(&[same("log.local.retention.ms")]),
     long("max.compaction.lag.ms", NEVER, From(1), "Longest time for which a record stays uncompacted.")
         .topic(&[same("log.cleaner.max.compaction.lag.ms")]),
@@ -73,9 +73,10 @@ pub const TOPIC: &[ConfigDef] = &[
     flag("preallocate", "false", "Creates segment files at their full size.")
         .no_effect(NOT_PREALLOCATED)
         .topic(&[same("log.preallocate")]),
-    flag("remote.log.copy.disable", "false", "Stops copying segments to the remote store.").only(&["false"], NOT_TIERED).topic(&[]),
+    flag("remote.log.copy.disable", "false", "Stops copying segments to the remote store.")
+        .no_effect(NOT_TIERED).topic(&[]),
     flag("remote.log.delete.on.disable", "false", "Deletes remote segments when tiered storage is turned off.")
-        .only(&["false"], NOT_TIERED)
+        .no_effect(NOT_TIERED)
         .topic(&[]),
     flag("remote.storage.enable", "false", "Moves old segments to a remote store.").only(&["false"], NOT_TIERED).topic(&[]),
     long("retention.bytes", "-1", Any, "Size of a partition in bytes above which its oldest segments are deleted. -1 is no limit.").topic(&[same("log.retention.bytes")]),

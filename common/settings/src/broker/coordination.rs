@@ -3,8 +3,9 @@
 use super::{
     super::{
         ConfigDef, Kind,
-        ValidValues::{Any, Check, From, Normal, OneOf, OneOfAnyCase},
+        ValidValues::{Any, Check, From, Normal, OneOfAnyCase},
         definition::{flag, int, list, long, short, text, unset},
+        elements,
         topic::NEVER,
     },
     ONLY_CLASSIC_GROUPS,
@@ -27,10 +28,10 @@ pub(super) const GROUPS: &[ConfigDef] = &[
     list(
         "group.coordinator.rebalance.protocols",
         "classic",
-        OneOf(&["classic", "consumer", "streams", "share"]),
+        Check(has_classic, "a comma-separated list of classic and any of consumer, streams, share"),
         "Group protocols that clients may use.",
     )
-    .only(&["classic", "classic,consumer,streams"], ONLY_CLASSIC_GROUPS),
+    .no_effect(ONLY_CLASSIC_GROUPS),
     int("group.coordinator.threads", "4", From(1), "Number of threads of the group coordinator.")
         .no_effect("the coordinator shares the log threads"),
     int(
@@ -346,4 +347,10 @@ fn are_voters(value: &str) -> bool {
                 && address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
         })
     })
+}
+
+/// Kafka needs the classic protocol too. Every such list asks for no more than Kafka's default.
+fn has_classic(protocols: &str) -> bool {
+    elements(protocols).any(|one| one == "classic")
+        && elements(protocols).all(|one| matches!(one, "classic" | "consumer" | "streams" | "share"))
 }

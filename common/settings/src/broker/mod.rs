@@ -44,6 +44,15 @@ pub(super) const NOT_SERVED: &[(&str, &str)] = &[
     ("zookeeper.", "Klamm keeps the metadata in a KRaft quorum"),
 ];
 
+/// Returns true if a setting of [`NOT_SERVED`] only tunes a feature that another setting would have to turn on.
+pub(super) fn only_tunes(name: &str, value: &str) -> bool {
+    match name {
+        "zookeeper.connect" => false,
+        "zookeeper.metadata.migration.enable" => value.eq_ignore_ascii_case("false"),
+        _ => ["rsm.config.", "rlmm.config.", "zookeeper."].iter().any(|prefix| name.starts_with(prefix)),
+    }
+}
+
 const NO_AUTHORIZATION: &str = "the name of the user, or the certificate's subject, is the principal";
 const NO_CLASSES: &str = "Klamm loads no Java classes";
 const METRICS: &str = "metrics are served at /metrics of klamm.http.listener";

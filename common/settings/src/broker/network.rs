@@ -28,6 +28,12 @@ pub(super) const NETWORK: &[ConfigDef] = &[
     ),
     long("connections.max.idle.ms", "600000", Any, "Time after which an idle connection is closed."),
     unset(
+        "early.start.listeners",
+        Kind::List,
+        Any,
+        "Listeners that open before the broker is ready. It may name only controller listeners, which always do.",
+    ),
+    unset(
         "inter.broker.listener.name",
         Kind::String,
         Normal(upper_case, "the name of a listener"),

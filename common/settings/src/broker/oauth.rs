@@ -19,11 +19,15 @@ const LOGIN_HANDLERS: &[&str] = &[
 const SERVER_HANDLERS: &[&str] = &[
     "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
     "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+    "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler",
+    "org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler",
 ];
 
 pub(super) const OAUTH: &[ConfigDef] = &[
 unset("sasl.login.callback.handler.class", Kind::Class, Any, "Kafka needs it for sasl.oauthbearer.token.endpoint.url.").only(LOGIN_HANDLERS, NO_CLASSES).per_listener(),
-unset("sasl.server.callback.handler.class", Kind::Class, Any, "Requires signed tokens, and therefore sasl.oauthbearer.jwks.endpoint.url.").only(SERVER_HANDLERS, NO_CLASSES).per_listener(),
+unset("sasl.server.callback.handler.class", Kind::Class, Any,
+        "For OAUTHBEARER it requires signed tokens, and therefore sasl.oauthbearer.jwks.endpoint.url.")
+        .only(SERVER_HANDLERS, NO_CLASSES).per_listener(),
 unset("sasl.login.connect.timeout.ms", Kind::Int, Any, "Longest wait for a connection to the issuer of OAuth tokens. Without a value it is 10 s.").per_listener(),
 unset("sasl.login.read.timeout.ms", Kind::Int, Any, "Longest wait for a response of the issuer of OAuth tokens. Without a value it is 10 s.").per_listener(),
 double("sasl.login.refresh.window.factor", "0.8", Any, "Part of the lifetime of this broker's OAuth token after which it requests a new one.").per_listener(),

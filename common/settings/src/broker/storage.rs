@@ -52,8 +52,10 @@ pub(super) const STORAGE: &[ConfigDef] = &[
     int("log.flush.start.offset.checkpoint.interval.ms", "60000", From(0), "Interval at which log start offsets are checkpointed."),
     int("log.index.interval.bytes", "4096", From(0), "Default of the topic setting index.interval.bytes.").cluster_wide(),
     int("log.index.size.max.bytes", "10485760", From(4), "Default of the topic setting segment.index.bytes.").cluster_wide(),
-    long("log.local.retention.bytes", "-2", From(-2), "Default of the topic setting local.retention.bytes.").only(&["-2"], NOT_TIERED).cluster_wide(),
-    long("log.local.retention.ms", "-2", From(-2), "Default of the topic setting local.retention.ms.").only(&["-2"], NOT_TIERED).cluster_wide(),
+    long("log.local.retention.bytes", "-2", From(-2), "Default of the topic setting local.retention.bytes.")
+        .no_effect(NOT_TIERED).cluster_wide(),
+    long("log.local.retention.ms", "-2", From(-2), "Default of the topic setting local.retention.ms.")
+        .no_effect(NOT_TIERED).cluster_wide(),
     long("log.message.timestamp.after.max.ms", "3600000", From(0), "Default of the topic setting message.timestamp.after.max.ms.").cluster_wide(),
     long("log.message.timestamp.before.max.ms", NEVER, From(0), "Default of the topic setting message.timestamp.before.max.ms.").cluster_wide(),
     text("log.message.timestamp.type", "CreateTime", OneOf(&["CreateTime", "LogAppendTime"]), "Default of the topic setting message.timestamp.type.").cluster_wide(),

@@ -67,7 +67,8 @@ pub(super) const TLS: &[ConfigDef] = &[
         "Whether the certificate of another broker must contain its host name (https) or not (empty).",
     )
     .per_listener(),
-    refused("ssl.engine.factory.class", Class, None, Any, NO_CLASSES).per_listener(),
+    refused("ssl.engine.factory.class", Class, None, Any, NO_CLASSES)
+        .only(&["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"], NO_CLASSES).per_listener(),
     unset("ssl.key.password", Password, Any, "Password of the private key. Default: that of the key store.")
         .listener_wide(),
     unused("ssl.keymanager.algorithm", String, Some("SunX509"), Any, JAVA_ONLY).per_listener(),
@@ -116,7 +117,7 @@ pub(super) const TLS: &[ConfigDef] = &[
         "ssl.enabled.protocols selects the versions",
     )
     .per_listener(),
-    refused("ssl.provider", String, None, Any, JAVA_ONLY).per_listener(),
+    refused("ssl.provider", String, None, Any, JAVA_ONLY).only(&["SunJSSE"], JAVA_ONLY).per_listener(),
     unused("ssl.secure.random.implementation", String, None, Any, JAVA_ONLY).per_listener(),
     unused("ssl.trustmanager.algorithm", String, Some("PKIX"), Any, JAVA_ONLY).per_listener(),
     unset(

@@ -59,7 +59,6 @@ pub(super) const UNUSED: &[ConfigDef] = &[
     unused("controller.socket.timeout.ms", Int, Some("30000"), Any, FIXED_TIMEOUT),
     refused("cordoned.log.dirs", List, Some(""), Any, "Klamm places new partitions in all log directories"),
     unused("delete.records.purgatory.purge.interval.requests", Int, Some("1"), Any, NO_PURGATORY),
-    refused("early.start.listeners", List, None, Any, "client listeners open once the broker is ready"),
     unused("fetch.purgatory.purge.interval.requests", Int, Some("1000"), Any, NO_PURGATORY),
     unused("follower.fetch.last.tiered.offset.enable", Boolean, Some("false"), Any, NOT_TIERED)
         .cluster_wide(),

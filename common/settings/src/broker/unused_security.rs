@@ -13,6 +13,22 @@ use super::{
 const TICKETS: &str = "the Kerberos library gets tickets from the keytab when a login needs them";
 const NO_ASSERTIONS: &str = "Klamm requests tokens with a client secret, or reads them from a file";
 
+// The classes that Kafka chooses by itself if none is named.
+const LOGINS: &[&str] = &[
+    "org.apache.kafka.common.security.authenticator.DefaultLogin",
+    "org.apache.kafka.common.security.kerberos.KerberosLogin",
+    "org.apache.kafka.common.security.oauthbearer.internals.OAuthBearerRefreshingLogin",
+];
+const CLIENT_HANDLERS: &[&str] = &[
+    "org.apache.kafka.common.security.authenticator.SaslClientCallbackHandler",
+    "org.apache.kafka.common.security.kerberos.KerberosClientCallbackHandler",
+    "org.apache.kafka.common.security.oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
+];
+const RETRIEVERS: &[&str] = &[
+    "org.apache.kafka.common.security.oauthbearer.ClientCredentialsJwtRetriever",
+    "org.apache.kafka.common.security.oauthbearer.FileJwtRetriever",
+];
+
 pub(super) const SECURITY: &[ConfigDef] = &[
     refused("alter.config.policy.class.name", Class, None, Any, NO_CLASSES),
     refused("client.quota.callback.class", Class, None, Any, NO_CLASSES),
@@ -29,21 +45,22 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         Any,
         NO_AUTHORIZATION,
     ),
-    refused("sasl.client.callback.handler.class", Class, None, Any, NO_CLASSES),
+    refused("sasl.client.callback.handler.class", Class, None, Any, NO_CLASSES)
+        .only(CLIENT_HANDLERS, NO_CLASSES),
     unused("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Any, TICKETS).per_listener(),
     unused("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Any, TICKETS).per_listener(),
     unused("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Any, TICKETS).per_listener(),
     unused("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Any, TICKETS).per_listener(),
-    refused("sasl.login.class", Class, None, Any, NO_CLASSES),
-    refused(
+    refused("sasl.login.class", Class, None, Any, NO_CLASSES).only(LOGINS, NO_CLASSES),
+    unused(
         "sasl.oauthbearer.assertion.algorithm",
         String,
         Some("RS256"),
         OneOfAnyCase(&["ES256", "RS256"]),
         NO_ASSERTIONS,
     ),
-    refused("sasl.oauthbearer.assertion.claim.aud", String, None, Any, NO_ASSERTIONS),
-    refused(
+    unused("sasl.oauthbearer.assertion.claim.aud", String, None, Any, NO_ASSERTIONS),
+    unused(
         "sasl.oauthbearer.assertion.claim.exp.seconds",
         Int,
         Some("300"),
@@ -51,27 +68,29 @@ pub(super) const SECURITY: &[ConfigDef] = &[
         NO_ASSERTIONS,
     ),
     refused("sasl.oauthbearer.assertion.claim.iss", String, None, Any, NO_ASSERTIONS),
-    refused("sasl.oauthbearer.assertion.claim.jti.include", Boolean, Some("false"), Any, NO_ASSERTIONS),
-    refused("sasl.oauthbearer.assertion.claim.nbf.seconds", Int, Some("60"), Between(0, 3600), NO_ASSERTIONS),
-    refused("sasl.oauthbearer.assertion.claim.sub", String, None, Any, NO_ASSERTIONS),
+    unused("sasl.oauthbearer.assertion.claim.jti.include", Boolean, Some("false"), Any, NO_ASSERTIONS),
+    unused("sasl.oauthbearer.assertion.claim.nbf.seconds", Int, Some("60"), Between(0, 3600), NO_ASSERTIONS),
+    unused("sasl.oauthbearer.assertion.claim.sub", String, None, Any, NO_ASSERTIONS),
     refused("sasl.oauthbearer.assertion.file", String, None, Any, NO_ASSERTIONS),
     refused("sasl.oauthbearer.assertion.private.key.file", String, None, Any, NO_ASSERTIONS),
-    refused("sasl.oauthbearer.assertion.private.key.passphrase", Password, None, Any, NO_ASSERTIONS),
-    refused("sasl.oauthbearer.assertion.template.file", String, None, Any, NO_ASSERTIONS),
+    unused("sasl.oauthbearer.assertion.private.key.passphrase", Password, None, Any, NO_ASSERTIONS),
+    unused("sasl.oauthbearer.assertion.template.file", String, None, Any, NO_ASSERTIONS),
     refused(
         "sasl.oauthbearer.jwt.retriever.class",
         Class,
         Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever"),
         Any,
         NO_CLASSES,
-    ),
+    )
+    .only(RETRIEVERS, NO_CLASSES),
     refused(
         "sasl.oauthbearer.jwt.validator.class",
         Class,
         Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator"),
         Any,
         NO_CLASSES,
-    ),
+    )
+    .only(&["org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator"], NO_CLASSES),
     refused("security.providers", String, None, Any, NO_CLASSES),
     unused("telemetry.max.bytes", Int, Some("1048576"), From(1), "Klamm does not collect client metrics"),
 ];
