@@ -124,9 +124,16 @@ impl Broker {
 
     /// Changes a setting of this broker. Returns the error message.
     async fn alter(&self, name: &str, value: &str) -> Option<String> {
+        self.alter_resource((4, "3"), name, value).await
+    }
+
+    async fn alter_resource(&self, (kind, resource): (i8, &str), name: &str, value: &str) -> Option<String> {
         let config = AlterableConfig { name: name.into(), value: Some(value.into()), ..Default::default() };
-        let resource =
-            AlterConfigsResource { resource_type: 4, resource_name: "3".into(), configs: vec![config] };
+        let resource = AlterConfigsResource {
+            resource_type: kind,
+            resource_name: resource.into(),
+            configs: vec![config],
+        };
         let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
         let response = self.client("PLAINTEXT", None).ask(&request).await.expect("the broker responds");
         let result = &response.responses[0];
@@ -251,4 +258,16 @@ async fn brokers_replicate_over_tls() {
     second.stop().await;
     first.stop().await;
     std::fs::remove_dir_all(folder).expect("no broker uses it");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_settings_of_brokers_make_the_broker_open_files() {
+    let [own, ann] = ["broker", "ann"].map(Certificate::new);
+    let broker = Broker::start("resources", &own, &ann, &[]).await;
+    let name = "listener.name.secure.ssl.keystore.location";
+    for (resource, opens) in [((4, "3"), true), ((2, "orders"), false), ((32, "shop"), false)] {
+        let error = broker.alter_resource(resource, name, "/absent").await.expect("it is refused");
+        assert_eq!(error.contains("No such file"), opens, "{resource:?}: {error}");
+    }
+    broker.stop().await;
 }

@@ -245,8 +245,14 @@ impl Scope {
             ApiKey::ControllerRegistration,
             ApiKey::Envelope,
         ];
-        const BOTH: &[ApiKey] =
-            &[ApiKey::ApiVersions, ApiKey::DescribeCluster, ApiKey::SaslHandshake, ApiKey::SaslAuthenticate];
+        const BOTH: &[ApiKey] = &[
+            ApiKey::ApiVersions,
+            ApiKey::DescribeAcls,
+            ApiKey::DescribeCluster,
+            ApiKey::DescribeConfigs,
+            ApiKey::SaslHandshake,
+            ApiKey::SaslAuthenticate,
+        ];
         let shared = SERVED.iter().filter(move |(key, _)| match self {
             Scope::Broker => !CONTROLLERS_ONLY.contains(key),
             Scope::Controller => [CONTROLLERS_ONLY, BOTH, FORWARDED].iter().any(|keys| keys.contains(key)),
@@ -406,6 +412,19 @@ impl Service for ClientService {
         match self.scope {
             Scope::Controller if serves_quorum(call.key) => dispatch_quorum(call, &frame, reservation),
             _ => start_throttled(call, &frame, reservation),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Kafka's tools read what they change, also with `--bootstrap-controller` (KIP-919).
+    #[test]
+    fn controllers_describe_acls_and_settings() {
+        for key in [ApiKey::DescribeAcls, ApiKey::DescribeConfigs] {
+            assert!(Scope::Controller.served().any(|(served, _)| *served == key), "{key:?}");
         }
     }
 }

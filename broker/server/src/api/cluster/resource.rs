@@ -42,6 +42,10 @@ pub(super) async fn check_changes(
     changes: Vec<(Str, Option<Str>)>,
 ) -> Result<(), Refused> {
     check_permission(call, Operation::AlterConfigs, kind, name)?;
+    // The next checks open files that the changes name. The permission for a topic or a group must not reach them.
+    if ResourceKind::from_wire(kind) != Some(ResourceKind::Broker) {
+        return Ok(());
+    }
     check_broker(kind, name, call.broker.node.id)?;
     certificates::check_changes(&call.broker, changes).await
 }
