@@ -10,7 +10,8 @@ use crate::shell;
 const HEAD: &str = "<!-- Generated from broker/server/src/metrics by `cargo xtask gen metrics`. -->
 # Metrics of a broker
 
-`GET /metrics` on the HTTP port returns OpenMetrics text for Prometheus. The operator opens port 9644; a broker that is configured by hand uses `klamm.http.listener`.
+`GET /metrics` on the HTTP port returns OpenMetrics text, or Prometheus' older text format if `Accept` prefers
+`text/plain`. The operator opens port 9644; a broker that is configured by hand uses `klamm.http.listener`.
 
 - Counters start at 0 with each process.
 - The last column names the closest metric of Apache Kafka.

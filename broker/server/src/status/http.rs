@@ -1,9 +1,13 @@
 //! The HTTP server for kubelets, Prometheus and people: `/livez /readyz /metrics /version`. [`Health`] has the contents.
 
+use super::metrics_format::MetricsFormat;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{
-    Method, Request, Response, StatusCode, body::Incoming, header::CONTENT_TYPE, service::service_fn,
+    Method, Request, Response, StatusCode,
+    body::Incoming,
+    header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue, VARY},
+    service::service_fn,
 };
 use hyper_util::rt::TokioIo;
 use klamm_net::{Duplex, ShutdownSignal, accept};
@@ -29,7 +33,7 @@ pub trait Health: Send + Sync {
     fn live(&self) -> Result<String, String>;
     /// Fails unless the broker is unfenced and in the ISR of all its partitions.
     fn ready(&self) -> Result<String, String>;
-    /// The metrics in Prometheus' text format.
+    /// The metrics in the text format of OpenMetrics.
     fn metrics(&self) -> BoxFuture<'_, String>;
     /// The version as JSON.
     fn version(&self) -> String;
@@ -71,21 +75,80 @@ async fn answer(
         Ok(text) => (StatusCode::OK, TEXT, text + "\n"),
         Err(text) => (StatusCode::SERVICE_UNAVAILABLE, TEXT, text + "\n"),
     };
-    let (status, kind, body) = match (request.method(), request.uri().path()) {
-        (&Method::GET, "/livez") => state(health.live()),
-        (&Method::GET, "/readyz") => state(health.ready()),
-        (&Method::GET, "/metrics") => {
-            let text = health.metrics().await;
-            (StatusCode::OK, "application/openmetrics-text; version=1.0.0; charset=utf-8", text)
+    let mut response = Response::new(Full::default());
+    // hyper leaves out the body of a response to HEAD, and keeps its length
+    let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+    let (status, kind, body) = match request.uri().path() {
+        "/livez" | "/readyz" | "/metrics" | "/version" if !is_read => {
+            response.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
+            (StatusCode::METHOD_NOT_ALLOWED, TEXT, "only GET and HEAD\n".to_owned())
         }
-        (&Method::GET, "/version") => (StatusCode::OK, "application/json", health.version()),
-        (&Method::GET, _) => {
-            (StatusCode::NOT_FOUND, TEXT, "here are /livez, /readyz, /metrics and /version\n".to_owned())
+        "/livez" => state(health.live()),
+        "/readyz" => state(health.ready()),
+        "/metrics" => {
+            let lines = request.headers().get_all(ACCEPT).iter().filter_map(|line| line.to_str().ok());
+            let format = MetricsFormat::of(&lines.collect::<Vec<_>>().join(","));
+            response.headers_mut().insert(VARY, HeaderValue::from_static("Accept"));
+            (StatusCode::OK, format.content_type(), format.convert(health.metrics().await))
         }
-        _ => (StatusCode::METHOD_NOT_ALLOWED, TEXT, "only GET\n".to_owned()),
+        "/version" => (StatusCode::OK, "application/json", health.version()),
+        _ => (StatusCode::NOT_FOUND, TEXT, "here are /livez, /readyz, /metrics and /version\n".to_owned()),
     };
-    let mut response = Response::new(Full::new(Bytes::from(body)));
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, kind.parse().expect("a constant of ours"));
+    *response.body_mut() = Full::new(Bytes::from(body));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_world::real;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    struct Starting;
+
+    impl Health for Starting {
+        fn live(&self) -> Result<String, String> {
+            Ok("live".to_owned())
+        }
+        fn ready(&self) -> Result<String, String> {
+            Err("starting".to_owned())
+        }
+        fn metrics(&self) -> BoxFuture<'_, String> {
+            Box::pin(async { "a 1\n# EOF\n".to_owned() })
+        }
+        fn version(&self) -> String {
+            "{}".to_owned()
+        }
+    }
+
+    #[tokio::test]
+    async fn methods_and_formats_follow_the_rfc() {
+        let world = real::world();
+        let listener = world.network.listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let port = listener.local_address().unwrap().port();
+        tokio::spawn(serve(world.clone(), listener, Arc::new(Starting), ShutdownSignal::default()));
+        for (request, accept, status, header, body) in [
+            ("GET /readyz", "*/*", 503, "content-length: 9", "starting\n"),
+            ("HEAD /readyz", "*/*", 503, "content-length: 9", ""),
+            ("HEAD /metrics", "*/*", 200, "vary: Accept", ""),
+            ("GET /metrics", "*/*", 200, "content-type: application/openmetrics-text", "a 1\n# EOF\n"),
+            ("GET /metrics", "text/plain", 200, "content-type: text/plain; version=0.0.4", "a 1\n"),
+            ("POST /livez", "*/*", 405, "allow: GET, HEAD", "only GET and HEAD\n"),
+            ("HEAD /other", "*/*", 404, "content-type: text/plain", ""),
+        ] {
+            let mut socket = Duplex::from(world.network.connect("127.0.0.1", port).await.unwrap());
+            let text = format!("{request} HTTP/1.1\r\nhost: a\r\naccept: {accept}\r\n\r\n");
+            socket.write_all(text.as_bytes()).await.unwrap();
+            let mut response = String::new();
+            socket.read_to_string(&mut response).await.unwrap();
+            let (head, content) = response.split_once("\r\n\r\n").unwrap();
+            assert!(
+                head.starts_with(&format!("HTTP/1.1 {status} ")) && head.contains(header),
+                "{request}: {head}"
+            );
+            assert_eq!(content, body, "{request}");
+        }
+    }
 }
