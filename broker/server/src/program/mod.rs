@@ -139,6 +139,8 @@ fn format(
     users: &[String],
 ) -> anyhow::Result<()> {
     let world = real::world();
+    start::check::check_settings(&world, settings)?;
+    Export::check(&world, settings)?;
     let user = |text: &String| NewUser::parse(text, &world.uuid().0).context("--add-scram");
     let users: Vec<NewUser> = users.iter().map(user).collect::<anyhow::Result<_>>()?;
     // Without --cluster-id a formatted directory keeps its cluster.

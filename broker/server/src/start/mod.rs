@@ -1,5 +1,6 @@
 //! The start of a broker: from the settings to a broker that serves clients.
 
+pub(crate) mod check;
 mod directories;
 pub mod error;
 #[cfg(test)]
@@ -62,6 +63,7 @@ pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Re
     let budget = Budget::new(budget_bytes(&settings, host_info));
     let bound = listeners::bind(&world, &settings, &budget, host_info, &shutdown).await?;
 
+    tls::check_own_certificates(world.disk.as_ref(), &settings)?;
     let dirs = directories::open(&world, &settings)?;
     let metadata = controller::metadata_directory(&settings);
     let metadata_dir = dirs.iter().find(|dir| dir.device().path() == metadata).expect("directories() has it");

@@ -31,6 +31,15 @@ pub struct Export {
 }
 
 impl Export {
+    /// Fails if [`Export::start`] would fail.
+    pub fn check(world: &World, settings: &Settings) -> anyhow::Result<()> {
+        let variables = &mut Variables::of_process();
+        for signal in Signal::ALL {
+            settings::collector(settings, variables, signal, world.disk.as_ref())?;
+        }
+        Ok(())
+    }
+
     /// Starts the export of logs. Returns `None` if no signal has a collector.
     pub fn start(
         world: &World,
