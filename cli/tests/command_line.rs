@@ -166,16 +166,12 @@ fn a_secure_cluster_serves_users_with_a_password() {
     assert!(error.contains("the broker expects TLS"), "{error}");
 
     home.succeed(&format!("users set ann --password-file - {admin}"), b"tea\r\n");
-    assert!(home.succeed(&format!("users {admin}"), b"").contains("ann   SCRAM-SHA-512"));
+    assert!(home.succeed(&format!("users {admin}"), b"").contains("ann    SCRAM-SHA-512"));
     let settings = |password: &str| {
         let file = home.path.join(format!("{password}.properties"));
-        let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
-        let text = format!(
-            "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nssl.truststore.type=PEM\n\
-             ssl.truststore.location={}\n\
-             sasl.jaas.config={module} required username=\"ann\" password=\"{password}\";\n",
-            folder.join("certificate.pem").display()
-        );
+        let secret = std::fs::read_to_string(folder.join("admin.password")).unwrap();
+        let printed = std::fs::read_to_string(folder.join("client.properties")).unwrap();
+        let text = printed.replace("\"admin\"", "\"ann\"").replace(&secret, password);
         std::fs::write(&file, text).unwrap();
         format!("--command-config {}", file.display())
     };
@@ -183,6 +179,14 @@ fn a_secure_cluster_serves_users_with_a_password() {
     assert!(!home.succeed(&format!("topics {}", settings("tea")), b"").contains("lines"));
     let error = home.fail(&format!("topics {}", settings("coffee")), b"");
     assert!(error.contains("SASL_AUTHENTICATION_FAILED") && !error.contains("coffee\""), "{error}");
+
+    home.succeed("down", b"");
+    home.succeed("up --detach -f cluster.yaml", b"");
+    assert!(
+        home.fail("topics --timeout 5", b"").contains("the broker expects TLS"),
+        "the data stays secured"
+    );
+    assert_eq!(home.succeed(&read(&admin), b""), "one\n");
 }
 
 #[test]

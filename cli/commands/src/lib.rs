@@ -14,6 +14,7 @@ mod local;
 mod output;
 mod plan;
 mod produce;
+mod resources;
 mod topics;
 mod trace;
 mod up;

@@ -5,6 +5,7 @@ mod jars;
 mod java;
 mod maven;
 mod settings;
+mod spelling;
 mod status;
 mod tasks;
 mod worker;

@@ -2,6 +2,7 @@
 
 use super::{
     http::Http,
+    spelling,
     tasks::{HEADERS, Metrics, rows},
     worker::WorkerFolder,
 };
@@ -17,6 +18,7 @@ pub async fn run(url: &str, format: Format) -> anyhow::Result<()> {
         .context("no worker answers; `klamm connect WORKER.properties CONNECTOR.properties` starts one")?;
     let status =
         serde_json::from_slice(&status).with_context(|| format!("{url} is not the REST API of a worker"))?;
+    spelling::report(&http, url).await;
     output::rows(format, &HEADERS, &rows(&status, &metrics(&http, url).await))
 }
 

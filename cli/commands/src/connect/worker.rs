@@ -3,7 +3,7 @@
 use super::{
     http::Http,
     jars::{self, Jars},
-    java, settings,
+    java, settings, spelling,
 };
 use crate::{local::write_secret, output};
 use anyhow::{Context, bail};
@@ -33,6 +33,10 @@ pub async fn run(file: &Path, connectors: &[PathBuf]) -> anyhow::Result<()> {
     let mut worker = settings::read(file)?;
     if worker.contains_key("connector.class") {
         bail!("{} has the settings of a connector; name the file of the worker first", file.display());
+    }
+    settings::check_offset_file(&worker).with_context(|| file.display().to_string())?;
+    if let Some(warning) = settings::confine_rest_api(&mut worker) {
+        output::progress(warning);
     }
     let java = java::find()?;
     check_brokers(worker.entry("bootstrap.servers".to_owned()).or_insert_with(|| DEFAULT_BROKER.to_owned()))
@@ -123,6 +127,7 @@ async fn report_readiness(url: &str) {
     while http.get(&format!("{url}/health")).await.is_err() {
         tokio::time::sleep(READINESS_INTERVAL).await;
     }
+    spelling::report(&http, url).await;
     let option = if url == DEFAULT_LISTENER { String::new() } else { format!(" --url {url}") };
     output::progress(format_args!(
         "\nThe worker is ready. `klamm connect status{option}` shows its tasks, and Ctrl-C stops it.\n"

@@ -1,9 +1,9 @@
 //! The Clusters in a file.
 
-use anyhow::{bail, ensure};
+use crate::resources::{self, Resource};
+use anyhow::ensure;
 use klamm_operator_api::{Cluster, GROUP};
 use klamm_types::decode_text;
-use serde_json::{Value, json};
 use std::path::Path;
 
 pub fn read(file: &Path) -> anyhow::Result<Vec<Cluster>> {
@@ -11,36 +11,12 @@ pub fn read(file: &Path) -> anyhow::Result<Vec<Cluster>> {
 }
 
 fn parse(bytes: &[u8]) -> anyhow::Result<Vec<Cluster>> {
-    let documents: Vec<Value> = serde_saphyr::from_multiple(&decode_text(bytes)?)?;
-    let mut clusters = vec![];
-    for document in documents
-        .iter()
-        .filter(|one| one["kind"] == "Cluster" && one["apiVersion"] == format!("{GROUP}/v1alpha1"))
-    {
-        let cluster: Cluster = serde_json::from_value(document.clone())?;
-        if let Some(path) = unknown_field(&document["spec"], &json!(cluster.spec)) {
-            bail!("a Cluster has no field spec{path}");
-        }
-        clusters.push(cluster);
-    }
+    let text = decode_text(bytes)?;
+    let mut resources = resources::parse(&text)?;
+    resources.retain(|one| one.kind() == "Cluster" && one.api_version() == format!("{GROUP}/v1alpha1"));
+    let clusters = resources.iter().map(Resource::read).collect::<anyhow::Result<Vec<Cluster>>>()?;
     ensure!(!clusters.is_empty(), "the file has no Cluster of {GROUP}/v1alpha1");
     Ok(clusters)
-}
-
-/// Returns the path of a field that the parser has dropped. A misspelt field would give a wrong plan.
-fn unknown_field(written: &Value, parsed: &Value) -> Option<String> {
-    match written {
-        Value::Null => None,
-        _ if parsed.is_null() => Some(String::new()),
-        Value::Object(fields) => fields
-            .iter()
-            .find_map(|(name, value)| Some(format!(".{name}{}", unknown_field(value, &parsed[name])?))),
-        Value::Array(items) => items
-            .iter()
-            .enumerate()
-            .find_map(|(at, item)| Some(format!("[{at}]{}", unknown_field(item, &parsed[at])?))),
-        _ => None,
-    }
 }
 
 #[cfg(test)]
@@ -56,7 +32,9 @@ mod tests {
             .collect();
         assert_eq!(parse(&windows).unwrap(), parse(text.as_bytes()).unwrap());
         let error = |text: &str| parse(text.as_bytes()).unwrap_err().to_string();
-        assert_eq!(error(&text.replace("tls:", "ssl:")), "a Cluster has no field spec.listeners[0].ssl");
+        assert!(
+            error(&text.replace("tls:", "ssl:")).ends_with("a Cluster has no field spec.listeners[0].ssl")
+        );
         assert_eq!(error("kind: Pod"), "the file has no Cluster of klamm.dev/v1alpha1");
     }
 }

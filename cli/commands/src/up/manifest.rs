@@ -1,16 +1,20 @@
 //! The resources that `klamm up` takes: one Cluster and its Topics.
 
+use crate::resources;
 use anyhow::{Context, anyhow, bail};
-use klamm_operator_api::{Cluster, GROUP, Pool, Topic};
+use klamm_operator_api::{AuthenticationType, Cluster, GROUP, Pool, Topic};
 use klamm_types::decode_text;
-use serde_json::Value;
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 const QUICKSTART: &str = include_str!("../../../../manifests/examples/quickstart.yaml");
 
 pub struct Manifest {
     pub cluster: Cluster,
     pub topics: Vec<Topic>,
+    /// The Cluster asks for TLS, passwords or permissions. Its spec no longer has these fields.
+    pub is_secure: bool,
+    /// The parts of the file that have another effect than on Kubernetes.
+    pub notes: BTreeSet<String>,
 }
 
 impl Manifest {
@@ -26,38 +30,60 @@ impl Manifest {
         manifest.with_context(|| file.display().to_string())
     }
 
-    /// Parses YAML documents. Other resources than `kubectl apply` takes are refused, and so is a second Cluster.
+    /// Parses YAML documents. Resources that only Kubernetes can run are left out with a note.
     fn parse(text: &str) -> anyhow::Result<Self> {
-        let documents: Vec<Value> = serde_saphyr::from_multiple(text)?;
-        let (mut cluster, mut topics) = (None, Vec::<Topic>::new());
-        for document in documents.into_iter().filter(|document| !document.is_null()) {
-            let text = |key: &str| document[key].as_str().unwrap_or_default().to_owned();
-            let (version, kind) = (text("apiVersion"), text("kind"));
-            let name = document["metadata"]["name"].as_str().unwrap_or_default().to_owned();
-            let resource = || format!("{kind} {name}");
-            match (version.split('/').next(), kind.as_str()) {
-                (Some(GROUP), "Cluster") if cluster.is_none() => {
-                    cluster = Some(serde_json::from_value::<Cluster>(document).with_context(resource)?);
+        let (mut cluster, mut topics, mut notes) = (None, Vec::<Topic>::new(), BTreeSet::new());
+        for resource in resources::parse(text)? {
+            let (version, kind, name) = (resource.api_version(), resource.kind(), resource.name());
+            let remark = match (version.split('/').next() == Some(GROUP), kind) {
+                (true, "Cluster") if cluster.is_none() => {
+                    cluster = Some(resource.read::<Cluster>()?);
+                    continue;
                 }
-                (Some(GROUP), "Cluster") => bail!("{name} is a second Cluster; `klamm up` starts only one"),
-                (Some(GROUP), "Topic") => {
-                    topics.push(serde_json::from_value(document).with_context(resource)?);
+                (true, "Cluster") => bail!("{name} is a second Cluster; `klamm up` starts only one"),
+                (true, "Topic") => {
+                    topics.push(resource.read()?);
+                    continue;
                 }
-                _ => bail!(
-                    "{kind} {name} of {version}: `klamm up` takes one Cluster and its Topics of {GROUP}/v1alpha1"
-                ),
-            }
+                (true, "User") => "`klamm users set` creates a user, and `kafka-acls` its permissions",
+                (true, "Connector") => "`klamm connect` runs a connector",
+                (true, _) | (false, "" | "Cluster" | "Topic") => {
+                    bail!(
+                        "{kind} {name} of {version}: `klamm up` takes one Cluster and its Topics of {GROUP}/v1alpha1"
+                    )
+                }
+                (false, _) => "they need Kubernetes",
+            };
+            notes.insert(format!("resources of the kind {kind} have no effect here; {remark}"));
         }
-        let cluster: Cluster = cluster.ok_or_else(|| anyhow!("the file has no Cluster"))?;
+        let mut cluster: Cluster = cluster.ok_or_else(|| anyhow!("the file has no Cluster"))?;
         if cluster.spec.connect.is_some() {
-            crate::output::progress("spec.connect has no effect here; `klamm connect` starts a worker");
+            notes.insert("spec.connect has no effect here; `klamm connect` starts a worker".to_owned());
+        }
+        let is_secure = take_security(&mut cluster);
+        if is_secure {
+            notes.insert(
+                "the Cluster has TLS, logins or permissions: all listeners get those of --secure".to_owned(),
+            );
         }
         let own = cluster.metadata.name.as_deref().unwrap_or_default();
         if let Some(other) = topics.iter().find(|topic| topic.spec.cluster_ref.name != own) {
             let (name, of) = (klamm_plan::topic::kafka_name(other), &other.spec.cluster_ref.name);
             bail!("Topic {name}: spec.clusterRef.name is {of}, but the Cluster is {own}");
         }
-        Ok(Self { cluster, topics })
+        Ok(Self { cluster, topics, is_secure, notes })
+    }
+
+    /// Adds a note for each Topic that asks for more replicas than there are `brokers`.
+    pub fn note_missing_replicas(&mut self, brokers: usize) {
+        for topic in &self.topics {
+            if let Some(wanted) = topic.spec.replicas.filter(|wanted| *wanted as usize > brokers) {
+                let name = klamm_plan::topic::kafka_name(topic);
+                self.notes.insert(format!(
+                    "topic {name} asks for {wanted} replicas and gets {brokers}, one on each broker"
+                ));
+            }
+        }
     }
 
     /// Changes the number of brokers of the only pool.
@@ -69,6 +95,23 @@ impl Manifest {
         }
         Ok(())
     }
+}
+
+/// Removes the fields that `--secure` fulfils, and returns true if there were any. Others stay, and are refused.
+fn take_security(cluster: &mut Cluster) -> bool {
+    use AuthenticationType::{Plain, ScramSha256, ScramSha512};
+    let spec = &mut cluster.spec;
+    let mut is_secure =
+        spec.authorization.take_if(|one| one.enabled == Some(true) && one.super_users.is_none()).is_some();
+    for listener in spec.listeners.iter_mut().flatten() {
+        is_secure |=
+            listener.tls.take_if(|tls| tls.enabled == Some(true) && tls.certificate_ref.is_none()).is_some();
+        is_secure |= listener
+            .authentication
+            .take_if(|one| matches!(one.kind, Plain | ScramSha256 | ScramSha512))
+            .is_some();
+    }
+    is_secure
 }
 
 #[cfg(test)]
@@ -101,7 +144,52 @@ mod tests {
         );
         check(&format!("{CLUSTER}---\n{CLUSTER}"), "a second Cluster");
         check(&topic("a"), "the file has no Cluster");
-        check("apiVersion: v1\nkind: Pod\nmetadata: {name: p}\n", "Pod p of v1: `klamm up` takes");
+        check(&topic("a").replace("klamm.dev", "klam.dev"), "Topic t of klam.dev/v1alpha1: `klamm up` takes");
+        check(&topic("a").replace("Topic", "Topik"), "Topik t of klamm.dev/v1alpha1: `klamm up` takes");
+        check(&format!("{CLUSTER}{}", topic("a").repeat(1100)), "1100 topics");
+    }
+
+    #[test]
+    fn errors_name_the_field_or_its_line() {
+        let topic = |fields: &str| {
+            let head = "apiVersion: klamm.dev/v1alpha1\nkind: Topic\nmetadata: {name: t}\nspec:\n";
+            format!("{CLUSTER}---\n{head}  clusterRef: {{name: a}}\n{fields}\n---\nkind: Pod\n")
+        };
+        check(&topic("  partitions: 3"), "1 topics");
+        check(&topic("  partitions: many"), "line 11: Topic t: invalid type: string \"many\"");
+        check(&topic("  partition: 3"), "line 6: Topic t: a Topic has no field spec.partition");
+        check(&topic("config: {a: b}"), "a Topic has no field config");
+        let listener = "spec: {listeners: [{name: a, port: 1, ssl: {enabled: true}}]}";
+        check(&CLUSTER.replace("spec: {}", listener), "a Cluster has no field spec.listeners[0].ssl");
+    }
+
+    #[test]
+    fn examples_with_a_cluster_start_and_say_what_differs() {
+        let check = |name: &str, is_secure: bool, notes: usize| {
+            let file = format!("{}/../../manifests/examples/{name}.yaml", env!("CARGO_MANIFEST_DIR"));
+            let manifest = Manifest::read(Path::new(&file)).unwrap();
+            super::super::validate(&manifest).unwrap();
+            assert_eq!(
+                (manifest.is_secure, manifest.notes.len()),
+                (is_secure, notes),
+                "{:?}",
+                manifest.notes
+            );
+        };
+        check("quickstart", false, 0);
+        check("one-broker", false, 0);
+        check("connect", false, 2);
+        check("secure", true, 3);
+    }
+
+    #[test]
+    fn missing_replicas_are_named() {
+        let mut manifest = Manifest::quickstart().unwrap();
+        manifest.topics[0].spec.replicas = Some(3);
+        manifest.note_missing_replicas(3);
+        assert!(manifest.notes.is_empty());
+        manifest.note_missing_replicas(2);
+        assert!(manifest.notes.contains("topic hello asks for 3 replicas and gets 2, one on each broker"));
     }
 
     #[test]

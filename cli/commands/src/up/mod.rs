@@ -65,6 +65,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         manifest.set_broker_count(count)?;
     }
     let cluster = validate(&manifest)?;
+    manifest.note_missing_replicas(cluster.brokers().count());
+    manifest.notes.iter().for_each(output::progress);
     let path = arguments.data.path.join(&cluster.names.cluster);
     if let Some(folder) = Folder::read(&path)? {
         folder.check_stopped()?;
@@ -75,13 +77,27 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let ids = cluster.brokers().map(|(_, id)| id).collect();
     let folder = Folder::open(&klamm_world::real::world(), &path, &ids)?;
     let path = folder.path.clone();
-    let security = arguments.secure.then(|| Security::open(&path)).transpose()?;
+    let wants_security = arguments.secure || manifest.is_secure;
+    let keeps_security = !wants_security && Security::is_in(&path);
+    if keeps_security {
+        output::progress(
+            "this data belongs to a cluster with --secure, so it keeps TLS, logins and permissions",
+        );
+    }
+    let security = (wants_security || keeps_security).then(|| Security::open(&path)).transpose()?;
     let client_settings = security.as_ref().map(|security| security.client_settings.clone());
-    let mut brokers = Brokers::new(folder, Access { listen: arguments.listen, security });
+    let mut brokers = Brokers::new(folder, Access { listen: arguments.listen, security: security.clone() });
     let serving = async {
         brokers.start(&cluster).await?;
         brokers.wait_until_ready().await?;
-        create_topics(&manifest, &brokers, client_settings.as_deref()).await?;
+        let admin = admin_settings(&brokers, client_settings.as_deref())?;
+        if let Some(security) = &security {
+            security.create_admin(&admin).await?;
+        }
+        let mut client = Client::new(klamm_world::real::world(), admin);
+        for topic in &manifest.topics {
+            topics::reconcile(&mut client, topic).await?;
+        }
         let message =
             ready::message(&manifest, brokers.ports(), arguments.detach, &path, client_settings.as_deref());
         output::write(message.as_bytes())?;
@@ -116,22 +132,13 @@ fn validate(manifest: &Manifest) -> anyhow::Result<ValidatedCluster> {
     Ok(cluster)
 }
 
-async fn create_topics(
-    manifest: &Manifest,
-    brokers: &Brokers,
-    client_file: Option<&Path>,
-) -> anyhow::Result<()> {
+fn admin_settings(brokers: &Brokers, client_file: Option<&Path>) -> anyhow::Result<Settings> {
     let ClientSettings { tls, login } = client_file.map(client_settings).transpose()?.unwrap_or_default();
-    let settings = Settings {
+    Ok(Settings {
         bootstrap: brokers.ports().map(|port| ("127.0.0.1".to_owned(), port)).collect(),
         tls,
         login,
         client_id: Str::from_static("klamm-up"),
         timeout: Duration::from_secs(15),
-    };
-    let mut client = Client::new(klamm_world::real::world(), settings);
-    for topic in &manifest.topics {
-        topics::reconcile(&mut client, topic).await?;
-    }
-    Ok(())
+    })
 }

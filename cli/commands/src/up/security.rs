@@ -1,18 +1,28 @@
 //! `klamm up --secure`: clients authenticate over TLS, and need permissions.
 
 use crate::{local::write_secret, users::random_password};
+use anyhow::Context;
+use klamm_client::{Client, Login, Mechanism, Settings};
+use klamm_security::scram;
 use rcgen::{CertificateParams, KeyPair};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    time::{Duration, Instant},
 };
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
+const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /// The user of the brokers, and the user that may do everything.
 const BROKER: &str = "broker";
 const ADMIN: &str = "admin";
+
+const ADMIN_PASSWORD_FILE: &str = "admin.password";
+
+/// The interval between two logins at a broker that does not know the admin yet.
+const LOGIN_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The files with the certificate and the passwords. A later start uses them again.
 #[derive(Clone, Debug)]
@@ -41,13 +51,39 @@ impl Security {
         }
         let this = Self {
             broker_password: password(&folder.join("broker.password"))?,
-            admin_password: password(&folder.join("admin.password"))?,
+            admin_password: password(&folder.join(ADMIN_PASSWORD_FILE))?,
             client_settings: folder.join("client.properties"),
             certificate,
             key_store,
         };
         write_secret(&this.client_settings, &this.client_text())?;
         Ok(this)
+    }
+
+    /// Returns true if a cluster has run in `folder` with these files.
+    pub fn is_in(folder: &Path) -> bool {
+        folder.join(ADMIN_PASSWORD_FILE).exists()
+    }
+
+    /// Gives the admin a SCRAM credential, and waits until each broker accepts it. The printed settings use SCRAM, as
+    /// `klamm users set` does, so that a copy with another name and password works too.
+    pub async fn create_admin(&self, admin: &Settings) -> anyhow::Result<()> {
+        let client = |settings: Settings| Client::new(klamm_world::real::world(), settings);
+        let login = Some(Login::password(Mechanism::Plain, ADMIN, &self.admin_password));
+        client(Settings { login, ..admin.clone() })
+            .set_password(ADMIN, scram::Mechanism::Sha512, &self.admin_password)
+            .await?;
+        for broker in &admin.bootstrap {
+            let mut client = client(Settings { bootstrap: vec![broker.clone()], ..admin.clone() });
+            let deadline = Instant::now() + admin.timeout;
+            while let Err(error) = client.users().await {
+                if Instant::now() > deadline {
+                    return Err(error).with_context(|| format!("{ADMIN} cannot log in at port {}", broker.1));
+                }
+                tokio::time::sleep(LOGIN_INTERVAL).await;
+            }
+        }
+        Ok(())
     }
 
     /// The protocol of a client's listener.
@@ -89,8 +125,8 @@ impl Security {
 
     fn client_text(&self) -> String {
         format!(
-            "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n\
-             sasl.jaas.config={PLAIN} required username=\"{ADMIN}\" password=\"{}\";\n\
+            "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\n\
+             sasl.jaas.config={SCRAM} required username=\"{ADMIN}\" password=\"{}\";\n\
              ssl.truststore.type=PEM\nssl.truststore.location={}\n",
             self.admin_password,
             self.certificate.display()

@@ -32,14 +32,15 @@ pub fn check_local(cluster: &ValidatedCluster) -> anyhow::Result<()> {
             listener.has_default_address()
                 && !listener.tls
                 && listener.authentication == AuthenticationType::None,
-            "spec.listeners[{}]: type, tls, authentication and advertised need Kubernetes; {REMEDY}",
+            "spec.listeners[{}]: type, advertised, tls.certificateRef and logins without a password \
+             need Kubernetes; {REMEDY}",
             listener.name
         );
     }
     let authorization = cluster.accepted.spec.authorization.as_ref();
     ensure!(
         authorization.is_none_or(|one| one.enabled != Some(true)),
-        "spec.authorization needs Kubernetes; {REMEDY}"
+        "spec.authorization.superUsers needs Kubernetes; {REMEDY}"
     );
     Ok(())
 }

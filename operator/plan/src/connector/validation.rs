@@ -19,7 +19,8 @@ impl Validation {
     }
 
     /// Names the settings that look misspelled. Other unknown settings are no error, because connectors pass some on to their libraries.
-    pub(super) fn spelling_hints(&self, settings: &Settings) -> Vec<String> {
+    #[must_use]
+    pub fn spelling_hints(&self, settings: &Settings) -> Vec<String> {
         let unset = || self.0.keys().filter(|key| !settings.contains_key(*key)).map(String::as_str);
         let suggest = |key: &String| {
             Some(format!("the connector has no setting {key}; did you mean {}?", nearest(key, unset())?))
