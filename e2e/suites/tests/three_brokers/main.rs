@@ -1,5 +1,6 @@
 //! Tests of three brokers, each in its own process.
 
+mod damage;
 mod membership;
 mod planned_moves;
 mod processes;

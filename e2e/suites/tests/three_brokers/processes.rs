@@ -67,6 +67,11 @@ impl Cluster {
         &self.path
     }
 
+    /// The log directory of a broker.
+    pub fn data(&self, id: i32) -> PathBuf {
+        self.nodes[&id].data()
+    }
+
     /// The output of a broker.
     pub fn log(&self, id: i32) -> String {
         std::fs::read_to_string(self.nodes[&id].folder().join("broker.log")).expect("the broker has started")

@@ -49,7 +49,7 @@ pub async fn leader_and_isr(client: &mut Client) -> (i32, usize) {
     (partition.leader_id, partition.isr_nodes.len())
 }
 
-async fn until_all_in_sync(cluster: &Cluster, client: &mut Client) {
+pub async fn until_all_in_sync(cluster: &Cluster, client: &mut Client) {
     let began = cluster.now();
     while leader_and_isr(client).await.1 < IDS.len() {
         assert!(
