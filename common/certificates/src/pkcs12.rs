@@ -14,6 +14,9 @@ pub fn read_key(store: &[u8], password: Option<&str>) -> Result<KeyEntry, StoreE
 
 /// Returns the certificates that keytool has marked as trusted, and the certificate of each key. As in Java, the
 /// authorities in the chain of a key are not among them.
+///
+/// Java trusts nothing in a file without keys and marks, which `openssl pkcs12 -nokeys` writes. Such a file has no other
+/// purpose than trust, so all its certificates count.
 pub fn read_trusted(store: &[u8], password: Option<&str>) -> Result<Vec<Vec<u8>>, StoreError> {
     let archive = Pkcs12Archive::from_pkcs12(store, password.unwrap_or_default())
         .map_err(|error| reason(&error, password))?;
@@ -21,14 +24,9 @@ pub fn read_trusted(store: &[u8], password: Option<&str>) -> Result<Vec<Vec<u8>>
         Some(id) => archive.certs.iter().find(|one| one.local_key_id.as_deref() == Some(id.as_ref())),
         None => archive.certs.first().filter(|_| archive.keys.len() == 1),
     });
-    let trusted = archive.certs.iter().filter(|one| one.trusted).chain(of_keys);
-    let trusted: Vec<Vec<u8>> = trusted.map(|one| Certificate::as_der(&one.cert).to_vec()).collect();
-    if trusted.is_empty() && !archive.certs.is_empty() {
-        return Err(StoreError::Unsupported(
-            "none of its certificates is marked as trusted: add them with `keytool -importcert`, or use the type PEM",
-        ));
-    }
-    Ok(trusted)
+    let is_unmarked = archive.keys.is_empty() && archive.certs.iter().all(|one| !one.trusted);
+    let trusted = archive.certs.iter().filter(|one| one.trusted || is_unmarked).chain(of_keys);
+    Ok(trusted.map(|one| Certificate::as_der(&one.cert).to_vec()).collect())
 }
 
 pub fn reason(error: &Error, password: Option<&str>) -> StoreError {

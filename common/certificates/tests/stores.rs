@@ -57,6 +57,7 @@ fn each_type_of_trust_store_has_the_same_certificate() {
         assert_eq!(read_trusted(&file(name), kind(name), password).as_ref(), Ok(&expected), "{name}");
     };
     check("keytool-trust.p12", STORE);
+    check("openssl-trust.p12", STORE);
     check("keytool-trust.jks", STORE);
     check("keytool-trust.jks", None); // certificates in JKS are not encrypted
 }
@@ -78,9 +79,6 @@ fn a_key_store_trusts_its_own_certificate_and_not_its_chain() {
     check("keytool-legacy.p12", &[own]);
     check("keytool.p12", &[own, authority]); // keytool has also imported the authority
     check("keytool.jks", &[own, authority]);
-    let unmarked =
-        read_trusted(&file("openssl-trust.p12"), StoreType::Java, STORE).expect_err("it trusts none");
-    assert!(unmarked.to_string().contains("keytool -importcert"), "{unmarked}");
 }
 
 #[test]

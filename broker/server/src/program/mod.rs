@@ -17,6 +17,9 @@ use std::{io::IsTerminal, path::PathBuf, process::ExitCode};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::{layer::SubscriberExt, util::SubscriberInitExt};
 
+/// The error number of a missing file.
+const ENOENT: i32 = 2;
+
 /// A Kafka broker.
 #[derive(Parser)]
 #[command(name = "klamm-broker", version)]
@@ -139,8 +142,16 @@ fn format(
     users: &[String],
 ) -> anyhow::Result<()> {
     let world = real::world();
-    start::check::check_settings(&world, settings)?;
-    Export::check(&world, settings)?;
+    let checked = start::check::check_settings(&world, settings).map_err(anyhow::Error::from);
+    match checked.and_then(|()| Export::check(&world, settings)) {
+        // key stores are often mounted only for the start
+        Err(error)
+            if format!("{error:#}").contains(&std::io::Error::from_raw_os_error(ENOENT).to_string()) =>
+        {
+            eprintln!("klamm-broker: a start needs a file that is missing now: {error:#}");
+        }
+        checked => checked?,
+    }
     let user = |text: &String| NewUser::parse(text, &world.uuid().0).context("--add-scram");
     let users: Vec<NewUser> = users.iter().map(user).collect::<anyhow::Result<_>>()?;
     // Without --cluster-id a formatted directory keeps its cluster.

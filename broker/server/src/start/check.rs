@@ -32,7 +32,7 @@ pub fn check_settings(world: &World, settings: &Settings) -> Result<(), StartErr
             .map_err(ListenError::from)?;
     }
     Peers::new(world, settings)?;
-    Ok(tls::check_own_certificates(disk, settings)?)
+    Ok(())
 }
 
 #[cfg(test)]

@@ -63,7 +63,10 @@ pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Re
     let budget = Budget::new(budget_bytes(&settings, host_info));
     let bound = listeners::bind(&world, &settings, &budget, host_info, &shutdown).await?;
 
-    tls::check_own_certificates(world.disk.as_ref(), &settings)?;
+    // a broker that is alone works all the same
+    if let Err(error) = tls::check_own_certificates(world.disk.as_ref(), &settings) {
+        tracing::error!(%error, "other brokers with the same trust store cannot replicate from this one");
+    }
     let dirs = directories::open(&world, &settings)?;
     let metadata = controller::metadata_directory(&settings);
     let metadata_dir = dirs.iter().find(|dir| dir.device().path() == metadata).expect("directories() has it");

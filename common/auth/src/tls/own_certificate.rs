@@ -7,8 +7,8 @@ use klamm_settings::{Settings, elements, keys, parse_listeners};
 use klamm_world::Disk;
 use rustls::pki_types::UnixTime;
 
-/// Tries the certificates of the listeners between nodes. As in Kafka, only that of the inter-broker listener must
-/// pass. The others get a warning: a controller's trust store may have only the other nodes, and the files of
+/// Tries the certificates of the listeners between nodes. Only that of the inter-broker listener gives an
+/// error. The others get a warning: a controller's trust store may have only the other nodes, and the files of
 /// `klamm.tls.*` may be renewed while the broker waits for the quorum.
 ///
 /// # Errors
