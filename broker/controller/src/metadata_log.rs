@@ -13,7 +13,7 @@ use klamm_storage::{
     AppendError, FlushDepth, Limit, Log, LogConfig, LogDir, Origin, StorageError, is_no_space, read_slice,
 };
 use klamm_types::{Bytes, LeaderEpoch, Now, Offset, PartitionIndex, Str, TopicPartition};
-use klamm_world::World;
+use klamm_world::{OutOfFiles, World};
 use std::{path::PathBuf, sync::Arc};
 
 /// A voter must not forget records on its own: they may be the only copy of a majority.
@@ -173,6 +173,9 @@ impl MetadataLog {
                     );
                 }
                 Some(Err(AppendError::Storage(StorageError::NoSpace { .. }))) => self.wait_for_space().await,
+                Some(Err(AppendError::Storage(StorageError::OutOfFiles(error)))) => {
+                    self.wait_for_files(error).await
+                }
                 Some(Err(error)) => return Err(self.damaged(error.to_string())),
                 None => return Err(self.damaged("the batch was not appended".to_owned())),
             }
@@ -189,6 +192,9 @@ impl MetadataLog {
                         return Err(self.damaged(format!("a batch up to {} ended at {end}", batch.end)));
                     }
                     Err(AppendError::Storage(StorageError::NoSpace { .. })) => self.wait_for_space().await,
+                    Err(AppendError::Storage(StorageError::OutOfFiles(error))) => {
+                        self.wait_for_files(error).await
+                    }
                     Err(error) => return Err(self.damaged(error.to_string())),
                 }
             }
@@ -233,6 +239,11 @@ impl MetadataLog {
         }
     }
 
+    async fn wait_for_files(&self, error: OutOfFiles) {
+        tracing::error!(%error, "metadata cannot be changed now");
+        self.world.sleep(std::time::Duration::from_secs(1)).await;
+    }
+
     /// Syncs the log and returns its end.
     pub async fn sync(&mut self) -> Result<Offset, ControllerError> {
         self.flush(FlushDepth::Log).await
@@ -247,6 +258,7 @@ impl MetadataLog {
         let work = loop {
             match self.log.begin_flush(depth) {
                 Err(StorageError::NoSpace { .. }) => self.wait_for_space().await,
+                Err(StorageError::OutOfFiles(error)) => self.wait_for_files(error).await,
                 other => break other?,
             }
         };
@@ -267,6 +279,7 @@ impl MetadataLog {
                 .blocking(move || quorum_state::write_election_state(disk.as_ref(), &directory, state))
                 .await;
             match written {
+                Err(error) if let Some(error) = OutOfFiles::of(&error) => self.wait_for_files(error).await,
                 Err(error) if is_no_space(&error) => self.wait_for_space().await,
                 written => {
                     return written.map_err(|error| ControllerError::Io {
@@ -284,6 +297,7 @@ impl MetadataLog {
         while let Err(error) = self.log.roll(self.world.clock.now()) {
             match error {
                 StorageError::NoSpace { .. } => self.wait_for_space().await,
+                StorageError::OutOfFiles(error) => self.wait_for_files(error).await,
                 other => return Err(other.into()),
             }
         }

@@ -6,7 +6,7 @@ use crate::{
     error::is_no_space,
     write_back::{DirtyRange, WriteBackQueue},
 };
-use klamm_world::{Disk, File};
+use klamm_world::{Disk, File, OutOfFiles};
 use parking_lot::Mutex;
 use std::{
     fmt, io,
@@ -169,9 +169,12 @@ impl Device {
         }
     }
 
-    /// Converts an I/O error. Lack of space is temporary, a damaged file affects one log, and all other errors take
-    /// the directory offline.
+    /// Converts an I/O error. Lack of space or of descriptors is temporary, a damaged file affects one log, and all
+    /// other errors take the directory offline.
     pub(crate) fn handle_error(&self, path: &Path, error: &io::Error) -> StorageError {
+        if let Some(error) = OutOfFiles::of(error) {
+            return StorageError::OutOfFiles(error);
+        }
         if is_no_space(error) {
             self.low.store(true, Ordering::Relaxed);
             return StorageError::NoSpace { path: self.path.clone() };

@@ -3,6 +3,7 @@
 use klamm_log::ProducerError;
 use klamm_records::InvalidBatch;
 use klamm_types::{LeaderEpoch, Offset, Wall};
+use klamm_world::OutOfFiles;
 use std::{io, path::PathBuf};
 use thiserror::Error;
 
@@ -12,6 +13,9 @@ pub enum StorageError {
     /// KAFKA_STORAGE_ERROR. There is no space now, and nothing was written.
     #[error("no space left on the file system of {}", path.display())]
     NoSpace { path: PathBuf },
+    /// KAFKA_STORAGE_ERROR. No file can be opened now, and nothing was written.
+    #[error(transparent)]
+    OutOfFiles(OutOfFiles),
     /// KAFKA_STORAGE_ERROR. The directory has failed, and is not used until the process restarts.
     #[error("log directory {} is offline: {reason}", path.display())]
     Offline {
@@ -22,6 +26,14 @@ pub enum StorageError {
     /// KAFKA_STORAGE_ERROR. A file of one log is damaged.
     #[error("{} is damaged: {reason}", path.display())]
     Damaged { path: PathBuf, reason: String },
+}
+
+impl StorageError {
+    /// Returns true if the operation may succeed later.
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, StorageError::NoSpace { .. } | StorageError::OutOfFiles(_))
+    }
 }
 
 /// Reason why a batch was not appended.

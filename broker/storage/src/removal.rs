@@ -28,8 +28,8 @@ impl Removal {
 
     /// Unlinks the files. Blocks. Readers that have a file open can still read it.
     pub fn run(self) {
-        let files = self.files.iter().map(|path| (path, self.disk.remove_file(path)));
-        let directories = self.directories.iter().map(|path| (path, self.disk.remove_directory(path)));
+        let files = self.files.iter().map(|path| (path, self.disk.discard(path, false)));
+        let directories = self.directories.iter().map(|path| (path, self.disk.discard(path, true)));
         for (path, result) in files.chain(directories) {
             match result {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

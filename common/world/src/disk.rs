@@ -5,6 +5,7 @@
 use klamm_types::FileHandle;
 use std::{
     any::Any,
+    fmt,
     io::{self, IoSlice},
     ops::Range,
     path::Path,
@@ -31,6 +32,11 @@ pub trait Disk: Send + Sync {
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     /// Removes a directory with its contents.
     fn remove_directory(&self, path: &Path) -> io::Result<()>;
+    /// Removes a file or directory that was renamed to be deleted. While many handles are open, it may remain until
+    /// they are dropped; whatever has the name then is removed.
+    fn discard(&self, path: &Path, is_directory: bool) -> io::Result<()> {
+        if is_directory { self.remove_directory(path) } else { self.remove_file(path) }
+    }
     /// Makes the names in a directory durable. May block for long.
     fn sync_directory(&self, path: &Path) -> io::Result<()>;
     /// Opens `path` like [`Disk::create`], and locks it until the file is dropped or the process ends. Returns
@@ -40,6 +46,39 @@ pub trait Disk: Send + Sync {
     }
     /// Returns the size of the file system that contains `path`.
     fn space(&self, path: &Path) -> io::Result<Space>;
+}
+
+/// The process cannot open another file. This is temporary, and no fault of the device. As an [`io::Error`] it has the
+/// kind `QuotaExceeded`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OutOfFiles {
+    /// The process's limit of open files.
+    pub limit: u64,
+}
+
+impl OutOfFiles {
+    #[must_use]
+    pub fn of(error: &io::Error) -> Option<Self> {
+        error.get_ref()?.downcast_ref().copied()
+    }
+}
+
+impl fmt::Display for OutOfFiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let limit = self.limit;
+        write!(
+            f,
+            "too many open files: raise the process's limit of {limit} (ulimit -n), or the host's (fs.file-max)"
+        )
+    }
+}
+
+impl std::error::Error for OutOfFiles {}
+
+impl From<OutOfFiles> for io::Error {
+    fn from(error: OutOfFiles) -> Self {
+        io::Error::new(io::ErrorKind::QuotaExceeded, error)
+    }
 }
 
 /// The size of a file system, in bytes.
@@ -61,7 +100,8 @@ pub struct Entry {
     pub modified: klamm_types::Wall,
 }
 
-/// An open file. [`FileHandle::read_at`] reads it. All offsets are in bytes from the start of the file.
+/// An open file. [`FileHandle::read_at`] reads it. All offsets are in bytes from the start of the file. The number of
+/// handles is not limited; each operation may fail with [`OutOfFiles`], except for the syncs, which wait.
 pub trait File: FileHandle {
     /// Writes all `pieces` in order at `offset`. After an error, such as `StorageFull`, any part of them may have
     /// been written; truncate the file before the next write.

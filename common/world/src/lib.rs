@@ -9,7 +9,7 @@ mod network;
 mod ports;
 pub mod real;
 
-pub use disk::{Disk, Entry, File, Space, file_of};
+pub use disk::{Disk, Entry, File, OutOfFiles, Space, file_of};
 pub use klamm_types::Mutant;
 pub use network::{ByteSink, ByteStream, Connection, Listener, Network};
 pub use ports::{BoxFuture, Clock, Entropy, Spawn, Timeout, WARMING_MAX, World};

@@ -187,7 +187,7 @@ impl Shard {
                     self.partitions.insert(replica.id, partition);
                 }
                 Err(error) => {
-                    if matches!(error, StorageError::NoSpace { .. }) {
+                    if error.is_temporary() {
                         self.without_space.insert(replica.id, replica);
                     }
                     return Err(error);
@@ -212,7 +212,7 @@ impl Shard {
                 Ok(()) => {
                     tracing::info!(partition = %name, "the partition has disk space again and is online")
                 }
-                Err(StorageError::NoSpace { .. }) => {} // it was logged before, and the next round tries again
+                Err(error) if error.is_temporary() => {} // it was logged before, and the next round tries again
                 Err(error) => {
                     tracing::error!(partition = %name, %error, "a partition is offline on this broker")
                 }

@@ -49,7 +49,7 @@ impl Log {
         match files::replace(self.device.disk().as_ref(), &path, &bytes, files::Sync::Later) {
             Ok(()) => self.snapshots.push(self.end),
             Err(error) => match self.handle_error(&error) {
-                StorageError::NoSpace { .. } => return Ok(()),
+                error if error.is_temporary() => return Ok(()),
                 error => return Err(error),
             },
         }

@@ -1,6 +1,10 @@
 //! Files on Linux.
 
-use crate::{Disk, Entry, File, Space};
+use super::{
+    file_cache::{FileCache, Handle},
+    limits::syncfs_reports_errors,
+};
+use crate::{Disk, Entry, File, OutOfFiles, Space};
 use klamm_types::{FileHandle, Wall};
 use rustix::io::Errno;
 use std::{
@@ -14,8 +18,8 @@ use std::{
         unix::fs::FileExt,
     },
     path::Path,
-    sync::Arc,
-    time::UNIX_EPOCH,
+    sync::{Arc, LazyLock},
+    time::{Duration, UNIX_EPOCH},
 };
 
 /// Maximum number of pieces in one system call (IOV_MAX of Linux).
@@ -35,40 +39,65 @@ unsafe extern "C" {
     safe fn sync_file_range(file: BorrowedFd<'_>, offset: i64, length: i64, flags: c_uint) -> c_int;
 }
 
-pub(super) struct RealDisk;
+/// The interval in which a sync tries again to get a descriptor.
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+
+pub(super) struct RealDisk(Arc<FileCache>);
 
 #[derive(Debug)]
-pub struct RealFile(pub(super) fs::File);
+pub(super) enum RealFile {
+    Cached(Handle),
+    /// Always open: a lock, or a file of another program, which may replace it at any time.
+    Open(Arc<fs::File>),
+}
 
-/// Reports too many open files like a full disk, because the error is temporary and not a fault of the device.
-fn opened(file: io::Result<fs::File>) -> io::Result<Arc<dyn File>> {
-    match file {
-        Ok(file) => Ok(Arc::new(RealFile(file))),
-        Err(error) => Err(match Errno::from_io_error(&error) {
-            Some(Errno::MFILE | Errno::NFILE) => io::Error::new(io::ErrorKind::QuotaExceeded, error),
-            _ => error,
-        }),
+impl RealDisk {
+    /// All disks share one cache, because the limit of open files is that of the process.
+    pub(super) fn of_process() -> Self {
+        static CACHE: LazyLock<Arc<FileCache>> = LazyLock::new(Arc::default);
+        Self(CACHE.clone())
     }
 }
 
-/// Returns true if `syncfs` reports writes that failed since the file was opened, as Linux does since 5.8.
-fn syncfs_reports_errors() -> bool {
-    let release = rustix::system::uname().release().to_string_lossy().into_owned();
-    let mut numbers = release.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
-    (numbers.next(), numbers.next()) >= (Some(5), Some(8))
+impl RealFile {
+    pub(super) fn descriptor(&self) -> io::Result<Arc<fs::File>> {
+        match self {
+            RealFile::Cached(handle) => handle.descriptor(),
+            RealFile::Open(descriptor) => Ok(descriptor.clone()),
+        }
+    }
+
+    fn change(&self, change: impl FnOnce(&fs::File) -> io::Result<()>) -> io::Result<()> {
+        let descriptor = self.descriptor()?;
+        let changed = change(&descriptor);
+        if let RealFile::Cached(handle) = self {
+            handle.file.mark_dirty();
+        }
+        changed
+    }
+}
+
+/// Waits until `open` gets a descriptor. A sync must not fail for lack of one, because its error means lost writes.
+fn wait_for_descriptor<T>(open: impl Fn() -> io::Result<T>) -> io::Result<T> {
+    loop {
+        match open() {
+            Err(error) if OutOfFiles::of(&error).is_some() => std::thread::sleep(RETRY_INTERVAL),
+            opened => return opened,
+        }
+    }
 }
 
 impl Disk for RealDisk {
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        opened(fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path))
+        Ok(Arc::new(RealFile::Cached(self.0.open(path, true)?)))
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        opened(fs::OpenOptions::new().read(true).write(true).open(path))
+        Ok(Arc::new(RealFile::Cached(self.0.open(path, false)?)))
     }
 
     fn open_to_read(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        opened(fs::File::open(path))
+        Ok(Arc::new(RealFile::Open(self.0.with_room(|| fs::File::open(path))?.into())))
     }
 
     fn create_directory(&self, path: &Path) -> io::Result<()> {
@@ -77,7 +106,7 @@ impl Disk for RealDisk {
 
     fn list(&self, path: &Path) -> io::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        for entry in fs::read_dir(path)? {
+        for entry in self.0.with_room(|| fs::read_dir(path))? {
             let entry = entry?;
             let Ok(name) = entry.file_name().into_string() else { continue }; // not a file of Klamm, which uses only ASCII names
             let metadata = match entry.metadata() {
@@ -96,25 +125,33 @@ impl Disk for RealDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(from, to)
+        self.0.rename(from, to)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        self.0.remove(path, || fs::remove_file(path))
     }
 
     fn remove_directory(&self, path: &Path) -> io::Result<()> {
-        fs::remove_dir_all(path)
+        self.0.remove(path, || fs::remove_dir_all(path))
+    }
+
+    fn discard(&self, path: &Path, is_directory: bool) -> io::Result<()> {
+        if self.0.defer_removal(path) {
+            return Ok(());
+        }
+        if is_directory { self.remove_directory(path) } else { self.remove_file(path) }
     }
 
     fn sync_directory(&self, path: &Path) -> io::Result<()> {
-        fs::File::open(path)?.sync_all()
+        wait_for_descriptor(|| self.0.with_room(|| fs::File::open(path)))?.sync_all()
     }
 
     fn lock(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let file = fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
+        let open = || fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path);
+        let file = self.0.with_room(open)?;
         rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive)?;
-        Ok(Arc::new(RealFile(file)))
+        Ok(Arc::new(RealFile::Open(file.into())))
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {
@@ -125,9 +162,9 @@ impl Disk for RealDisk {
 
 impl FileHandle for RealFile {
     fn read_at(&self, mut buffer: &mut [u8], mut offset: u64) -> io::Result<usize> {
-        let asked = buffer.len();
+        let (file, asked) = (self.descriptor()?, buffer.len());
         while !buffer.is_empty() {
-            match self.0.read_at(buffer, offset) {
+            match file.read_at(buffer, offset) {
                 Ok(0) => break,
                 Ok(count) => {
                     buffer = &mut buffer[count..];
@@ -141,11 +178,12 @@ impl FileHandle for RealFile {
     }
 
     fn is_cached(&self, offset: u64, length: u64) -> bool {
+        let Ok(file) = self.descriptor() else { return true }; // the read reports the error
         let last = offset + length.saturating_sub(1);
         let looks = (offset..last).step_by(LOOK_BYTES).chain([last]);
         looks.into_iter().all(|at| {
             let read = rustix::io::preadv2(
-                &self.0,
+                &file,
                 &mut [IoSliceMut::new(&mut [0])],
                 at,
                 rustix::io::ReadWriteFlags::NOWAIT,
@@ -156,58 +194,74 @@ impl FileHandle for RealFile {
 
     fn read_ahead(&self, offset: u64, length: u64) {
         // this is only advice: without it, the read itself loads the bytes
-        let _ = rustix::fs::fadvise(&self.0, offset, NonZero::new(length), rustix::fs::Advice::WillNeed);
+        if let Ok(file) = self.descriptor() {
+            let _ = rustix::fs::fadvise(&file, offset, NonZero::new(length), rustix::fs::Advice::WillNeed);
+        }
     }
 }
 
 impl File for RealFile {
-    fn write_at(&self, pieces: &[IoSlice<'_>], mut offset: u64) -> io::Result<()> {
-        let mut pieces: Vec<IoSlice<'_>> = pieces.to_vec();
-        let mut rest = &mut pieces[..];
-        IoSlice::advance_slices(&mut rest, 0); // drops empty ones at the front
-        while !rest.is_empty() {
-            let batch = &rest[..rest.len().min(PIECES_MAX)];
-            match rustix::io::pwritev(&self.0, batch, offset) {
-                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(count) => {
-                    IoSlice::advance_slices(&mut rest, count);
-                    offset += count as u64;
-                }
-                Err(Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(())
+    fn write_at(&self, pieces: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
+        self.change(|file| write_all_at(file, pieces, offset))
     }
 
     fn length(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.descriptor()?.metadata()?.len())
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {
-        self.0.set_len(length)
+        self.change(|file| file.set_len(length))
     }
 
     fn allocate(&self, length: u64) -> io::Result<()> {
-        Ok(rustix::fs::fallocate(&self.0, rustix::fs::FallocateFlags::empty(), 0, length)?)
+        self.change(|file| Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, length)?))
     }
 
     fn start_write_back(&self, Range { start, end }: Range<u64>) {
-        sync_file_range(self.0.as_fd(), start as i64, (end - start) as i64, SYNC_FILE_RANGE_WRITE);
+        if let Ok(file) = self.descriptor() {
+            sync_file_range(file.as_fd(), start as i64, (end - start) as i64, SYNC_FILE_RANGE_WRITE);
+        }
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.0.sync_data()
+        match self {
+            RealFile::Cached(handle) => {
+                handle.file.sync(wait_for_descriptor(|| handle.descriptor())?.as_ref())
+            }
+            RealFile::Open(descriptor) => descriptor.sync_data(),
+        }
     }
 
     fn sync_file_system(&self) -> io::Result<()> {
         if !syncfs_reports_errors() {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        Ok(rustix::fs::syncfs(&self.0)?)
+        Ok(rustix::fs::syncfs(wait_for_descriptor(|| self.descriptor())?)?)
     }
 
     fn handle(self: Arc<Self>) -> Arc<dyn FileHandle> {
         self
     }
 }
+
+fn write_all_at(file: &fs::File, pieces: &[IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+    let mut pieces: Vec<IoSlice<'_>> = pieces.to_vec();
+    let mut rest = &mut pieces[..];
+    IoSlice::advance_slices(&mut rest, 0); // drops empty ones at the front
+    while !rest.is_empty() {
+        let batch = &rest[..rest.len().min(PIECES_MAX)];
+        match rustix::io::pwritev(file, batch, offset) {
+            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+            Ok(count) => {
+                IoSlice::advance_slices(&mut rest, count);
+                offset += count as u64;
+            }
+            Err(Errno::INTR) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

@@ -52,7 +52,18 @@ pub fn raise_open_files() -> u64 {
     let limit = getrlimit(Resource::Nofile);
     // fails only without permission, and the soft limit then remains
     let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
-    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+    open_files_max()
+}
+
+pub(super) fn open_files_max() -> u64 {
+    rustix::process::getrlimit(rustix::process::Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// Returns true if `syncfs` reports writes that failed since the file was opened, as Linux does since 5.8.
+pub(super) fn syncfs_reports_errors() -> bool {
+    let release = rustix::system::uname().release().to_string_lossy().into_owned();
+    let mut numbers = release.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
+    (numbers.next(), numbers.next()) >= (Some(5), Some(8))
 }
 
 #[must_use]

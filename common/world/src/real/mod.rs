@@ -1,6 +1,8 @@
 //! Implementations for Linux, with std, tokio and rustix.
 
+mod cached_file;
 mod disk;
+mod file_cache;
 mod limits;
 mod network;
 mod ports;
@@ -23,7 +25,7 @@ pub fn world() -> World {
         clock: Arc::new(ports::RealClock::default()),
         entropy: Arc::new(ports::RealEntropy),
         network: Arc::new(network::RealNetwork),
-        disk: Arc::new(disk::RealDisk),
+        disk: Arc::new(disk::RealDisk::of_process()),
         spawn: Arc::new(ports::RealSpawn(tokio::runtime::Handle::current())),
         warming: Arc::new(Semaphore::new(WARMING_MAX)),
     }

@@ -139,9 +139,10 @@ impl ByteSink for RealSink {
         let file = file_of::<RealFile>(&slice.file).ok_or(io::ErrorKind::Unsupported)?;
         loop {
             ready!(stream.poll_write_ready(context))?;
+            let descriptor = file.descriptor()?;
             let sent = stream.try_io(Interest::WRITABLE, || {
                 let mut position = slice.position;
-                Ok(rustix::fs::sendfile(stream, &file.0, Some(&mut position), slice.length as usize)?)
+                Ok(rustix::fs::sendfile(stream, &descriptor, Some(&mut position), slice.length as usize)?)
             });
             match sent {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
