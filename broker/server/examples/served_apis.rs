@@ -1,6 +1,6 @@
 //! Prints the served APIs as rows of a Markdown table, for `docs/reference/protocol.md`.
 
-use klamm_protocol::ApiKey;
+use klamm_protocol::{ApiKey, RequestLimit};
 use klamm_server::api::Scope;
 
 fn main() {
@@ -10,7 +10,9 @@ fn main() {
     keys.dedup();
     for key in keys {
         let (clients, controllers) = (versions(Scope::Broker, key), versions(Scope::Controller, key));
-        println!("| {} | {} | {clients} | {controllers} |", key.code(), key.name());
+        let RequestLimit { elements, bytes } = key.request_limit();
+        let size = bytes.map_or("–".to_owned(), |bytes| (bytes >> 20).to_string());
+        println!("| {} | {} | {clients} | {controllers} | {elements} | {size} |", key.code(), key.name());
     }
 }
 

@@ -2,6 +2,8 @@
 //! the HTTP port.
 
 mod alone;
+#[path = "admission/memory.rs"]
+mod memory;
 mod raw;
 
 use alone::SOON;

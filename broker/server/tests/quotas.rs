@@ -11,6 +11,7 @@ use klamm_protocol::{
     alter_client_quotas_request::{EntityData, EntryData, OpData},
     create_topics_request::CreatableTopic,
     fetch_request::{FetchPartition, FetchTopic},
+    metadata_request::MetadataRequestTopic,
     produce_request::{PartitionProduceData, TopicProduceData},
 };
 use klamm_records::Compression;
@@ -113,5 +114,26 @@ async fn new_partitions_have_a_quota() {
     };
     check("first", 7, ErrorCode::None, false).await;
     check("second", 7, ErrorCode::ThrottlingQuotaExceeded, true).await;
+    running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn automatic_topics_count_for_the_client_that_asks() {
+    let (world, home) = (real::world(), Home::new("automatic-quotas", &[("num.partitions", "5")]));
+    let running = home.start(world.clone()).await;
+    let mut admin = connect(&world, &running, "admin").await;
+    limit(&mut admin, "limited", "controller_mutation_rate", 0.001).await;
+    let mut limited = connect(&world, &running, "limited").await;
+    let partitions = async |client: &mut Connection, names: &[&str]| -> Vec<usize> {
+        let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
+        let topics = Some(names.iter().map(topic).collect());
+        let request = MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() };
+        let response = client.call(&request).await.expect("the broker responds");
+        assert_eq!(response.throttle_time_ms, 0, "the client needs the connection for its other topics");
+        response.topics.iter().map(|topic| topic.partitions.len()).collect()
+    };
+    assert_eq!(partitions(&mut limited, &["a", "b"]).await, [5, 0]);
+    assert_eq!(partitions(&mut limited, &["a", "c"]).await, [5, 0]);
+    assert_eq!(partitions(&mut admin, &["b", "c"]).await, [5, 5]);
     running.stop().await;
 }

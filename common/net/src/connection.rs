@@ -5,7 +5,8 @@
 //! the socket: at most `unanswered_max` requests are in progress. Records in responses come from files and use no memory.
 
 use crate::{
-    Budget, Counters, FrameError, FrameReader, Reservation,
+    Budget, Counters, FrameError, FrameReader, Limits, Reservation,
+    frame::BUFFER_BYTES,
     limits::count,
     listener::ListenerContext,
     pipeline::Pipeline,
@@ -74,6 +75,11 @@ pub trait Service: Send {
         None
     }
 
+    /// Returns true if a frame that begins with these bytes must not wait for the memory of clients.
+    fn is_from_node(&self, _head: [u8; 2]) -> bool {
+        false
+    }
+
     /// Returns false until the client has logged in. Until then the limits of [`crate::LoginLimits`] apply.
     fn is_authenticated(&self) -> bool {
         true
@@ -104,7 +110,7 @@ pub(crate) async fn run(
             };
             frames.set_limit(frame_bytes_max);
             pipeline.wait_for_room().await;
-            match next_frame(&world, &mut frames, context, &pipeline, budget).await {
+            match next_frame(&world, &mut frames, context, &pipeline, budget, &mut *service).await {
                 Ok(Some((frame, reservation))) => {
                     count(&counters.received_bytes, frame.len() as u64);
                     let Some(login) = service.log_in(&frame) else {
@@ -149,6 +155,7 @@ async fn next_frame(
     ListenerContext { limits, shutdown, .. }: &ListenerContext,
     pipeline: &Pipeline,
     budget: &Budget,
+    service: &mut dyn Service,
 ) -> Result<Option<(Bytes, Reservation)>, FrameError> {
     loop {
         let deadline = world.clock.now().mono.plus(limits.idle_max);
@@ -164,16 +171,37 @@ async fn next_frame(
             return Ok(None);
         }
     }
-    body(world, frames, budget).await.map(Some)
+    let length = frames.read_length().await?;
+    let reservation = match budget.try_reserve(length) {
+        Some(reservation) => reservation,
+        // the receive buffer is there anyway, so heartbeats, votes and requests for metadata need not wait
+        None if length <= BUFFER_BYTES && pipeline.is_empty() => Reservation::default(),
+        None if length < 2 || !service.is_authenticated() => budget.reserve(length).await,
+        None => wait_for_memory(world, frames, limits, service).await?,
+    };
+    body(world, frames, reservation).await.map(Some)
 }
 
-/// Reserves memory for the body of the next frame and reads it. A client that stalls fails, because other clients wait for the memory.
+/// Waits for the memory of the next frame. Nodes and clients have separate queues.
+async fn wait_for_memory(
+    world: &World,
+    frames: &mut FrameReader,
+    limits: &Limits,
+    service: &mut dyn Service,
+) -> Result<Reservation, FrameError> {
+    let (length, deadline) = (frames.read_length().await?, world.clock.now().mono.plus(STALL_MAX));
+    let head =
+        world.deadline(deadline, frames.read_head()).await.map_err(|_| FrameError::Stalled(STALL_MAX))??;
+    let budget = if service.is_from_node(head) { &limits.node_budget } else { &limits.budget };
+    Ok(budget.reserve(length).await)
+}
+
+/// Reads the body of the next frame. A client that stalls fails, because other clients wait for the memory.
 async fn body(
     world: &World,
     frames: &mut FrameReader,
-    budget: &Budget,
+    reservation: Reservation,
 ) -> Result<(Bytes, Reservation), FrameError> {
-    let reservation = frames.reserve(budget).await?;
     loop {
         let deadline = world.clock.now().mono.plus(STALL_MAX);
         match world.deadline(deadline, frames.advance()).await {
@@ -226,7 +254,7 @@ async fn write(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ConnectionQuota, Limits, LoginLimits, ShutdownSignal};
+    use crate::{ConnectionQuota, LoginLimits, ShutdownSignal};
     use klamm_types::{FileSlice, Mono, Now, Wall};
     use std::{
         future::pending,
@@ -343,6 +371,7 @@ mod tests {
             unanswered_max: 1,
             idle_max: STALL_MAX * 2,
             budget: Budget::new(4096),
+            node_budget: Budget::new(4096),
             login,
         }
     }
@@ -377,10 +406,12 @@ mod tests {
         let (world, limits) = (world(), limits(LoginLimits::default()));
         let pieces: Vec<&'static [u8]> = vec![b"\0\0\0\x04", b"ab", b"cd", b"\0\0\x08\0", b"ef"];
         let mut frames = FrameReader::new(Box::new(StallingStream(pieces)), limits.frame_bytes_max);
-        let (whole, reservation) = body(&world, &mut frames, &limits.budget).await.expect("it is all there");
+        let (whole, reservation) =
+            body(&world, &mut frames, limits.budget.reserve(4).await).await.expect("it is all there");
         assert_eq!(whole, b"abcd"[..]);
         drop(reservation);
-        let stalled = body(&world, &mut frames, &limits.budget).await.expect_err("it does not come");
+        let stalled =
+            body(&world, &mut frames, limits.budget.reserve(2048).await).await.expect_err("it does not come");
         assert!(matches!(stalled, FrameError::Stalled(STALL_MAX)), "{stalled}");
         assert_eq!(limits.budget.free_bytes(), 4096, "the memory is released");
 

@@ -10,7 +10,10 @@ use tokio::io::AsyncReadExt;
 const PREFIX_BYTES: usize = 4;
 
 /// The receive buffer of an idle connection. Most requests fit, so that they need one system call.
-const BUFFER_BYTES: usize = 8 * 1024;
+pub(crate) const BUFFER_BYTES: usize = 8 * 1024;
+
+/// The buffer of a larger frame is not used again, because no budget counts the buffer of an idle connection.
+const REUSED_BYTES_MAX: usize = 16 << 20;
 
 /// The reason why no frame can be read.
 #[derive(Debug, thiserror::Error)]
@@ -84,7 +87,7 @@ impl FrameReader {
     /// # Errors
     /// See [`FrameError`].
     pub async fn read_frame(&mut self, budget: &Budget) -> Result<(Bytes, Reservation), FrameError> {
-        let reservation = self.reserve(budget).await?;
+        let reservation = budget.reserve(self.read_length().await?).await;
         loop {
             if let Some(frame) = self.advance().await? {
                 return Ok((frame, reservation));
@@ -92,13 +95,16 @@ impl FrameReader {
         }
     }
 
-    /// Reserves memory for the body of the next frame.
-    ///
-    /// # Errors
-    /// See [`FrameError`].
-    pub async fn reserve(&mut self, budget: &Budget) -> Result<Reservation, FrameError> {
-        let length = self.read_length().await?;
-        Ok(budget.reserve(length).await)
+    /// Waits for the first two bytes of the next frame, which must have as many. They stay in the frame.
+    pub(crate) async fn read_head(&mut self) -> Result<[u8; 2], FrameError> {
+        loop {
+            if let Some(head) = self.buffer.get(PREFIX_BYTES..).and_then(|body| body.first_chunk()) {
+                return Ok(*head);
+            }
+            if self.stream.read_buf(&mut self.buffer).await? == 0 {
+                return Err(FrameError::Broken(io::ErrorKind::UnexpectedEof.into()));
+            }
+        }
     }
 
     /// Reads once from the stream, and returns the next frame if it is complete. The length must be known. No data is lost if the caller
@@ -119,7 +125,11 @@ impl FrameReader {
             return Ok(None);
         }
         self.buffer.advance(PREFIX_BYTES);
-        Ok(Some(self.buffer.split_to(length).freeze()))
+        let frame = self.buffer.split_to(length).freeze();
+        if length > REUSED_BYTES_MAX {
+            self.buffer = BytesMut::from(&self.buffer[..]);
+        }
+        Ok(Some(frame))
     }
 }
 

@@ -23,6 +23,8 @@ pub struct Limits {
     pub idle_max: Duration,
     /// The memory for request bodies.
     pub budget: Budget,
+    /// The memory for requests of nodes while `budget` has none ([`crate::Service::is_from_node`]).
+    pub node_budget: Budget,
     pub login: LoginLimits,
 }
 

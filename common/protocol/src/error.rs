@@ -53,6 +53,9 @@ pub enum DecodeError {
         at: usize,
         count: usize,
     },
+    /// A request is larger than its API allows. See [`crate::RequestLimit`].
+    #[error("the request exceeds the limit of {max} {unit}")]
+    ExceedsLimit { unit: &'static str, max: usize },
     /// The message does not have this version.
     #[error("{message} has no version {version}")]
     UnknownVersion { message: &'static str, version: i16 },

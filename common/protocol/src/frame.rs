@@ -50,7 +50,7 @@ impl RequestFrame {
     /// Metadata requests of version 13 for all topics.
     pub fn body<R: Request>(&self) -> Result<R, DecodeError> {
         debug_assert_eq!(self.key, R::KEY, "the caller dispatches on the key");
-        let mut reader = self.body.clone();
+        let mut reader = self.body.clone().with_limit(self.key.request_limit())?;
         R::decode(&mut reader, self.version)
     }
 }

@@ -22,6 +22,7 @@ mod metadata_record;
 mod reader;
 mod records;
 mod refused;
+mod request_limit;
 mod writer;
 
 pub use error::{DecodeError, EncodeError};
@@ -34,4 +35,5 @@ pub use message::{Coordinator, Message, Metadata, Request, Response};
 pub use reader::Reader;
 pub use records::Records;
 pub use refused::Refused;
+pub use request_limit::{ELEMENT_TEXT_BYTES, RequestLimit, STRING_BYTES_MAX};
 pub use writer::{Size, Writer};

@@ -1,7 +1,7 @@
 //! Decoder of the fields of a message. Strings and bytes share the input buffer. An array is allocated only if the
 //! remaining bytes can contain its elements.
 
-use crate::{DecodeError, Records};
+use crate::{DecodeError, ELEMENT_TEXT_BYTES, Records, RequestLimit, STRING_BYTES_MAX};
 use klamm_types::{Bytes, Str, Uuid};
 
 pub(crate) type DecodeResult<T> = Result<T, DecodeError>;
@@ -12,6 +12,12 @@ pub struct Reader {
     bytes: Bytes,
     at: usize,
     end: usize,
+    /// The elements so far, as [`RequestLimit::elements`] counts them.
+    elements: usize,
+    elements_max: usize,
+    string_bytes_max: usize,
+    /// The longest string so far of the current structure and of those around it.
+    longest_string: usize,
 }
 
 macro_rules! numbers {
@@ -26,7 +32,15 @@ impl Reader {
     #[must_use]
     pub fn new(bytes: Bytes) -> Self {
         let end = bytes.len();
-        Self { bytes, at: 0, end }
+        let (elements_max, string_bytes_max) = (usize::MAX, usize::MAX);
+        Self { bytes, at: 0, end, elements: 0, elements_max, string_bytes_max, longest_string: 0 }
+    }
+
+    /// Applies the limit of a request to the remaining bytes.
+    pub(crate) fn with_limit(self, limit: RequestLimit) -> DecodeResult<Self> {
+        check_limit(self.remaining(), limit.bytes.unwrap_or(usize::MAX), "bytes")?;
+        let (elements_max, string_bytes_max) = (limit.elements, STRING_BYTES_MAX);
+        Ok(Self { elements: 0, elements_max, string_bytes_max, longest_string: 0, ..self })
     }
 
     #[must_use]
@@ -85,6 +99,8 @@ impl Reader {
         let Some(length) = length else { return Ok(None) };
         let at = self.at;
         let text = self.slice(length)?;
+        check_limit(length, self.string_bytes_max, "bytes in one string")?;
+        self.longest_string = self.longest_string.max(length);
         Str::from_utf8(text).map(Some).map_err(|_| DecodeError::NotUtf8 { at })
     }
 
@@ -128,9 +144,14 @@ impl Reader {
         if count > remaining / least.max(1) {
             return Err(DecodeError::BadLength { at, length: count as i64, remaining });
         }
+        let outer_string = self.longest_string;
+        let counted = count.saturating_mul(1 + outer_string / ELEMENT_TEXT_BYTES);
+        self.elements = self.elements.saturating_add(counted);
+        check_limit(self.elements, self.elements_max, "elements")?;
         let mut elements = Vec::with_capacity(count);
         for _ in 0..count {
             elements.push(element(self)?);
+            self.longest_string = outer_string;
         }
         Ok(Some(elements))
     }
@@ -216,4 +237,8 @@ impl Reader {
         self.at += N;
         Ok(array)
     }
+}
+
+fn check_limit(count: usize, max: usize, unit: &'static str) -> DecodeResult<()> {
+    if count > max { Err(DecodeError::ExceedsLimit { unit, max }) } else { Ok(()) }
 }

@@ -136,7 +136,10 @@ where
 {
     let checked = cluster_permission(R::KEY).map_or(Ok(()), |operation| call.check_cluster(operation));
     match checked {
-        Ok(()) => decide(Arc::clone(call), request).await,
+        Ok(()) => {
+            let _turn = call.wait_for_controller().await;
+            decide(Arc::clone(call), request).await
+        }
         Err(error) => Ok(error_response(&request, &Refused::new(error, error.message()))),
     }
 }

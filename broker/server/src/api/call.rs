@@ -18,6 +18,7 @@ use std::{
 };
 
 /// A request and its context.
+#[derive(Clone)]
 pub struct Call {
     pub broker: Arc<Broker>,
     pub peer: Arc<Peer>,
@@ -51,10 +52,7 @@ impl Call {
         /// Any client can cause the warning, so it appears once.
         static WARNING: Once = Once::new();
         let node = &self.broker.node;
-        let is_used = |name: &str| self.peer.listener.eq_ignore_ascii_case(name);
-        let is_allowed = is_used(&node.peers.inter_broker_listener())
-            || elements(&node.settings.read(keys::KLAMM_REPLICA_LISTENER_NAMES)).any(is_used)
-            || self.is_granted_on_cluster(Operation::ClusterAction);
+        let is_allowed = self.may_act_as_follower();
         if !is_allowed {
             node.metrics.count_refused_replica();
             WARNING.call_once(|| {
@@ -66,6 +64,15 @@ impl Call {
             });
         }
         is_allowed
+    }
+
+    /// Like [`Call::is_between_brokers`], without reporting a refusal.
+    pub fn may_act_as_follower(&self) -> bool {
+        let node = &self.broker.node;
+        let is_used = |name: &str| self.peer.listener.eq_ignore_ascii_case(name);
+        is_used(&node.peers.inter_broker_listener())
+            || elements(&node.settings.read(keys::KLAMM_REPLICA_LISTENER_NAMES)).any(is_used)
+            || self.is_granted_on_cluster(Operation::ClusterAction)
     }
 
     /// Sends a request to the coordinator of a group.

@@ -191,7 +191,7 @@ async fn send_envelope<R: Request>(
     }
 }
 
-/// Creates the call for a request of the broker itself, such as the automatic creation of a topic.
+/// Creates the call for a request of the broker itself, such as the creation of `__consumer_offsets`.
 pub fn own_call(broker: &Arc<Broker>, key: ApiKey, version: i16) -> Arc<Call> {
     let peer = Peer {
         address: SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0),

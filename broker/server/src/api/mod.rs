@@ -11,6 +11,8 @@ mod cluster;
 mod controller;
 mod forward;
 mod groups;
+mod limits;
+mod memory;
 mod records;
 mod sasl;
 mod security;
@@ -331,27 +333,41 @@ impl ClientService {
         Self { first_byte, ..self }
     }
 
-    /// Decodes the header of a request. The error is the answer to a request that this listener does not serve.
-    fn decode(&self, frame: Bytes) -> Result<(Call, RequestFrame), PendingAnswer> {
-        let (arrived, frame_bytes) = (self.broker.node.now(), frame.len());
-        let frame =
-            RequestFrame::decode(frame).map_err(|error| close(format!("malformed request: {error}")))?;
-        let key = frame.key;
-        let call = Call {
+    /// Returns the call of a request of which only the API is known.
+    fn call(&self, key: ApiKey) -> Call {
+        let arrived = self.broker.node.now();
+        Call {
             broker: Arc::clone(&self.broker),
             peer: Arc::clone(&self.peer),
             client: self.session.client().clone(),
             scope: self.scope,
-            version: frame.version,
+            version: 0,
             arrived,
-            first_byte: self.first_byte.take().unwrap_or(arrived),
-            frame_bytes,
+            first_byte: arrived,
+            frame_bytes: 0,
             key,
-            client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
+            client_id: Str::default(),
             heartbeats: Arc::clone(&self.heartbeats),
             produces: Arc::clone(&self.produces),
-            correlation_id: frame.correlation_id,
+            correlation_id: 0,
             throttling: None,
+        }
+    }
+
+    /// Decodes the header of a request. The error is the answer to a request that this listener does not serve.
+    fn decode(&self, frame: Bytes) -> Result<(Call, RequestFrame), PendingAnswer> {
+        let frame_bytes = frame.len();
+        let frame =
+            RequestFrame::decode(frame).map_err(|error| close(format!("malformed request: {error}")))?;
+        let key = frame.key;
+        let call = self.call(key);
+        let call = Call {
+            version: frame.version,
+            first_byte: self.first_byte.take().unwrap_or(call.arrived),
+            frame_bytes,
+            client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
+            correlation_id: frame.correlation_id,
+            ..call
         };
         match self.scope.versions(self.broker.node.settings.release, key) {
             Some(versions) if versions.contains(&call.version) => Ok((call, frame)),
@@ -383,6 +399,11 @@ impl Service for ClientService {
         self.session.is_authenticated()
     }
 
+    fn is_from_node(&self, head: [u8; 2]) -> bool {
+        ApiKey::from_code(i16::from_be_bytes(head))
+            .is_some_and(|key| memory::may_be_from_node(&self.call(key)))
+    }
+
     fn log_in(&mut self, frame: &Bytes) -> Option<BoxFuture<'_, Answer>> {
         if self.session.expects_raw_message() {
             self.first_byte.take();
@@ -409,6 +430,10 @@ impl Service for ClientService {
         if call.key != ApiKey::ApiVersions && !self.session.permits_requests(call.arrived) {
             return close(format!("{} needs an authenticated client", call.key.name()));
         }
+        let reservation = match memory::keep(&call, &frame, reservation) {
+            Ok(kept) => kept,
+            Err(reason) => return close(reason),
+        };
         match self.scope {
             Scope::Controller if serves_quorum(call.key) => dispatch_quorum(call, &frame, reservation),
             _ => start_throttled(call, &frame, reservation),

@@ -21,10 +21,16 @@ use std::{io, net::SocketAddr, sync::Arc};
 /// The maximum number of requests of one connection that are in progress.
 const UNANSWERED_MAX: usize = 64;
 
-/// Listeners between nodes have their own memory budget and connection quota, so that clients cannot delay heartbeats, votes and
-/// replication. The budget is one part in this many of the clients' budget, up to a maximum.
-const INTERNAL_SHARE: usize = 8;
-const INTERNAL_BYTES_MAX: usize = 32 << 20;
+/// Nodes have their own memory budget on each listener, so that clients cannot delay heartbeats, votes and replication.
+/// It is one part in this many of the clients' budget, up to a maximum.
+const NODE_SHARE: usize = 8;
+const NODE_BYTES_MAX: usize = 32 << 20;
+
+/// Connections of clients may use one part in this many of the limit of open files. The cache of files takes a quarter.
+const CLIENT_FILES_SHARE: u64 = 2;
+
+/// The same for an inter-broker listener, which clients may use too.
+const BROKER_FILES_SHARE: u64 = 8;
 
 /// The reason why the listeners cannot be created.
 #[derive(Debug, thiserror::Error)]
@@ -90,11 +96,17 @@ pub(crate) async fn bind_selected(
     let mut bound = Vec::new();
     let listeners = parse_listeners(&text).unwrap_or_default();
     let names: Vec<&str> = listeners.iter().map(|listener| listener.name).collect();
-    let internal_budget = Budget::new((budget.total_bytes() / INTERNAL_SHARE).min(INTERNAL_BYTES_MAX));
-    let [for_clients, for_nodes] =
-        [budget, &internal_budget].map(|budget| limits(settings, budget, host_info));
+    let quota = |share: u64| ConnectionQuota::new(host_info.files_max / share);
+    // controller listeners have a quota of their own, which the cache of files gives way to
+    let [of_clients, of_brokers, of_controllers] =
+        [CLIENT_FILES_SHARE, BROKER_FILES_SHARE, CLIENT_FILES_SHARE].map(quota);
     for listener in listeners.into_iter().filter(|listener| name.is_none_or(|name| name == listener.name)) {
-        let internal = is_internal(settings, &names, listener.name);
+        let controller = elements(&controllers).any(|name| name == listener.name);
+        let connections = match is_internal(settings, &names, listener.name) {
+            true if controller => &of_controllers,
+            true => &of_brokers,
+            false => &of_clients,
+        };
         let protocol = settings.listener_protocol(listener.name);
         let own_tls = own_tls(world, settings, listener.name)?;
         let for_members = protocol.has_tls() && own_tls.is_none();
@@ -120,10 +132,7 @@ pub(crate) async fn bind_selected(
                 name: Str::from(listener.name),
                 protocol,
                 tls: own_tls.or_else(|| node_tls.clone().filter(|_| for_members)),
-                limits: Limits {
-                    login: login_limits(settings, host_info),
-                    ..if internal { for_nodes.clone() } else { for_clients.clone() }
-                },
+                limits: limits(settings, budget, connections, host_info),
                 counters: Arc::new(Counters::default()),
                 shutdown: shutdown.clone(),
             }),
@@ -133,7 +142,7 @@ pub(crate) async fn bind_selected(
                 port: if port == 0 { address.port() } else { port },
                 security_protocol: protocol.code(),
             },
-            controller: elements(&controllers).any(|name| name == listener.name),
+            controller,
             for_members,
             authentication,
             socket,
@@ -163,19 +172,26 @@ pub(crate) fn is_internal(settings: &Settings, names: &[&str], name: &str) -> bo
     controller(name) || (brokers == *name && others)
 }
 
-fn limits(settings: &Settings, budget: &Budget, host_info: &HostInfo) -> Limits {
+fn limits(
+    settings: &Settings,
+    budget: &Budget,
+    connections: &ConnectionQuota,
+    host_info: &HostInfo,
+) -> Limits {
     Limits {
         frame_bytes_max: settings.read(keys::SOCKET_REQUEST_MAX_BYTES) as usize,
-        connections: ConnectionQuota::new(host_info.files_max / 2), // the other half is for logs
+        connections: connections.clone(),
         unanswered_max: UNANSWERED_MAX,
         idle_max: settings.read(keys::CONNECTIONS_MAX_IDLE_MS),
         budget: budget.clone(),
+        node_budget: Budget::new((budget.total_bytes() / NODE_SHARE).min(NODE_BYTES_MAX)),
         login: login_limits(settings, host_info),
     }
 }
 
 fn login_limits(settings: &Settings, host_info: &HostInfo) -> LoginLimits {
-    let connections = u64::from(settings.read(keys::MAX_CONNECTIONS)).min(host_info.files_max / 2);
+    let connections =
+        u64::from(settings.read(keys::MAX_CONNECTIONS)).min(host_info.files_max / CLIENT_FILES_SHARE);
     LoginLimits::new(settings.read(keys::SASL_SERVER_MAX_RECEIVE_SIZE) as usize, connections)
 }
 

@@ -22,7 +22,11 @@ use klamm_security::acl::Authorizer;
 use klamm_settings::{Settings, keys};
 use klamm_types::{BrokerId, PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
 use std::sync::Arc;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, Semaphore, watch};
+
+/// The most requests of clients that the active controller decides or commits at a time. Its queue also has the votes
+/// and fetches of the quorum, which must not wait for a long line of them.
+const CLIENT_DECISIONS_MAX: usize = 8;
 
 /// The state of a running broker.
 pub struct Broker {
@@ -48,6 +52,7 @@ pub struct Broker {
     pub(crate) listener_settings_changed: Notify,
     pub(crate) certificates: ListenerCertificates,
     pub(crate) check_memory: super::CheckMemory,
+    pub(crate) client_decisions: Semaphore,
     pub(crate) fetches: FetchContext,
     pub(crate) throttles: Throttles,
     pub(crate) unreachable_leaders: UnreachableLeaders,
@@ -118,6 +123,7 @@ impl Broker {
             shards,
             controller,
             budget,
+            client_decisions: Semaphore::new(CLIENT_DECISIONS_MAX),
             listeners,
         }
     }

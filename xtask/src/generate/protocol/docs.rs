@@ -21,11 +21,44 @@ listeners. Any other request closes the connection, except that another version 
   [these kinds of groups](beside-kafka.md#not-supported-yet) with a clear error.
 - InitProducerId serves idempotent producers, and refuses transactional ones.
 
-| Key | API | Client listeners | Controller listeners |
-|--:|---|---|---|
+The last two columns are the [limits of one request](#limits-of-one-request).
+
+| Key | API | Client listeners | Controller listeners | Elements | MiB |
+|--:|---|---|---|--:|--:|
 ";
 
 const DATA_HEAD: &str = "
+## Limits of one request
+
+- *Elements* are those of all arrays of a request together: topics, partitions, replicas, settings. An element counts
+  once more for each 256 bytes of the longest name that it belongs to, because responses and records repeat that name.
+- *MiB* is the size of the body. `socket.request.max.bytes` applies to all APIs.
+- A string has at most 32,767 bytes, as in Kafka.
+
+A larger request closes the connection, and the broker's log names the API and the limit.
+
+A request that changes the metadata is refused as a whole beyond these limits. None is lower than in Kafka.
+
+| Request | Limit | Error |
+|---|---|---|
+| CreateTopics | 10,000 partitions; 10,000 topics and settings together | `POLICY_VIOLATION` |
+| CreatePartitions | 10,000 new partitions; 10,000 topics | `POLICY_VIOLATION` |
+| DeleteTopics, AlterUserScramCredentials | 10,000 topics or credentials | `POLICY_VIOLATION` |
+| AlterConfigs, IncrementalAlterConfigs, AlterClientQuotas, CreateAcls | 10,000 changed settings, quotas or ACLs | `POLICY_VIOLATION` |
+| AlterPartitionReassignments, ElectLeaders with named partitions | 10,000 changed partitions | `POLICY_VIOLATION` |
+| DeleteAcls | 10,000 deleted ACLs | `INVALID_REQUEST` |
+
+With `POLICY_VIOLATION`, only the limits of new partitions apply to the operator.
+
+The filters of one DeleteAcls request select at most 100,000 ACLs together, and need at most 10 million comparisons
+that select nothing. A filter is compared only with the ACLs that have its name, principal and host.
+
+One Metadata request creates at most 1,000 topics and 10,000 partitions; the client's next request creates more. They
+count for the client's `controller_mutation_rate`.
+
+Metadata, DescribeConfigs, DescribeGroups, DescribeProducers and OffsetFetch answer once for a topic, resource, group or
+partition that a request names several times.
+
 ## Records and other data
 
 Klamm can encode and decode these messages. *Flexible from* is the first version with tagged fields (KIP-482).

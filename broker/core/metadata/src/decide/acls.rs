@@ -1,14 +1,23 @@
 //! Creation and deletion of ACLs.
 
-use super::Refused;
+use super::{RECORDS_MAX, Refused};
 use crate::{Image, Record, image::acl_record};
 use klamm_protocol::{ErrorCode, RemoveAccessControlEntryRecord};
-use klamm_security::acl::{Acl, AclFilter};
-use klamm_types::Uuid;
-use std::{collections::BTreeSet, sync::Arc};
+use klamm_security::acl::{Acl, AclFilter, PatternFilter};
+use klamm_types::{Str, Uuid};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-/// The maximum number of ACLs that one request deletes, as in Kafka.
-const DELETIONS_MAX: usize = 10_000;
+/// The most ACLs in the response to a deletion. Each filter lists all that it selects.
+const SELECTED_MAX: usize = 10 * RECORDS_MAX;
+
+/// The most comparisons of an ACL with a filter that does not select it, beyond one for each ACL.
+const MISSES_MAX: usize = 10_000_000;
+
+/// The name, principal and host that the ACLs of a filter have. `None` where they may differ.
+type FilterKey<'a> = [Option<&'a Str>; 3];
 
 /// The ACLs that a filter selects.
 pub type SelectedAcls = Vec<Arc<Acl>>;
@@ -35,25 +44,55 @@ pub fn create_acls(
 
 /// Deletes the ACLs that one of the filters selects. Returns those of each filter.
 ///
+/// Reads the ACLs once, and compares each only with the filters that have its name, principal and host, or leave them
+/// open.
+///
 /// # Errors
 /// `INVALID_REQUEST` if there are too many.
 pub fn delete_acls(
     image: &Image,
     filters: &[AclFilter],
 ) -> Result<(Vec<Record>, Vec<SelectedAcls>), Refused> {
-    let mut ids = BTreeSet::new();
-    let mut select = |filter: &AclFilter| {
-        let selected = image.security().acls().select(filter).map(|(id, acl)| {
-            ids.insert(*id);
-            Arc::clone(acl)
-        });
-        selected.collect()
-    };
-    let selected = filters.iter().map(&mut select).collect();
-    if ids.len() > DELETIONS_MAX {
-        let message =
-            format!("one request deletes at most {DELETIONS_MAX} ACLs, but {} are selected", ids.len());
-        return Err(Refused::new(ErrorCode::InvalidRequest, message));
+    let mut by_key: BTreeMap<FilterKey<'_>, Vec<usize>> = BTreeMap::new();
+    for (place, filter) in filters.iter().enumerate() {
+        let name = filter.name.as_ref().filter(|_| filter.pattern_type != PatternFilter::Match);
+        by_key.entry([name, filter.principal.as_ref(), filter.host.as_ref()]).or_default().push(place);
     }
-    Ok((ids.into_iter().map(|id| RemoveAccessControlEntryRecord { id }.into()).collect(), selected))
+    let shapes: BTreeSet<[bool; 3]> = by_key.keys().map(|key| key.map(|field| field.is_some())).collect();
+    let acls = image.security().acls();
+    let (mut records, mut selected) = (Vec::new(), vec![SelectedAcls::new(); filters.len()]);
+    let (mut hits, mut misses) = (0, 0_usize);
+    for (id, acl) in acls.iter() {
+        let fields = [&acl.pattern.name, &acl.principal, &acl.host];
+        let keys = shapes.iter().map(|shape| [0, 1, 2].map(|at| shape[at].then_some(fields[at])));
+        let hits_before = hits;
+        for place in keys.filter_map(|key| by_key.get(&key)).flatten() {
+            if filters[*place].matches(acl) {
+                selected[*place].push(Arc::clone(acl));
+                hits += 1;
+            } else {
+                misses += 1;
+            }
+        }
+        if hits > hits_before {
+            records.push(RemoveAccessControlEntryRecord { id: *id }.into());
+        }
+        check_deletion(records.len(), hits, misses.saturating_sub(acls.len()))?;
+    }
+    Ok((records, selected))
+}
+
+fn check_deletion(deleted: usize, selected: usize, misses: usize) -> Result<(), Refused> {
+    let message = if deleted > RECORDS_MAX {
+        format!("one request deletes at most {RECORDS_MAX} ACLs, but more are selected")
+    } else if selected > SELECTED_MAX {
+        format!(
+            "the filters of one request select at most {SELECTED_MAX} ACLs together, but these select more"
+        )
+    } else if misses > MISSES_MAX {
+        format!("the filters need more than {MISSES_MAX} comparisons: send fewer, or name their principals")
+    } else {
+        return Ok(());
+    };
+    Err(Refused::new(ErrorCode::InvalidRequest, message))
 }

@@ -87,7 +87,9 @@ fn check<'a>(
         return no(ErrorCode::InvalidUpdateVersion, text);
     }
     let ids: Vec<BrokerId> = new.isr.iter().map(|(id, _)| *id).collect();
-    let is_twice = ids.iter().enumerate().any(|(place, id)| ids[..place].contains(id));
+    // the comparison of each with each is limited to lists that can be valid
+    let is_twice =
+        ids.len() > now.replicas.len() || ids.iter().enumerate().any(|(place, id)| ids[..place].contains(id));
     // beyond Kafka: a leader with damaged records resigns in favour of the other members
     let resigns =
         now.isr.len() > 1 && ids.len() + 1 == now.isr.len() && ids.iter().all(|id| now.isr.contains(id));

@@ -15,6 +15,7 @@ use klamm_settings::{
     topic_def,
 };
 use klamm_types::{BrokerId, Str};
+use std::collections::BTreeSet;
 
 /// Change of a setting (KIP-339). The values are Kafka's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,9 +57,10 @@ pub fn alter_configs(
 ) -> Result<Vec<Record>, Refused> {
     check_name(resource)?;
     let mut values = image.config(resource).clone();
-    for (place, alteration) in alterations.iter().enumerate() {
+    let mut names = BTreeSet::new();
+    for alteration in alterations {
         let name = &alteration.name;
-        if alterations[..place].iter().any(|other| other.name == *name) {
+        if !names.insert(name) {
             return Err(Refused::new(
                 ErrorCode::InvalidRequest,
                 format!("{name} is altered twice in one request"),
@@ -183,13 +185,11 @@ fn altered(
     let current = current_value(image, resource, definition, file);
     let mut list: Vec<&str> = elements(&current).collect();
     if alteration.operation == Operation::Append {
-        for element in elements(value) {
-            if !list.contains(&element) {
-                list.push(element);
-            }
-        }
+        let mut present: BTreeSet<&str> = list.iter().copied().collect();
+        list.extend(elements(value).filter(|element| present.insert(*element)));
     } else {
-        list.retain(|element| !elements(value).any(|taken| taken == *element));
+        let taken: BTreeSet<&str> = elements(value).collect();
+        list.retain(|element| !taken.contains(element));
     }
     Ok(Some(Str::from(list.join(","))))
 }
@@ -248,7 +248,8 @@ fn changed_to(
     let cleared = if clears { clear_elr(image, topic, true) } else { Vec::new() };
     let removed = before.keys().filter(|name| !values.contains_key(*name)).map(|name| record(name, None));
     // as in Kafka, a broker's setting is written again without a change, so that the broker reads the file that it names again
-    let repeats = |name: &Str| resource.kind == ResourceKind::Broker && touched.contains(&name);
+    let touched: BTreeSet<&Str> = touched.iter().copied().collect();
+    let repeats = |name: &Str| resource.kind == ResourceKind::Broker && touched.contains(name);
     let set = values.iter().filter(|(name, value)| before.get(*name) != Some(value) || repeats(name));
     Ok(removed.chain(set.map(|(name, value)| record(name, Some(value)))).chain(cleared).collect())
 }

@@ -2,7 +2,8 @@
 
 use super::{
     Load, Refused,
-    create_topics::{bad_assignment, check_most, check_replicas, new_partition},
+    create_topics::{bad_assignment, check_replicas, new_partition},
+    request_size::check_most,
 };
 use crate::{Image, Record, image::partition_record};
 use klamm_protocol::ErrorCode;

@@ -2,16 +2,13 @@
 
 use super::{
     CONSUMER_OFFSETS, Load, Refused, TRANSACTION_STATE, change::directory_of_new, check_name, is_internal,
-    missing_replicas::REQUESTED_FACTOR,
+    missing_replicas::REQUESTED_FACTOR, request_size::check_most,
 };
 use crate::{Image, Partition, Record, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ErrorCode, TopicRecord};
 use klamm_settings::{Layers, Values, check_topic, keys};
 use klamm_types::{BrokerId, LeaderEpoch, PartitionIndex, Str, TopicId};
 use std::collections::BTreeMap;
-
-/// Largest number of new partitions per request. Their records must fit into one batch of the metadata log.
-pub(super) const MOST_PARTITIONS: i32 = 10_000;
 
 /// `klamm.replication.factor.excess`
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,8 +81,7 @@ pub fn create_topic(
     let mut records = vec![TopicRecord { name: topic.name.clone(), topic_id: id.0 }.into()];
     records.extend(configs.iter().map(|(name, value)| set_config(&topic.name, name, value)));
     for replicas in assignments {
-        let index =
-            PartitionIndex(i32::try_from(topic.partitions.len()).expect("bounded by MOST_PARTITIONS"));
+        let index = PartitionIndex(i32::try_from(topic.partitions.len()).expect("bounded by PARTITIONS_MAX"));
         let partition = new_partition(image, replicas)?;
         records.push(partition_record(&topic, index, &partition).into());
         topic.partitions.push(partition.into());
@@ -147,15 +143,6 @@ fn choose(load: &mut Load, defaults: TopicDefaults, new: &NewTopic) -> Result<Ve
         _ => wanted,
     };
     (0..partitions).map(|_| load.place(replicas)).collect()
-}
-
-pub(super) fn check_most(partitions: i32) -> Result<(), Refused> {
-    if partitions <= MOST_PARTITIONS {
-        return Ok(());
-    }
-    let text =
-        format!("{partitions} partitions are too many for one request: the limit is {MOST_PARTITIONS}");
-    Err(Refused::new(ErrorCode::PolicyViolation, text))
 }
 
 /// Replicas that the client chooses.

@@ -24,6 +24,7 @@ mod operator_requests;
 mod placement;
 mod producer_ids;
 mod reassign;
+mod request_size;
 mod restart_ticket;
 mod rules;
 mod scram_credentials;
@@ -55,6 +56,7 @@ pub use operator_requests::{elect_surviving_replicas, newer_features, unregister
 pub use placement::Load;
 pub use producer_ids::{PRODUCER_IDS_PER_BLOCK, ProducerIdBlock, allocate_producer_ids};
 pub use reassign::{Reassignment, list_reassignments, reassign_partition};
+pub use request_size::{PARTITIONS_MAX, RECORDS_MAX, check_new_partitions, check_new_topics, check_records};
 pub use restart_ticket::{RestartTicket, required_in_sync};
 pub use rules::Rules;
 pub use scram_credentials::{CredentialChange, alter_scram_credentials};
@@ -76,6 +78,5 @@ use klamm_protocol::ErrorCode;
 /// `UNKNOWN_SERVER_ERROR` if the records contradict the image, which is a bug.
 pub fn apply(next: &mut Image, records: &[Record]) -> Result<(), Refused> {
     let bug = |error: crate::ApplyError| Refused::new(ErrorCode::UnknownServerError, error.to_string());
-    *next = next.apply(records, next.position).map_err(bug)?.0;
-    Ok(())
+    next.apply_in_place(records).map_err(bug)
 }

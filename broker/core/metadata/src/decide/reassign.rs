@@ -4,6 +4,7 @@ use super::{Change, Election, Refused, Rules, create_topics::check_replicas, ele
 use crate::{Image, Partition, Record};
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, PartitionIndex, Str};
+use std::{cell::LazyCell, collections::BTreeSet};
 
 /// The record that starts a reassignment to `target`, or cancels one if `target` is `None`. `None` if nothing changes.
 ///
@@ -101,12 +102,16 @@ pub fn list_reassignments<'a>(
     image: &'a Image,
     wanted: Option<&'a [(Str, Vec<PartitionIndex>)]>,
 ) -> impl Iterator<Item = Reassignment<'a>> {
-    let is_wanted = move |topic: &Str, index: PartitionIndex| {
-        wanted.is_none_or(|wanted| wanted.iter().any(|(name, all)| name == topic && all.contains(&index)))
+    let named = |(name, all): &'a (Str, Vec<PartitionIndex>)| all.iter().map(move |index| (name, *index));
+    // most clusters have no reassignment, and the list of all partitions is then not needed
+    let wanted =
+        wanted.map(|wanted| LazyCell::new(move || wanted.iter().flat_map(named).collect::<BTreeSet<_>>()));
+    let is_wanted = move |topic: &'a Str, index: PartitionIndex| {
+        wanted.as_ref().is_none_or(|wanted| wanted.contains(&(topic, index)))
     };
     let topics = image.topics();
     let all = topics.flat_map(|topic| topic.indexed().map(move |(index, one)| (&topic.name, index, one)));
     all.filter(|(_, _, partition)| partition.is_reassigned())
-        .filter(move |(topic, index, _)| is_wanted(topic, *index))
+        .filter(move |&(topic, index, _)| is_wanted(topic, index))
         .map(|(topic, index, partition)| Reassignment { topic, index, partition })
 }

@@ -60,15 +60,12 @@ pub fn check_name(image: &Image, name: &str) -> Result<(), Refused> {
 
 /// An existing topic with the same metric name. Metrics replace '.' with '_' (KAFKA-1451).
 fn colliding<'a>(image: &'a Image, name: &str) -> Option<&'a str> {
-    if !name.contains(['.', '_']) {
-        return None;
+    // the spellings of the name so far with which an existing topic begins
+    let mut parts = name.split(['.', '_']);
+    let mut spellings = vec![parts.next()?.to_owned()];
+    for part in parts {
+        let longer = spellings.iter().flat_map(|start| ['.', '_'].map(|mark| format!("{start}{mark}{part}")));
+        spellings = longer.filter(|start| image.has_topic_with_prefix(start)).collect();
     }
-    let same = |one: &str| {
-        one.len() == name.len() && one.bytes().zip(name.bytes()).all(|(a, b)| unified(a) == unified(b))
-    };
-    image.topics().map(|topic| topic.name.as_str()).find(|other| same(other))
-}
-
-fn unified(letter: u8) -> u8 {
-    if letter == b'.' { b'_' } else { letter }
+    spellings.iter().find_map(|other| image.topic(other)).map(|topic| topic.name.as_str())
 }

@@ -49,6 +49,13 @@ impl Image {
         Ok((next, delta))
     }
 
+    /// Applies `records` without a copy of the image, so that many changes of one topic copy its partitions once. After
+    /// an error the image has a part of them.
+    pub(crate) fn apply_in_place(&mut self, records: &[Record]) -> Result<(), ApplyError> {
+        let mut delta = Delta::default();
+        records.iter().try_for_each(|record| self.replay_record(record, &mut delta))
+    }
+
     pub(super) fn apply_record(&mut self, record: &Record, delta: &mut Delta) -> Result<(), ApplyError> {
         match record {
             Record::RegisterBroker(record) => self.register_broker(record, delta),

@@ -87,6 +87,12 @@ impl Image {
         self.by_name.get(name)
     }
 
+    /// Returns true if the name of a topic begins with `prefix`.
+    pub(crate) fn has_topic_with_prefix(&self, prefix: &str) -> bool {
+        let head = |name: &Str| name.as_bytes()[..name.len().min(prefix.len())].cmp(prefix.as_bytes());
+        self.by_name.floor_by(head).is_some_and(|(name, _)| name.starts_with(prefix))
+    }
+
     #[must_use]
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.by_id.get(&id)

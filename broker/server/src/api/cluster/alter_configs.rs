@@ -1,8 +1,8 @@
 //! AlterConfigs: replaces all settings of a resource. IncrementalAlterConfigs is its successor.
 
 use super::resource;
-use crate::api::{call::Call, forward};
-use klamm_broker_controller::{Decision, NotController};
+use crate::api::{call::Call, forward, limits::repeated};
+use klamm_broker_controller::NotController;
 use klamm_metadata::{
     Image, Record,
     decide::{Refused, replace_configs},
@@ -46,28 +46,31 @@ pub async fn decide(
     request: AlterConfigsRequest,
 ) -> Result<AlterConfigsResponse, NotController> {
     let allowed = Arc::clone(&call);
+    let request = Arc::new(request);
+    let shared = Arc::clone(&request);
     let decided = call.broker.controller.decide(move |image| {
+        let repeated = repeated(shared.resources.iter().map(|one| (one.resource_type, &one.resource_name)));
         let (mut records, mut answer) = (Vec::new(), Vec::new());
-        for one in &request.resources {
-            let same = |other: &&AlterConfigsResource| {
-                (one.resource_type, &one.resource_name) == (other.resource_type, &other.resource_name)
-            };
-            let altered = match request.resources.iter().filter(same).count() {
-                1 => resource::check_permission(
+        for one in &shared.resources {
+            let altered = match repeated.contains(&(one.resource_type, &one.resource_name)) {
+                false => resource::check_permission(
                     &allowed,
                     Operation::AlterConfigs,
                     one.resource_type,
                     &one.resource_name,
                 )
                 .and_then(|()| alter(image, one)),
-                _ => Err(twice(&one.resource_name)),
+                true => Err(twice(&one.resource_name)),
             };
             answer.push(response(one, altered.as_ref().err()));
             records.extend(altered.unwrap_or_default());
         }
-        Decision { records: if request.validate_only { Vec::new() } else { records }, answer }
+        allowed.bounded_decision(records, answer, shared.validate_only)
     });
-    Ok(AlterConfigsResponse { responses: decided.await?, ..Default::default() })
+    Ok(match decided.await? {
+        Ok(responses) => AlterConfigsResponse { responses, ..Default::default() },
+        Err(error) => error_response(&request, &error),
+    })
 }
 
 pub fn error_response(request: &AlterConfigsRequest, error: &Refused) -> AlterConfigsResponse {

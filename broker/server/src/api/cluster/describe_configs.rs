@@ -1,7 +1,7 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569): the settings of resources, with values, sources and documentation.
 
 use super::{record_traces, resource};
-use crate::api::call::Call;
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_metadata::{
     Image, ResourceKind,
     decide::{Refused, is_legal},
@@ -19,12 +19,18 @@ use klamm_trace::TraceQuery;
 use klamm_types::{BrokerId, Str};
 use std::sync::Arc;
 
-pub async fn handle(call: Arc<Call>, request: DescribeConfigsRequest) -> DescribeConfigsResponse {
+pub async fn handle(call: Arc<Call>, mut request: DescribeConfigsRequest) -> DescribeConfigsResponse {
     if let [only] = &request.resources[..]
         && only.resource_type == TraceQuery::RESOURCE_TYPE
     {
         return record_traces::handle(&call, &only.resource_name).await;
     }
+    remove_repeated(&mut request.resources, |one| {
+        // a broker's id can be written in many ways
+        let is_broker = ResourceKind::from_wire(one.resource_type) == Some(ResourceKind::Broker);
+        let id = one.resource_name.parse::<i32>().ok().filter(|_| is_broker);
+        (one.resource_type, id.ok_or_else(|| one.resource_name.clone()), one.configuration_keys.clone())
+    });
     let image = call.broker.metadata.image();
     let layers = image.layers(call.broker.node.id, call.broker.node.settings.values());
     let results = request.resources.iter().map(|one| match describe_allowed(&call, &image, layers, one) {

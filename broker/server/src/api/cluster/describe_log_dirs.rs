@@ -9,7 +9,10 @@ use klamm_protocol::{
 use klamm_storage::Device;
 use klamm_types::Str;
 use klamm_world::Space;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// Kafka's value for an unknown size.
 const UNKNOWN: i64 = -1;
@@ -19,7 +22,13 @@ pub async fn handle(call: Arc<Call>, request: DescribeLogDirsRequest) -> Describ
     for shard in call.broker.shards.all() {
         sizes.extend(shard.ask(|shard| shard.log_sizes()).await.unwrap_or_default());
     }
-    sizes.retain(|size| is_requested(&request, size));
+    // a missing list of topics requests all logs, an empty one none
+    if let Some(topics) = &request.topics {
+        let named =
+            topics.iter().flat_map(|one| one.partitions.iter().map(|index| (one.topic.as_str(), *index)));
+        let requested: BTreeSet<_> = named.collect();
+        sizes.retain(|size| requested.contains(&(size.name.topic.as_str(), size.name.partition.0)));
+    }
     let mut results = Vec::new();
     for device in call.broker.shards.dirs().devices() {
         let checked = Arc::clone(device);
@@ -27,14 +36,6 @@ pub async fn handle(call: Arc<Call>, request: DescribeLogDirsRequest) -> Describ
         results.push(directory(device, &sizes, space.ok()));
     }
     DescribeLogDirsResponse { results, ..Default::default() }
-}
-
-/// Returns true if the request includes the log. A missing topic list requests all logs, an empty one none.
-fn is_requested(request: &DescribeLogDirsRequest, size: &LogSize) -> bool {
-    let Some(topics) = &request.topics else { return true };
-    topics
-        .iter()
-        .any(|topic| topic.topic == size.name.topic && topic.partitions.contains(&size.name.partition.0))
 }
 
 fn directory(device: &Device, sizes: &[LogSize], space: Option<Space>) -> DescribeLogDirsResult {

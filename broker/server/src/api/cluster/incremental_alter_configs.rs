@@ -1,8 +1,8 @@
 //! IncrementalAlterConfigs (KIP-339): changes single settings of a resource.
 
 use super::resource;
-use crate::api::{call::Call, forward};
-use klamm_broker_controller::{Decision, NotController};
+use crate::api::{call::Call, forward, limits::repeated};
+use klamm_broker_controller::NotController;
 use klamm_metadata::{
     Image, Record,
     decide::{Alteration, Operation, Refused, alter_configs},
@@ -52,11 +52,13 @@ pub async fn decide(
     request: IncrementalAlterConfigsRequest,
 ) -> Result<IncrementalAlterConfigsResponse, NotController> {
     let (broker, allowed) = (Arc::clone(&call.broker), Arc::clone(&call));
+    let request = Arc::new(request);
+    let shared = Arc::clone(&request);
     let decided = call.broker.controller.decide(move |image| {
+        let repeated = repeated(shared.resources.iter().map(|one| (one.resource_type, &one.resource_name)));
         let (mut records, mut answer) = (Vec::new(), Vec::new());
-        for one in &request.resources {
-            let twice = request.resources.iter().filter(|other| same(one, other)).count() > 1;
-            let altered = if twice {
+        for one in &shared.resources {
+            let altered = if repeated.contains(&(one.resource_type, &one.resource_name)) {
                 let text = format!("{:?} is in the request twice", one.resource_name);
                 Err(Refused::new(ErrorCode::InvalidRequest, text))
             } else {
@@ -67,9 +69,12 @@ pub async fn decide(
             answer.push(response(one, altered.as_ref().err()));
             records.extend(altered.unwrap_or_default());
         }
-        Decision { records: if request.validate_only { Vec::new() } else { records }, answer }
+        allowed.bounded_decision(records, answer, shared.validate_only)
     });
-    Ok(IncrementalAlterConfigsResponse { responses: decided.await?, ..Default::default() })
+    Ok(match decided.await? {
+        Ok(responses) => IncrementalAlterConfigsResponse { responses, ..Default::default() },
+        Err(error) => error_response(&request, &error),
+    })
 }
 
 pub fn error_response(
@@ -78,10 +83,6 @@ pub fn error_response(
 ) -> IncrementalAlterConfigsResponse {
     let responses = request.resources.iter().map(|one| response(one, Some(error))).collect();
     IncrementalAlterConfigsResponse { responses, ..Default::default() }
-}
-
-fn same(one: &AlterConfigsResource, other: &AlterConfigsResource) -> bool {
-    (one.resource_type, &one.resource_name) == (other.resource_type, &other.resource_name)
 }
 
 fn alter(image: &Image, one: &AlterConfigsResource, file: &Values) -> Result<Vec<Record>, Refused> {

@@ -1,6 +1,6 @@
 //! DescribeGroups: the state, members and assignments of groups.
 
-use crate::api::call::Call;
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_group::Request;
 use klamm_protocol::{
     DescribeGroupsRequest, DescribeGroupsResponse, describe_groups_response::DescribedGroup,
@@ -8,7 +8,8 @@ use klamm_protocol::{
 use klamm_security::acl::{Operation, ResourceType};
 use std::sync::Arc;
 
-pub async fn handle(call: Arc<Call>, request: DescribeGroupsRequest) -> DescribeGroupsResponse {
+pub async fn handle(call: Arc<Call>, mut request: DescribeGroupsRequest) -> DescribeGroupsResponse {
+    remove_repeated(&mut request.groups, Clone::clone);
     let mut groups = Vec::with_capacity(request.groups.len());
     for group in &request.groups {
         if let Err(error) = call.check_group(Operation::Describe, group) {

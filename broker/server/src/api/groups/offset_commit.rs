@@ -10,7 +10,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_types::{PartitionIndex, TopicId};
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// The first version with topic ids (KIP-848).
 const TOPIC_IDS_FROM: i16 = 10;
@@ -91,12 +91,13 @@ fn merge(
     mut missing: Vec<OffsetCommitResponseTopic>,
     committed: Vec<OffsetCommitResponseTopic>,
 ) -> Vec<OffsetCommitResponseTopic> {
+    let key = |topic: &OffsetCommitResponseTopic| {
+        (topic.topic_id, topic.topic_id.is_zero().then(|| topic.name.clone()))
+    };
+    let places: BTreeMap<_, usize> = missing.iter().map(key).zip(0..).collect();
     for topic in committed {
-        let same = |other: &&mut OffsetCommitResponseTopic| {
-            if topic.topic_id.is_zero() { other.name == topic.name } else { other.topic_id == topic.topic_id }
-        };
-        match missing.iter_mut().find(same) {
-            Some(other) => other.partitions.extend(topic.partitions),
+        match places.get(&key(&topic)) {
+            Some(place) => missing[*place].partitions.extend(topic.partitions),
             None => missing.push(topic),
         }
     }

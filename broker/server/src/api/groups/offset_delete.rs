@@ -8,7 +8,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_types::PartitionIndex;
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 pub async fn handle(call: Arc<Call>, mut request: OffsetDeleteRequest) -> OffsetDeleteResponse {
     if let Err(error) = call.check_group(Operation::Delete, &request.group_id) {
@@ -41,8 +41,11 @@ pub async fn handle(call: Arc<Call>, mut request: OffsetDeleteRequest) -> Offset
     let group = request.group_id.clone();
     let mut response: OffsetDeleteResponse = call.ask_group(&group, Request::DeleteOffsets(request)).await;
     if response.error_code == 0 {
+        let mut places: BTreeMap<_, usize> =
+            response.topics.iter().map(|one| one.name.clone()).zip(0..).collect();
         for topic in missing {
-            match response.topics.iter_mut().find(|other| other.name == topic.name) {
+            let place = *places.entry(topic.name.clone()).or_insert(response.topics.len());
+            match response.topics.get_mut(place) {
                 Some(other) => other.partitions.extend(topic.partitions),
                 None => response.topics.push(topic),
             }

@@ -1,6 +1,6 @@
 //! OffsetFetch: the committed offsets of groups. Versions up to 7 return those of one group.
 
-use crate::api::call::Call;
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_group::Request;
 use klamm_metadata::Image;
 use klamm_protocol::{
@@ -13,7 +13,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_types::{Str, TopicId, Uuid};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The first version with an error code for the group.
 const GROUP_ERROR_FROM: i16 = 2;
@@ -22,10 +22,11 @@ const BATCHED_FROM: i16 = 8;
 /// The first version with topic ids (KIP-848).
 const TOPIC_IDS_FROM: i16 = 10;
 
-pub async fn handle(call: Arc<Call>, request: OffsetFetchRequest) -> OffsetFetchResponse {
+pub async fn handle(call: Arc<Call>, mut request: OffsetFetchRequest) -> OffsetFetchResponse {
     if call.version < BATCHED_FROM {
         return of_one_group(&call, request).await;
     }
+    remove_repeated(&mut request.groups, |group| group.group_id.clone());
     let mut groups = Vec::with_capacity(request.groups.len());
     for group in request.groups {
         groups.push(fetch(&call, group, request.require_stable).await);
@@ -47,8 +48,11 @@ async fn fetch(
     let lists_all = group.topics.is_none();
     if let Some(topics) = &mut group.topics {
         let image = call.broker.metadata.image();
+        let mut seen = BTreeSet::new();
         topics.retain_mut(|topic| {
             let known = identify(&image, topic, by_id);
+            // an offset may have 4 KiB of metadata
+            topic.partition_indexes.retain(|index| seen.insert((topic.topic_id, topic.name.clone(), *index)));
             let allowed = known.and_then(|()| call.check_topic(Operation::Describe, &topic.name));
             refused.extend(allowed.err().map(|error| refuse(topic, error)));
             allowed.is_ok()

@@ -171,7 +171,7 @@ fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
 }
 
 /// The follower that sent the request. `None` for consumers.
-fn follower_of(call: &Call, request: &FetchRequest) -> Option<FollowerId> {
+pub fn follower_of(call: &Call, request: &FetchRequest) -> Option<FollowerId> {
     let (id, epoch) = if call.version >= REPLICA_STATE_FROM {
         (request.replica_state.replica_id, request.replica_state.replica_epoch)
     } else {

@@ -1,7 +1,7 @@
 //! AlterClientQuotas (KIP-546): sets and removes limits of users, client ids and IP addresses.
 
-use crate::api::call::Call;
-use klamm_broker_controller::{Decision, NotController};
+use crate::api::{call::Call, limits::repeated};
+use klamm_broker_controller::NotController;
 use klamm_metadata::{
     Image, QuotaEntity, Record,
     decide::{Refused, alter_quotas},
@@ -11,21 +11,27 @@ use klamm_protocol::{
     alter_client_quotas_response as response,
 };
 use klamm_types::Str;
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 pub async fn decide(
     call: Arc<Call>,
     request: AlterClientQuotasRequest,
 ) -> Result<AlterClientQuotasResponse, NotController> {
+    let request = Arc::new(request);
+    let (caller, shared) = (Arc::clone(&call), Arc::clone(&request));
     let decided = call.broker.controller.decide(move |image| {
+        let repeated = repeated(shared.entries.iter().map(entity));
         let altered: Vec<Result<Vec<Record>, Refused>> =
-            request.entries.iter().map(|entry| alter(image, entry, &request.entries)).collect();
-        let results = request.entries.iter().zip(&altered);
+            shared.entries.iter().map(|entry| alter(image, entry, &repeated)).collect();
+        let results = shared.entries.iter().zip(&altered);
         let answer = results.map(|(entry, altered)| result(entry, altered.as_ref().err())).collect();
         let records = altered.into_iter().flatten().flatten().collect();
-        Decision { records: if request.validate_only { Vec::new() } else { records }, answer }
+        caller.bounded_decision(records, answer, shared.validate_only)
     });
-    Ok(AlterClientQuotasResponse { entries: decided.await?, ..Default::default() })
+    Ok(match decided.await? {
+        Ok(entries) => AlterClientQuotasResponse { entries, ..Default::default() },
+        Err(error) => error_response(&request, &error),
+    })
 }
 
 pub fn error_response(request: &AlterClientQuotasRequest, error: &Refused) -> AlterClientQuotasResponse {
@@ -36,13 +42,13 @@ pub fn error_response(request: &AlterClientQuotasRequest, error: &Refused) -> Al
 fn alter(
     image: &Image,
     entry: &request::EntryData,
-    all: &[request::EntryData],
+    repeated: &BTreeSet<QuotaEntity>,
 ) -> Result<Vec<Record>, Refused> {
     let entity = entity(entry);
     if entity.len() < entry.entity.len() {
         return Err(Refused::new(ErrorCode::InvalidRequest, "the quota names an entity type twice"));
     }
-    if all.iter().filter(|other| self::entity(other) == entity).count() > 1 {
+    if repeated.contains(&entity) {
         return Err(Refused::new(ErrorCode::InvalidRequest, "the entity is in the request twice"));
     }
     let change = |op: &request::OpData| (op.key.detached(), (!op.remove).then_some(op.value));

@@ -19,6 +19,9 @@ pub async fn decide(
     call: Arc<Call>,
     request: AlterUserScramCredentialsRequest,
 ) -> Result<AlterUserScramCredentialsResponse, NotController> {
+    if let Err(error) = call.check_records(request.deletions.len() + request.upsertions.len()) {
+        return Ok(error_response(&request, &error));
+    }
     let deletions = request
         .deletions
         .iter()

@@ -1,7 +1,7 @@
 //! CreateAcls: adds permissions and denials.
 
 use crate::api::call::Call;
-use klamm_broker_controller::{Decision, NotController, random_id};
+use klamm_broker_controller::{NotController, random_id};
 use klamm_metadata::decide::{Refused, create_acls};
 use klamm_protocol::{
     CreateAclsRequest, CreateAclsResponse, ErrorCode, create_acls_request::AclCreation,
@@ -19,12 +19,15 @@ pub async fn decide(
         return Ok(error_response(&request, &no_authorizer()));
     }
     let acls: Vec<Result<Acl, Refused>> = request.creations.iter().map(parse).collect();
-    let world = call.broker.node.world.clone();
+    let caller = Arc::clone(&call);
     let decided = call.broker.controller.decide(move |image| {
-        let (records, answer) = create_acls(image, &acls, || random_id(&world));
-        Decision { records, answer }
+        let (records, answer) = create_acls(image, &acls, || random_id(&caller.broker.node.world));
+        caller.bounded_decision(records, answer, false)
     });
-    let results = decided.await?.into_iter().map(|created| result(created.err().as_ref())).collect();
+    let results = match decided.await? {
+        Ok(results) => results.into_iter().map(|created| result(created.err().as_ref())).collect(),
+        Err(error) => return Ok(error_response(&request, &error)),
+    };
     Ok(CreateAclsResponse { results, ..Default::default() })
 }
 

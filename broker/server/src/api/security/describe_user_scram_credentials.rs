@@ -6,6 +6,7 @@ use klamm_protocol::{
     DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, ErrorCode,
     describe_user_scram_credentials_response::{CredentialInfo, DescribeUserScramCredentialsResult},
 };
+use klamm_security::scram::Mechanism;
 use klamm_types::Str;
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -29,10 +30,9 @@ pub async fn handle(
 }
 
 fn describe(image: &Image, user: Str) -> DescribeUserScramCredentialsResult {
-    let of_user = image.security().scram_credentials().filter(|((name, _), _)| *name == user);
-    let info = of_user.map(|((_, mechanism), credential)| CredentialInfo {
-        mechanism: mechanism.code(),
-        iterations: credential.iterations,
+    let info = [Mechanism::Sha256, Mechanism::Sha512].into_iter().filter_map(|mechanism| {
+        let iterations = image.security().scram_credential(&user, mechanism)?.iterations;
+        Some(CredentialInfo { mechanism: mechanism.code(), iterations })
     });
     let credential_infos: Vec<_> = info.collect();
     if credential_infos.is_empty() {

@@ -1,7 +1,7 @@
 //! AlterPartitionReassignments (KIP-455): starts to move partitions to other brokers, or cancels that.
 
 use crate::api::call::Call;
-use klamm_broker_controller::{Decision, NotController};
+use klamm_broker_controller::NotController;
 use klamm_metadata::{
     Record,
     decide::{Refused, Rules, apply, reassign_partition},
@@ -17,15 +17,19 @@ pub async fn decide(
     call: Arc<Call>,
     request: AlterPartitionReassignmentsRequest,
 ) -> Result<AlterPartitionReassignmentsResponse, NotController> {
-    let may_change_factor = request.allow_replication_factor_change;
+    let request = Arc::new(request);
+    let (caller, shared) = (Arc::clone(&call), Arc::clone(&request));
     let decided = call.broker.controller.decide_moves(move |rules| {
-        let (records, answer) = reassign(rules, &request);
-        Decision { records, answer }
+        let (records, answer) = reassign(rules, &shared);
+        caller.bounded_decision(records, answer, false)
     });
-    Ok(AlterPartitionReassignmentsResponse {
-        responses: decided.await?,
-        allow_replication_factor_change: may_change_factor,
-        ..Default::default()
+    Ok(match decided.await? {
+        Ok(responses) => AlterPartitionReassignmentsResponse {
+            responses,
+            allow_replication_factor_change: request.allow_replication_factor_change,
+            ..Default::default()
+        },
+        Err(error) => error_response(&request, &error),
     })
 }
 

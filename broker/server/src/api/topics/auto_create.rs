@@ -1,79 +1,93 @@
-//! Automatic creation of topics: the broker asks the active controller in its own name, with its own defaults.
+//! Automatic creation of topics, with the defaults of this broker. As in Kafka, the broker asks the active controller
+//! in the name of the client, so that the client's `controller_mutation_rate` applies.
 
 use super::create_topics;
-use crate::{api::forward, state::Broker};
-use klamm_metadata::decide::{CONSUMER_OFFSETS, auto_topic};
+use crate::{
+    api::{call::Call, forward},
+    state::Broker,
+};
+use klamm_metadata::decide::{CONSUMER_OFFSETS, NewTopic, PARTITIONS_MAX, TopicDefaults, auto_topic};
 use klamm_protocol::{
     ApiKey, CreateTopicsRequest, ErrorCode,
     create_topics_request::{CreatableTopic, CreatableTopicConfig},
 };
-use klamm_settings::keys;
 use klamm_types::Str;
 use std::{sync::Arc, time::Duration};
 
-/// The version of the broker's own CreateTopics requests.
+/// The version of these CreateTopics requests. It is one in which an exceeded quota refuses a topic.
 const VERSION: i16 = 7;
+
+/// The most topics that one request of a client creates. The client asks again for the others.
+const TOPICS_MAX: usize = 1000;
 
 /// The longest wait until this broker's metadata has a topic that the active controller has created.
 const LEARN_MAX: Duration = Duration::from_secs(2);
 
-/// Creates a missing topic that a client has used, if `auto.create.topics.enable` is set.
-///
-/// # Errors
-/// `UNKNOWN_TOPIC_OR_PARTITION` if topics are not created automatically, and the errors of CreateTopics.
-pub async fn auto_create(broker: &Arc<Broker>, topic: &Str) -> Result<(), ErrorCode> {
-    match broker.node.settings.read(keys::AUTO_CREATE_TOPICS_ENABLE) {
-        true => create_and_wait(broker, topic).await,
-        false => Err(ErrorCode::UnknownTopicOrPartition),
+/// Creates missing topics that a client has used and may create. Failures are logged.
+pub async fn auto_create(call: &Call, topics: &[Str]) {
+    let (broker, node) = (&call.broker, &call.broker.node);
+    if topics.iter().any(|topic| topic == CONSUMER_OFFSETS) {
+        let _ = create_consumer_offsets(broker).await;
     }
+    let defaults = TopicDefaults::of(broker.metadata.image().layers(node.id, node.settings.values()));
+    let most = (PARTITIONS_MAX / defaults.partitions.max(1) as usize).clamp(1, TOPICS_MAX);
+    let topics: Vec<Str> =
+        topics.iter().filter(|topic| *topic != CONSUMER_OFFSETS).take(most).cloned().collect();
+    // the delay of an exceeded quota must not pause the connection, which the client needs for its other topics
+    let throttling = call.throttling.as_ref().map(|_| Arc::default());
+    let call = Arc::new(Call { key: ApiKey::CreateTopics, version: VERSION, throttling, ..call.clone() });
+    let _ = create(&call, &topics).await;
 }
 
-/// Creates `__consumer_offsets`, whether or not other topics are created automatically.
+/// Creates `__consumer_offsets` in the broker's own name, whether or not other topics are created automatically.
 ///
 /// # Errors
 /// The errors of CreateTopics.
 pub async fn create_consumer_offsets(broker: &Arc<Broker>) -> Result<(), ErrorCode> {
-    create_and_wait(broker, &Str::from_static(CONSUMER_OFFSETS)).await
+    let call = forward::own_call(broker, ApiKey::CreateTopics, VERSION);
+    create(&call, &[Str::from_static(CONSUMER_OFFSETS)]).await
 }
 
-async fn create_and_wait(broker: &Arc<Broker>, topic: &Str) -> Result<(), ErrorCode> {
-    create(broker, topic).await?;
-    let deadline = broker.node.now().plus(broker.controller.stretch(LEARN_MAX));
-    match broker.metadata.wait_until(deadline, |image| image.topic(topic).is_some()).await {
-        true => Ok(()),
-        false => Err(ErrorCode::LeaderNotAvailable),
-    }
-}
-
-/// Asks the active controller for the topic. A topic that exists by now is no error.
-async fn create(broker: &Arc<Broker>, topic: &Str) -> Result<(), ErrorCode> {
+/// Asks the active controller for the topics, and waits until this broker knows them. Returns the first error. A topic
+/// that exists by now is no error.
+async fn create(call: &Arc<Call>, topics: &[Str]) -> Result<(), ErrorCode> {
+    let broker = &call.broker;
     let image = broker.metadata.image();
     let layers = image.layers(broker.node.id, broker.node.settings.values());
-    let new = auto_topic(&topic.detached(), layers).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let request = CreateTopicsRequest {
-        topics: vec![CreatableTopic {
-            name: new.name,
-            num_partitions: new.partitions,
-            replication_factor: new.replication_factor,
-            assignments: Vec::new(),
-            configs: new
-                .configs
-                .into_iter()
-                .map(|(name, value)| CreatableTopicConfig { name, value })
-                .collect(),
-        }],
-        ..Default::default()
-    };
-    let call = forward::own_call(broker, ApiKey::CreateTopics, VERSION);
+    let topics = topics.iter().filter_map(|topic| auto_topic(&topic.detached(), layers)).map(creatable);
+    let request = CreateTopicsRequest { topics: topics.collect(), ..Default::default() };
+    if request.topics.is_empty() {
+        return Ok(());
+    }
     let response =
-        forward::forward(&call, &request, create_topics::decide, create_topics::error_response).await;
-    let created = response.topics.into_iter().next().unwrap_or_default();
-    match ErrorCode::from_code(created.error_code).unwrap_or(ErrorCode::UnknownServerError) {
-        ErrorCode::None | ErrorCode::TopicAlreadyExists => Ok(()),
-        code => {
-            let reason = created.error_message.unwrap_or_default();
-            tracing::warn!(%topic, %reason, "a topic cannot be created automatically");
-            Err(code)
-        }
+        forward::forward(call, &request, create_topics::decide, create_topics::error_response).await;
+    let existing = [ErrorCode::None, ErrorCode::TopicAlreadyExists].map(ErrorCode::code);
+    let (created, failed): (Vec<_>, Vec<_>) =
+        response.topics.into_iter().partition(|topic| existing.contains(&topic.error_code));
+    let deadline = broker.node.now().plus(broker.controller.stretch(LEARN_MAX));
+    let learning = broker
+        .metadata
+        .wait_until(deadline, |image| created.iter().all(|one| image.topic(&one.name).is_some()));
+    let is_known = learning.await;
+    let Some(first) = failed.first() else {
+        return is_known.then_some(()).ok_or(ErrorCode::LeaderNotAvailable);
+    };
+    let code = ErrorCode::from_code(first.error_code).unwrap_or(ErrorCode::UnknownServerError);
+    let (topic, reason) = (&first.name, first.error_message.as_deref().unwrap_or_default());
+    if code == ErrorCode::ThrottlingQuotaExceeded {
+        tracing::debug!(%topic, reason, "a topic is not created automatically now");
+    } else {
+        tracing::warn!(%topic, reason, topics = failed.len(), "a topic cannot be created automatically");
+    }
+    Err(code)
+}
+
+fn creatable(new: NewTopic) -> CreatableTopic {
+    CreatableTopic {
+        name: new.name,
+        num_partitions: new.partitions,
+        replication_factor: new.replication_factor,
+        assignments: Vec::new(),
+        configs: new.configs.into_iter().map(|(name, value)| CreatableTopicConfig { name, value }).collect(),
     }
 }

@@ -1,10 +1,10 @@
 //! CreatePartitions: adds partitions to topics.
 
-use crate::api::call::Call;
+use crate::api::{call::Call, limits::repeated};
 use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
-    decide::{Load, NewPartitions, Refused, apply, create_partitions},
+    decide::{Load, NewPartitions, Refused, apply, check_new_partitions, create_partitions},
 };
 use klamm_protocol::{
     CreatePartitionsRequest, CreatePartitionsResponse, ErrorCode,
@@ -13,7 +13,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_types::{BrokerId, Str};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The first version whose clients can handle `THROTTLING_QUOTA_EXCEEDED` (KIP-599).
 const REFUSED_FROM: i16 = 3;
@@ -23,13 +23,21 @@ pub async fn decide(
     mut request: CreatePartitionsRequest,
 ) -> Result<CreatePartitionsResponse, NotController> {
     let refused = refuse_topics(&call, &mut request);
+    let (topics, validate_only): (Vec<_>, _) =
+        (request.topics.iter().map(parse).collect(), request.validate_only);
     let caller = Arc::clone(&call);
     let decided = call.broker.controller.decide(move |image| {
+        if let Err(error) =
+            check_new_partitions(image, &topics).and_then(|()| caller.check_records(topics.len()))
+        {
+            return Decision { records: Vec::new(), answer: Err(error) };
+        }
         let count = |partitions| caller.count_changed_partitions(partitions, REFUSED_FROM);
-        let (records, answer) = grow(image, &request, &count);
-        Decision { records: if request.validate_only { Vec::new() } else { records }, answer }
+        let (records, answer) = grow(image, &topics, &count);
+        Decision { records: if validate_only { Vec::new() } else { records }, answer: Ok(answer) }
     });
-    let results = decided.await?.into_iter().chain(refused).collect();
+    let mut results = decided.await?.unwrap_or_else(|error| error_response(&request, &error).results);
+    results.extend(refused);
     Ok(CreatePartitionsResponse { results, ..Default::default() })
 }
 
@@ -52,28 +60,29 @@ pub fn error_response(request: &CreatePartitionsRequest, error: &Refused) -> Cre
 
 fn grow(
     image: &Image,
-    request: &CreatePartitionsRequest,
+    topics: &[NewPartitions],
     count: &dyn Fn(usize) -> Result<(), Refused>,
 ) -> (Vec<Record>, Vec<CreatePartitionsTopicResult>) {
     let (mut next, mut load) = (image.clone(), Load::of(image));
     let (mut records, mut results) = (Vec::new(), Vec::<CreatePartitionsTopicResult>::new());
-    for topic in &request.topics {
-        let twice = request.topics.iter().filter(|other| other.name == topic.name).count() > 1;
-        if twice && results.iter().any(|result| result.name == topic.name) {
+    let (repeated, mut reported) = (repeated(topics.iter().map(|new| &new.topic)), BTreeSet::new());
+    for new in topics {
+        let twice = repeated.contains(&new.topic);
+        if twice && !reported.insert(&new.topic) {
             continue;
         }
         let grown = if twice {
             Err(Refused::new(
                 ErrorCode::InvalidRequest,
-                format!("topic {} is in the request twice", topic.name),
+                format!("topic {} is in the request twice", new.topic),
             ))
         } else {
-            create_partitions(&next, &mut load, &parse(topic)).and_then(|grown| {
+            create_partitions(&next, &mut load, new).and_then(|grown| {
                 count(grown.len())?;
                 apply(&mut next, &grown).map(|()| grown)
             })
         };
-        results.push(result(&topic.name, grown.as_ref().map(|_| ()).map_err(Clone::clone)));
+        results.push(result(&new.topic, grown.as_ref().map(|_| ()).map_err(Clone::clone)));
         records.extend(grown.unwrap_or_default());
     }
     (records, results)

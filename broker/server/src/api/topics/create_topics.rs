@@ -1,10 +1,10 @@
 //! CreateTopics. The response is sent when all log threads have the topics.
 
-use crate::api::call::Call;
+use crate::api::{call::Call, limits::repeated};
 use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image, Record,
-    decide::{Load, NewTopic, Refused, TopicDefaults, apply, create_topic},
+    decide::{Load, NewTopic, Refused, TopicDefaults, apply, check_new_topics, create_topic},
 };
 use klamm_protocol::{
     CreateTopicsRequest, CreateTopicsResponse, ErrorCode,
@@ -14,7 +14,7 @@ use klamm_protocol::{
 use klamm_security::acl::Operation;
 use klamm_settings::{ConfigDescription, Layers};
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicId};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The first version whose clients can handle `THROTTLING_QUOTA_EXCEEDED` (KIP-599).
 const REFUSED_FROM: i16 = 6;
@@ -24,16 +24,24 @@ pub async fn decide(
     mut request: CreateTopicsRequest,
 ) -> Result<CreateTopicsResponse, NotController> {
     let refused = refuse_topics(&call, &mut request);
+    let (new_topics, validate_only): (Vec<_>, _) =
+        (request.topics.iter().map(parse).collect(), request.validate_only);
     let caller = Arc::clone(&call);
     let decided = call.broker.controller.decide(move |image| {
         let node = &caller.broker.node;
         let ids = std::iter::repeat_with(|| TopicId(random_id(&node.world)));
         let count = |partitions| caller.count_changed_partitions(partitions, REFUSED_FROM);
-        let (records, answer) =
-            create(image, image.layers(node.id, node.settings.values()), &request, ids, &count);
-        Decision { records: if request.validate_only { Vec::new() } else { records }, answer }
+        let layers = image.layers(node.id, node.settings.values());
+        let checked = check_new_topics(TopicDefaults::of(layers), &new_topics).and_then(|()| {
+            caller.check_records(new_topics.iter().map(|topic| 1 + topic.configs.len()).sum())
+        });
+        if let Err(error) = checked {
+            return Decision { records: Vec::new(), answer: Err(error) };
+        }
+        let (records, answer) = create(image, layers, &new_topics, ids, &count);
+        Decision { records: if validate_only { Vec::new() } else { records }, answer: Ok(answer) }
     });
-    let mut topics: Vec<CreatableTopicResult> = decided.await?;
+    let mut topics = decided.await?.unwrap_or_else(|error| error_response(&request, &error).topics);
     for topic in &mut topics {
         hide_configs(&call, topic);
     }
@@ -76,22 +84,23 @@ pub fn error_response(request: &CreateTopicsRequest, error: &Refused) -> CreateT
 fn create(
     image: &Image,
     layers: Layers<'_>,
-    request: &CreateTopicsRequest,
+    topics: &[NewTopic],
     mut ids: impl Iterator<Item = TopicId>,
     count: &dyn Fn(usize) -> Result<(), Refused>,
 ) -> (Vec<Record>, Vec<CreatableTopicResult>) {
     let (mut next, mut load, defaults) = (image.clone(), Load::of(image), TopicDefaults::of(layers));
     let (mut records, mut results) = (Vec::new(), Vec::new());
-    for topic in &request.topics {
-        if request.topics.iter().filter(|other| other.name == topic.name).count() > 1 {
-            if !results.iter().any(|result: &CreatableTopicResult| result.name == topic.name) {
+    let (repeated, mut reported) = (repeated(topics.iter().map(|topic| &topic.name)), BTreeSet::new());
+    for topic in topics {
+        if repeated.contains(&topic.name) {
+            if reported.insert(&topic.name) {
                 let text = format!("topic {} is in the request twice", topic.name);
                 results.push(error_result(&topic.name, &Refused::new(ErrorCode::InvalidRequest, text)));
             }
             continue;
         }
         let id = ids.next().unwrap_or_default();
-        let made = create_topic(&next, &mut load, defaults, &parse(topic), id).and_then(|made| {
+        let made = create_topic(&next, &mut load, defaults, topic, id).and_then(|made| {
             count(made.iter().filter(|record| matches!(record, Record::Partition(_))).count())?;
             apply(&mut next, &made).map(|()| made)
         });
@@ -180,7 +189,7 @@ mod tests {
     #[test]
     fn each_topic_has_its_own_result() {
         let (image, file) = (samples::image(), Values::new());
-        let topics = vec![
+        let topics = [
             new_topic("a.b", 2),
             new_topic("a_b", 2),
             new_topic("twice", 1),
@@ -188,9 +197,9 @@ mod tests {
             new_topic("twice", 1),
             new_topic("c", -1),
         ];
-        let request = CreateTopicsRequest { topics, ..Default::default() };
+        let topics: Vec<_> = topics.iter().map(parse).collect();
         let ids = (1..).map(|number| TopicId(Uuid([number; 16])));
-        let (records, results) = create(&image, image.layers(samples::ME, &file), &request, ids, &|_| Ok(()));
+        let (records, results) = create(&image, image.layers(samples::ME, &file), &topics, ids, &|_| Ok(()));
         let summary: Vec<_> =
             results.iter().map(|one| (one.name.as_str(), one.error_code, one.num_partitions)).collect();
         let (collides, twice, number) = (

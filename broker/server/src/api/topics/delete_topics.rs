@@ -1,6 +1,6 @@
 //! DeleteTopics. Version 6 and later name topics by name or id (KIP-516).
 
-use crate::api::call::Call;
+use crate::api::{call::Call, limits::repeated};
 use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
@@ -13,7 +13,7 @@ use klamm_protocol::{
 use klamm_security::acl::Operation;
 use klamm_settings::keys;
 use klamm_types::{Str, TopicId};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The first version whose clients can handle `THROTTLING_QUOTA_EXCEEDED` (KIP-599).
 const REFUSED_FROM: i16 = 5;
@@ -27,6 +27,9 @@ pub async fn decide(
         // clients do not know TOPIC_DELETION_DISABLED before version 3
         let code = if call.version < 3 { ErrorCode::InvalidRequest } else { error.code };
         return Ok(error_response(&request, &Refused { code, ..error }));
+    }
+    if let Err(error) = call.check_records(topics.len()) {
+        return Ok(error_response(&request, &error));
     }
     let allowed = Arc::clone(&call);
     let decided = call.broker.controller.decide(move |image| {
@@ -84,13 +87,14 @@ fn delete(
     let mut next = image.clone();
     let (mut records, mut results) = (Vec::new(), Vec::new());
     let targets: Vec<DeleteTopicState> = topics.iter().map(|topic| resolve(image, topic)).collect();
-    for (at, (topic, target)) in topics.iter().zip(&targets).enumerate() {
-        if targets[..at].contains(target) {
-            continue; // it has its error already
-        }
-        if targets[at + 1..].contains(target) {
-            let refusal = Refused::new(ErrorCode::InvalidRequest, "the topic is in the request twice");
-            results.push(error_result(target, &refusal));
+    let key = |target: &DeleteTopicState| (target.name.clone(), target.topic_id);
+    let (repeated, mut reported) = (repeated(targets.iter().map(key)), BTreeSet::new());
+    for (topic, target) in topics.iter().zip(&targets) {
+        if repeated.contains(&key(target)) {
+            if reported.insert(key(target)) {
+                let refusal = Refused::new(ErrorCode::InvalidRequest, "the topic is in the request twice");
+                results.push(error_result(target, &refusal));
+            }
             continue;
         }
         let deleted = delete_topic(&next, topic.name.as_deref(), TopicId(topic.topic_id)).and_then(

@@ -24,11 +24,18 @@ pub async fn decide(
             let indexes = |all: &[i32]| all.iter().copied().map(PartitionIndex).collect();
             topics.iter().map(|one| (one.topic.detached(), indexes(&one.partitions))).collect()
         });
+    let caller = Arc::clone(&call);
     let decided = call.broker.controller.decide_moves(move |rules| {
         let (answer, records) = elect_leaders(rules, kind, partitions.as_deref());
-        Decision { records, answer }
+        match partitions {
+            Some(_) => caller.bounded_decision(records, answer, false),
+            None => Decision { records, answer: Ok(answer) }, // the client cannot divide this request
+        }
     });
-    let results = by_topic(decided.await?);
+    let results = match decided.await? {
+        Ok(results) => by_topic(results),
+        Err(refused) => return Ok(error_response(call.version)(&request, &refused)),
+    };
     Ok(ElectLeadersResponse { replica_election_results: results, ..Default::default() })
 }
 

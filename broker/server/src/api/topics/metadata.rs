@@ -1,7 +1,7 @@
 //! Metadata: the brokers, and the topics with their leaders. Missing topics are created if the settings and the client allow it.
 
 use super::auto_create::auto_create;
-use crate::api::call::Call;
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_metadata::{Image, Topic, decide::is_legal};
 use klamm_protocol::{
     ErrorCode, MetadataRequest, MetadataResponse,
@@ -10,7 +10,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::{Operation, ResourceType};
 use klamm_settings::keys;
-use klamm_types::{BrokerId, Mono, Str, TopicId};
+use klamm_types::{BrokerId, Str, TopicId};
 use std::{sync::Arc, time::Duration};
 
 /// The maximum time that a response waits for the creation of missing topics. The client may need other topics too, and it retries.
@@ -19,9 +19,12 @@ const CREATE_MAX: Duration = Duration::from_secs(5);
 /// The first version that finds topics by id. Versions 10 and 11 have the field, but brokers refuse it.
 const TOPIC_IDS_FROM: i16 = 12;
 
-pub async fn handle(call: Arc<Call>, request: MetadataRequest) -> MetadataResponse {
+pub async fn handle(call: Arc<Call>, mut request: MetadataRequest) -> MetadataResponse {
     if call.version < TOPIC_IDS_FROM && request.topics.iter().flatten().any(is_by_id) {
         return refuse(request);
+    }
+    if let Some(topics) = &mut request.topics {
+        remove_repeated(topics, |one| (one.topic_id, one.name.clone().filter(|_| one.topic_id.is_zero())));
     }
     call.broker.unreachable_leaders.wait_until_fenced(&call.broker.metadata).await;
     let topics = match &request.topics {
@@ -82,6 +85,15 @@ enum TopicLookup {
     Missing { name: Option<Str>, id: TopicId, error: ErrorCode },
 }
 
+impl TopicLookup {
+    fn unknown_name(&self) -> Option<Str> {
+        match self {
+            TopicLookup::Missing { name, error: ErrorCode::UnknownTopicOrPartition, .. } => name.clone(),
+            _ => None,
+        }
+    }
+}
+
 /// All topics that the client may describe.
 fn all(call: &Call) -> Vec<TopicLookup> {
     let image = call.broker.metadata.image();
@@ -90,17 +102,20 @@ fn all(call: &Call) -> Vec<TopicLookup> {
 }
 
 async fn find_requested(call: &Call, topics: &[MetadataRequestTopic], may_create: bool) -> Vec<TopicLookup> {
-    let mut found = Vec::with_capacity(topics.len());
-    let until = call.arrived.plus(CREATE_MAX);
-    for requested in topics {
-        // a request by id has no name, or an empty one from the Java client
-        let by_name_only = TopicId(requested.topic_id) == TopicId::default();
-        found.push(match requested.name.as_ref().filter(|_| by_name_only) {
-            Some(name) => by_name(call, name, may_create.then_some(until)).await,
-            None => by_id(call, TopicId(requested.topic_id)),
-        });
+    // a request by id has no name, or an empty one from the Java client
+    let name_of = |one: &MetadataRequestTopic| one.name.clone().filter(|_| one.topic_id.is_zero());
+    let find = |one: &MetadataRequestTopic| match name_of(one) {
+        Some(name) => by_name(call, &name, may_create),
+        None => by_id(call, TopicId(one.topic_id)),
+    };
+    let found: Vec<_> = topics.iter().map(find).collect();
+    let missing: Vec<Str> = found.iter().filter_map(TopicLookup::unknown_name).collect();
+    if !may_create || missing.is_empty() {
+        return found;
     }
-    found
+    // As in Kafka, only the broker's log has the reason of a failure. Most of its error codes are fatal for consumers.
+    let _ = call.broker.node.world.deadline(call.arrived.plus(CREATE_MAX), auto_create(call, &missing)).await;
+    topics.iter().map(find).collect()
 }
 
 /// Finds a topic by its id. A client that may not describe it does not learn its name.
@@ -113,8 +128,8 @@ fn by_id(call: &Call, id: TopicId) -> TopicLookup {
     }
 }
 
-/// Finds a topic. A missing topic is created if `create_until` is set.
-async fn by_name(call: &Call, name: &Str, create_until: Option<Mono>) -> TopicLookup {
+/// Finds a topic. If `may_create` is set, a missing one needs the permission to create it.
+fn by_name(call: &Call, name: &Str, may_create: bool) -> TopicLookup {
     let refused = |error| TopicLookup::Missing { name: Some(name.clone()), id: TopicId::default(), error };
     if let Err(error) = call.check_topic(Operation::Describe, name) {
         return refused(error);
@@ -122,23 +137,16 @@ async fn by_name(call: &Call, name: &Str, create_until: Option<Mono>) -> TopicLo
     if let Some(topic) = call.broker.metadata.image().topic(name) {
         return TopicLookup::Topic(Arc::clone(topic));
     }
-    if let Some(until) = create_until.filter(|_| is_legal(name)) {
-        if !call.may_on_cluster(Operation::Create)
-            && let Err(error) = call.check_topic(Operation::Create, name)
-        {
-            return refused(error);
-        }
-        // As in Kafka, only the broker's log has the reason of a failure. Most of its error codes are fatal for consumers.
-        let _ = call.broker.node.world.deadline(until, auto_create(&call.broker, name)).await;
+    if !is_legal(name) {
+        return refused(ErrorCode::InvalidTopicException);
     }
-    match call.broker.metadata.image().topic(name) {
-        Some(topic) => TopicLookup::Topic(Arc::clone(topic)),
-        None => refused(if is_legal(name) {
-            ErrorCode::UnknownTopicOrPartition
-        } else {
-            ErrorCode::InvalidTopicException
-        }),
+    if may_create
+        && !call.may_on_cluster(Operation::Create)
+        && let Err(error) = call.check_topic(Operation::Create, name)
+    {
+        return refused(error);
     }
+    refused(ErrorCode::UnknownTopicOrPartition)
 }
 
 fn topic(call: &Call, image: &Image, found: TopicLookup, with_operations: bool) -> MetadataResponseTopic {

@@ -11,9 +11,14 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_types::{LeaderEpoch, PartitionIndex, ProducerId, Sequence, TopicIdPartition};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
-pub async fn handle(call: Arc<Call>, request: DescribeProducersRequest) -> DescribeProducersResponse {
+pub async fn handle(call: Arc<Call>, mut request: DescribeProducersRequest) -> DescribeProducersResponse {
+    // a partition may have many producers, so it is described once
+    let mut seen = BTreeSet::new();
+    for topic in &mut request.topics {
+        topic.partition_indexes.retain(|index| seen.insert((topic.name.clone(), *index)));
+    }
     let named = request
         .topics
         .iter()

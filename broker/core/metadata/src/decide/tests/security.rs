@@ -1,7 +1,10 @@
 use super::*;
 use crate::QuotaEntity;
 use klamm_security::{
-    acl::{Acl, AclFilter, Operation as AclOperation, Pattern, PatternType, Permission, ResourceType},
+    acl::{
+        Acl, AclFilter, Operation as AclOperation, Pattern, PatternFilter, PatternType, Permission,
+        ResourceType,
+    },
     scram::{Credential, Mechanism},
 };
 use klamm_types::Uuid;
@@ -41,6 +44,50 @@ fn acls_are_created_once_and_deleted_by_filters() {
     assert_eq!(selected.iter().map(Vec::len).collect::<Vec<_>>(), [1, 2]);
     assert_eq!(records.len(), 2, "an ACL that two filters select is deleted once");
     assert!(apply_all(&image, &records).security().acls().is_empty());
+}
+
+/// Returns an image with one ACL for each of `count` topics and users.
+fn image_with_acls(count: u128) -> (Image, Vec<Acl>) {
+    let acls: Vec<_> =
+        (0..count).map(|number| acl(&format!("t{number}"), &format!("User:{number}"))).collect();
+    let mut ids = (1..).map(|number: u128| Uuid(number.to_be_bytes()));
+    let requested: Vec<_> = acls.iter().cloned().map(Ok).collect();
+    let (records, _) = create_acls(&Image::default(), &requested, || ids.next().expect("endless"));
+    (apply_all(&Image::default(), &records), acls)
+}
+
+#[test]
+fn each_kind_of_filter_deletes_what_it_selects() {
+    let (image, acls) = image_with_acls(20);
+    let filter = |bits: usize| AclFilter {
+        name: (bits & 1 > 0).then(|| acls[3].pattern.name.clone()),
+        principal: (bits & 2 > 0).then(|| acls[3 + bits / 16].principal.clone()),
+        host: (bits & 4 > 0).then(|| "*".into()),
+        pattern_type: if bits & 8 > 0 { PatternFilter::Match } else { PatternFilter::Any },
+        ..AclFilter::default()
+    };
+    let filters: Vec<_> = (0..32).map(filter).collect();
+    let (_, selected) = delete_acls(&image, &filters).expect("they are few");
+    for (filter, selected) in filters.iter().zip(selected) {
+        let expected: Vec<_> = image.security().acls().select(filter).map(|(_, acl)| acl.clone()).collect();
+        assert_eq!(selected, expected, "{filter:?}");
+    }
+}
+
+#[test]
+fn a_deletion_of_acls_is_bounded_as_a_whole() {
+    let (image, acls) = image_with_acls(10_001);
+    let outcome = |filters: &[AclFilter]| {
+        delete_acls(&image, filters).map(|(records, _)| records.len()).map_err(|error| error.message)
+    };
+    // a comparison of each ACL with each filter would exceed the limit of comparisons
+    let exact = |acl: &Acl| AclFilter { name: Some(acl.pattern.name.clone()), ..AclFilter::default() };
+    let filters: Vec<_> = acls.iter().map(exact).collect();
+    assert_eq!(outcome(&filters[1..]), Ok(10_000));
+    assert!(outcome(&filters).unwrap_err().contains("at most 10000 ACLs"));
+    assert!(outcome(&vec![AclFilter::default(); 100]).unwrap_err().contains("at most 100000 ACLs"));
+    let none = AclFilter { resource_type: Some(ResourceType::Group), ..AclFilter::default() };
+    assert!(outcome(&vec![none; 1100]).unwrap_err().contains("comparisons"));
 }
 
 fn set(user: &str, iterations: i32) -> CredentialChange {
