@@ -19,7 +19,7 @@ pub struct Args {
     /// Parts to leave out
     #[arg(long, value_name = "PART")]
     without: Vec<Part>,
-    /// Also run the long tests: more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, Argo CD, KEDA, cargo install
+    /// Also run the long tests: limits of files and requests, more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, Argo CD, KEDA, cargo install
     #[arg(long)]
     long: bool,
 }
@@ -91,6 +91,7 @@ impl Part {
     /// Tests that take too long for each change.
     fn long_commands(self) -> Result<Vec<Command>> {
         Ok(match self {
+            Part::Unit => vec![cargo("test -p klamm-suites --test=limits -- --ignored")],
             Part::Simulation => vec![
                 cargo("test --profile=sim -p klamm-sim --features=klamm-sim/mutants seeded_bugs"),
                 xtask(&["sim", "--first", "1000", "--seeds", "40", "--minutes", "30"])?,

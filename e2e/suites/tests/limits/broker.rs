@@ -1,0 +1,149 @@
+//! A broker under a limit of the operating system, and blocking connections to it.
+
+use klamm_launcher::{Kind, Member, Node, Signal, Topology, unused_address};
+use klamm_protocol::{
+    ApiKey, CreateTopicsRequest, Request, Response, create_topics_request::CreatableTopic, decode_response,
+};
+use klamm_tools::shell;
+use klamm_types::{Bytes, Uuid};
+use std::{
+    fs,
+    io::{self, Read, Write},
+    net::TcpStream,
+    sync::Once,
+    time::{Duration, Instant},
+};
+
+/// A timeout that no test reaches, even on a busy machine.
+pub const SOON: Duration = Duration::from_secs(240);
+
+/// No generated request names this node.
+const ID: i32 = 1_000_001;
+
+pub struct Broker {
+    node: Node,
+    pub clients: String,
+    pub controllers: String,
+}
+
+impl Broker {
+    /// Starts a broker with these arguments of `ulimit`, and additional lines of settings.
+    pub fn start(name: &str, limit: &str, more: &str) -> Self {
+        static BUILD: Once = Once::new();
+        BUILD.call_once(|| shell::build(&["--bin", "klamm-broker"]).expect("the broker compiles"));
+        let folder = std::env::temp_dir().join(format!("klamm-limits-{name}-{}", std::process::id()));
+        let [clients, controllers] = [(); 2].map(|()| unused_address().expect("a port is free"));
+        let members = vec![Member::voter(ID, clients.clone(), controllers.clone())];
+        let kind = Kind::Klamm(shell::program("debug", "klamm-broker"));
+        let mut node = Node::new(kind, &folder).expect("the disk is writable");
+        node.format(&Topology { members, static_quorum: false }, ID, more, &[])
+            .expect("the settings are valid");
+        node.wrapper = ["sh", "-c", &format!("ulimit {limit} && exec \"$@\""), "sh"].map(String::from).into();
+        let mut broker = Self { node, clients, controllers };
+        broker.launch();
+        broker
+    }
+
+    fn launch(&mut self) {
+        self.node.start().expect("the program exists");
+        let began = Instant::now();
+        while TcpStream::connect(&self.clients).is_err() {
+            let has_ended = self.node.ended().expect("the process is a child").is_some();
+            assert!(!has_ended && began.elapsed() < SOON, "the broker does not listen:\n{}", self.log());
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
+
+    pub fn stop(&mut self) {
+        let status = self.node.stop(Signal::TERM).expect("the broker is running");
+        assert!(status.success(), "{status}:\n{}", self.log());
+    }
+
+    pub fn restart(&mut self) {
+        self.stop();
+        self.launch();
+    }
+
+    pub fn log(&self) -> String {
+        fs::read_to_string(self.node.folder().join("broker.log")).expect("the broker has started")
+    }
+
+    /// Counts the files of a partition that have this suffix.
+    pub fn count_files(&self, partition: &str, suffix: &str) -> usize {
+        let entries = fs::read_dir(self.node.data().join(partition)).expect("the partition exists");
+        entries.flatten().filter(|entry| entry.file_name().to_string_lossy().ends_with(suffix)).count()
+    }
+
+    fn process_folder(&mut self) -> String {
+        format!("/proc/{}", self.node.process().expect("it has started").pid().as_raw_nonzero())
+    }
+
+    pub fn open_files(&mut self) -> usize {
+        fs::read_dir(self.process_folder() + "/fd").expect("the broker is running").count()
+    }
+
+    /// The largest resident memory so far.
+    pub fn peak_mib(&mut self) -> u64 {
+        let status = fs::read_to_string(self.process_folder() + "/status").expect("the broker is running");
+        let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next());
+        kib.and_then(|kib| kib.parse::<u64>().ok()).expect("the broker is running") >> 10
+    }
+}
+
+impl Drop for Broker {
+    fn drop(&mut self) {
+        let _ = self.node.stop(Signal::KILL); // it may have stopped
+        if std::thread::panicking() {
+            eprintln!("the broker's files are in {}", self.node.folder().display());
+        } else {
+            let _ = fs::remove_dir_all(self.node.folder());
+        }
+    }
+}
+
+pub struct Socket(TcpStream);
+
+impl Socket {
+    pub fn connect(address: &str) -> Self {
+        let socket = TcpStream::connect(address).expect("the broker listens");
+        socket.set_read_timeout(Some(SOON)).expect("the time is not 0");
+        socket.set_write_timeout(Some(SOON)).expect("the time is not 0");
+        Self(socket)
+    }
+
+    /// Sends a request with this body. Returns the frame of the response.
+    pub fn exchange(&mut self, key: ApiKey, version: i16, body: &[u8]) -> io::Result<Bytes> {
+        let tags: &[u8] = if key.request_header_version(version) >= 2 { &[0] } else { &[] };
+        let header = [&key.code().to_be_bytes()[..], &version.to_be_bytes(), &[0; 6], tags].concat();
+        let size = (header.len() + body.len()) as u32;
+        self.0.write_all(&[&size.to_be_bytes()[..], &header, body].concat())?;
+        let mut size = [0; 4];
+        self.0.read_exact(&mut size)?;
+        let mut frame = vec![0; u32::from_be_bytes(size) as usize];
+        self.0.read_exact(&mut frame)?;
+        Ok(frame.into())
+    }
+
+    pub fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
+        let body = request.to_bytes(version).expect("the version has the fields");
+        let frame =
+            self.exchange(<R::Response as Response>::KEY, version, &body).expect("the broker responds");
+        decode_response(frame, version).expect("the response is valid").1
+    }
+
+    /// Returns the id of the new topic.
+    pub fn create(&mut self, topic: CreatableTopic) -> Uuid {
+        let created = self.call(7, &CreateTopicsRequest { topics: vec![topic], ..Default::default() });
+        assert_eq!(created.topics[0].error_code, 0, "{created:?}");
+        created.topics[0].topic_id
+    }
+}
+
+pub fn topic(name: &str, partitions: i32) -> CreatableTopic {
+    CreatableTopic {
+        name: name.into(),
+        num_partitions: partitions,
+        replication_factor: 1,
+        ..Default::default()
+    }
+}
