@@ -61,6 +61,7 @@ spec:
                     description: Principals with all permissions, for example `User:admin`.
                     items:
                       maxLength: 512
+                      pattern: ^User:[^;]*$
                       type: string
                     maxItems: 64
                     nullable: true
@@ -91,6 +92,12 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              clusterDomain:
+                description: "DNS domain of the Kubernetes cluster, for the fully qualified names in certificates. Default: cluster.local."
+                maxLength: 120
+                nullable: true
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                type: string
               config:
                 description: |-
                   Broker settings, by their Kafka names. Defaults are Kafka's, with these exceptions: auto.create.topics.enable is false; brokers
@@ -237,7 +244,9 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       spec:
-                        description: Scheduling of the pods. A value of null removes the operator's own value.
+                        description: >-
+                          Scheduling and further content of the pods. A value of null removes the
+                          operator's own value.
                         nullable: true
                         properties:
                           affinity:
@@ -261,6 +270,16 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
+                          containers:
+                            description: >-
+                              Further containers. One named broker or worker adds env, envFrom, volumeMounts
+                              and securityContext to the operator's.
+                            items:
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
                           imagePullSecrets:
                             description: Secrets with which the nodes pull the images.
                             items:
@@ -270,6 +289,14 @@ spec:
                                   description: Name of the Secret.
                                   nullable: true
                                   type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          initContainers:
+                            description: Containers that run first.
+                            items:
+                              nullable: true
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
                             nullable: true
@@ -296,6 +323,13 @@ spec:
                             description: Scheduler of the pods.
                             nullable: true
                             type: string
+                          securityContext:
+                            description: >-
+                              Security context of the pods. An empty one leaves the user and group ids to the
+                              platform, as OpenShift demands.
+                            nullable: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           tolerations:
                             description: Taints of nodes that the pods tolerate.
                             items:
@@ -349,6 +383,14 @@ spec:
                                   description: "Handling of a pod that violates the rule: DoNotSchedule or ScheduleAnyway."
                                   nullable: true
                                   type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          volumes:
+                            description: Further volumes.
+                            items:
+                              nullable: true
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
                             nullable: true
@@ -688,7 +730,9 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         spec:
-                          description: Scheduling of the pods. A value of null removes the operator's own value.
+                          description: >-
+                            Scheduling and further content of the pods. A value of null removes the
+                            operator's own value.
                           nullable: true
                           properties:
                             affinity:
@@ -712,6 +756,16 @@ spec:
                                   x-kubernetes-preserve-unknown-fields: true
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
+                            containers:
+                              description: >-
+                                Further containers. One named broker or worker adds env, envFrom, volumeMounts
+                                and securityContext to the operator's.
+                              items:
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                              type: array
                             imagePullSecrets:
                               description: Secrets with which the nodes pull the images.
                               items:
@@ -721,6 +775,14 @@ spec:
                                     description: Name of the Secret.
                                     nullable: true
                                     type: string
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                              type: array
+                            initContainers:
+                              description: Containers that run first.
+                              items:
+                                nullable: true
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               nullable: true
@@ -747,6 +809,13 @@ spec:
                               description: Scheduler of the pods.
                               nullable: true
                               type: string
+                            securityContext:
+                              description: >-
+                                Security context of the pods. An empty one leaves the user and group ids to the
+                                platform, as OpenShift demands.
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
                             tolerations:
                               description: Taints of nodes that the pods tolerate.
                               items:
@@ -800,6 +869,14 @@ spec:
                                     description: "Handling of a pod that violates the rule: DoNotSchedule or ScheduleAnyway."
                                     nullable: true
                                     type: string
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                              type: array
+                            volumes:
+                              description: Further volumes.
+                              items:
+                                nullable: true
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               nullable: true

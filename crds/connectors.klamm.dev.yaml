@@ -161,6 +161,7 @@ spec:
                   maxAttempts:
                     description: "Maximum number of consecutive restarts. The pause between two of them doubles from 10 seconds to 10 minutes. Default: 7."
                     format: int32
+                    maximum: 2147483647.0
                     minimum: 0.0
                     nullable: true
                     type: integer

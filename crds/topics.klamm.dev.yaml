@@ -98,8 +98,8 @@ spec:
                 pattern: ^[a-zA-Z0-9._-]+$
                 type: string
                 x-kubernetes-validations:
-                - message: Kafka takes no topic of the name ., .. or __cluster_metadata
-                  rule: "!(self in ['.', '..', '__cluster_metadata'])"
+                - message: Kafka takes no topic of the name ., .. or of one of its internal topics
+                  rule: "!(self in ['.', '..', '__cluster_metadata', '__consumer_offsets', '__transaction_state', '__share_group_state'])"
             required:
             - clusterRef
             type: object

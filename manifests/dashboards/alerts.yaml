@@ -23,6 +23,13 @@ groups:
       severity: critical
     annotations:
       description: "Failed log directories. The value is {{ $value | humanize }}."
+  - alert: KlammPartitionsDamaged
+    expr: "klamm_partitions_damaged > 0"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      description: "Partitions with records that cannot be read on this broker. The value is {{ $value | humanize }}."
   - alert: KlammGroupCoordinatorFailed
     expr: "klamm_group_coordinators{state=\"failed\"} > 0"
     for: 1m
@@ -86,6 +93,20 @@ groups:
       severity: warning
     annotations:
       description: "Clients that failed to authenticate with SASL. The rate is {{ $value | humanize }} per second."
+  - alert: KlammLogsRepaired
+    expr: "rate(klamm_log_repairs_total[1h]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      description: "Damaged segments that were repaired. The rate is {{ $value | humanize }} per second."
+  - alert: KlammCommittedRecordsCut
+    expr: "rate(klamm_log_cut_committed_records_total[1h]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      description: "Committed records that a follower has set aside because its leader lacks them. The rate is {{ $value | humanize }} per second."
   - alert: KlammCompactionFails
     expr: "klamm_compaction_uncleanable_partitions > 0"
     for: 10m

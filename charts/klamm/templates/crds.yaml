@@ -64,6 +64,7 @@ spec:
                     description: Principals with all permissions, for example `User:admin`.
                     items:
                       maxLength: 512
+                      pattern: ^User:[^;]*$
                       type: string
                     maxItems: 64
                     nullable: true
@@ -94,6 +95,12 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              clusterDomain:
+                description: "DNS domain of the Kubernetes cluster, for the fully qualified names in certificates. Default: cluster.local."
+                maxLength: 120
+                nullable: true
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                type: string
               config:
                 description: |-
                   Broker settings, by their Kafka names. Defaults are Kafka's, with these exceptions: auto.create.topics.enable is false; brokers
@@ -240,7 +247,9 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       spec:
-                        description: Scheduling of the pods. A value of null removes the operator's own value.
+                        description: >-
+                          Scheduling and further content of the pods. A value of null removes the
+                          operator's own value.
                         nullable: true
                         properties:
                           affinity:
@@ -264,6 +273,16 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
+                          containers:
+                            description: >-
+                              Further containers. One named broker or worker adds env, envFrom, volumeMounts
+                              and securityContext to the operator's.
+                            items:
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
                           imagePullSecrets:
                             description: Secrets with which the nodes pull the images.
                             items:
@@ -273,6 +292,14 @@ spec:
                                   description: Name of the Secret.
                                   nullable: true
                                   type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          initContainers:
+                            description: Containers that run first.
+                            items:
+                              nullable: true
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
                             nullable: true
@@ -299,6 +326,13 @@ spec:
                             description: Scheduler of the pods.
                             nullable: true
                             type: string
+                          securityContext:
+                            description: >-
+                              Security context of the pods. An empty one leaves the user and group ids to the
+                              platform, as OpenShift demands.
+                            nullable: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           tolerations:
                             description: Taints of nodes that the pods tolerate.
                             items:
@@ -352,6 +386,14 @@ spec:
                                   description: "Handling of a pod that violates the rule: DoNotSchedule or ScheduleAnyway."
                                   nullable: true
                                   type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          volumes:
+                            description: Further volumes.
+                            items:
+                              nullable: true
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
                             nullable: true
@@ -691,7 +733,9 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         spec:
-                          description: Scheduling of the pods. A value of null removes the operator's own value.
+                          description: >-
+                            Scheduling and further content of the pods. A value of null removes the
+                            operator's own value.
                           nullable: true
                           properties:
                             affinity:
@@ -715,6 +759,16 @@ spec:
                                   x-kubernetes-preserve-unknown-fields: true
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
+                            containers:
+                              description: >-
+                                Further containers. One named broker or worker adds env, envFrom, volumeMounts
+                                and securityContext to the operator's.
+                              items:
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                              type: array
                             imagePullSecrets:
                               description: Secrets with which the nodes pull the images.
                               items:
@@ -724,6 +778,14 @@ spec:
                                     description: Name of the Secret.
                                     nullable: true
                                     type: string
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                              type: array
+                            initContainers:
+                              description: Containers that run first.
+                              items:
+                                nullable: true
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               nullable: true
@@ -750,6 +812,13 @@ spec:
                               description: Scheduler of the pods.
                               nullable: true
                               type: string
+                            securityContext:
+                              description: >-
+                                Security context of the pods. An empty one leaves the user and group ids to the
+                                platform, as OpenShift demands.
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
                             tolerations:
                               description: Taints of nodes that the pods tolerate.
                               items:
@@ -803,6 +872,14 @@ spec:
                                     description: "Handling of a pod that violates the rule: DoNotSchedule or ScheduleAnyway."
                                     nullable: true
                                     type: string
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                              type: array
+                            volumes:
+                              description: Further volumes.
+                              items:
+                                nullable: true
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               nullable: true
@@ -1632,6 +1709,7 @@ spec:
                   maxAttempts:
                     description: "Maximum number of consecutive restarts. The pause between two of them doubles from 10 seconds to 10 minutes. Default: 7."
                     format: int32
+                    maximum: 2147483647.0
                     minimum: 0.0
                     nullable: true
                     type: integer
@@ -1983,8 +2061,8 @@ spec:
                 pattern: ^[a-zA-Z0-9._-]+$
                 type: string
                 x-kubernetes-validations:
-                - message: Kafka takes no topic of the name ., .. or __cluster_metadata
-                  rule: "!(self in ['.', '..', '__cluster_metadata'])"
+                - message: Kafka takes no topic of the name ., .. or of one of its internal topics
+                  rule: "!(self in ['.', '..', '__cluster_metadata', '__consumer_offsets', '__transaction_state', '__share_group_state'])"
             required:
             - clusterRef
             type: object

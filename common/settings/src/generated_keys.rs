@@ -429,6 +429,8 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_OTLP_TRUST_FILE);
     let _ = settings.read(KLAMM_REPLICA_LISTENER_NAMES);
     let _ = settings.read(KLAMM_REPLICATION_FACTOR_EXCESS);
+    let _ = settings.read(KLAMM_SCRUB_BYTES_PER_SECOND);
+    let _ = settings.read(KLAMM_SCRUB_INTERVAL_MS);
     let _ = settings.read(KLAMM_TLS_CERTIFICATE_FILE);
     let _ = settings.read(KLAMM_TLS_KEY_FILE);
     let _ = settings.read(KLAMM_TLS_TRUST_FILE);
