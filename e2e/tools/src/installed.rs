@@ -37,6 +37,9 @@ const TOOLS: &[(&str, &str)] = &[
 /// Our own test programs on top of Kafka clients. Each prints TAP.
 pub const PROGRAMS: &[&str] = &["confluent-kafka-checks", "kafka-python-checks", "java-checks"];
 
+/// Like [`PROGRAMS`], but installed only by [`Installed::on_demand`].
+pub const ON_DEMAND_PROGRAMS: [&str; 2] = ["kafkajs-checks", "kafka-go-checks"];
+
 /// Programs that configure and start their own secured brokers.
 pub const SECURED_PROGRAMS: [&str; 2] = ["login-checks", "security-switch-checks"];
 
@@ -82,9 +85,35 @@ impl Installed {
 
     /// The path of our program on top of franz-go.
     pub fn franz_go(&self) -> Result<PathBuf> {
-        let (sources, folder) = (self.sources.join("franz-go"), self.cache.join("franz-go"));
-        let program = folder.join("franz-go");
-        once(&folder, &[sources.join("main.go"), sources.join("go.mod")], "franz-go", || {
+        self.build_go("franz-go")
+    }
+
+    /// Installs one of [`ON_DEMAND_PROGRAMS`]. Does nothing for other programs.
+    pub fn on_demand(&self, program: &str) -> Result<()> {
+        match program {
+            "kafkajs-checks" => self.install_kafkajs(),
+            "kafka-go-checks" => self.build_go("kafka-go").map(drop),
+            _ => Ok(()),
+        }
+    }
+
+    fn install_kafkajs(&self) -> Result<()> {
+        let folder = self.cache.join("kafkajs");
+        let names = ["package.json", "package-lock.json"];
+        let inputs = names.map(|name| self.sources.join("kafkajs").join(name));
+        once(&folder, &inputs, "KafkaJS from npm", || {
+            for (input, name) in inputs.iter().zip(names) {
+                fs::copy(input, folder.join(name))?;
+            }
+            let options = ["ci", "--silent", "--ignore-scripts", "--no-audit", "--no-fund"];
+            shell::fetch(Command::new("npm").args(options).current_dir(&folder))
+        })
+    }
+
+    fn build_go(&self, name: &str) -> Result<PathBuf> {
+        let (sources, folder) = (self.sources.join(name), self.cache.join(name));
+        let program = folder.join(name);
+        once(&folder, &[sources.join("main.go"), sources.join("go.mod")], name, || {
             // With the flags of `e2e/kubernetes/node/build.sh`, Go compiles its standard library once for both.
             let mut go = Command::new("go");
             go.args(["build", "-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false -l", "-o"])
@@ -160,6 +189,12 @@ impl Installed {
             let source = format!("'{}'", self.sources.join(file).display());
             write_tool(bin, tool, &self.java_line(&archive, &self.jars(), &source))?;
         }
+        let (modules, script) =
+            (self.cache.join("kafkajs/node_modules"), self.sources.join("kafkajs/checks.js"));
+        let node = format!("NODE_PATH='{}' exec node '{}' \"$@\"", modules.display(), script.display());
+        write_tool(bin, "kafkajs-checks", &node)?;
+        let kafka_go = self.cache.join("kafka-go/kafka-go");
+        write_tool(bin, "kafka-go-checks", &format!("exec '{}' \"$@\"", kafka_go.display()))?;
         let programs = [
             "confluent-kafka-checks",
             "kafka-python-checks",

@@ -14,7 +14,7 @@ use crate::broker::{Broker, build_klamm};
 use crate::shell::{self, program};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use klamm_launcher::{Kind, Signal};
-use klamm_tools::installed::{Installed, PROGRAMS, SECURED_PROGRAMS};
+use klamm_tools::installed::{Installed, ON_DEMAND_PROGRAMS, PROGRAMS, SECURED_PROGRAMS};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -98,6 +98,7 @@ impl Suite {
 /// All suites in order. Transcripts that restart the broker come last.
 fn suites(sources: &Path) -> Result<Vec<(String, Suite)>> {
     let mut suites: Vec<_> = PROGRAMS.iter().map(|name| ((*name).to_owned(), Suite::Program)).collect();
+    suites.extend(ON_DEMAND_PROGRAMS.map(|name| (name.to_owned(), Suite::Program)));
     suites.push(("librdkafka".to_owned(), Suite::Librdkafka));
     let entries = fs::read_dir(sources.join("checks"))?.map(|entry| Ok(entry?.path()));
     let mut files = entries.collect::<Result<Vec<PathBuf>>>()?;
@@ -187,6 +188,7 @@ pub fn run(args: &Args) -> Result<()> {
     let installed = Installed::ensure(&shell::cache(), &sources)?;
     if args.install {
         installed.franz_go()?;
+        ON_DEMAND_PROGRAMS.iter().try_for_each(|program| installed.on_demand(program))?;
         return if args.long {
             installed.librdkafka().and_then(|_| installed.mirror_maker()).map(drop)
         } else {
@@ -262,7 +264,10 @@ impl Run {
         for (name, suite) in suites {
             println!("-- {name}");
             match suite {
-                Suite::Program | Suite::ProgramWithNodes => self.program(name, &[])?,
+                Suite::Program | Suite::ProgramWithNodes => {
+                    installed.on_demand(name)?;
+                    self.program(name, &[])?;
+                }
                 Suite::Secured => match self.broker {
                     Some(_) => secured::run(self, name, installed)?,
                     None => self.summary.left_out(name, "it starts its own brokers"),
