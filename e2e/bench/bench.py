@@ -12,14 +12,16 @@ import tempfile
 import time
 
 import cluster_phases
+import disk_phases
 import floor
+import java_phases
 import phases
 from cluster import IDS, Cluster
-from machine import Broker, congestion_control, launcher
+from machine import BASELINE, Broker, congestion_control, launcher
 from tls_phase import tls
 
 BROKERS = ["Kafka", "Klamm"]
-PHASES = phases.ALL | {"tls": tls} | cluster_phases.ALL
+PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | cluster_phases.ALL
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
 # Aims for Klamm, by row. The median of several runs counts.
 AIMS = {
@@ -29,6 +31,7 @@ AIMS = {
     "creation of 1,000 partitions until all are writable, s": 0.5,
     "restart after SIGKILL until all 16 partitions are readable and writable, s": 1,
     "compaction: ack p99 during it, relative to before": 2,
+    "scrubber: ack p99 beside it, relative to without": 1.1,
     "TLS: memory, 5,000 idle connections, MiB": 150,
     "1,000 partitions on three brokers: memory of the largest broker, idle, MiB": 80,
     "fixed3s, shutdown of all brokers, s": 10,
@@ -49,7 +52,13 @@ RELATIVE_TO_KAFKA = {
     "compaction: additional broker CPU-s/GB": 1 / 2,
     "TLS: produce 1 KiB, broker CPU-s/GB": 1 / 3,
     "TLS: consume 1 KiB, broker CPU-s/GB": 1 / 3,
+} | {
+    f"{codec}: produce JSON in batches of {size}, broker CPU-s/GB": 1 / 2
+    for codec in java_phases.CODECS
+    for size in java_phases.BATCHES
 }
+# Aims relative to the median of the baseline, if there is one: uncompressed produce.
+RELATIVE_TO_BASELINE = (r"^(Java: )?produce .*, broker CPU-s/GB$", 1.05)
 
 
 def record(column, row, value, results, out):
@@ -94,6 +103,8 @@ def verdict(row, by_broker):
         return ""
     if row in RELATIVE_TO_KAFKA:
         value, most = statistics.median(klamm), RELATIVE_TO_KAFKA[row] * min(kafka)
+    elif BASELINE in by_broker and re.search(RELATIVE_TO_BASELINE[0], row):
+        value, most = statistics.median(klamm), RELATIVE_TO_BASELINE[1] * statistics.median(by_broker[BASELINE])
     elif worst is not None:
         value, most = max(klamm), worst
     elif row in AIMS:
@@ -109,8 +120,9 @@ def table(results, names):
     for row, by_broker in results.items():
         columns = [by_broker.get(name, []) for name in names]
         ratio = "–"
-        if len(columns) == 2 and all(columns) and statistics.median(columns[0]):
-            ratio = f"{statistics.median(columns[1]) / statistics.median(columns[0]):.3g}"
+        kafka, klamm = (by_broker.get(name) for name in BROKERS)
+        if kafka and klamm and statistics.median(kafka):
+            ratio = f"{statistics.median(klamm) / statistics.median(kafka):.3g}"
         lines.append(f"| {row} | {' | '.join(map(number, columns))} | {ratio} | {number(floor.of(row, results))} | {verdict(row, by_broker)} |")
     return "\n".join(lines)
 
@@ -151,12 +163,15 @@ def main():
     parser.add_argument("phases", nargs="*", default=list(PHASES), help=f"phases to run: {', '.join(PHASES)}")
     options = parser.parse_args()
     if options.table:
-        sys.exit(not show(read_results(options.out), BROKERS))
+        results = read_results(options.out)
+        has_baseline = any(BASELINE in by_broker for by_broker in results.values())
+        sys.exit(not show(results, BROKERS + ([BASELINE] if has_baseline else [])))
     folder, ports, results = tempfile.mkdtemp(prefix="klamm-bench-"), list(map(int, launcher("ports", str(2 * len(IDS))).split())), {}
     scale = phases.QUICK if options.quick else phases.FULL
     if options.kills:
         scale = dataclasses.replace(scale, kills=options.kills)
     names = [name for name in BROKERS if options.only in (None, name.lower())]
+    names += [BASELINE] if "KLAMM_BASELINE" in os.environ else []
     brokers = [Broker(name, ports, f"{folder}/{name}") for name in names]
     clusters = [Cluster(name, ports, f"{folder}/{name}") for name in names]
     try:

@@ -32,11 +32,14 @@ JVM = [
     "-Djava.awt.headless=true",
     f"-Dlog4j2.configurationFile={os.path.dirname(os.path.abspath(__file__))}/log4j2.yaml",
 ]
+# The column of an earlier Klamm, whose program is $KLAMM_BASELINE.
+BASELINE = "baseline"
 
 
-def launcher(*words):
-    """Runs `launch-broker` (e2e/launcher) and returns its output."""
-    return subprocess.check_output([os.environ["LAUNCHER"], *words], text=True)
+def launcher(*words: str, program: str | None = None) -> str:
+    """Runs `launch-broker` (e2e/launcher) and returns its output. `program` replaces $KLAMM_BROKER."""
+    variables = os.environ | ({"KLAMM_BROKER": program} if program else {})
+    return subprocess.check_output([os.environ["LAUNCHER"], *words], text=True, env=variables)
 
 
 def poll(condition, limit_s=120, step_s=0.003):
@@ -108,10 +111,12 @@ class Broker:
     def __init__(self, name, ports, folder, node=1, nodes=1):
         self.name, self.ports, self.folder, self.node, self.nodes, self.pid = name, ports, folder, node, nodes, None
         self.port = ports[2 * (node - 1)]
+        self.kind = "kafka" if name == "Kafka" else "klamm"
+        self.program = os.environ.get("KLAMM_BASELINE" if name == BASELINE else "KLAMM_BROKER")
 
     def version(self):
-        if self.name == "Klamm":
-            return subprocess.check_output([os.environ["KLAMM_BROKER"], "--version"], text=True).strip()
+        if self.kind == "klamm":
+            return subprocess.check_output([self.program, "--version"], text=True).strip()
         return "Apache Kafka " + re.search(r"kafka_2.13-(\S*)\.jar", " ".join(glob.glob(os.environ["JARS"])))[1]
 
     def format(self, *settings):
@@ -121,11 +126,11 @@ class Broker:
         shared = SETTINGS.format(replicas=self.nodes, least=min(self.nodes, 2))
         more = "\n".join([shared, *(KAFKA_SETTINGS if self.name == "Kafka" else []), *settings])
         quorum = ["--static-quorum"] if self.nodes == 1 else []
-        launcher("format", self.name.lower(), self.folder, str(self.node), *members, *quorum, "--more", more)
+        launcher("format", self.kind, self.folder, str(self.node), *members, *quorum, "--more", more, program=self.program)
 
     def start(self):
         # As a child of this program, the broker would count in the CPU time of the clients.
-        self.pid = int(launcher("start", self.name.lower(), self.folder, "--detach", "--", *JVM))
+        self.pid = int(launcher("start", self.kind, self.folder, "--detach", "--", *JVM, program=self.program))
 
     def fresh(self, *settings):
         """Formats and starts the broker with additional lines of settings, and waits until it answers."""
@@ -167,6 +172,9 @@ class Broker:
     def memory_mib(self):
         with open(f"/proc/{self.pid}/status") as file:
             return int(re.search(r"VmRSS:\s+(\d+)", file.read())[1]) / 1024
+
+    def segments(self, topic: str) -> list[str]:
+        return glob.glob(f"{self.folder}/data/{topic}-*/*.log")
 
     def bootstrap(self):
         return f"127.0.0.1:{self.port}"

@@ -17,6 +17,9 @@ pub struct Args {
     /// Measure one broker only: kafka or klamm
     #[arg(long)]
     only: Option<String>,
+    /// An earlier klamm-broker to measure as a third column, for the aims that compare with it
+    #[arg(long, value_name = "PROGRAM")]
+    baseline: Option<PathBuf>,
     /// Kills per failure mode in the phase `failover` (default: 10, or 2 with --quick)
     #[arg(long)]
     kills: Option<u32>,
@@ -26,7 +29,8 @@ pub struct Args {
     /// File for all single figures
     #[arg(long, default_value = "target/bench.jsonl")]
     out: PathBuf,
-    /// Phases: start peak wide fixed recovery compaction tls, and with three brokers failover fixed3s fencings partitions3 (default: all)
+    /// Phases: start peak wide fixed recovery compaction tls java compressed cold scrub, and with three brokers
+    /// failover fixed3s fencings partitions3 (default: all)
     phases: Vec<String>,
 }
 
@@ -46,6 +50,9 @@ pub fn run(args: &Args) -> Result<()> {
     driver.args(args.only.iter().flat_map(|broker| ["--only", broker]));
     driver.args(&args.phases);
     driver.env("JARS", installed.jars()).env("KLAMM_BROKER", shell::program("release", "klamm-broker"));
+    if let Some(program) = &args.baseline {
+        driver.env("KLAMM_BASELINE", std::path::absolute(program)?);
+    }
     driver.env("LAUNCHER", shell::program("debug", "launch-broker"));
     driver.env("LAT", lat).env("RDKAFKA_PERFORMANCE", librdkafka.join("examples/rdkafka_performance"));
     shell::run(&mut driver)

@@ -1,0 +1,121 @@
+"""The phases `java` and `compressed`: Kafka's own producer and consumer with events in JSON."""
+
+import json
+import os
+import random
+import re
+import subprocess
+import uuid
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from machine import Broker, Meter, wait_until_quiet
+from phases import Scale, rates
+
+Rows = Iterator[tuple[str, float]]
+# Records, seconds and CPU time, as `rates` takes them.
+Outcome = tuple[int, float, dict[str, float]]
+
+PARTITIONS = 16
+# The producer picks events at random. With this many, a batch hardly ever has one twice.
+EVENTS = 50_000
+CODECS = ("lz4", "zstd")
+# The producer's default, and a common choice for throughput.
+BATCHES = {"16 KiB": (), "256 KiB": ("batch.size=262144", "linger.ms=100")}
+
+
+@dataclass
+class Events:
+    file: str
+    mean_bytes: float
+
+
+def java(broker: Broker, scale: Scale) -> Rows:
+    """Produces and consumes with the default settings of the clients, as fast as they can."""
+    broker.fresh()
+    yield from measure(broker, scale, write_events(broker), "Java", "JSON")
+    broker.stop()
+
+
+def compressed(broker: Broker, scale: Scale) -> Rows:
+    """Like `java`, with compressed batches. The broker decompresses them to check their records."""
+    broker.fresh()
+    events = write_events(broker)
+    for codec in CODECS:
+        for size, settings in BATCHES.items():
+            load = f"JSON in batches of {size}"
+            yield from measure(broker, scale, events, codec, load, f"compression.type={codec}", *settings)
+    broker.stop()
+
+
+def measure(broker: Broker, scale: Scale, events: Events, label: str, load: str, *settings: str) -> Rows:
+    warm, topic, count = f"warm-{uuid.uuid4()}", f"events-{uuid.uuid4()}", scale.json_records
+    broker.create(warm, PARTITIONS)
+    produce(broker, warm, events, count // 2, settings)
+    consume(broker, warm, count // 2)
+    broker.delete(warm)
+    broker.create(topic, PARTITIONS)
+    wait_until_quiet(scale.quiet_s)
+    yield from rates(f"{label}: produce {load}", events.mean_bytes, produce(broker, topic, events, count, settings))
+    stored = sum(map(os.path.getsize, broker.segments(topic)))
+    yield f"{label}: {load}, stored bytes per byte of values", stored / (count * events.mean_bytes)
+    yield from rates(f"{label}: consume {load}", events.mean_bytes, consume(broker, topic, count))
+    broker.delete(topic)
+
+
+def write_events(broker: Broker) -> Events:
+    """Writes a file with one order of a shop in each line. It is the same in each run."""
+    chance = random.Random(1)
+
+    def order(number: int) -> str:
+        items = [
+            {"sku": f"SKU-{chance.randrange(5000):05}", "quantity": chance.randint(1, 4),
+             "price": round(chance.uniform(1, 200), 2)}
+            for _ in range(chance.randint(1, 5))
+        ]
+        return json.dumps({
+            "id": str(uuid.UUID(int=chance.getrandbits(128), version=4)),
+            "type": chance.choice(["order.created", "order.paid", "order.shipped", "order.cancelled"]),
+            "time": 1_800_000_000_000 + 7 * number,
+            "customer": {"id": chance.randrange(10**6), "country": chance.choice(["AT", "BR", "DE", "JP", "US"])},
+            "channel": chance.choice(["web", "ios", "android"]),
+            "currency": chance.choice(["EUR", "USD"]),
+            "items": items,
+        }, separators=(",", ":"))
+
+    lines, file = [order(number) for number in range(EVENTS)], f"{broker.folder}/events.jsonl"
+    with open(file, "w") as out:
+        out.write("\n".join(lines))
+    return Events(file, sum(map(len, lines)) / EVENTS)
+
+
+def run_tool(broker: Broker, name: str, topic: str, count: int, *options: str) -> tuple[str, dict[str, float]]:
+    """Runs one of Kafka's performance tools. Returns its output and the CPU time."""
+    log4j = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../clients/java/log4j2.yaml")
+    command = ["java", "-Xmx512M", f"-Dlog4j2.configurationFile={log4j}", "-cp", os.environ["JARS"]]
+    command += [f"org.apache.kafka.tools.{name}", "--bootstrap-server", broker.bootstrap()]
+    command += ["--topic", topic, "--num-records", str(count), *options]
+    meter = Meter(broker)
+    output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+    return output, meter.stop()
+
+
+def produce(broker: Broker, topic: str, events: Events, count: int, settings: tuple[str, ...]) -> Outcome:
+    options = ["--throughput", "-1", "--payload-file", events.file]
+    options += ["--command-property", *settings] if settings else []
+    output, usage = run_tool(broker, "ProducerPerformance", topic, count, *options)
+    stored = sum(broker.ask(lambda client: client.end_offsets(topic, range(PARTITIONS))).values())
+    assert stored == count, f"the topic has {stored} of {count} records:\n{output[-2000:]}"
+    records_per_s = float(re.findall(r"records sent, ([\d.]+) records/sec", output)[-1])
+    return count, count / records_per_s, usage
+
+
+def consume(broker: Broker, topic: str, count: int) -> Outcome:
+    output, usage = run_tool(broker, "ConsumerPerformance", topic, count, "--timeout", "60000")
+    names, values = (line.split(", ") for line in output.strip().splitlines()[-2:])
+    found = dict(zip(names, values, strict=True))
+    assert int(found["data.consumed.in.nMsg"]) == count, output
+    return count, int(found["fetch.time.ms"]) / 1000, usage
+
+
+ALL = {phase.__name__: phase for phase in (java, compressed)}
