@@ -167,6 +167,17 @@ fn log_append_time_applies_to_all_records() {
 }
 
 #[test]
+fn a_search_by_time_reads_a_batch_that_expands_to_140_mb() {
+    let folder = Folder::new();
+    let (_dir, mut log) = open(&folder, LogConfig::default());
+    let (mut builder, value) = (BatchBuilder::new(Offset(0), Compression::Zstd), vec![0; 1_000_000]);
+    (0..140).for_each(|ms| builder.push(Wall(T0 + ms), None, Some(&value), &[]));
+    append(&mut log, ValidatedBatch::own(builder.build())).expect("appends");
+    let found = log.offset_for_timestamp(Wall(T0 + 138)).expect("reads").expect("found");
+    assert_eq!((found.offset, found.timestamp), (Offset(138), Wall(T0 + 138)));
+}
+
+#[test]
 fn offsets_by_timestamp() {
     let folder = Folder::new();
     let (_dir, mut log) = open(&folder, small_segments());

@@ -1,11 +1,11 @@
-//! Decompression as a stream, in chunks. It accepts what Kafka's Java client reads, and nothing after it.
+//! Decompression as a stream, in chunks. It refuses data that one of Kafka's clients would not read whole.
 
 mod lz4;
 mod snappy;
 mod zstandard;
 
 use crate::{Compression, CompressionError};
-use flate2::bufread::MultiGzDecoder;
+use flate2::bufread::GzDecoder;
 use std::{fmt, io::Read};
 
 /// Size of a chunk of gzip and zstd: one block of zstd, which fits into the cache of a core.
@@ -67,9 +67,17 @@ fn room(buffer: &mut Vec<u8>, bytes: usize) -> &mut [u8] {
     &mut buffer[..bytes]
 }
 
+/// A stream may have only one member: librdkafka skips the records of further ones without an error.
+fn decode_gzip(member: &mut GzDecoder<&[u8]>, out: &mut [u8]) -> Result<usize, Fault> {
+    match member.read(out).map_err(corrupt)? {
+        0 if !member.get_ref().is_empty() => Err(corrupt("bytes follow the first member")),
+        count => Ok(count),
+    }
+}
+
 enum Source<'a> {
     Plain(&'a [u8]),
-    Gzip(Box<MultiGzDecoder<&'a [u8]>>),
+    Gzip(Box<GzDecoder<&'a [u8]>>),
     Snappy(snappy::Blocks<'a>),
     Lz4(lz4::Frame<'a>),
     Zstd(zstandard::Frames<'a>),
@@ -96,7 +104,7 @@ impl<'a> Chunks<'a> {
     ) -> Self {
         let (source, end) = match compression {
             Compression::None => (Source::Plain(bytes), bytes.len()),
-            Compression::Gzip => (Source::Gzip(Box::new(MultiGzDecoder::new(bytes))), 0),
+            Compression::Gzip => (Source::Gzip(Box::new(GzDecoder::new(bytes))), 0),
             Compression::Snappy => (Source::Snappy(snappy::Blocks::new(bytes)), 0),
             Compression::Lz4 => (Source::Lz4(lz4::Frame::new(bytes)), 0),
             Compression::Zstd => (Source::Zstd(zstandard::Frames::new(bytes)), 0),
@@ -154,7 +162,7 @@ impl<'a> Chunks<'a> {
             (&mut *self.decoder, self.limits.memory_bytes);
         let decoded = match &mut self.source {
             Source::Plain(_) => return Ok(()),
-            Source::Gzip(members) => members.read(room(chunk, CHUNK_BYTES)).map_err(corrupt),
+            Source::Gzip(member) => decode_gzip(member, room(chunk, CHUNK_BYTES)),
             Source::Snappy(blocks) => blocks.decode(chunk, memory),
             Source::Lz4(frame) => frame.decode(chunk, memory),
             Source::Zstd(frames) => {

@@ -97,6 +97,13 @@ fn lz4_that_a_client_cannot_read_is_refused() {
 }
 
 #[test]
+fn a_second_member_of_gzip_is_refused() {
+    let two = compress(Compression::Gzip, b"member").repeat(2);
+    let error = decoded(&mut Decoder::default(), Compression::Gzip, &two, SMALL).expect_err("two members");
+    assert!(error.to_string().contains("bytes follow the first member"), "{error}");
+}
+
+#[test]
 fn memory_does_not_grow_with_the_content() {
     let zeros = vec![0; 4 << 20];
     for compression in CODECS {
