@@ -126,7 +126,8 @@ class Broker:
         shared = SETTINGS.format(replicas=self.nodes, least=min(self.nodes, 2))
         more = "\n".join([shared, *(KAFKA_SETTINGS if self.name == "Kafka" else []), *settings])
         quorum = ["--static-quorum"] if self.nodes == 1 else []
-        launcher("format", self.kind, self.folder, str(self.node), *members, *quorum, "--more", more, program=self.program)
+        options = [*members, *quorum, "--more", more]
+        launcher("format", self.kind, self.folder, str(self.node), *options, program=self.program)
 
     def start(self):
         # As a child of this program, the broker would count in the CPU time of the clients.

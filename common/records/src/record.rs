@@ -1,4 +1,5 @@
-//! Parser of the records in a batch, with their values and headers. It decompresses the whole batch; `stream.rs` does not.
+//! Parser of the records in a batch, with their values and headers. Unlike `stream.rs` it decompresses the
+//! whole batch.
 //!
 //! ```text
 //! length ┆ attributes 1 byte, 0 ┆ timestamp delta ┆ offset delta ┆ key length ┆ key ┆ value length ┆ value ┆ header count
