@@ -307,6 +307,23 @@ fn a_retry_is_acknowledged_although_the_rules_now_refuse_it() {
 }
 
 #[test]
+fn a_damaged_record_count_makes_no_empty_batch() {
+    let folder = Folder::new();
+    let (_dir, mut log) = open(&folder, small_segments());
+    for record_count in [1, 0, 1] {
+        let batch = builder(1, 10, 0).build();
+        let header = klamm_records::BatchHeader { record_count, ..*batch.header() }.to_bytes();
+        let batch =
+            klamm_records::Batch::parse(&[&header[..], &batch.body()[..]].concat().into()).expect("whole");
+        append(&mut log, ValidatedBatch::own(batch)).expect("appends");
+    }
+    assert_eq!(log.skip_empty_batches(Offset(1), Limit::End), Ok(Offset(1)));
+    let read = log.read(Offset(0), Limit::End, 4096, true).expect("in range").records.expect("records");
+    let parts = klamm_storage::without_empty_batches(&read).expect("reads");
+    assert_eq!(parts.iter().map(|part| part.length).collect::<Vec<_>>(), [read.length]);
+}
+
+#[test]
 fn empty_batches_are_skipped_up_to_the_limit() {
     let folder = Folder::new();
     let (_dir, mut log) = open(&folder, small_segments());

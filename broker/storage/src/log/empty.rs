@@ -6,8 +6,14 @@ use crate::{
     StorageError,
     scan::{NEAR_BYTES, Scan, Step},
 };
+use klamm_records::{BatchHeader, HEADER_BYTES};
 use klamm_types::{FileSlice, Offset};
 use std::io;
+
+/// No checksum is verified here. With two fields, a damaged one cannot hide records from a consumer.
+fn is_empty(header: &BatchHeader) -> bool {
+    header.record_count == 0 && header.size_bytes as usize == HEADER_BYTES
+}
 
 impl Log {
     /// Returns the offset at which a consumer that asks for `offset` finds records. If only empty batches follow up to
@@ -29,8 +35,8 @@ impl Log {
                 match scan.step()? {
                     Step::Batch(found) if found.header.base_offset >= limit => return Ok(last),
                     Step::Batch(found) => {
-                        last = last.max(found.header.base_offset);
-                        if found.header.record_count != 0 {
+                        last = offset.max(found.header.base_offset);
+                        if !is_empty(&found.header) {
                             return Ok(last);
                         }
                     }
@@ -64,7 +70,7 @@ pub fn without_empty_batches(read: &FileSlice) -> io::Result<Vec<FileSlice>> {
     let mut scan = Scan::new(read.file.as_ref(), read.position, end, NEAR_BYTES);
     let (mut parts, mut from) = (Vec::new(), read.position);
     while let Step::Batch(found) = scan.step()? {
-        if found.header.record_count == 0 && found.position > read.position {
+        if is_empty(&found.header) && found.position > read.position {
             parts.extend(part(from, found.position));
             from = found.position + u64::from(found.header.size_bytes);
         }
