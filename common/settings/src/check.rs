@@ -8,13 +8,11 @@ use thiserror::Error;
 /// An invalid setting. The text is shown to users.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ConfigError {
-    #[error("there is no {what} setting {name}{}", hint.map(|name| format!("; did you mean {name}?")).unwrap_or_default())]
+    #[error("there is no {what} setting {name}{}", hint(what, name))]
     Unknown {
         /// "topic" or "broker".
         what: &'static str,
         name: String,
-        /// A setting with a similar name.
-        hint: Option<&'static str>,
     },
     /// A setting of Kafka that Klamm does not support.
     #[error("{name} is not supported: {why}")]
@@ -108,20 +106,27 @@ pub(super) fn is_idle(name: &str, value: &str) -> bool {
 }
 
 fn find(
-    mut definitions: impl Iterator<Item = &'static ConfigDef> + Clone,
+    mut definitions: impl Iterator<Item = &'static ConfigDef>,
     name: &str,
     what: &'static str,
 ) -> Result<&'static ConfigDef, ConfigError> {
-    let near = definitions.clone();
-    definitions.find(|definition| definition.name == name).ok_or_else(|| ConfigError::Unknown {
-        what,
-        name: name.to_owned(),
-        hint: near
-            .map(|definition| (strsim::levenshtein(definition.name, name), definition.name))
-            .min()
-            .filter(|(distance, _)| *distance <= 3)
-            .map(|(_, name)| name),
-    })
+    let unknown = || ConfigError::Unknown { what, name: name.to_owned() };
+    definitions.find(|definition| definition.name == name).ok_or_else(unknown)
+}
+
+/// Names a setting with a similar name. Only a message needs this search: brokers accept unknown dynamic settings, and
+/// one request can have thousands.
+fn hint(what: &str, name: &str) -> String {
+    const DISTANCE_MAX: usize = 3;
+    let names: Vec<&str> = match what {
+        "topic" => topic::TOPIC.iter().map(|definition| definition.name).collect(),
+        _ => broker::definitions().map(|definition| definition.name).collect(),
+    };
+    let letters = name.chars().count();
+    let near = names.into_iter().filter(|known| known.len().abs_diff(letters) <= DISTANCE_MAX);
+    let nearest = near.map(|known| (strsim::levenshtein(known, name), known)).min();
+    let nearest = nearest.filter(|(distance, _)| *distance <= DISTANCE_MAX);
+    nearest.map(|(_, known)| format!("; did you mean {known}?")).unwrap_or_default()
 }
 
 impl ConfigDef {

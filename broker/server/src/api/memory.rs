@@ -15,7 +15,11 @@ use klamm_security::acl::Operation;
 /// Returns true if the client may be a node, and the API is one of the quorum, of heartbeats or of replication.
 pub fn may_be_from_node(call: &Call) -> bool {
     let is_for_nodes = match call.scope {
-        Scope::Controller => call.key != ApiKey::Envelope && !FORWARDED.contains(&call.key),
+        Scope::Controller => {
+            let is_for_clients =
+                matches!(call.key, ApiKey::Envelope | ApiKey::DescribeConfigs | ApiKey::DescribeAcls);
+            !is_for_clients && !FORWARDED.contains(&call.key)
+        }
         Scope::Broker => {
             matches!(call.key, ApiKey::Fetch | ApiKey::OffsetForLeaderEpoch) && call.may_act_as_follower()
         }
