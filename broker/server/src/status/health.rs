@@ -68,7 +68,8 @@ fn count(snapshot: &mut Snapshot, partition: &klamm_metadata::Partition, is_lead
     let (isr, replicas) = (partition.isr.len(), partition.replicas.len());
     let needed = usize::try_from(min_isr).unwrap_or(0).min(replicas);
     snapshot.led_partitions += 1;
-    snapshot.under_replicated_partitions += u64::from(isr < replicas);
+    // as in Kafka, replicas that a reassignment adds are not missing
+    snapshot.under_replicated_partitions += u64::from(isr + partition.adding.len() < replicas);
     snapshot.min_isr_partitions.0 += u64::from(isr < needed);
     snapshot.min_isr_partitions.1 += u64::from(isr == needed);
     let is_moving = !(partition.adding.is_empty() && partition.removing.is_empty());
