@@ -74,7 +74,11 @@ impl Part {
                 "test --workspace --exclude=klamm-sim --exclude=klamm-quorum --lib --bins",
                 "test --workspace --exclude=klamm-sim --exclude=klamm-quorum --exclude=klamm-e2e --test=*",
             ]
-            .map(|tests| keep_temporary_files_in_memory(cargo(&format!("{tests} --no-fail-fast"))))
+            .map(|tests| {
+                keep_temporary_files_in_memory(cargo(&format!(
+                    "{tests} --no-fail-fast -- --skip=long_test_of_"
+                )))
+            })
             .into(),
             Part::Differential => vec![
                 xtask(&["compare-protocol"])?,

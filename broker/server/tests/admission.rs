@@ -180,7 +180,7 @@ fn check_pages(broker: &Broker, [frames, requests]: &[u64; 2]) {
         ("GET /readyz", 200, TEXT, "ready\n"),
         ("GET /version", 200, "application/json", &version),
         ("GET /", 404, TEXT, "here are /livez, /readyz, /metrics and /version\n"),
-        ("POST /livez", 405, TEXT, "only GET\n"),
+        ("POST /livez", 405, TEXT, "only GET and HEAD\n"),
     ] {
         let page = broker.page(request);
         assert_eq!((page.status, page.kind.as_str(), page.body.as_str()), (status, kind, body), "{request}");

@@ -109,7 +109,8 @@ impl Quorum {
     }
 
     fn handle(&mut self, now: Now, event: Event, out: &mut Vec<Effect>) -> Result<(), InvalidEvent> {
-        let proposed = matches!(event, Event::Propose { .. });
+        // a sync reports its delay before its result
+        let precedes_commit = matches!(event, Event::Propose { .. } | Event::Delay(_));
         self.timeouts = self.pace.timeouts(now.mono);
         match event {
             Event::Tick => {}
@@ -130,7 +131,7 @@ impl Quorum {
         self.check_timer(now, out);
         self.tick_leader(now, out);
         self.fetch(now, out);
-        if !proposed {
+        if !precedes_commit {
             self.request_snapshot(now, out); // the proposed bytes count already, but the records are not committed yet
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! The start of a broker: from the settings to a broker that serves clients.
 
+#[cfg(feature = "program")]
 pub(crate) mod check;
 mod directories;
 pub mod error;

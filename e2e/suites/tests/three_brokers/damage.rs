@@ -51,7 +51,7 @@ fn log(data: &Path) -> Vec<u8> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replicas_end_up_equal_after_flipped_bits() {
     let settings = "min.insync.replicas=2\nklamm.scrub.interval.ms=200\nlog.index.interval.bytes=200\n\
-                    log.retention.ms=-1\n";
+                    log.retention.ms=-1\nbroker.session.timeout.ms=3000\n";
     let mut cluster = Cluster::new("damage", settings);
     IDS.iter().for_each(|id| cluster.start(*id));
     cluster.until_all(&IDS).await;
