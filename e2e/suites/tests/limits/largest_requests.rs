@@ -137,7 +137,6 @@ fn largest(shape: Shape<'_>, elements_max: usize, bytes_max: usize) -> Vec<u8> {
 }
 
 #[test]
-#[ignore = "a long test"]
 fn long_test_of_each_api_serves_its_largest_request_and_refuses_a_larger_one() {
     let (mut run, requests, mut checked) = (Run::start(), requests(), BTreeSet::new());
     for address in [run.broker.clients.clone(), run.broker.controllers.clone()] {

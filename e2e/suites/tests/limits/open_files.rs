@@ -118,7 +118,6 @@ fn segments_share_the_open_files() {
 }
 
 #[test]
-#[ignore = "a long test"]
 fn long_test_of_five_thousand_segments_with_1024_files() {
     check_segments(1024, 5000);
 }
