@@ -13,7 +13,8 @@ pub(super) struct Readers;
 impl Rule for Readers {
     fn check(&mut self, _: &Flow, message: &Message, topics: &Topics) -> Result<(), String> {
         let Message::Response(Response::Fetch(request, response)) = message else { return Ok(()) };
-        if request.replica_id >= 0 || request.replica_state.replica_id >= 0 {
+        // -2 is a broker that repairs its log
+        if request.replica_id >= 0 || request.replica_state.replica_id != -1 {
             return Ok(());
         }
         for topic in &response.responses {
