@@ -135,23 +135,36 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
     done
 }
 
+/// Refuses settings that a start would refuse. Logins start tasks, for example to fetch the keys of an issuer. They are on
+/// a runtime that never runs, so that `format` connects to nothing.
+fn check_start(settings: &Settings) -> anyhow::Result<()> {
+    let idle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let checked = {
+        let _entered = idle.enter();
+        let world = real::world();
+        let checked = start::check::check_settings(&world, settings).map_err(anyhow::Error::from);
+        checked.and_then(|()| Export::check(&world, settings))
+    };
+    idle.shutdown_background();
+    let missing = std::io::Error::from_raw_os_error(ENOENT).to_string();
+    match checked {
+        // key stores are often mounted only for the start
+        Err(error) if format!("{error:#}").contains(&missing) => {
+            eprintln!("klamm-broker: a start needs a file that is missing now: {error:#}");
+            Ok(())
+        }
+        checked => checked,
+    }
+}
+
 fn format(
     settings: &Settings,
     cluster_id: Option<String>,
     initial: &InitialVoters,
     users: &[String],
 ) -> anyhow::Result<()> {
+    check_start(settings)?;
     let world = real::world();
-    let checked = start::check::check_settings(&world, settings).map_err(anyhow::Error::from);
-    match checked.and_then(|()| Export::check(&world, settings)) {
-        // key stores are often mounted only for the start
-        Err(error)
-            if format!("{error:#}").contains(&std::io::Error::from_raw_os_error(ENOENT).to_string()) =>
-        {
-            eprintln!("klamm-broker: a start needs a file that is missing now: {error:#}");
-        }
-        checked => checked?,
-    }
     let user = |text: &String| NewUser::parse(text, &world.uuid().0).context("--add-scram");
     let users: Vec<NewUser> = users.iter().map(user).collect::<anyhow::Result<_>>()?;
     // Without --cluster-id a formatted directory keeps its cluster.
