@@ -136,3 +136,24 @@ fn a_truncation_ends_after_a_batch_and_can_keep_the_others() {
         .map(|base| std::fs::read(log.directory().join(format!("{base:020}.0.cut"))).unwrap());
     assert_eq!(kept.map(Bytes::from), cut);
 }
+
+#[test]
+fn records_that_are_cut_twice_are_kept_once() {
+    let folder = Folder::new();
+    let mut log = filled(&open(&folder), 0);
+    let copies = |log: &Log| {
+        let files = std::fs::read_dir(log.directory()).unwrap().map(|entry| entry.unwrap().path());
+        files.filter(|path| path.extension().is_some_and(|extension| extension == "cut")).count()
+    };
+    // cuts the last batch of the first segment and the whole second segment, then appends them again
+    let mut cut_and_append = |last_timestamp: i64| {
+        log.truncate_and_keep(Offset(2 * (BATCHES - 1)), now(0)).unwrap().run();
+        append(&mut log, batch(2, 4, BATCHES - 1)).unwrap();
+        log.roll(now(0)).unwrap();
+        append(&mut log, batch(2, 4, last_timestamp)).unwrap();
+        copies(&log)
+    };
+    assert_eq!(cut_and_append(BATCHES), 2);
+    assert_eq!(cut_and_append(BATCHES + 1), 2);
+    assert_eq!(cut_and_append(BATCHES), 3, "other bytes at the same offset are kept too");
+}

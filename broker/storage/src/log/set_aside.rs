@@ -11,10 +11,38 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The first name for `(offset, kind)` that no file has.
-fn unused_path(disk: &dyn Disk, directory: &Path, (offset, kind): (Offset, &str)) -> PathBuf {
-    let mut paths = (0..).map(|number: u32| directory.join(format!("{:020}.{number}.{kind}", offset.0)));
-    paths.find(|path| disk.open(path).is_err()).expect("a directory has fewer files")
+/// The names for `(offset, kind)`, in the order in which they are used.
+fn paths(directory: &Path, (offset, kind): (Offset, &str)) -> impl Iterator<Item = PathBuf> {
+    (0..).map(move |number: u32| directory.join(format!("{:020}.{number}.{kind}", offset.0)))
+}
+
+fn unused_path(disk: &dyn Disk, directory: &Path, name: (Offset, &str)) -> PathBuf {
+    paths(directory, name).find(|path| disk.open(path).is_err()).expect("a directory has fewer files")
+}
+
+/// Finds a file that has these bytes already. A follower can fetch and cut the same records again and again, if the leader's
+/// epoch checkpoint contradicts the leader's batches. One copy per round would fill the disk.
+fn earlier_copy(
+    disk: &dyn Disk,
+    directory: &Path,
+    name: (Offset, &str),
+    from: &dyn File,
+    bytes: &Range<u64>,
+) -> Option<PathBuf> {
+    let read = |file: &dyn File, position: u64, length: u64| {
+        let mut buffer = vec![0; length.min(FAR_BYTES as u64) as usize];
+        (file.read_at(&mut buffer, position).ok()? == buffer.len()).then_some(buffer)
+    };
+    let has_bytes = |copy: &dyn File| {
+        bytes.clone().step_by(FAR_BYTES).all(|position| {
+            let left = bytes.end - position;
+            read(copy, position - bytes.start, left)
+                .is_some_and(|kept| read(from, position, left) == Some(kept))
+        })
+    };
+    let mut copies = paths(directory, name).map_while(|path| Some((disk.open(&path).ok()?, path)));
+    // the process that wrote the copy may have ended before its fsync
+    copies.find(|(copy, _)| has_bytes(copy.as_ref()) && copy.sync().is_ok()).map(|(_, path)| path)
 }
 
 /// Copies a range of a file durably, as far as the file reaches. Blocks.
@@ -25,6 +53,9 @@ pub(super) fn copy_aside(
     from: &dyn File,
     bytes: Range<u64>,
 ) -> io::Result<PathBuf> {
+    if let Some(path) = earlier_copy(disk, directory, name, from, &bytes) {
+        return Ok(path);
+    }
     let path = unused_path(disk, directory, name);
     let (to, mut buffer) = (disk.create(&path)?, vec![0; FAR_BYTES]);
     for position in bytes.clone().step_by(FAR_BYTES) {
@@ -55,8 +86,8 @@ impl Log {
             let name =
                 path.file_name().and_then(|name| name.to_str()?.strip_suffix(".log.deleted")?.parse().ok());
             match name {
-                Some(base) => self.keep_file(&path, Offset(base))?,
-                None => removal.files.push(path),
+                Some(base) if !self.is_kept(&path, Offset(base)) => self.keep_file(&path, Offset(base))?,
+                _ => removal.files.push(path),
             }
         }
         Ok(removal)
@@ -71,6 +102,13 @@ impl Log {
         if let Err(error) = kept {
             tracing::error!(log = %self.name, %offset, %error, "records that are cut cannot be kept");
         }
+    }
+
+    fn is_kept(&self, path: &Path, base: Offset) -> bool {
+        let disk = self.device.disk().as_ref();
+        let Ok(file) = disk.open(path) else { return false };
+        let Ok(length) = file.length() else { return false };
+        earlier_copy(disk, &self.directory, (base, "cut"), file.as_ref(), &(0..length)).is_some()
     }
 
     pub(super) fn keep_file(&self, path: &Path, base: Offset) -> Result<(), StorageError> {
