@@ -168,15 +168,15 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::ServeUncommittedFromFollower, "racks", 0..10),
     (Mutant::IgnoreFinalizedLevels, "mixed", 0..10),
     (Mutant::TruncateToLeaderEpochEnd, "cascades", 10..20),
-    (Mutant::KeepCleanShutdownMarker, "fsync", 60..80),
+    (Mutant::KeepCleanShutdownMarker, "fsync", 70..100),
     (Mutant::IgnoreLeaderLogStart, "moves", 0..50),
-    (Mutant::RefuseStartWithinBatch, "moves", 0..20),
+    (Mutant::RefuseStartWithinBatch, "moves", 20..60),
     (Mutant::ExpireProducersByWallClock, "moves", 49..100),
     (Mutant::OpenOlderOfTwoLogs, "moves", 0..10),
     (Mutant::ServeGroupsWhenDeposed, "deposed", 0..10),
     (Mutant::UnfenceUnawareBroker, "deposed", 120..200),
     (Mutant::AnswerHeartbeatsWhenDeposed, "deposed", 10..100),
-    (Mutant::RemoveTombstonesAtOnce, "compacted", 0..50),
+    (Mutant::RemoveTombstonesAtOnce, "compacted", 50..150),
 ];
 
 #[cfg(feature = "mutants")]
