@@ -11,6 +11,7 @@ use rustls::{
 };
 use std::{
     io,
+    ops::Range,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -140,7 +141,7 @@ fn tls_connection<S: AsyncRead + AsyncWrite + Send + 'static>(
     Connection {
         peer,
         stream: Box::new(TlsReader(Box::pin(read))),
-        sink: Box::new(TlsSink { write, pending: Vec::new() }),
+        sink: Box::new(TlsSink { write, piece: Vec::new(), unsent: 0..0 }),
     }
 }
 
@@ -150,8 +151,13 @@ struct TlsReader<S>(Pin<Box<ReadHalf<S>>>);
 /// The sending direction. Data of files is read into memory piece by piece to be encrypted.
 struct TlsSink<S> {
     write: WriteHalf<S>,
-    pending: Vec<u8>,
+    piece: Vec<u8>,
+    unsent: Range<usize>,
 }
+
+/// The unused bytes before a piece. rustls copies a piece behind a header of 5 bytes, and both buffers begin at a page.
+/// AMD's Zen 3 copies 20 times slower if, within a page, the target is 1 to 31 bytes after the source.
+const SKEW_BYTES: usize = 2048;
 
 /// The maximum number of bytes that are read from a file at a time. They fill several TLS records.
 const PIECE_BYTES: u32 = 64 * 1024;
@@ -205,14 +211,17 @@ impl<S: AsyncRead + AsyncWrite + Send> ByteSink for TlsSink<S> {
         slice: &FileSlice,
     ) -> Poll<io::Result<usize>> {
         let this = &mut *self;
-        if this.pending.is_empty() {
-            this.pending.resize(slice.length.min(PIECE_BYTES) as usize, 0);
-            let read = slice.file.read_at(&mut this.pending, slice.position)?;
-            this.pending.truncate(read);
+        if this.unsent.is_empty() {
+            let end = SKEW_BYTES + slice.length.min(PIECE_BYTES) as usize;
+            this.piece.reserve_exact(end.saturating_sub(this.piece.len()));
+            this.piece.resize(end, 0);
+            let read = slice.file.read_at(&mut this.piece[SKEW_BYTES..], slice.position)?;
+            this.unsent = SKEW_BYTES..SKEW_BYTES + read;
         }
-        let written = std::task::ready!(Pin::new(&mut this.write).poll_write(context, &this.pending))?;
-        // the caller continues with the rest of the slice, which begins with the pending bytes
-        this.pending.drain(..written);
+        let unsent = &this.piece[this.unsent.clone()];
+        let written = std::task::ready!(Pin::new(&mut this.write).poll_write(context, unsent))?;
+        // the caller continues with the rest of the slice, which begins with the unsent bytes
+        this.unsent.start += written;
         Poll::Ready(Ok(written))
     }
 }
