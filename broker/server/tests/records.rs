@@ -165,7 +165,8 @@ async fn batches_get_the_compression_of_their_topic() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_checks_keep_the_order_of_a_connection() {
-    let broker = Broker::start("long-checks", &[("klamm.memory.budget.bytes", "33554432")]).await;
+    let broker = Broker::start("long-checks", &[("klamm.memory.budget.bytes", "50331648")]).await;
+    assert_eq!(broker.metric("klamm_memory_requests_bytes"), 32 << 20, "a third is for the checks");
     create(&broker, "t", &[]).await;
     let (short, long) = (batch(Compression::None, 1), batch(Compression::Zstd, 40 << 20));
     // a key must be in memory as a whole: this one needs all shares, and the next one more than there is

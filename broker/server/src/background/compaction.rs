@@ -16,7 +16,7 @@ use klamm_types::TopicIdPartition;
 use parking_lot::Mutex;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// The key map may use one part in this many of the memory budget for requests, which is a quarter of the process's memory.
+/// The key map may use one part in this many of the memory in which requests are read.
 const KEYS_SHARE: usize = 2;
 
 /// The `log.cleaner.*` settings in force.

@@ -16,7 +16,7 @@ use crate::{
     operator_service::{self, ControlService},
     publish::Publisher,
     replicate::{self, isr_changes},
-    state::{Broker, Node, host_info::HostInfo},
+    state::{Broker, CheckMemory, Node, host_info::HostInfo},
     status::{
         health::BrokerHealth,
         http,
@@ -37,7 +37,7 @@ use running::Running;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::{Notify, mpsc};
 
-/// Requests may use one part in this many of the process's memory, unless `klamm.memory.budget.bytes` is set.
+/// The default of `klamm.memory.budget.bytes` is one part in this many of the process's memory.
 const BUDGET_SHARE: u64 = 4;
 
 /// The maximum of the default budget.
@@ -153,10 +153,11 @@ fn start_isr_changes(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     });
 }
 
+/// The part of the budget in which requests are read.
 fn budget_bytes(settings: &Settings, host_info: &HostInfo) -> usize {
     let configured = Some(settings.read(keys::KLAMM_MEMORY_BUDGET_BYTES)).filter(|bytes| *bytes > 0);
     let bytes = configured.unwrap_or_else(|| (host_info.memory_bytes / BUDGET_SHARE).min(BUDGET_BYTES_MAX));
-    usize::try_from(bytes).unwrap_or(usize::MAX)
+    CheckMemory::leaves_of(usize::try_from(bytes).unwrap_or(usize::MAX))
 }
 
 /// Binds the listener of HTTP, of the control service or of the registry. Returns `None` if it is not configured.

@@ -1,12 +1,12 @@
 //! The threads and the memory for long checks of produced records.
 //!
 //! A request holds its part of the budget while it waits here. If a check took its memory from the same budget, two
-//! requests could wait for each other. So checks have a budget of their own, which is divided into shares.
+//! requests could wait for each other. So a third of the budget is set aside for checks, and divided into shares.
 
 use klamm_records::DecodeLimits;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Checks may use one part in this many of the budget for requests, in addition to it.
+/// Checks have one part in this many of what requests have.
 const BUDGET_SHARE: usize = 2;
 
 /// The least memory of a share. It holds the largest block of LZ4, and the window of zstd up to level 19.
@@ -20,8 +20,14 @@ pub(crate) struct CheckMemory {
 }
 
 impl CheckMemory {
-    pub(crate) fn new(budget_bytes: usize, cores: usize) -> Self {
-        let bytes = (budget_bytes / BUDGET_SHARE).max(SHARE_BYTES_MIN);
+    /// What the checks leave of the whole budget for requests. A budget that is too small for one share is exceeded.
+    pub(crate) fn leaves_of(budget_bytes: usize) -> usize {
+        let least = budget_bytes.min(BUDGET_SHARE * SHARE_BYTES_MIN);
+        (budget_bytes / (BUDGET_SHARE + 1) * BUDGET_SHARE).max(least)
+    }
+
+    pub(crate) fn new(request_bytes: usize, cores: usize) -> Self {
+        let bytes = (request_bytes / BUDGET_SHARE).max(SHARE_BYTES_MIN);
         let shares = (bytes / SHARE_BYTES_MIN).min(cores.max(1));
         Self { free: Semaphore::new(shares), shares: shares as u32, share_bytes: bytes / shares }
     }
@@ -32,5 +38,20 @@ impl CheckMemory {
         let permit = self.free.acquire_many(shares).await.expect("the semaphore is never closed");
         let memory_bytes = (self.share_bytes * shares as usize).min(DecodeLimits::WIDEST.memory_bytes);
         (permit, DecodeLimits { memory_bytes, ..DecodeLimits::WIDEST })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_and_checks_together_stay_within_the_budget() {
+        for budget in (24..2048).map(|mebibytes| mebibytes << 20) {
+            let requests = CheckMemory::leaves_of(budget);
+            let checks = CheckMemory::new(requests, 8);
+            let used = requests + checks.share_bytes * checks.shares as usize;
+            assert!(used <= budget && used > budget - 16, "{used} of {budget}");
+        }
     }
 }

@@ -67,7 +67,7 @@ pub(super) const NETWORK: &[ConfigDef] = &[
         "klamm.memory.budget.bytes",
         "0",
         From(0),
-        "Memory for client requests in progress, in bytes. 0 is a quarter of the memory that the process may use, at most 1 GiB.",
+        "Memory for client requests in progress, in bytes; a third of it is for the checks of their records. 0 is a quarter of the memory that the process may use, at most 1 GiB.",
     ),
     unset(
         "klamm.registry.listener",

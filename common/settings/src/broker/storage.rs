@@ -39,7 +39,7 @@ pub(super) const STORAGE: &[ConfigDef] = &[
     long("klamm.scrub.interval.ms", "86400000", From(100), "Shortest time between the starts of two rounds of the scrubber over all segments.").cluster_wide(),
     long("klamm.unflushed.bytes", "268435456", From(1), "Number of bytes per disk that may be written but not flushed before a background flush starts. It bounds the recovery time after a crash. Producers do not wait for the flush."),
     long("log.cleaner.backoff.ms", "15000", From(0), "Pause of the log cleaner when there is nothing to compact.").cluster_wide(),
-    long("log.cleaner.dedupe.buffer.size", "134217728", Any, "Memory for the key map of the log cleaner, in bytes. Limited to half of klamm.memory.budget.bytes, and released while there is nothing to compact.").cluster_wide(),
+    long("log.cleaner.dedupe.buffer.size", "134217728", Any, "Memory for the key map of the log cleaner, in bytes. Limited to a third of klamm.memory.budget.bytes, and released while there is nothing to compact.").cluster_wide(),
     long("log.cleaner.delete.retention.ms", "86400000", From(0), "Default of the topic setting delete.retention.ms.").cluster_wide(),
     flag("log.cleaner.enable", "true", "Runs the log cleaner, which compacts topics."),
     double("log.cleaner.io.buffer.load.factor", "0.9", Any, "Load factor of the key map of the log cleaner.").cluster_wide(),
