@@ -321,11 +321,11 @@ impl Driver {
             let delay = Event::Delay(Delay::Disk(now.mono.since(began)));
             self.apply_events(now, VecDeque::from([delay, Event::Durable { end }])).await?;
         }
-        self.images.publish_committed(&self.quorum)?;
+        self.publish_committed()?;
         if let Some(image) = self.images.committed() {
             self.broker_sessions.set_image(image);
         }
-        self.publish_progress();
+        self.publish_leadership();
         self.outage.log(self.world.clock.now().mono, &self.quorum);
         Ok(())
     }
@@ -359,6 +359,13 @@ impl Driver {
             }
         }
         Ok(())
+    }
+
+    /// Answers the committed requests. The view is first: a broker that has an answer asks for the high watermark, and
+    /// waits until it has applied that much.
+    pub(super) fn publish_committed(&mut self) -> Result<(), ControllerError> {
+        self.view.lock().clone_from(&self.quorum);
+        self.images.publish_committed(&self.quorum)
     }
 
     /// Makes the state of the quorum visible to the rest of this node.

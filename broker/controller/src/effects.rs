@@ -47,7 +47,7 @@ impl Driver {
                 }
                 return Ok(durable);
             }
-            Effect::Commit { .. } => self.images.publish_committed(&self.quorum)?,
+            Effect::Commit { .. } => self.publish_committed()?,
             Effect::Lead { epoch } => {
                 tracing::info!(
                     epoch = epoch.0,
