@@ -30,7 +30,7 @@ pub use fetched::{BatchOrder, Doubt, choose_continuation, first_doubt, trusted_b
 pub use identity::{BadIdentity, MetaProperties, format_partition_metadata, parse_partition_metadata};
 pub use index::{IndexEntry, OFFSET_ENTRY_BYTES, OffsetEntry, TIME_ENTRY_BYTES, TimeEntry, floor};
 pub use names::{
-    FileKind, deleted_directory_name, file_name, is_deleted_directory, parse_file_name,
+    FileKind, deleted_directory_name, file_name, is_deleted_directory, is_temporary_file, parse_file_name,
     parse_partition_directory, partition_directory_name, stray_directory_name,
 };
 pub use producer::{BatchTrace, ProducerCheck, ProducerEntry, ProducerError, ProducerState, Verdict};

@@ -97,6 +97,12 @@ pub fn is_deleted_directory(name: &str) -> bool {
     name.ends_with(DELETE_SUFFIX) && name.contains('.')
 }
 
+/// Returns true for a file in a log's directory that is being written or removed, and that a start deletes.
+#[must_use]
+pub fn is_temporary_file(name: &str) -> bool {
+    [".deleted", ".tmp", ".cleaned"].iter().any(|suffix| name.ends_with(suffix))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

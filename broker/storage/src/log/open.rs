@@ -18,7 +18,7 @@ use crate::{
 };
 use klamm_log::{
     AbortedSeal, BadCheckpoint, FileKind, LeaderEpochCache, LogConfig, Marker, ProducerState, TimeEntry,
-    parse_file_name,
+    is_temporary_file, parse_file_name,
 };
 use klamm_records::{BatchHeader, NO_TIMESTAMP};
 use klamm_types::{LeaderEpoch, Now, Offset, TopicId, TopicPartition, Wall};
@@ -160,7 +160,7 @@ impl Log {
         recover_replacement(disk.as_ref(), &self.directory)?;
         let mut found: BTreeMap<Offset, Lengths> = BTreeMap::new();
         for entry in disk.list(&self.directory)? {
-            if [".deleted", ".tmp", ".cleaned"].iter().any(|suffix| entry.name.ends_with(suffix)) {
+            if is_temporary_file(&entry.name) {
                 disk.remove_file(&self.directory.join(&entry.name))?;
                 continue;
             }

@@ -6,7 +6,9 @@
 
 use super::{Log, OpenParameters};
 use crate::{Device, FlushDepth, Removal, StorageError, flush::Generation};
-use klamm_log::{FileKind, deleted_directory_name, parse_file_name, partition_directory_name};
+use klamm_log::{
+    FileKind, deleted_directory_name, is_temporary_file, parse_file_name, partition_directory_name,
+};
 use klamm_types::{Now, Offset, Uuid, Wall};
 use klamm_world::Entry;
 use std::{
@@ -114,8 +116,6 @@ impl Log {
     /// Finds the files that have changed since the last round, which must have ended.
     pub fn plan_round(&self, relocation: &mut Relocation, now: Wall) -> io::Result<()> {
         let sizes: BTreeMap<Offset, u64> = self.segments.iter().map(|one| (one.base, one.size)).collect();
-        let is_temporary =
-            |name: &str| [".deleted", ".tmp", ".cleaned"].iter().any(|end| name.ends_with(end));
         let mut copied = BTreeMap::new();
         relocation.pending.clear();
         for Entry { name, directory, length, modified } in self.device.disk().list(&self.directory)? {
@@ -123,7 +123,7 @@ impl Log {
             let size = match parse_file_name(&name) {
                 Some((base, FileKind::Log)) if !sizes.contains_key(&base) => continue,
                 Some((base, FileKind::Log)) => sizes.get(&base).copied(),
-                _ if directory || is_temporary(&name) => continue,
+                _ if directory || is_temporary_file(&name) => continue,
                 _ => None,
             };
             let version =
