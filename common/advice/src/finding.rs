@@ -1,0 +1,103 @@
+//! The results of the rules.
+
+use serde::Serialize;
+use std::fmt::{self, Display, Formatter};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Advice {
+    /// The most severe is the first.
+    pub findings: Vec<Finding>,
+    /// The rules that lacked all or some of their evidence.
+    pub skipped: Vec<Skipped>,
+    /// The rules that had their evidence and found nothing.
+    pub passed: Vec<&'static str>,
+}
+
+/// Names in the texts come from the cluster's users and may contain anything.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Finding {
+    pub rule: &'static str,
+    pub severity: Severity,
+    pub area: Area,
+    pub subject: Subject,
+    pub title: &'static str,
+    pub evidence: String,
+    pub effect: &'static str,
+    /// Commands stand in backticks.
+    pub change: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Skipped {
+    pub rule: &'static str,
+    pub reason: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Clients fail now, or will very soon.
+    Critical,
+    /// One more fault, or more load, costs records or availability.
+    Warning,
+    /// The cluster works, and could work better.
+    Hint,
+}
+
+impl Severity {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Severity::Critical => "critical",
+            Severity::Warning => "warning",
+            Severity::Hint => "hint",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Area {
+    Machine,
+    Cluster,
+    Topics,
+    Clients,
+    Groups,
+}
+
+impl Area {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Area::Machine => "machine",
+            Area::Cluster => "cluster",
+            Area::Topics => "topics",
+            Area::Clients => "clients",
+            Area::Groups => "groups",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", content = "name", rename_all = "lowercase")]
+pub enum Subject {
+    Cluster,
+    Broker(i32),
+    Topic(String),
+    /// The `client.id`.
+    Client(String),
+    Group(String),
+}
+
+impl Display for Subject {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Subject::Cluster => f.write_str("cluster"),
+            Subject::Broker(id) => write!(f, "broker {id}"),
+            Subject::Topic(name) => write!(f, "topic {name}"),
+            Subject::Client(id) if id.is_empty() => f.write_str("client without an id"),
+            Subject::Client(id) => write!(f, "client {id}"),
+            Subject::Group(id) => write!(f, "group {id}"),
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Rules about the disks, files, memory and processors of brokers.
+
+use super::{Check, Rule};
+use crate::{
+    Disk,
+    Severity::{Critical, Hint, Warning},
+    Subject,
+    text::{bytes, count, time},
+};
+use klamm_evidence::Process;
+use std::time::Duration;
+
+pub(super) const RULES: &[Rule] = &[
+    Rule {
+        name: "disk-offline",
+        title: "A log directory is offline",
+        effect: "The broker serves none of the replicas in this directory.",
+        check: disk_offline,
+    },
+    Rule {
+        name: "disk-space",
+        title: "A disk is filling up",
+        effect: "A full disk stops producers. A disk that is more than half full cannot take over the partitions of \
+                 another one.",
+        check: disk_space,
+    },
+    Rule {
+        name: "slow-disk",
+        title: "A disk is slow",
+        effect: "Elections, changes of metadata and producers of topics with klamm.durability=fsync wait for each fsync.",
+        check: slow_disk,
+    },
+    Rule {
+        name: "open-files",
+        title: "The limit of open files is low",
+        effect: "The broker refuses clients beyond half of the limit, and closes and reopens logs beyond a quarter.",
+        check: open_files,
+    },
+    Rule {
+        name: "swapping",
+        title: "A broker is in swap",
+        effect: "Requests wait until the pages are read again. A long wait fences the broker.",
+        check: swapping,
+    },
+    Rule {
+        name: "cpu-wait",
+        title: "A broker waits for a processor",
+        effect: "All requests take longer. A broker that misses its heartbeats is fenced.",
+        check: cpu_wait,
+    },
+];
+
+const GIB: u64 = 1 << 30;
+
+/// A broker keeps 32 MiB for itself, and refuses producers below that.
+const FREE_BYTES_MIN: u64 = 64 << 20;
+
+const SLOW_SYNC: Duration = Duration::from_millis(50);
+const SYNC_SAMPLES_MIN: u64 = 3;
+
+/// A partition has three files, and logs may use a quarter of the limit.
+const FILES_PER_PARTITION: u64 = 12;
+
+fn disks<'a>(check: &mut Check<'a>) -> Vec<(i32, &'a Disk)> {
+    let brokers = check.of_brokers(|broker| &broker.disks).into_iter();
+    brokers.flat_map(|(id, disks)| disks.iter().map(move |disk| (id, disk))).collect()
+}
+
+fn processes<'a>(check: &mut Check<'a>) -> Vec<(i32, &'a Process)> {
+    let mut processes = Vec::new();
+    for (id, evidence) in check.of_brokers(|broker| &broker.evidence) {
+        match &evidence.process {
+            Some(process) => processes.push((id, process)),
+            None => check.skip(&format!("broker {id} cannot read /proc")),
+        }
+    }
+    processes
+}
+
+fn disk_offline(check: &mut Check<'_>) {
+    for (id, disk) in disks(check).into_iter().filter(|(_, disk)| disk.is_offline) {
+        let evidence = format!("{} has failed; the broker's log has the error.", disk.path);
+        check.report(
+            Critical,
+            Subject::Broker(id),
+            evidence,
+            "Repair or replace the disk, and restart the broker.",
+        );
+    }
+}
+
+/// Compares the free space with the logs, not with the size: the disk of a laptop is mostly full of other things.
+fn disk_space(check: &mut Check<'_>) {
+    for (id, disk) in disks(check).into_iter().filter(|(_, disk)| !disk.is_offline) {
+        let (Some(free), Some(total)) = (disk.free_bytes, disk.total_bytes) else {
+            check.skip("the brokers do not report their free space");
+            continue;
+        };
+        let severity = match free {
+            _ if free < FREE_BYTES_MIN || free < disk.log_bytes / 19 => Critical,
+            _ if free < disk.log_bytes / 4 || free < (total / 10).min(2 * GIB) => Warning,
+            _ if free < disk.log_bytes => Hint,
+            _ => continue,
+        };
+        let (path, logs) = (&disk.path, bytes(disk.log_bytes));
+        let evidence =
+            format!("{path} has {} of {} free, and its logs take {logs}.", bytes(free), bytes(total));
+        let change =
+            "Enlarge the disk, add a broker, or lower retention.ms or retention.bytes of the largest topics.";
+        check.report(severity, Subject::Broker(id), evidence, change);
+    }
+}
+
+fn slow_disk(check: &mut Check<'_>) {
+    for (id, evidence) in check.of_brokers(|broker| &broker.evidence) {
+        let measured: Vec<_> =
+            evidence.disks.iter().filter(|(_, syncs)| syncs.samples >= SYNC_SAMPLES_MIN).collect();
+        if measured.is_empty() {
+            check.skip("a broker has only just started, and has timed too few fsyncs");
+        }
+        for (path, syncs) in measured {
+            let [median, max] = [syncs.median_micros, syncs.max_micros].map(Duration::from_micros);
+            if median >= SLOW_SYNC {
+                let evidence = format!(
+                    "An fsync of a small file in {path} takes {} (median of the last {}; the slowest took {}).",
+                    time(median),
+                    syncs.samples,
+                    time(max)
+                );
+                let change = "Use an SSD or a volume with more IOPS, and keep other writers off this disk.";
+                check.report(Warning, Subject::Broker(id), evidence, change);
+            }
+        }
+    }
+}
+
+fn open_files(check: &mut Check<'_>) {
+    for (id, process) in processes(check) {
+        let partitions = check.state.topics.values().flat_map(|topic| topic.partitions.values());
+        let replicas = partitions.filter(|partition| partition.replicas.contains(&id)).count() as u64;
+        let Process { open_files: open, open_files_max: limit, .. } = *process;
+        let severity = match limit {
+            _ if open >= limit / 2 => Warning,
+            _ if replicas * FILES_PER_PARTITION > limit => Hint,
+            _ => continue,
+        };
+        let evidence =
+            format!("It has {open} files and sockets open and {replicas} partitions; its limit is {limit}.");
+        let wanted = (replicas * FILES_PER_PARTITION).max(open.saturating_mul(4)).max(65_536);
+        let change = format!(
+            "Raise the hard limit to {wanted} and restart the broker: `ulimit -n`, LimitNOFILE of systemd, or that of \
+             the container runtime."
+        );
+        check.report(severity, Subject::Broker(id), evidence, change);
+    }
+}
+
+fn swapping(check: &mut Check<'_>) {
+    for (id, Process { resident_bytes, swapped_bytes, .. }) in processes(check) {
+        if *swapped_bytes > resident_bytes / 4 {
+            let evidence = format!(
+                "{} of its memory are in swap, and {} in RAM.",
+                bytes(*swapped_bytes),
+                bytes(*resident_bytes)
+            );
+            let change = "Set vm.swappiness=1 or switch swap off, and leave the machine enough memory.";
+            check.report(Warning, Subject::Broker(id), evidence, change);
+        }
+    }
+}
+
+fn cpu_wait(check: &mut Check<'_>) {
+    let processes = processes(check);
+    let Some((earlier, _)) = check.earlier() else { return };
+    let interval = check.state.ended.saturating_sub(earlier.began);
+    for (id, now) in processes {
+        let before = earlier.brokers.get(&id).and_then(|broker| broker.evidence.as_ref().ok()?.process);
+        let Some(before) = before else { continue };
+        let waited = Duration::from_micros(now.cpu_wait_micros.saturating_sub(before.cpu_wait_micros));
+        // Threads of a busy broker also wait for each other, the more of them the more cores it has.
+        if waited.as_secs_f64() >= interval.as_secs_f64() * now.cores.max(1) as f64 / 2.0 {
+            let evidence = format!(
+                "In {} its threads have waited {} for a processor; it may use {}.",
+                time(interval),
+                time(waited),
+                count(now.cores as usize, "core")
+            );
+            let change = "Remove its CPU limit, give it more cores, or move other programs off its machine. Larger \
+                          batches lower its need.";
+            check.report(Warning, Subject::Broker(id), evidence, change);
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! Rules about the replicas and the settings of topics.
+
+use super::{Check, Rule};
+use crate::{
+    Partition,
+    Severity::{Critical, Hint, Warning},
+    Subject, Topic, TopicSettings,
+    text::{argument, bytes, count, list},
+};
+use std::collections::BTreeSet;
+
+pub(super) const RULES: &[Rule] = &[
+    Rule {
+        name: "offline-partitions",
+        title: "Partitions have no leader",
+        effect: "Nobody can write or read them.",
+        check: offline_partitions,
+    },
+    Rule {
+        name: "under-min-isr",
+        title: "Partitions have too few in-sync replicas",
+        effect: "Producers with acks=all get NOT_ENOUGH_REPLICAS.",
+        check: under_min_isr,
+    },
+    Rule {
+        name: "under-replicated",
+        title: "Replicas are out of sync",
+        effect: "New records have fewer copies, so fewer failures stop the partitions or lose records.",
+        check: under_replicated,
+    },
+    Rule {
+        name: "few-replicas",
+        title: "A topic has few replicas",
+        effect: "With one replica, a restart stops the topic and a lost disk loses its records. With two, a failure \
+                 leaves the choice between writing and keeping a second copy.",
+        check: few_replicas,
+    },
+    Rule {
+        name: "min-isr-low",
+        title: "acks=all may mean a single copy",
+        effect: "When the followers fall behind, the leader alone acknowledges records. They are lost if it fails then.",
+        check: min_isr_low,
+    },
+    Rule {
+        name: "min-isr-high",
+        title: "A topic needs all its replicas",
+        effect: "Each restart of a broker stops the producers with acks=all.",
+        check: min_isr_high,
+    },
+    Rule {
+        name: "unclean-election",
+        title: "A replica that is out of sync may become leader",
+        effect: "Acknowledged records that this replica lacks are then lost.",
+        check: unclean_election,
+    },
+    Rule {
+        name: "endless-retention",
+        title: "A topic keeps all records for ever",
+        effect: "It grows until the disk is full.",
+        check: endless_retention,
+    },
+    Rule {
+        name: "skewed-partitions",
+        title: "One partition is much larger than the others",
+        effect: "Its broker and its consumer do most of the work, and more partitions do not help.",
+        check: skewed_partitions,
+    },
+];
+
+const SKEWED_BYTES_MIN: u64 = 16 << 20;
+const SKEW_FACTOR: u64 = 3;
+
+impl Topic {
+    fn replication_factor(&self) -> usize {
+        self.partitions.values().map(|partition| partition.replicas.len()).min().unwrap_or(0)
+    }
+
+    fn partitions_where(&self, test: impl Fn(&Partition) -> bool) -> Vec<i32> {
+        self.partitions.iter().filter(|(_, partition)| test(partition)).map(|(index, _)| *index).collect()
+    }
+
+    /// Names the brokers whose replicas of these partitions are not in sync.
+    fn missing_brokers(&self, partitions: &[i32]) -> String {
+        let partitions = partitions.iter().map(|index| &self.partitions[index]);
+        let missing = partitions.flat_map(|one| one.replicas.iter().filter(|id| !one.in_sync.contains(id)));
+        broker_list(missing)
+    }
+
+    /// As in Kafka, a partition never needs more replicas than it has.
+    fn lacks_min_isr(&self, partition: &Partition) -> bool {
+        let needed = self.settings.as_ref().map_or(0, |settings| settings.min_insync_replicas);
+        partition.leader.is_some() && partition.in_sync.len() < needed.min(partition.replicas.len())
+    }
+}
+
+fn broker_list<'a>(ids: impl Iterator<Item = &'a i32>) -> String {
+    list("broker", &Vec::from_iter(ids.collect::<BTreeSet<_>>()))
+}
+
+fn with_settings<'a>(check: &mut Check<'a>) -> Vec<(&'a String, &'a Topic, &'a TopicSettings)> {
+    let topics = check.state.topics.iter();
+    topics.filter_map(|(name, topic)| Some((name, topic, check.seen(&topic.settings)?))).collect()
+}
+
+fn alter(topic: &str, setting: &str) -> String {
+    format!("`klamm topics alter {} -c {setting}`", argument(topic, "TOPIC"))
+}
+
+fn offline_partitions(check: &mut Check<'_>) {
+    for (name, topic) in &check.state.topics {
+        let offline = topic.partitions_where(|partition| partition.leader.is_none());
+        if !offline.is_empty() {
+            let brokers = broker_list(offline.iter().flat_map(|index| &topic.partitions[index].replicas));
+            let evidence = format!("No leader: {}, with replicas on {brokers}.", list("partition", &offline));
+            let change = "Bring back the broker or the disk that had the last leader.";
+            check.report(Critical, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}
+
+fn under_min_isr(check: &mut Check<'_>) {
+    for (name, topic, settings) in with_settings(check) {
+        let short = topic.partitions_where(|partition| topic.lacks_min_isr(partition));
+        if !short.is_empty() {
+            let (needed, partitions) = (settings.min_insync_replicas, list("partition", &short));
+            let evidence = format!("Below min.insync.replicas={needed}: {partitions}.");
+            let change = format!("Bring back the replicas on {}.", topic.missing_brokers(&short));
+            check.report(Critical, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}
+
+fn under_replicated(check: &mut Check<'_>) {
+    for (name, topic) in &check.state.topics {
+        let short = topic.partitions_where(|one| {
+            let lacks_replica = one.replicas.iter().any(|id| !one.in_sync.contains(id));
+            one.leader.is_some() && lacks_replica && !topic.lacks_min_isr(one)
+        });
+        if !short.is_empty() {
+            let (partitions, brokers) = (list("partition", &short), topic.missing_brokers(&short));
+            let evidence = format!("Out of sync: {partitions} on {brokers}.");
+            let change = "Start these brokers, or wait until they have caught up. If they run and stay behind, look at \
+                          their disks and their network.";
+            check.report(Warning, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}
+
+fn few_replicas(check: &mut Check<'_>) {
+    let brokers = check.state.brokers.len();
+    for (name, topic) in &check.state.topics {
+        let (replicas, wanted) = (topic.replication_factor(), brokers.min(3));
+        if (1..wanted).contains(&replicas) {
+            let evidence =
+                format!("It has {}, and the cluster has {brokers} brokers.", count(replicas, "replica"));
+            let change = format!(
+                "Add replicas: `klamm cluster reassign {} --replicas {wanted}`.",
+                argument(name, "TOPIC")
+            );
+            check.report(
+                if replicas == 1 { Warning } else { Hint },
+                Subject::Topic(name.clone()),
+                evidence,
+                change,
+            );
+        }
+    }
+}
+
+fn min_isr_low(check: &mut Check<'_>) {
+    for (name, topic, settings) in with_settings(check) {
+        let replicas = topic.replication_factor();
+        if replicas >= 3 && settings.min_insync_replicas == 1 {
+            let evidence = format!("It has {replicas} replicas and min.insync.replicas=1.");
+            let change = format!("Require a second copy: {}.", alter(name, "min.insync.replicas=2"));
+            check.report(Warning, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}
+
+fn min_isr_high(check: &mut Check<'_>) {
+    for (name, topic, settings) in with_settings(check) {
+        let (replicas, needed) = (topic.replication_factor(), settings.min_insync_replicas);
+        if replicas >= 2 && needed >= replicas {
+            let evidence = format!("It has {replicas} replicas and min.insync.replicas={needed}.");
+            let change = match replicas {
+                2 => "Give it three replicas, and min.insync.replicas=2.".to_owned(),
+                _ => format!(
+                    "Allow one failure: {}.",
+                    alter(name, &format!("min.insync.replicas={}", replicas - 1))
+                ),
+            };
+            check.report(Warning, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}
+
+fn unclean_election(check: &mut Check<'_>) {
+    for (name, topic, settings) in with_settings(check) {
+        if settings.unclean_election && topic.replication_factor() > 1 {
+            let command = alter(name, "unclean.leader.election.enable=false");
+            let change = format!("Unless availability matters more than its records: {command}.");
+            let evidence = "It has unclean.leader.election.enable=true.".to_owned();
+            check.report(Warning, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}
+
+fn endless_retention(check: &mut Check<'_>) {
+    for (name, topic, settings) in with_settings(check) {
+        if !settings.expires && !settings.compacts && !topic.is_internal {
+            let evidence = "Neither retention by time or size nor compaction removes its records.".to_owned();
+            let change =
+                "If that is not intended, set retention.ms or retention.bytes, with cleanup.policy=delete.";
+            check.report(Hint, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}
+
+fn skewed_partitions(check: &mut Check<'_>) {
+    check.of_brokers(|broker| &broker.disks); // the source of the sizes
+    for (name, topic) in check.state.topics.iter().filter(|(_, topic)| !topic.is_internal) {
+        let sizes = topic.partitions.iter().map(|(index, partition)| Some((partition.bytes?, *index)));
+        let Some(mut sizes) = sizes.collect::<Option<Vec<_>>>() else { continue };
+        sizes.sort_unstable();
+        let Some((largest, index)) = sizes.pop().filter(|_| !sizes.is_empty()) else { continue };
+        let mean = sizes.iter().map(|(size, _)| size / sizes.len() as u64).sum::<u64>();
+        if largest >= SKEWED_BYTES_MIN && largest / SKEW_FACTOR >= mean {
+            let evidence =
+                format!("Partition {index} has {}, the others {} on average.", bytes(largest), bytes(mean));
+            let change = "Look for a key that most of its records share, and choose a key with more values. \
+                          Partitions that were added recently catch up by themselves.";
+            check.report(Hint, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
+}

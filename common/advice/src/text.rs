@@ -1,0 +1,65 @@
+//! Numbers and names in the sentences of findings.
+
+use std::{fmt::Display, time::Duration};
+
+/// A list names this many elements.
+const LISTED_MAX: usize = 5;
+
+pub fn bytes(count: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| count >> shift > 0) {
+        Some((shift, unit)) => format!("{:.1} {unit}", count as f64 / (1u64 << shift) as f64),
+        None => format!("{count} bytes"),
+    }
+}
+
+pub fn time(duration: Duration) -> String {
+    match duration.as_secs() {
+        0 => format!("{} ms", duration.as_millis()),
+        seconds @ 1..120 => format!("{seconds} s"),
+        seconds @ 120..7200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3600),
+    }
+}
+
+/// Returns "1 replica" or "2 replicas".
+pub fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Returns "partition 1" or "partitions 1, 2, 3, 4, 5 and 45 more".
+pub fn list<T: Display>(noun: &str, all: &[T]) -> String {
+    let first: Vec<_> = all.iter().take(LISTED_MAX).map(T::to_string).collect();
+    match all.len() {
+        1 => format!("{noun} {}", first[0]),
+        ..=LISTED_MAX => format!("{noun}s {}", first.join(", ")),
+        length => format!("{noun}s {} and {} more", first.join(", "), length - LISTED_MAX),
+    }
+}
+
+/// Returns a name for a command that the reader may paste into a shell, or `placeholder` if a shell or the command
+/// would take it for more than a name.
+pub fn argument<'a>(name: &'a str, placeholder: &'a str) -> &'a str {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if name.chars().all(is_plain) && !name.is_empty() && !name.starts_with('-') { name } else { placeholder }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_plain_names_stand_in_commands() {
+        for (name, expected) in
+            [("a.b-c_1", "a.b-c_1"), ("$(id)", "G"), ("a`b", "G"), ("--all", "G"), ("", "G")]
+        {
+            assert_eq!(argument(name, "G"), expected);
+        }
+    }
+
+    #[test]
+    fn long_lists_are_cut() {
+        assert_eq!(list("broker", &[1]), "broker 1");
+        assert_eq!(list("broker", &[1, 2, 3, 4, 5, 6, 7]), "brokers 1, 2, 3, 4, 5 and 2 more");
+    }
+}

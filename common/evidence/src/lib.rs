@@ -1,0 +1,156 @@
+//! What a broker reports to `klamm doctor` and the console: its traffic, its clients and its machine (ADR 48).
+//!
+//! A [`Query`] is the only key in a DescribeConfigs request for the defaults of all brokers. Each value of the response
+//! is one part in JSON, because a string has at most 32 KiB. Other brokers answer without a value.
+
+mod client;
+
+pub use client::ClientActivity;
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Query {
+    /// The traffic of the topics that the user may describe.
+    Traffic,
+    /// The process, its disks and its clients. Needs the permission Describe on the cluster.
+    Broker,
+}
+
+impl Query {
+    /// Kafka's resource type of brokers.
+    pub const RESOURCE_TYPE: i8 = 4;
+
+    #[must_use]
+    pub fn key(self) -> &'static str {
+        match self {
+            Query::Traffic => "klamm.evidence.traffic",
+            Query::Broker => "klamm.evidence.broker",
+        }
+    }
+
+    #[must_use]
+    pub fn from_key(key: &str) -> Option<Self> {
+        [Query::Traffic, Query::Broker].into_iter().find(|query| query.key() == key)
+    }
+}
+
+/// The answer of a broker. The fields of the other query are empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Evidence {
+    /// The version of Klamm.
+    pub version: String,
+    /// Only topics that have had traffic.
+    pub topics: BTreeMap<String, TopicTraffic>,
+    pub process: Option<Process>,
+    /// By the path of the log directory.
+    pub disks: BTreeMap<String, DiskSyncs>,
+    pub clients: BTreeMap<ClientName, ClientActivity>,
+}
+
+/// Counters since the broker has had a replica of the topic. Replication does not count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TopicTraffic {
+    pub bytes_in: u64,
+    pub batches_in: u64,
+    pub records_in: u64,
+    pub bytes_out: u64,
+    pub records_out: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Process {
+    pub cores: u64,
+    pub open_files: u64,
+    pub open_files_max: u64,
+    pub resident_bytes: u64,
+    pub swapped_bytes: u64,
+    /// The time for which the current threads have waited for a processor. It falls when a thread ends.
+    pub cpu_wait_micros: u64,
+}
+
+/// The recent fsyncs of small files in a log directory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiskSyncs {
+    pub samples: u64,
+    pub median_micros: u64,
+    pub max_micros: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ClientName {
+    pub id: String,
+    /// The name of the principal, without its type.
+    pub user: String,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Part {
+    Version(String),
+    Topic(String, TopicTraffic),
+    Process(Process),
+    Disk(String, DiskSyncs),
+    Client(ClientName, ClientActivity),
+}
+
+impl Evidence {
+    /// Returns the values of the response. There is at least one.
+    #[must_use]
+    pub fn encode(self) -> Vec<String> {
+        let parts = std::iter::once(Part::Version(self.version))
+            .chain(self.topics.into_iter().map(|(name, traffic)| Part::Topic(name, traffic)))
+            .chain(self.process.map(Part::Process))
+            .chain(self.disks.into_iter().map(|(path, syncs)| Part::Disk(path, syncs)))
+            .chain(self.clients.into_iter().map(|(name, activity)| Part::Client(name, activity)));
+        parts.map(|part| serde_json::to_string(&part).expect("it has only numbers and text")).collect()
+    }
+
+    /// Returns `None` if the broker does not know the query. Parts that a later version has added are left out.
+    pub fn decode<'a>(values: impl Iterator<Item = &'a str>) -> Option<Self> {
+        let mut evidence = Self::default();
+        for part in values.filter_map(|value| serde_json::from_str(value).ok()) {
+            match part {
+                Part::Version(version) => evidence.version = version,
+                Part::Topic(name, traffic) => _ = evidence.topics.insert(name, traffic),
+                Part::Process(process) => evidence.process = Some(process),
+                Part::Disk(path, syncs) => _ = evidence.disks.insert(path, syncs),
+                Part::Client(name, activity) => _ = evidence.clients.insert(name, activity),
+            }
+        }
+        (!evidence.version.is_empty()).then_some(evidence)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_format_stays_readable() {
+        let values = [
+            r#"{"version":"0.1.0"}"#,
+            r#"{"topic":["orders",{"bytes_in":70,"records_out":2,"added_later":1}]}"#,
+            r#"{"process":{"open_files":9}}"#,
+            r#"{"disk":["/data",{"median_micros":300}]}"#,
+            r#"{"client":[{"id":"shop","user":"ann"},{"batches":4}]}"#,
+            r#"{"added_later":[]}"#,
+        ];
+        let client = ClientName { id: "shop".into(), user: "ann".into() };
+        let expected = Evidence {
+            version: "0.1.0".into(),
+            topics: [("orders".into(), TopicTraffic { bytes_in: 70, records_out: 2, ..Default::default() })]
+                .into(),
+            process: Some(Process { open_files: 9, ..Default::default() }),
+            disks: [("/data".into(), DiskSyncs { median_micros: 300, ..Default::default() })].into(),
+            clients: [(client, ClientActivity { batches: 4, ..Default::default() })].into(),
+        };
+        assert_eq!(Evidence::decode(values.into_iter()), Some(expected.clone()));
+        assert_eq!(Evidence::decode(expected.clone().encode().iter().map(String::as_str)), Some(expected));
+        assert_eq!(Evidence::decode(std::iter::empty()), None);
+    }
+}
