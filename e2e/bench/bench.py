@@ -12,6 +12,7 @@ import tempfile
 import time
 
 import cluster_phases
+import coordinator_phases
 import disk_phases
 import floor
 import java_phases
@@ -21,7 +22,8 @@ from machine import BASELINE, Broker, congestion_control, launcher
 from tls_phase import tls
 
 BROKERS = ["Kafka", "Klamm"]
-PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | cluster_phases.ALL
+CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS
+PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | coordinator_phases.ONE_BROKER | CLUSTER_PHASES
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
 # Aims for Klamm, by row. The median of several runs counts.
 AIMS = {
@@ -35,6 +37,7 @@ AIMS = {
     "TLS: memory, 5,000 idle connections, MiB": 150,
     "1,000 partitions on three brokers: memory of the largest broker, idle, MiB": 80,
     "fixed3s, shutdown of all brokers, s": 10,
+    f"second member {coordinator_phases.SOON_S} s after the first: time to its first record, s": 0.5,
 }
 # Only these rows fail the command.
 FAILURES = r"acknowledged records lost( by SIGKILL)?$|^failed runs of "
@@ -57,6 +60,8 @@ RELATIVE_TO_KAFKA = {
     for codec in java_phases.CODECS
     for size in java_phases.BATCHES
 }
+# Aims for rates: the least multiple of the best run of Kafka.
+TIMES_KAFKA = [(r": transactions per second$", 3), (r"^share group: records per broker CPU-s$", 2)]
 # Aims relative to the median of the baseline, if there is one: uncompressed produce.
 RELATIVE_TO_BASELINE = (r"^(Java: )?produce .*, broker CPU-s/GB$", 1.05)
 
@@ -101,6 +106,10 @@ def verdict(row, by_broker):
     worst = next((most for pattern, most in WORST_RUN if re.search(pattern, row)), None)
     if not klamm or (row in RELATIVE_TO_KAFKA and not kafka):
         return ""
+    times = next((times for pattern, times in TIMES_KAFKA if re.search(pattern, row)), None)
+    if times and kafka:
+        least = times * max(kafka)
+        return f"≥ {number([least])} {'met' if statistics.median(klamm) >= least else 'MISSED'}"
     if row in RELATIVE_TO_KAFKA:
         value, most = statistics.median(klamm), RELATIVE_TO_KAFKA[row] * min(kafka)
     elif BASELINE in by_broker and re.search(RELATIVE_TO_BASELINE[0], row):
@@ -182,7 +191,7 @@ def main():
                     measure_floor(folder, results, out)
                 # The brokers alternate after each phase, so that other load on the machine affects both.
                 for name in options.phases:
-                    for broker in clusters if name in cluster_phases.ALL else brokers:
+                    for broker in clusters if name in CLUSTER_PHASES else brokers:
                         measure(broker, name, scale, results, out)
     finally:
         for broker in brokers + clusters:

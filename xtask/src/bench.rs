@@ -29,8 +29,9 @@ pub struct Args {
     /// File for all single figures
     #[arg(long, default_value = "target/bench.jsonl")]
     out: PathBuf,
-    /// Phases: start peak wide fixed recovery compaction tls java compressed cold scrub, and with three brokers
-    /// failover fixed3s fencings partitions3 (default: all). `registry`, alone, measures the schema registry
+    /// Phases: start peak wide fixed recovery compaction tls java compressed cold scrub transactions
+    /// second_member share, and with three brokers failover fixed3s fencings partitions3 transactions3 (default: all).
+    /// `registry`, alone, measures the schema registry
     phases: Vec<String>,
 }
 
