@@ -59,7 +59,7 @@ def value_of(topic, headers=None):
 
 
 class Python:
-    name = "python"
+    name, formats = "python", FORMATS
 
     def write(self, cluster, index, prefix):
         client = registry_client(cluster, index)
@@ -89,8 +89,8 @@ class Python:
 
 
 class Program:
-    def __init__(self, name, decodes=FORMATS):
-        self.name, self.decodes = name, decodes
+    def __init__(self, name, formats=FORMATS, decodes=FORMATS):
+        self.name, self.formats, self.decodes = name, formats, decodes
 
     def run(self, cluster, index, *arguments, lines=""):
         Path("order.desc").write_bytes(FILES.SerializeToString())
@@ -105,6 +105,7 @@ class Program:
         return {topic: bytes.fromhex(text) for topic, text in self.run(cluster, index, "write", prefix).items()}
 
     def check_read(self, cluster, index, records):
+        records = {topic: record for topic, record in records.items() if topic.endswith(self.formats)}
         lines = "".join(f"{topic} {record.hex()}\n" for topic, record in records.items())
         expected = {topic: "7 Ann" if topic.endswith(self.decodes) else "has its schemas" for topic in records}
         expect(expected, self.run(cluster, index, "read", lines=lines))
@@ -152,9 +153,9 @@ def first_records(cluster, topics):
 
 def write_through_topics(cluster, index, client):
     prefix = f"shop-{client.name}"
-    topics = [f"{prefix}-{name}" for name in FORMATS]
+    topics = [f"{prefix}-{name}" for name in client.formats]
     create_topics(cluster, topics, {"klamm.schema.validation": "record"})
     records = client.write(cluster, index, prefix)
     delivered = produce(cluster, [{"topic": topic, "value": records[topic]} for topic in topics])
-    expect([None] * 3, [error for error, _ in delivered])
+    expect([None] * len(topics), [error for error, _ in delivered])
     return {topic: message.value() for topic, message in first_records(cluster, topics).items()}

@@ -1,4 +1,4 @@
-"""Confluent's clients for Python, Node, Go and Java read each other's records, on a plain and on a secured cluster."""
+"""Confluent's clients and its converter for Connect read each other's records, on a plain and on a secured cluster."""
 import tap
 from nodes import enter_folder
 from registries import Cluster
@@ -6,7 +6,13 @@ from registry_clients import Program, Python, admit_ann, write_through_topics
 from tap import check, expect, run_all
 
 tap.LIMIT_S = 240
-CLIENTS = [Python(), Program("node"), Program("go"), Program("java", decodes=("avro",))]
+CLIENTS = [
+    Python(),
+    Program("node"),
+    Program("go"),
+    Program("java", decodes=("avro",)),
+    Program("converter", formats=("avro",)),
+]
 enter_folder("registry-serializers")
 
 
@@ -20,7 +26,7 @@ def add_checks(kind, numbers):
             admit_ann(started[0])
 
     for index, client in enumerate(CLIENTS):
-        @check(f"{client.name} writes three formats with references to the {kind} cluster")
+        @check(f"{client.name} writes {', '.join(client.formats)} to the {kind} cluster")
         def _(index=index, client=client):
             records.update(write_through_topics(started[0], index % 2, client))
 
@@ -28,7 +34,7 @@ def add_checks(kind, numbers):
         @check(f"{client.name} reads the records of all clients from the {kind} cluster")
         def _(index=index, client=client):
             client.check_read(started[0], (index + 1) % 2, records)
-            expect(3 * len(CLIENTS), len(records), "records")
+            expect(sum(len(one.formats) for one in CLIENTS), len(records), "records")
 
     @check(f"the {kind} cluster stops")
     def _():

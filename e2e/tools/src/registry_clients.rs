@@ -15,6 +15,22 @@ const FLINK: (&str, &str) = (
     "f21b26fc23f2e7d989fdbc1f319c5066605805909d884666f7b4aa40840d6dca",
 );
 
+/// This one has their converter for Avro, of release 7.0.1. It needs Guava.
+const PULSAR: [(&str, &str); 3] = [
+    (
+        "org/apache/pulsar/kafka-connect-avro-converter-shaded/2.10.2/kafka-connect-avro-converter-shaded-2.10.2.jar",
+        "6381a49d7a74851d409277dd951c028c3a2479d2b7c863bc7b1e103854054884",
+    ),
+    (
+        "com/google/guava/guava/33.4.8-jre/guava-33.4.8-jre.jar",
+        "f3d7f57f67fd622f4d468dfdd692b3a5e3909246c28017ac3263405f0fe617ed",
+    ),
+    (
+        "com/google/guava/failureaccess/1.0.3/failureaccess-1.0.3.jar",
+        "cbfc3906b19b8f55dd7cfd6dfe0aa4532e834250d7f080bd8d211a3e246b59cb",
+    ),
+];
+
 /// Installs the clients of one of [`SUITES`], and writes its wrappers into `bin`. `jars` is Kafka's class path.
 pub fn install(suite: &str, bin: &Path, jars: &str) -> Result<()> {
     let (cache, clients) = (shell::cache(), shell::root().join("e2e/clients"));
@@ -43,10 +59,17 @@ pub fn install(suite: &str, bin: &Path, jars: &str) -> Result<()> {
     })?;
     write_tool(bin, "go-serializers", &format!("exec '{}' \"$@\"", program.display()))?;
 
-    // Kafka's jars provide SLF4J.
-    let class_path = format!("{}:{jars}", maven::files(&[FLINK])?[0].display());
-    let (classes, source) = (cache.join("registry-java"), [sources.join("Serializers.java")]);
-    once(&classes, &source, "our program on Confluent's Java client", || {
+    install_java(bin, "java", "Serializers", &[FLINK], jars)?;
+    install_java(bin, "converter", "Converter", &PULSAR, jars)
+}
+
+/// Compiles our `class` against Confluent's code in `files`. Kafka's jars provide SLF4J, Jackson and Connect's API.
+fn install_java(bin: &Path, name: &str, class: &str, files: &[(&str, &str)], jars: &str) -> Result<()> {
+    let clients = shell::root().join("e2e/clients");
+    let class_path = format!("{}:{jars}", std::env::join_paths(maven::files(files)?)?.display());
+    let classes = shell::cache().join(format!("registry-{name}"));
+    let source = [clients.join(format!("registry/{class}.java"))];
+    once(&classes, &source, "our program on Confluent's Java code", || {
         shell::run(
             Command::new("javac").args(["-proc:none", "-cp", &class_path, "-d"]).arg(&classes).args(&source),
         )
@@ -54,9 +77,9 @@ pub fn install(suite: &str, bin: &Path, jars: &str) -> Result<()> {
     let log4j = clients.join("java/log4j2.yaml");
     let java = format!(
         "exec java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile='{}' -cp '{}:{class_path}' \
-         Serializers \"$@\"",
+         {class} \"$@\"",
         log4j.display(),
         classes.display()
     );
-    write_tool(bin, "java-serializers", &java)
+    write_tool(bin, &format!("{name}-serializers"), &java)
 }
