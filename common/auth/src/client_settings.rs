@@ -23,14 +23,21 @@ impl ClientSettings {
     /// # Errors
     /// The reason, without passwords.
     pub fn parse(content: &[u8], disk: &dyn Disk) -> Result<Self, String> {
-        let pairs = parse_properties(content)?;
+        Self::of(&parse_properties(content)?, disk)
+    }
+
+    /// Like [`ClientSettings::parse`], for the settings of a file.
+    ///
+    /// # Errors
+    /// The reason, without passwords.
+    pub fn of(pairs: &BTreeMap<String, String>, disk: &dyn Disk) -> Result<Self, String> {
         let name = pairs.get("security.protocol").map_or("PLAINTEXT", String::as_str).trim().to_uppercase();
         let protocol = SecurityProtocol::of_name(&name).ok_or_else(|| {
             format!("security.protocol: {name} is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
         })?;
         Ok(Self {
-            tls: protocol.has_tls().then(|| connector(&pairs, disk)).transpose()?,
-            login: protocol.has_sasl().then(|| login(&pairs)).transpose()?,
+            tls: protocol.has_tls().then(|| connector(pairs, disk)).transpose()?,
+            login: protocol.has_sasl().then(|| login(pairs)).transpose()?,
         })
     }
 }

@@ -6,6 +6,7 @@
 
 mod client_settings;
 pub mod client_tls;
+pub mod providers;
 pub mod session;
 pub mod tls;
 

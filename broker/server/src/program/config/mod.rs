@@ -1,7 +1,5 @@
 //! The broker's configuration file with flat Kafka keys, in `.properties` or YAML form. All returned settings are valid.
 
-mod providers;
-
 use klamm_settings::{ConfigErrors, Settings};
 use klamm_types::decode_text_or_latin1;
 use std::collections::BTreeMap;
@@ -31,7 +29,7 @@ pub fn parse(file: &str, content: &[u8], overrides: &[(String, String)]) -> Resu
     };
     let mut pairs = pairs.map_err(form)?;
     pairs.extend(overrides.iter().cloned());
-    providers::resolve(&mut pairs).map_err(form)?;
+    klamm_auth::providers::resolve(&mut pairs).map_err(form)?;
     Settings::new(pairs).map_err(|errors| BadConfig::Settings { file: file.to_owned(), errors })
 }
 

@@ -1,4 +1,5 @@
 //! Kafka's configuration providers (KIP-421). A value such as `${env:PASSWORD}` comes from outside of the configuration file.
+//! Programs call this at their start. It reads the real environment and files, so simulated code must not.
 
 use klamm_settings::parse_properties;
 use klamm_types::decode_text_or_latin1;
@@ -18,7 +19,10 @@ enum Provider {
 }
 
 /// Replaces the references in all values, and removes the settings of the providers.
-pub(super) fn resolve(pairs: &mut BTreeMap<String, String>) -> Result<(), String> {
+///
+/// # Errors
+/// The setting and the reason, without a value.
+pub fn resolve(pairs: &mut BTreeMap<String, String>) -> Result<(), String> {
     let names = pairs.remove(SETTING).unwrap_or_default();
     let mut providers = BTreeMap::new();
     for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
@@ -100,7 +104,7 @@ mod tests {
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join("f"), "\u{feff}key = ${p:value}\r\n").unwrap();
         let path = folder.display();
-        check("EnvVar", "<${p:CARGO_PKG_NAME}>${p:CARGO_PKG_NAME}", Ok("<klamm-server>klamm-server"));
+        check("EnvVar", "<${p:CARGO_PKG_NAME}>${p:CARGO_PKG_NAME}", Ok("<klamm-auth>klamm-auth"));
         check("EnvVar", "${other:A} ${A} ${p:", Ok("${other:A} ${A} ${p:"));
         check("EnvVar", "${p:KLAMM_UNSET}", Err("a: the environment variable KLAMM_UNSET is not set"));
         check("File", &format!("${{p:{path}/f:key}}"), Ok("${p:value}"));
