@@ -1,60 +1,191 @@
 //! Options of all commands that connect to a cluster.
 
+use crate::profiles;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use klamm_auth::ClientSettings;
 use klamm_client::{Client, Settings};
+use klamm_sdk::Cluster;
 use klamm_types::Str;
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::OnceLock,
     time::Duration,
 };
 
+pub type Properties = BTreeMap<String, String>;
+
+// The variables are not read by clap, because `--profile` ranks between them and the other options.
 #[derive(Args)]
 pub struct Connection {
-    /// Addresses of one or more brokers: host:port, separated by commas
-    #[arg(
-        long,
-        short = 'b',
-        env = "KLAMM_BOOTSTRAP",
-        default_value = "localhost:9092",
-        value_name = "ADDRESSES",
-        global = true
-    )]
-    bootstrap: String,
+    /// Addresses of one or more brokers: host:port, separated by commas [env: KLAMM_BOOTSTRAP] [default: localhost:9092]
+    #[arg(long, short = 'b', aliases = ["bootstrap-server", "brokers"], value_name = "ADDRESSES", global = true)]
+    bootstrap: Option<String>,
     /// Time in seconds after which a request fails
     #[arg(long, default_value_t = 15, value_name = "SECONDS", global = true, value_parser = clap::value_parser!(u64).range(1..=3600))]
     timeout: u64,
-    /// File with the security settings of Kafka's clients: security.protocol, sasl.* and ssl.*
-    #[arg(long, env = "KLAMM_COMMAND_CONFIG", value_name = "FILE", global = true)]
+    /// File with settings of Kafka's clients: bootstrap.servers, security.protocol, sasl.* and ssl.* [env: KLAMM_COMMAND_CONFIG]
+    #[arg(long, aliases = ["consumer.config", "producer.config"], value_name = "FILE", global = true)]
     command_config: Option<PathBuf>,
+    /// Cluster that `klamm profiles add` has saved [env: KLAMM_PROFILE]
+    #[arg(long, value_name = "PROFILE", global = true, conflicts_with = "command_config", value_parser = profiles::parse_name)]
+    profile: Option<String>,
+    #[arg(skip)]
+    source: OnceLock<Source>,
+    /// A file such as `<(…)` can be read only once.
+    #[arg(skip)]
+    properties: OnceLock<Properties>,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Source {
+    bootstrap: Option<String>,
+    file: Option<PathBuf>,
+    profile: Option<String>,
+}
+
+impl Source {
+    /// A profile that is not named on the command line applies only if nothing else names a cluster. Otherwise its
+    /// password would go to other brokers.
+    fn choose(options: Source, variables: Source) -> Source {
+        if options.profile.is_some() {
+            return options;
+        }
+        let (bootstrap, file) = (options.bootstrap.or(variables.bootstrap), options.file.or(variables.file));
+        let profile = variables.profile.filter(|_| bootstrap.is_none() && file.is_none());
+        Source { bootstrap, file, profile }
+    }
 }
 
 impl Connection {
+    fn source(&self) -> &Source {
+        self.source.get_or_init(|| {
+            let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+            let text = |name| variable(name).map(|value| value.to_string_lossy().into_owned());
+            let Self { bootstrap, command_config, profile, .. } = self;
+            let mut source = Source::choose(
+                Source {
+                    bootstrap: bootstrap.clone(),
+                    file: command_config.clone(),
+                    profile: profile.clone(),
+                },
+                Source {
+                    bootstrap: text("KLAMM_BOOTSTRAP"),
+                    file: variable("KLAMM_COMMAND_CONFIG").map(PathBuf::from),
+                    profile: text("KLAMM_PROFILE").or_else(profiles::current),
+                },
+            );
+            source.file = source.profile.as_deref().map(profiles::file).or(source.file);
+            source
+        })
+    }
+
+    /// The file of `--command-config` or of the profile.
     pub fn command_config(&self) -> Option<&Path> {
-        self.command_config.as_deref()
+        self.source().file.as_deref()
+    }
+
+    pub fn is_profile(&self) -> bool {
+        self.source().profile.is_some()
+    }
+
+    /// The settings in [`Connection::command_config`].
+    pub fn properties(&self) -> anyhow::Result<Properties> {
+        if let Some(properties) = self.properties.get() {
+            return Ok(properties.clone());
+        }
+        if let Some(name) = &self.source().profile {
+            profiles::check_exists(name)?;
+        }
+        let read = self.command_config().map(read_properties).transpose()?.unwrap_or_default();
+        Ok(self.properties.get_or_init(|| read).clone())
+    }
+
+    /// Addresses such as `a:9092,b:9092`.
+    pub fn bootstrap(&self) -> anyhow::Result<String> {
+        let named = self.source().bootstrap.clone().or(self.properties()?.remove("bootstrap.servers"));
+        Ok(named.unwrap_or_else(|| "localhost:9092".to_owned()))
     }
 
     pub fn timeout(&self) -> Duration {
         Duration::from_secs(self.timeout)
     }
 
-    pub fn client(&self) -> anyhow::Result<Client> {
+    pub fn settings(&self) -> anyhow::Result<Settings> {
+        let origin = if self.source().bootstrap.is_some() { "--bootstrap" } else { "bootstrap.servers" };
         let bootstrap =
-            Settings::parse_bootstrap(&self.bootstrap).map_err(|reason| anyhow!("--bootstrap: {reason}"))?;
-        let ClientSettings { tls, login } = match &self.command_config {
-            Some(file) => client_settings(file)?,
+            parse_bootstrap(&self.bootstrap()?).map_err(|reason| anyhow!("{origin}: {reason}"))?;
+        let properties = self.properties()?;
+        let ClientSettings { tls, login } = match self.command_config() {
+            Some(file) => settings_of(file, &properties)?,
             None => ClientSettings::default(),
         };
-        let settings =
-            Settings { bootstrap, tls, login, client_id: Str::from_static("klamm"), timeout: self.timeout() };
-        Ok(Client::new(klamm_world::real::world(), settings))
+        let client_id = Str::from(properties.get("client.id").map_or("klamm", |id| id.trim()));
+        Ok(Settings { bootstrap, tls, login, client_id, timeout: self.timeout() })
+    }
+
+    pub fn client(&self) -> anyhow::Result<Client> {
+        Ok(Client::new(klamm_world::real::world(), self.settings()?))
+    }
+
+    pub fn cluster(&self) -> anyhow::Result<Cluster> {
+        Ok(Cluster::new(klamm_world::real::world(), self.settings()?))
     }
 }
 
-/// Reads the file of `--command-config`.
-pub fn client_settings(file: &Path) -> anyhow::Result<ClientSettings> {
+/// Like Kafka's clients, it ignores a protocol before an address, as in `SASL_SSL://host:9093`.
+pub fn parse_bootstrap(text: &str) -> Result<Vec<(String, u16)>, String> {
+    let addresses = text.split(',').map(|one| one.rsplit("://").next().unwrap_or(one));
+    Settings::parse_bootstrap(addresses.collect::<Vec<_>>().join(",").trim_end_matches([',', ' ']))
+}
+
+/// Reads a file of Kafka's clients as it is written.
+pub fn read_unresolved(file: &Path) -> anyhow::Result<Properties> {
     let content = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    ClientSettings::parse(&content, klamm_world::real::world().disk.as_ref())
+    klamm_settings::parse_properties(&content).map_err(|reason| anyhow!("{}: {reason}", file.display()))
+}
+
+/// Reads a file of Kafka's clients, with the values of its `config.providers`.
+pub fn read_properties(file: &Path) -> anyhow::Result<Properties> {
+    let mut properties = read_unresolved(file)?;
+    klamm_auth::providers::resolve(&mut properties)
+        .map_err(|reason| anyhow!("{}: {reason}", file.display()))?;
+    Ok(properties)
+}
+
+pub fn client_settings(file: &Path) -> anyhow::Result<ClientSettings> {
+    settings_of(file, &read_properties(file)?)
+}
+
+fn settings_of(file: &Path, properties: &Properties) -> anyhow::Result<ClientSettings> {
+    ClientSettings::of(properties, klamm_world::real::world().disk.as_ref())
         .map_err(|reason| anyhow!("{}: {reason}", file.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_profile_never_mixes_with_another_cluster_by_itself() {
+        let source = |parts: [&str; 3]| {
+            let [bootstrap, file, profile] = parts.map(|part| (!part.is_empty()).then(|| part.to_owned()));
+            Source { bootstrap, file: file.map(PathBuf::from), profile }
+        };
+        let check = |options, variables, expected| {
+            assert_eq!(Source::choose(source(options), source(variables)), source(expected));
+        };
+        check(["", "", ""], ["", "", "now"], ["", "", "now"]);
+        check(["b", "", ""], ["", "", "now"], ["b", "", ""]);
+        check(["", "", ""], ["", "f", "now"], ["", "f", ""]);
+        check(["b", "", ""], ["other", "f", ""], ["b", "f", ""]);
+        check(["", "", "named"], ["b", "f", "now"], ["", "", "named"]);
+    }
+
+    #[test]
+    fn addresses_may_have_a_protocol() {
+        let expected = vec![("a".to_owned(), 1), ("::1".to_owned(), 2)];
+        assert_eq!(parse_bootstrap("SASL_SSL://a:1, [::1]:2, "), Ok(expected));
+    }
 }

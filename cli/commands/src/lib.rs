@@ -5,6 +5,10 @@
 
 #![deny(clippy::print_stdout, clippy::print_stderr)] // these macros panic when the reader closes the pipe: use `output`
 
+mod acls;
+mod cluster;
+mod completions;
+mod configs;
 mod connect;
 mod connection;
 mod consume;
@@ -12,17 +16,21 @@ mod down;
 mod groups;
 mod local;
 mod output;
+mod place;
 mod plan;
 mod produce;
+mod profiles;
+mod quotas;
 mod resources;
 mod schemas;
+mod spellings;
 mod topics;
 mod trace;
 mod transactions;
 mod up;
 mod users;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use std::process::ExitCode;
 
 /// Run a Kafka-compatible cluster on this machine, and work with topics, records and consumer groups
@@ -47,19 +55,27 @@ enum Command {
     /// Print an answer of the schema registry for `klamm plan`, inside a broker's pod
     #[command(hide = true)]
     ReadRegistry(plan::schemas::Arguments),
-    /// List, describe, create, grow and delete topics
+    /// List, describe, create, change and delete topics
     Topics(topics::Arguments),
-    /// List and describe consumer groups
+    /// List, describe, reset and delete groups
     Groups(groups::Arguments),
+    /// Show brokers, quorum and health; elect leaders, move replicas and change settings
+    Cluster(cluster::Arguments),
     /// List, describe and abort transactions
     Transactions(transactions::Arguments),
     /// List, create and delete users with passwords
     Users(users::Arguments),
+    /// List, add and delete permissions
+    Acls(acls::Arguments),
+    /// List, set and delete the quotas of users, client ids and addresses
+    Quotas(quotas::Arguments),
+    /// Save the address and the login of each cluster under a name
+    Profiles(profiles::Arguments),
     /// List, show, register, check, compare and import the schemas of records
     Schemas(schemas::Arguments),
     /// Send each line of standard input as a record
     Produce(produce::Arguments),
-    /// Print the records of a topic
+    /// Print the records of topics
     Consume(consume::Arguments),
     /// Show the slowest produced batches, with the time of each stage
     Trace(trace::Arguments),
@@ -67,11 +83,14 @@ enum Command {
     Connect(connect::Arguments),
     /// Print the completion script of a shell
     Completions { shell: clap_complete::Shell },
+    /// Print the names that complete the last word, for the completion scripts
+    #[command(hide = true)]
+    CompleteNames { words: Vec<String> },
 }
 
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::parse_from(spellings::translate(std::env::args_os().collect()));
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let result =
         runtime.map_err(anyhow::Error::from).and_then(|runtime| runtime.block_on(run(arguments.command)));
@@ -101,10 +120,19 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Consume(arguments) => consume::run(arguments).await,
         Command::Trace(arguments) => trace::run(arguments).await,
         Command::Connect(arguments) => connect::run(arguments).await,
-        Command::Completions { shell } => {
-            let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Arguments::command(), "klamm", &mut script);
-            output::write(&script)
-        }
+        Command::Cluster(arguments) => cluster::run(arguments).await,
+        Command::Acls(arguments) => acls::run(arguments).await,
+        Command::Quotas(arguments) => quotas::run(arguments).await,
+        Command::Profiles(arguments) => profiles::run(arguments),
+        Command::Completions { shell } => completions::print_script::<Arguments>(shell),
+        Command::CompleteNames { words } => completions::print_names::<Arguments>(words).await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn options_do_not_collide() {
+        <super::Arguments as clap::CommandFactory>::command().debug_assert();
     }
 }

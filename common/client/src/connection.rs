@@ -1,5 +1,7 @@
 //! A connection to one broker. API versions are negotiated once. Requests are sent one at a time.
 
+pub(crate) mod pipeline;
+
 use crate::Login;
 use klamm_net::{Budget, FrameError, FrameReader, send_all, tls::TlsConnector};
 use klamm_protocol::{
@@ -99,7 +101,7 @@ impl ClientError {
 }
 
 /// Returns `code` as an error, unless it is `NONE`.
-pub(crate) fn check_error_code(
+pub fn check_error_code(
     code: i16,
     message: Option<&Str>,
     what: impl FnOnce() -> String,

@@ -1,6 +1,6 @@
 //! The members of a group of any type. Each type has its own request, which fails for the other types.
 
-use crate::{Client, ClientError, admin::no_result, connection::check_error_code, member::decode};
+use crate::{Client, ClientError, admin::no_result, connection::check_error_code, consumer_protocol::decode};
 use klamm_protocol::{
     ConsumerGroupDescribeRequest, ConsumerProtocolAssignment, DescribeGroupsRequest, ErrorCode,
     ShareGroupDescribeRequest, StreamsGroupDescribeRequest,

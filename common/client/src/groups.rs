@@ -9,7 +9,7 @@ use klamm_types::{BrokerId, Offset, PartitionIndex, Str};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Last version of OffsetFetch and OffsetCommit that has topic names instead of ids.
-pub(crate) const OFFSETS_BY_NAME: i16 = 9;
+const OFFSETS_BY_NAME: i16 = 9;
 
 /// An existing consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! A small Kafka client on our own codec, for replication, the operator, the command line and the simulation.
 //!
 //! A [`Connection`] is one socket, on which requests are sent one at a time. A [`Client`] finds brokers and leaders.
-//! There are no background tasks, and leaders are looked up for each request instead of being cached.
+//! There are no background tasks, and leaders are looked up for each request instead of being cached. The
+//! crate `klamm-sdk` adds these, for programs that are not simulated.
 
 mod acls;
 mod admin;
@@ -9,11 +10,11 @@ mod backlog;
 mod client;
 mod connection;
 mod consume;
+pub mod consumer_protocol;
 mod group_members;
 mod groups;
 mod lag;
 mod login;
-mod member;
 mod produce;
 mod quorum;
 mod quotas;
@@ -26,7 +27,8 @@ mod users;
 pub use admin::{NewTopic, TopicInfo};
 pub use backlog::Backlog;
 pub use client::{Client, Settings};
-pub use connection::{ClientError, Connection};
+pub use connection::pipeline::{RequestSink, ResponseStream, Sent};
+pub use connection::{ClientError, Connection, check_error_code};
 pub use consume::{FetchResult, Position};
 pub use group_members::{GroupDescription, MemberInfo};
 pub use groups::{GroupInfo, Offsets};
@@ -35,7 +37,6 @@ pub use klamm_protocol::metadata_response::{MetadataResponsePartition, MetadataR
 pub use klamm_security::Mechanism;
 pub use lag::Lag;
 pub use login::{Login, SaslChannel, SaslClient};
-pub use member::GroupMember;
 pub use produce::Record;
 pub use quorum::{QuorumInfo, QuorumMember};
 pub use reassign::{Placement, Replicas};

@@ -15,7 +15,7 @@ pub struct GroupProgress {
     pub offsets: Offsets,
     pub is_shared: bool,
     /// A share group may have finished records after its start offset. These are the numbers of the others.
-    unfinished: BTreeMap<(Str, PartitionIndex), i64>,
+    pub unfinished: BTreeMap<(Str, PartitionIndex), i64>,
 }
 
 impl Client {

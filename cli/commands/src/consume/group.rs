@@ -1,55 +1,51 @@
 //! `klamm consume --group`. A record is committed after it was printed.
 
-use super::{Arguments, partition_count, printer::Printer};
-use klamm_client::{Client, ClientError, GroupMember, Position};
-use klamm_protocol::ErrorCode;
-use klamm_types::{Offset, PartitionIndex, Str};
+use super::{Arguments, offsets, partitions, printer::Printer, stops};
+use klamm_client::{ClientError, Offsets};
+use klamm_sdk::{Cluster, GroupMember};
+use klamm_types::Str;
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Interval of commits and heartbeats.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Interval at which the consumer looks for new partitions.
+const METADATA_INTERVAL: Duration = Duration::from_secs(5);
+
 struct Consumer<'a> {
-    client: Client,
-    topic: Str,
-    from_beginning: bool,
+    cluster: &'a Cluster,
+    arguments: &'a Arguments,
     member: GroupMember,
     printer: Printer<'a>,
-    committed: Vec<(PartitionIndex, Offset)>,
+    committed: Offsets,
 }
 
-pub async fn run(client: Client, topic: Str, group: &str, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(cluster: &Cluster, group: &str, arguments: &Arguments) -> anyhow::Result<()> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let (member, printer) = (GroupMember::new(group.into(), topic.clone()), Printer::new(arguments));
-    let mut consumer = Consumer {
-        client,
-        topic,
-        from_beginning: arguments.from_beginning,
-        member,
-        printer,
-        committed: vec![],
-    };
+    let mut topics: Vec<Str> = arguments.topics.iter().map(|name| Str::from(name.as_str())).collect();
+    topics.sort();
+    topics.dedup();
+    let (member, printer) =
+        (GroupMember::new(cluster, group.into(), topics), Printer::new(cluster, arguments));
+    let mut consumer = Consumer { cluster, arguments, member, printer, committed: Offsets::new() };
     let outcome = tokio::select! {
         outcome = consumer.consume() => outcome,
         _ = terminate.recv() => Ok(()),
         _ = interrupt.recv() => Ok(()),
     };
     let committed = consumer.commit().await;
-    let _ = consumer.member.leave(&mut consumer.client).await; // otherwise the session expires
+    let _ = consumer.member.leave().await; // otherwise the session expires
     outcome.and(committed.map_err(Into::into))
 }
 
 impl Consumer<'_> {
     async fn consume(&mut self) -> anyhow::Result<()> {
         loop {
-            let partitions = partition_count(&mut self.client, &self.topic).await?;
+            let count = partitions(self.cluster, self.arguments).await?.len();
             self.join().await?;
-            let must_join = |error: &ClientError| {
-                GroupMember::must_join(error) || error.code() == Some(ErrorCode::OffsetOutOfRange)
-            };
-            match self.print(partitions).await {
-                Err(error) if error.downcast_ref().is_some_and(must_join) => {}
+            match self.print(count).await {
+                Err(error) if error.downcast_ref().is_some_and(GroupMember::must_join) => {}
                 Ok(()) if !self.printer.is_done() => {}
                 outcome => return outcome,
             }
@@ -57,38 +53,47 @@ impl Consumer<'_> {
     }
 
     async fn join(&mut self) -> Result<(), ClientError> {
-        self.printer.assign(vec![]);
+        self.printer.assign(Offsets::new(), &Offsets::new());
         self.committed.clear();
-        let mut positions = Vec::new();
-        for (partition, committed) in self.member.join(&mut self.client).await? {
-            let start = self.client.offset(&self.topic, partition, Position::Start).await?;
-            let end = self.client.offset(&self.topic, partition, Position::End).await?;
-            let offset = committed.unwrap_or(if self.from_beginning { start } else { end });
-            positions.push((partition, offset.max(start).min(end)));
+        let (mut positions, mut new) = (Offsets::new(), Vec::new());
+        for (key, committed) in self.member.join().await? {
+            match committed {
+                Some(offset) => drop(positions.insert(key, offset)),
+                None => new.push(key),
+            }
         }
-        self.printer.assign(positions);
+        positions.extend(offsets(self.cluster, &new, self.arguments.start(), self.arguments).await?);
+        let assigned: Vec<_> = positions.keys().cloned().collect();
+        self.printer.assign(positions, &stops(self.cluster, &assigned, self.arguments).await?);
         Ok(())
     }
 
-    /// Prints until the printer is done or the topic has another number of partitions.
-    async fn print(&mut self, partitions: i32) -> anyhow::Result<()> {
-        while !self.printer.is_done() && partition_count(&mut self.client, &self.topic).await? == partitions {
+    /// Prints until the printer is done or the topics have another number of partitions.
+    async fn print(&mut self, partition_count: usize) -> anyhow::Result<()> {
+        let mut looked_up = Instant::now();
+        while !self.printer.is_done() {
             let began = Instant::now();
             while !self.printer.is_done() && began.elapsed() < COMMIT_INTERVAL {
-                self.printer.step(&mut self.client, &self.topic).await?;
+                self.printer.step().await?;
             }
             self.commit().await?;
-            self.member.heartbeat(&mut self.client).await?;
+            self.member.heartbeat().await?;
+            if looked_up.elapsed() >= METADATA_INTERVAL {
+                if partitions(self.cluster, self.arguments).await?.len() != partition_count {
+                    break;
+                }
+                looked_up = Instant::now();
+            }
         }
         Ok(())
     }
 
     async fn commit(&mut self) -> Result<(), ClientError> {
-        let mut positions = self.printer.positions();
-        positions.sort();
-        if positions != self.committed {
-            self.member.commit(&mut self.client, &positions).await?;
-            self.committed = positions;
+        let mut changed = self.printer.positions().clone();
+        changed.retain(|key, offset| self.committed.get(key) != Some(offset));
+        if !changed.is_empty() {
+            self.member.commit(&changed).await?;
+            self.committed.extend(changed);
         }
         Ok(())
     }

@@ -1,41 +1,69 @@
-//! `klamm consume`: prints the records of all partitions, of one, or of those that a group assigns.
+//! `klamm consume`: prints the records of topics, of some partitions, or of those that a group assigns.
 
 mod decoder;
 mod group;
+mod layout;
 mod printer;
 
-use crate::connection::Connection;
-use anyhow::{anyhow, bail};
-use clap::Args;
-use klamm_client::{Client, Position};
-use klamm_types::{Offset, PartitionIndex, Str};
+use crate::{connection::Connection, place::Place, topics};
+use anyhow::bail;
+use clap::{ArgGroup, Args, ValueEnum};
+use klamm_client::Offsets;
+use klamm_sdk::{Cluster, PartitionKey};
+use klamm_types::Str;
+use layout::Template;
 use printer::Printer;
 
 #[derive(Args)]
+#[command(group(ArgGroup::new("start").args(["from_beginning", "offset", "since", "last"])))]
+#[command(group(ArgGroup::new("layout").args(["output", "format", "key_separator"])))]
 pub struct Arguments {
-    /// Name of the topic
-    topic: String,
-    /// Print the records of this partition only
-    #[arg(long, short)]
-    partition: Option<i32>,
+    /// Names of one or more topics
+    #[arg(required = true, value_name = "TOPIC")]
+    topics: Vec<String>,
+    /// Print the records of these partitions only, separated by commas
+    #[arg(long, short, value_delimiter = ',')]
+    partition: Vec<i32>,
     /// Start with the oldest record, not with the next new one
     #[arg(long, short = 'f')]
     from_beginning: bool,
-    /// Start at this offset
-    #[arg(long, conflicts_with = "from_beginning")]
-    offset: Option<i64>,
+    /// Start at this offset, or at `start` or `end`
+    #[arg(long, value_parser = Place::parse)]
+    offset: Option<Place>,
+    /// Start at this time: 10m (ago), 2026-01-31T08:00:00Z or @MILLISECONDS
+    #[arg(long, value_name = "TIME", value_parser = Place::parse_time)]
+    since: Option<Place>,
+    /// Start this many offsets before the end of each partition
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i64).range(0..))]
+    last: Option<i64>,
+    /// Exit before this offset or time, at the latest at the present end; the start is the oldest record by default
+    #[arg(long, value_name = "PLACE", value_parser = Place::parse)]
+    until: Option<Place>,
+    /// The same as `--until end`
+    #[arg(long, conflicts_with = "until")]
+    to_end: bool,
     /// Join this consumer group, continue at its offsets, and commit them
-    #[arg(long, short, conflicts_with_all = ["partition", "offset"])]
+    #[arg(long, short, conflicts_with_all = ["partition", "offset", "since", "last"])]
     group: Option<String>,
+    /// `read_committed` leaves out aborted transactions, and waits for open ones
+    #[arg(long, value_name = "LEVEL", value_parser = ["read_uncommitted", "read_committed"])]
+    #[arg(default_value = "read_uncommitted")]
+    isolation_level: String,
     /// Print at most this number of records per second
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
     /// Exit after this number of records
-    #[arg(long, short = 'n', value_name = "COUNT")]
+    #[arg(long, short = 'n', alias = "max-messages", value_name = "COUNT")]
     max: Option<u64>,
     /// Exit when no record has arrived for this time
     #[arg(long, short, value_name = "SECONDS")]
     exit_after: Option<u64>,
+    /// Print the value, or also place, time, key and headers, or JSON that `klamm produce --json` reads [default: value]
+    #[arg(long, short = 'o', value_enum)]
+    output: Option<Output>,
+    /// Print this text for each record: %t topic, %p partition, %o offset, %T milliseconds, %d time, %k key, %s value, %h headers, %K and %S sizes, \n, \t
+    #[arg(long, short = 'F', value_name = "TEXT", value_parser = Template::parse)]
+    format: Option<Template>,
     /// Print the key and this text before each value
     #[arg(long, short = 'k', value_name = "TEXT")]
     key_separator: Option<String>,
@@ -48,46 +76,102 @@ pub struct Arguments {
     connection: Connection,
 }
 
-pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let mut client = arguments.connection.client()?;
-    let topic = Str::from(arguments.topic.as_str());
-    if let Some(group) = &arguments.group {
-        return group::run(client, topic, group, &arguments).await;
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Output {
+    Value,
+    Wide,
+    Json,
+}
+
+impl Arguments {
+    fn until(&self) -> Option<Place> {
+        self.until.or(self.to_end.then_some(Place::End))
     }
-    let mut printer = Printer::new(&arguments);
-    printer.assign(start_positions(&mut client, &topic, &arguments).await?);
+
+    /// Without an option, a command that exits at the end would print nothing if it started there.
+    fn start(&self) -> Place {
+        let is_oldest = self.from_beginning || (self.until().is_some() && self.last.is_none());
+        self.offset.or(self.since).unwrap_or(if is_oldest { Place::Start } else { Place::End })
+    }
+
+    fn reads_committed(&self) -> bool {
+        self.isolation_level == "read_committed"
+    }
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let cluster = arguments.connection.cluster()?;
+    if let Some(group) = &arguments.group {
+        return group::run(&cluster, group, &arguments).await;
+    }
+    let partitions = partitions(&cluster, &arguments).await?;
+    let starts = starts(&cluster, &partitions, &arguments).await?;
+    let mut printer = Printer::new(&cluster, &arguments);
+    printer.assign(starts, &stops(&cluster, &partitions, &arguments).await?);
     while !printer.is_done() {
-        printer.step(&mut client, &topic).await?;
+        printer.step().await?;
     }
     Ok(())
 }
 
-async fn partition_count(client: &mut Client, topic: &Str) -> anyhow::Result<i32> {
-    Ok(client.topic(topic).await?.ok_or_else(|| anyhow!("topic {topic} does not exist"))?.partitions)
+async fn partitions(cluster: &Cluster, arguments: &Arguments) -> anyhow::Result<Vec<PartitionKey>> {
+    let names: Vec<Str> = arguments.topics.iter().map(|name| Str::from(name.as_str())).collect();
+    let (found, mut partitions) = (cluster.metadata(Some(&names)).await?.topics, Vec::new());
+    for name in &names {
+        partitions.extend(match found.binary_search_by(|topic| topic.name.cmp(name)) {
+            Ok(index) => topics::select(&found[index], &arguments.partition)?,
+            Err(_) => topics::select(&topics::find(cluster, name).await?, &arguments.partition)?,
+        });
+    }
+    Ok(partitions)
 }
 
-/// The requested partitions, each with the offset of the first record to print.
-async fn start_positions(
-    client: &mut Client,
-    topic: &Str,
+/// The offsets of `place`. A reader of committed records ends at the first open transaction.
+async fn offsets(
+    cluster: &Cluster,
+    partitions: &[PartitionKey],
+    place: Place,
     arguments: &Arguments,
-) -> anyhow::Result<Vec<(PartitionIndex, Offset)>> {
-    let count = partition_count(client, topic).await?;
-    let partitions = match arguments.partition {
-        None => 0..count,
-        Some(one) if (0..count).contains(&one) => one..one + 1,
-        Some(other) => {
-            bail!("topic {topic} has the partitions 0 to {}, but not {other}", count - 1)
-        }
-    };
-    let mut positions = Vec::new();
-    for partition in partitions.map(PartitionIndex) {
-        let offset = match (arguments.offset, arguments.from_beginning) {
-            (Some(offset), _) => Offset(offset),
-            (None, true) => client.offset(topic, partition, Position::Start).await?,
-            (None, false) => client.offset(topic, partition, Position::End).await?,
-        };
-        positions.push((partition, offset));
+) -> klamm_sdk::Result<Offsets> {
+    match place {
+        Place::End if arguments.reads_committed() => cluster.stable_offsets(partitions).await,
+        place => place.offsets(cluster, partitions).await,
     }
-    Ok(positions)
+}
+
+async fn starts(
+    cluster: &Cluster,
+    partitions: &[PartitionKey],
+    arguments: &Arguments,
+) -> anyhow::Result<Offsets> {
+    let mut starts = offsets(cluster, partitions, arguments.start(), arguments).await?;
+    if let Some(count) = arguments.last {
+        for (key, oldest) in Place::Start.offsets(cluster, partitions).await? {
+            starts.entry(key).and_modify(|end| *end = end.plus(-count).max(oldest));
+        }
+    } else if let Place::Offset(offset) = arguments.start() {
+        let ends = Place::End.offsets(cluster, partitions).await?;
+        if let Some(((topic, index), end)) =
+            ends.iter().max_by_key(|(_, end)| **end).filter(|(_, end)| **end < offset)
+        {
+            bail!("offset {offset} is out of range: {topic}-{index} ends at {end}");
+        }
+    }
+    Ok(starts)
+}
+
+/// The first offsets that are not printed. Empty if the command waits for new records.
+async fn stops(
+    cluster: &Cluster,
+    partitions: &[PartitionKey],
+    arguments: &Arguments,
+) -> klamm_sdk::Result<Offsets> {
+    let Some(until) = arguments.until() else { return Ok(Offsets::new()) };
+    let mut stops = offsets(cluster, partitions, Place::End, arguments).await?;
+    if until != Place::End {
+        for (key, offset) in until.offsets(cluster, partitions).await? {
+            stops.entry(key).and_modify(|end| *end = offset.min(*end));
+        }
+    }
+    Ok(stops)
 }

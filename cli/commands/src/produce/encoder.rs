@@ -5,7 +5,12 @@ use crate::{
     schemas::{self, Address, Registry},
 };
 use anyhow::Context;
-use klamm_registry_formats::{Schema, framing};
+use klamm_registry_formats::{
+    Schema,
+    framing::{self, SchemaId},
+};
+use klamm_types::Str;
+use std::collections::BTreeMap;
 
 #[derive(clap::Args)]
 #[group(id = "encoding")]
@@ -14,7 +19,7 @@ pub struct Options {
     #[arg(long, value_name = "SUBJECT[:VERSION] or FILE", num_args = 0..=1, default_missing_value = "")]
     schema: Option<String>,
     /// The same for keys [default: TOPIC-key]
-    #[arg(long, value_name = "SUBJECT[:VERSION] or FILE", num_args = 0..=1, default_missing_value = "", requires = "key_separator")]
+    #[arg(long, value_name = "SUBJECT[:VERSION] or FILE", num_args = 0..=1, default_missing_value = "", requires = "keys")]
     key_schema: Option<String>,
     /// Protobuf message of the values [default: the first of the schema]
     #[arg(long, value_name = "NAME", requires = "schema")]
@@ -23,49 +28,68 @@ pub struct Options {
     address: Address,
 }
 
-#[derive(Default)]
-pub struct Encoders {
-    key: Option<Encoder>,
-    value: Option<Encoder>,
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Part {
+    Key,
+    Value,
 }
 
-struct Encoder {
+pub struct Encoders<'a> {
+    options: &'a Options,
+    connection: &'a Connection,
+    /// The topic and the part have the encoder that the options name, or that of a schema id in JSON input.
+    known: BTreeMap<(Str, Part, Option<i32>), Encoder>,
+}
+
+pub struct Encoder {
     id: i32,
     schema: Schema,
     message: Option<String>,
 }
 
-impl Encoders {
-    pub async fn new(options: &Options, topic: &str, connection: &Connection) -> anyhow::Result<Self> {
-        let mut encoders = Self::default();
-        if let Some(name) = &options.key_schema {
-            let registry = &mut options.address.open(connection)?;
-            encoders.key = Some(Encoder::new(registry, name, &format!("{topic}-key"), None).await?);
-        }
-        if let Some(name) = &options.schema {
-            let (registry, message) = (&mut options.address.open(connection)?, options.message.clone());
-            encoders.value = Some(Encoder::new(registry, name, &format!("{topic}-value"), message).await?);
-        }
-        Ok(encoders)
+impl Options {
+    fn schema(&self, part: Part) -> Option<&str> {
+        if part == Part::Key { self.key_schema.as_deref() } else { self.schema.as_deref() }
     }
 
-    /// With a schema, an empty value after a key is a tombstone, as `klamm consume` prints one.
-    pub fn encode(&self, key: Option<Vec<u8>>, value: Vec<u8>) -> anyhow::Result<klamm_client::Record> {
-        let value = match &self.value {
-            Some(_) if key.is_some() && value.is_empty() => None,
-            Some(encoder) => Some(encoder.encode(&value)?),
-            None => Some(value),
-        };
-        let key = match (&self.key, key) {
-            (Some(encoder), Some(key)) => Some(encoder.encode(&key).context("the key")?),
-            (_, key) => key,
-        };
-        Ok(klamm_client::Record { key, value, ..Default::default() })
+    pub fn has_schema(&self, part: Part) -> bool {
+        self.schema(part).is_some()
+    }
+}
+
+impl<'a> Encoders<'a> {
+    pub fn new(options: &'a Options, connection: &'a Connection) -> Self {
+        Self { options, connection, known: BTreeMap::new() }
     }
 
-    /// Files of JSON lines often have blank lines, which are no values.
-    pub fn skips(&self, line: &[u8]) -> bool {
-        self.value.is_some() && line.trim_ascii().is_empty()
+    /// Returns the encoder that the options name, or else that of `id`.
+    pub async fn get(
+        &mut self,
+        topic: &Str,
+        part: Part,
+        id: Option<i32>,
+    ) -> anyhow::Result<Option<&Encoder>> {
+        let name = self.options.schema(part);
+        let key = (topic.clone(), part, id.filter(|_| name.is_none()));
+        if !self.known.contains_key(&key) {
+            let subject = format!("{topic}-{}", if part == Part::Key { "key" } else { "value" });
+            let registry = || self.options.address.open(self.connection);
+            let encoder = match (name, id) {
+                (Some(name), _) => {
+                    let message = self.options.message.clone().filter(|_| part == Part::Value);
+                    Encoder::new(&mut registry()?, name, &subject, message).await?
+                }
+                (None, Some(id)) => {
+                    let schema = schemas::parse_by_id(&mut registry()?, &subject, SchemaId::Id(id)).await?;
+                    let missing =
+                        || format!("the registry has no schema with the id {id}; --schema names another");
+                    Encoder { id, schema: schema.with_context(missing)?, message: None }
+                }
+                (None, None) => return Ok(None),
+            };
+            self.known.insert(key.clone(), encoder);
+        }
+        Ok(self.known.get(&key))
     }
 }
 
@@ -81,7 +105,7 @@ impl Encoder {
         Ok(Self { id: version.id, schema, message })
     }
 
-    fn encode(&self, json: &[u8]) -> anyhow::Result<Vec<u8>> {
+    pub fn encode(&self, json: &[u8]) -> anyhow::Result<Vec<u8>> {
         let json = str::from_utf8(json).context("JSON must be UTF-8")?;
         Ok(framing::write(self.id, &self.schema.from_json(json, self.message.as_deref())?))
     }

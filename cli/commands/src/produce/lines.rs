@@ -1,58 +1,98 @@
-//! Lines of any bytes.
+//! Lines of any bytes. A thread reads them, so that the producer continues while the input waits.
 
-use anyhow::bail;
-use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt};
+use anyhow::{Context, ensure};
+use std::io::{ErrorKind, Read};
+use tokio::sync::mpsc;
 
-/// Limits the memory of this process. Brokers accept far shorter records (`max.message.bytes`).
-const LINE_BYTES_MAX: usize = 64 << 20;
+const READ_BYTES: usize = 256 << 10;
 
-pub struct Lines<R> {
+/// Pieces of the input that end at the end of a line.
+pub struct Chunks<R> {
     input: R,
-    line: Vec<u8>,
-    /// Number of the last complete line; the first is 1.
-    pub number: u64,
+    buffer: Box<[u8]>,
+    /// The beginning of the next line.
+    rest: Vec<u8>,
+    /// Limits the memory of this process.
+    line_bytes_max: usize,
+    /// Line feeds end no line.
+    is_whole: bool,
+    is_ended: bool,
 }
 
-impl<R: AsyncBufRead + Unpin> Lines<R> {
-    pub fn new(input: R) -> Self {
-        Self { input, line: Vec::new(), number: 0 }
+impl<R: Read + Send + 'static> Chunks<R> {
+    pub fn new(input: R, line_bytes_max: usize, is_whole: bool) -> Self {
+        let buffer = vec![0; READ_BYTES].into();
+        Self { input, buffer, rest: Vec::new(), line_bytes_max, is_whole, is_ended: false }
     }
 
-    /// Returns the next line without its LF or CRLF, and none at the end of the input. A call that is cancelled loses no bytes.
-    pub async fn next(&mut self) -> anyhow::Result<Option<Vec<u8>>> {
-        let room = LINE_BYTES_MAX - self.line.len();
-        (&mut self.input).take(room as u64).read_until(b'\n', &mut self.line).await?;
-        if self.line.is_empty() {
-            return Ok(None);
-        }
-        self.number += 1;
-        let mut line = std::mem::take(&mut self.line);
-        if line.pop_if(|last| *last == b'\n').is_some() {
-            line.pop_if(|last| *last == b'\r');
-        } else if line.len() >= LINE_BYTES_MAX {
-            bail!("the line is longer than {} MiB", LINE_BYTES_MAX >> 20);
-        }
-        Ok(Some(line))
+    /// The channel closes at the end of the input, and after an error.
+    pub fn spawn(mut self) -> mpsc::Receiver<anyhow::Result<Vec<u8>>> {
+        let (sender, receiver) = mpsc::channel(4);
+        std::thread::spawn(move || {
+            while let Some(chunk) = self.next().transpose() {
+                let is_last = chunk.is_err();
+                if sender.blocking_send(chunk).is_err() || is_last {
+                    break;
+                }
+            }
+        });
+        receiver
     }
+
+    fn next(&mut self) -> anyhow::Result<Option<Vec<u8>>> {
+        while !self.is_ended {
+            let count = match self.input.read(&mut self.buffer) {
+                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+                count => count.context("cannot read standard input")?,
+            };
+            let read = &self.buffer[..count];
+            if count == 0 {
+                self.is_ended = true;
+                return Ok((self.is_whole || !self.rest.is_empty()).then(|| std::mem::take(&mut self.rest)));
+            }
+            if let Some(last) = memchr::memrchr(b'\n', read).filter(|_| !self.is_whole) {
+                self.rest.extend_from_slice(&read[..=last]);
+                return Ok(Some(std::mem::replace(&mut self.rest, read[last + 1..].to_vec())));
+            }
+            self.rest.extend_from_slice(read);
+            ensure!(
+                self.rest.len() <= self.line_bytes_max,
+                "the line is longer than {} MiB",
+                self.line_bytes_max >> 20
+            );
+        }
+        Ok(None)
+    }
+}
+
+/// Removes the next line from `chunk`, and returns it without its LF or CRLF.
+pub fn take_line<'a>(chunk: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let Some(end) = memchr::memchr(b'\n', chunk) else {
+        return Some(std::mem::take(chunk)).filter(|line| !line.is_empty());
+    };
+    let line = &chunk[..end];
+    *chunk = &chunk[end + 1..];
+    Some(line.strip_suffix(b"\r").unwrap_or(line))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn lines_are_bytes() {
-        let mut lines = Lines::new(&b"a\ncaf\xe9\r\n\n\r\0\nlast"[..]);
-        for expected in [&b"a"[..], b"caf\xe9", b"", b"\r\0", b"last"] {
-            assert_eq!(lines.next().await.unwrap().as_deref(), Some(expected));
+    #[test]
+    fn lines_are_bytes() {
+        let input = (&b"a\ncaf\xe9\r"[..]).chain(&b"\n\n\r"[..]).chain(&b"\0\nlast"[..]);
+        let (mut chunks, mut lines) = (Chunks::new(input, 100, false), Vec::new());
+        while let Some(chunk) = chunks.next().unwrap() {
+            let mut rest = &chunk[..];
+            lines.extend(std::iter::from_fn(|| take_line(&mut rest).map(<[u8]>::to_vec)));
         }
-        assert_eq!(lines.next().await.unwrap(), None);
-        assert_eq!(lines.number, 5);
+        assert_eq!(lines, [&b"a"[..], b"caf\xe9", b"", b"\r\0", b"last"]);
     }
 
-    #[tokio::test]
-    async fn endless_line_is_refused() {
-        let mut lines = Lines::new(tokio::io::BufReader::new(tokio::io::repeat(0)));
-        assert_eq!(lines.next().await.unwrap_err().to_string(), "the line is longer than 64 MiB");
+    #[test]
+    fn endless_line_is_refused() {
+        let error = Chunks::new(std::io::repeat(0), 2 << 20, false).next().unwrap_err();
+        assert_eq!(error.to_string(), "the line is longer than 2 MiB");
     }
 }

@@ -1,20 +1,20 @@
 //! The way to a registry: its URL, or the Kafka connection.
 
 use crate::connection::Connection;
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use clap::Args;
 use klamm_client::Client;
 use klamm_protocol::ErrorCode;
 use klamm_registry_client::{Credentials, Definition, Error, Http, Reply, Transport};
-use klamm_registry_formats::{Import, Schema};
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use klamm_registry_formats::{Import, Schema, framing::SchemaId};
+use std::{collections::BTreeMap, time::Duration};
 
 pub type Registry = klamm_registry_client::Registry<Way>;
 
 #[derive(Args)]
 #[group(id = "registry-address")]
 pub struct Address {
-    /// URL of the schema registry [default: schema.registry.url in --command-config, else through the brokers]
+    /// URL of the schema registry [default: schema.registry.url of the profile or --command-config, else through the brokers]
     #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL", global = true, hide_env_values = true)]
     registry: Option<String>,
 }
@@ -50,17 +50,19 @@ const NO_REGISTRY: &str =
 
 impl Address {
     pub fn open(&self, connection: &Connection) -> anyhow::Result<Registry> {
-        let properties = read_properties(connection.command_config())?;
+        let properties = connection.properties()?;
         match self.registry.as_ref().or(properties.get("schema.registry.url")) {
             Some(url) => over_http(url, &properties, connection.timeout()),
             None => over_kafka(connection),
         }
     }
 
-    /// Returns `None` if no registry is named on the command line and the brokers have none. A file that other
-    /// clients share can name any registry, and that alone must not change how records are printed.
+    /// Returns `None` if no registry is named on the command line or in a profile, and the brokers have none. A file
+    /// that other clients share can name any registry, and that alone must not change how records are printed.
     pub async fn open_if_present(&self, connection: &Connection) -> anyhow::Result<Option<Registry>> {
-        if self.registry.is_none() {
+        let is_in_profile =
+            connection.is_profile() && connection.properties()?.contains_key("schema.registry.url");
+        if self.registry.is_none() && !is_in_profile {
             match over_kafka(connection)?.mode("").await {
                 Err(error) if error.is_off() => return Ok(None),
                 Err(error @ Error::Kafka(_)) => return Err(error.into()),
@@ -105,12 +107,6 @@ pub fn over_http(
     )?))))
 }
 
-pub fn read_properties(file: Option<&Path>) -> anyhow::Result<BTreeMap<String, String>> {
-    let Some(file) = file else { return Ok(BTreeMap::new()) };
-    let content = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    klamm_settings::parse_properties(&content).map_err(|reason| anyhow!("{}: {reason}", file.display()))
-}
-
 /// Parses a schema of `subject`, with the schemas that it references.
 pub async fn parse<T: Transport>(
     registry: &mut klamm_registry_client::Registry<T>,
@@ -118,6 +114,24 @@ pub async fn parse<T: Transport>(
     definition: &Definition,
 ) -> anyhow::Result<Schema> {
     parse_with(definition, &registry.imports(subject, definition).await?)
+}
+
+/// Returns the schema that a record of `subject` names, if the registry has it.
+pub async fn parse_by_id(
+    registry: &mut Registry,
+    subject: &str,
+    id: SchemaId,
+) -> anyhow::Result<Option<Schema>> {
+    let definition = match id {
+        SchemaId::Guid(_) => registry.by_guid(&id.to_string()).await?,
+        // Other strategies name the subject after the record.
+        SchemaId::Id(id) => match registry.by_id(id, Some(subject)).await? {
+            None => registry.by_id(id, None).await?,
+            found => found,
+        },
+    };
+    let Some(definition) = definition else { return Ok(None) };
+    parse(registry, subject, &definition).await.map(Some)
 }
 
 pub fn parse_with(definition: &Definition, imports: &BTreeMap<String, String>) -> anyhow::Result<Schema> {

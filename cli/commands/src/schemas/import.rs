@@ -40,7 +40,12 @@ pub async fn run(
     timeout: Duration,
     format: Format,
 ) -> anyhow::Result<()> {
-    let properties = access::read_properties(arguments.source_config.as_deref())?;
+    let properties = arguments
+        .source_config
+        .as_deref()
+        .map(crate::connection::read_properties)
+        .transpose()?
+        .unwrap_or_default();
     let source = read(&mut access::over_http(&arguments.url, &properties, timeout)?).await;
     let source = source.context("cannot read the other registry")?;
     let present = read(target).await?;

@@ -6,7 +6,7 @@ mod import;
 mod show;
 mod source;
 
-pub use access::{Address, Registry, parse, parse_with};
+pub use access::{Address, Registry, parse, parse_by_id, parse_with};
 pub use source::fetch_or_register;
 
 use crate::{

@@ -1,25 +1,7 @@
-//! Choice of partitions, as Kafka's own producers do it.
+//! The partition of a key, as Kafka's own producers choose it.
 
-use klamm_client::Record;
-use std::collections::BTreeMap;
-
-/// Splits records by partition: the requested one, else by the hash of the key, else one partition per batch in turn.
-pub fn split(
-    records: Vec<Record>,
-    requested: Option<i32>,
-    partition_count: i32,
-    batch: i32,
-) -> BTreeMap<i32, Vec<Record>> {
-    let mut partitions = BTreeMap::<i32, Vec<Record>>::new();
-    for record in records {
-        let partition = match (&record.key, requested) {
-            (_, Some(partition)) => partition,
-            (Some(key), None) => (murmur2(key) & 0x7fff_ffff) as i32 % partition_count,
-            (None, None) => (batch & i32::MAX) % partition_count,
-        };
-        partitions.entry(partition).or_default().push(record);
-    }
-    partitions
+pub(super) fn partition_of(key: &[u8], partition_count: usize) -> usize {
+    (murmur2(key) & 0x7fff_ffff) as usize % partition_count
 }
 
 /// MurmurHash2 with Kafka's seed.

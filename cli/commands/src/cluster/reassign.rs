@@ -1,0 +1,144 @@
+//! `klamm cluster reassign`.
+
+use super::{
+    moves::{Layout, Replicas},
+    progress,
+};
+use crate::{
+    output::{self, Format},
+    topics::{self, ids},
+};
+use anyhow::{Context, ensure};
+use clap::{ArgGroup, Args};
+use klamm_balance::Goal;
+use klamm_sdk::Cluster;
+use klamm_types::{BrokerId, PartitionIndex};
+use serde::Deserialize;
+use std::path::{Path, PathBuf};
+
+#[derive(Args)]
+#[command(group(ArgGroup::new("goal").required(true).args(["to", "replicas", "drain", "balance", "file"])))]
+pub struct Arguments {
+    /// Name of the topic, for --to and --replicas
+    #[arg(conflicts_with_all = ["drain", "balance", "file"])]
+    topic: Option<String>,
+    /// Only these partitions, separated by commas
+    #[arg(long, short, value_delimiter = ',', requires = "topic", conflicts_with_all = ["drain", "balance", "file"])]
+    partition: Vec<i32>,
+    /// Brokers that hold the replicas afterwards, separated by commas; the first is the preferred leader
+    #[arg(long, value_name = "IDS", value_delimiter = ',', requires = "topic")]
+    to: Vec<i32>,
+    /// Number of replicas afterwards
+    #[arg(long, short, alias = "replication-factor", value_name = "COUNT", requires = "topic")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
+    replicas: Option<u16>,
+    /// Move all replicas away from these brokers, separated by commas
+    #[arg(long, value_name = "IDS", value_delimiter = ',')]
+    drain: Vec<i32>,
+    /// Distribute the replicas, bytes and preferred leaders of all topics evenly
+    #[arg(long)]
+    balance: bool,
+    /// File in the format of kafka-reassign-partitions
+    #[arg(long, short, alias = "reassignment-json-file")]
+    file: Option<PathBuf>,
+    /// Move the replicas and wait for the end; without this option the command only shows the moves
+    #[arg(long)]
+    execute: bool,
+}
+
+#[derive(Deserialize)]
+struct File {
+    partitions: Vec<Entry>,
+}
+
+#[derive(Deserialize)]
+struct Entry {
+    topic: String,
+    partition: i32,
+    replicas: Vec<i32>,
+    #[serde(default)]
+    log_dirs: Vec<String>,
+}
+
+pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> anyhow::Result<()> {
+    let running = cluster.reassignments().await?;
+    let layout = Layout::new(&cluster.metadata(None).await?, &cluster.log_dirs().await?);
+    let mut rounds = plan(cluster, arguments, &layout).await?;
+    if let [only] = &mut rounds[..] {
+        only.retain(|key, target| layout.replicas.get(key) != Some(target));
+    }
+    let (mut rows, registered) = (Vec::new(), cluster.brokers().await?);
+    for (key, target) in rounds.iter().flatten().collect::<std::collections::BTreeMap<_, _>>() {
+        let (topic, index) = key;
+        let old =
+            layout.replicas.get(key).with_context(|| format!("there is no partition {topic}-{index}"))?;
+        // Its replicas are the old and the new ones together, so the plan would rest on a wrong number.
+        ensure!(
+            !running.contains_key(key),
+            "{topic}-{index} is moving already; see `klamm cluster reassignments`"
+        );
+        let added: Vec<_> = target.iter().filter(|id| !old.contains(id)).collect();
+        if let Some(id) = added.iter().find(|id| registered.iter().all(|broker| broker.id != ***id)) {
+            anyhow::bail!("there is no broker {id}; `klamm cluster` lists the brokers");
+        }
+        let copied = layout.sizes.get(key).map(|size| size * added.len() as u64);
+        rows.push(vec![
+            topic.as_str().into(),
+            index.0.into(),
+            ids(old),
+            ids(target),
+            output::size(format, copied),
+        ]);
+    }
+    output::rows(format, &["TOPIC", "PARTITION", "OLD", "NEW", "COPIED"], &rows)?;
+    if rows.is_empty() || !arguments.execute {
+        output::progress(if rows.is_empty() {
+            "Nothing moves."
+        } else {
+            "This is a preview. --execute moves the replicas."
+        });
+        return Ok(());
+    }
+    for round in &rounds {
+        cluster
+            .reassign(&round.iter().map(|(key, target)| (key.clone(), Some(target.clone()))).collect())
+            .await?;
+        progress::wait(cluster, round).await?;
+    }
+    output::progress(format_args!("{} reassigned", output::counted(rows.len(), "partition")));
+    Ok(())
+}
+
+async fn plan(cluster: &Cluster, arguments: &Arguments, layout: &Layout) -> anyhow::Result<Vec<Replicas>> {
+    if let Some(file) = &arguments.file {
+        return Ok(vec![read(file).with_context(|| file.display().to_string())?]);
+    }
+    let Some(topic) = &arguments.topic else {
+        let goal = if arguments.balance { Goal::Balance } else { Goal::Drain };
+        return layout.solve(&broker_ids(&arguments.drain), goal);
+    };
+    let partitions = topics::select(&topics::find(cluster, topic).await?, &arguments.partition)?;
+    Ok(vec![match arguments.replicas {
+        Some(count) => layout.resize(&partitions, count.into())?,
+        None => partitions.into_iter().map(|key| (key, broker_ids(&arguments.to))).collect(),
+    }])
+}
+
+fn read(file: &Path) -> anyhow::Result<Replicas> {
+    let parsed: File = serde_json::from_str(&klamm_types::decode_text_or_latin1(&std::fs::read(file)?)?)?;
+    let mut targets = Replicas::new();
+    for Entry { topic, partition, replicas, log_dirs } in parsed.partitions {
+        ensure!(
+            log_dirs.iter().all(|name| name == "any"),
+            "only kafka-reassign-partitions moves to log_dirs"
+        );
+        let earlier =
+            targets.insert((topic.as_str().into(), PartitionIndex(partition)), broker_ids(&replicas));
+        ensure!(earlier.is_none(), "{topic}-{partition} is named twice");
+    }
+    Ok(targets)
+}
+
+fn broker_ids(ids: &[i32]) -> Vec<BrokerId> {
+    ids.iter().copied().map(BrokerId).collect()
+}

@@ -1,0 +1,60 @@
+//! Shows and changes the settings of a topic, a group or brokers.
+
+use crate::output::{self, Format};
+use clap::Args;
+use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+pub const HEADERS: [&str; 3] = ["SETTING", "VALUE", "SOURCE"];
+
+#[derive(Args)]
+pub struct Changes {
+    /// Setting to change; can be given several times
+    #[arg(long, short = 'c', visible_alias = "config", value_name = "NAME=VALUE", value_parser = parse_pair)]
+    set: Vec<(String, String)>,
+    /// Setting that returns to its default; can be given several times
+    #[arg(long, alias = "delete-config", value_name = "NAME")]
+    unset: Vec<String>,
+}
+
+pub fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("the form is NAME=VALUE")?;
+    Ok((name.trim().to_owned(), value.trim().to_owned()))
+}
+
+impl Changes {
+    pub fn to_map(&self) -> BTreeMap<String, Option<String>> {
+        let set = self.set.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+        self.unset.iter().map(|name| (name.clone(), None)).chain(set).collect()
+    }
+
+    /// Makes the changes, or shows the settings if there are none.
+    pub async fn run(
+        &self,
+        cluster: &Cluster,
+        resource: &ConfigResource,
+        with_defaults: bool,
+        format: Format,
+    ) -> anyhow::Result<()> {
+        let changes = self.to_map();
+        if changes.is_empty() {
+            let mut entries = cluster.configs(resource).await?;
+            entries.retain(|entry| with_defaults || entry.source != ConfigSource::Default);
+            return output::rows(format, &HEADERS, &entries.iter().map(row).collect::<Vec<_>>());
+        }
+        cluster.alter_configs(resource, &changes).await?;
+        // A value can be a password.
+        let names: Vec<&str> = changes.keys().map(String::as_str).collect();
+        output::done(
+            format,
+            format_args!("changed for {resource}: {}", names.join(", ")),
+            &json!({"changed": names}),
+        )
+    }
+}
+
+pub fn row(entry: &ConfigEntry) -> Vec<Value> {
+    let value = if entry.sensitive { Some("(hidden)") } else { entry.value.as_deref() };
+    vec![entry.name.as_str().into(), value.into(), entry.source.name().into()]
+}

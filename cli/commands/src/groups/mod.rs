@@ -1,0 +1,195 @@
+//! `klamm groups`.
+
+mod reset;
+
+use crate::{
+    configs::Changes,
+    connection::Connection,
+    output::{self, Format},
+};
+use anyhow::{Context, anyhow, bail};
+use clap::{Args, Subcommand};
+use klamm_client::{ClientError, GroupDescription, Lag};
+use klamm_protocol::ErrorCode;
+use klamm_sdk::{Cluster, ConfigResource, GroupLag};
+use klamm_types::Str;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+#[derive(Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    action: Option<Action>,
+    #[command(flatten)]
+    connection: Connection,
+    /// Output format
+    #[arg(long, short = 'o', value_enum, default_value_t = Format::Table, global = true)]
+    output: Format,
+    /// Add the type of each group to the list: classic, consumer, share or streams
+    #[arg(long, global = true)]
+    wide: bool,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// List all groups with their lag (the default)
+    List,
+    /// Show the committed offsets and the lag of a group
+    Describe { group: String },
+    /// Show the members of a group with their partitions or tasks
+    Members { group: String },
+    /// Move the offsets of a group that has no members
+    #[command(alias = "reset-offsets")]
+    Reset(reset::Arguments),
+    /// Show or change the settings of a group
+    Config {
+        group: String,
+        #[command(flatten)]
+        changes: Changes,
+        /// Show the defaults too
+        #[arg(long)]
+        all: bool,
+    },
+    /// Delete a group that has no members, with all its offsets
+    Delete { group: String },
+    /// Delete the offsets of a group for a topic that it no longer reads
+    DeleteOffsets {
+        group: String,
+        /// Name of the topic
+        #[arg(long, short)]
+        topic: String,
+    },
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let (cluster, format) = (arguments.connection.cluster()?, arguments.output);
+    match arguments.action.unwrap_or(Action::List) {
+        Action::List => list(&cluster, arguments.wide, format).await,
+        Action::Describe { group } => describe(&cluster, &Str::from(group), format).await,
+        Action::Members { group } => {
+            let members = find(&cluster, &Str::from(group)).await?.members;
+            let headers = ["MEMBER", "PROTOCOL", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT"];
+            output::rows(format, &headers, &members.iter().map(member_row).collect::<Vec<_>>())
+        }
+        Action::Reset(arguments) => reset::run(&cluster, &arguments, format).await,
+        Action::Config { group, changes, all } => {
+            changes.run(&cluster, &ConfigResource::Group(group.into()), all, format).await
+        }
+        Action::Delete { group } => {
+            cluster.delete_group(&Str::from(group.as_str())).await.map_err(|error| explain(&group, error))?;
+            output::done(
+                format,
+                format_args!("group {group} deleted"),
+                &json!({"group": group, "deleted": true}),
+            )
+        }
+        Action::DeleteOffsets { group, topic } => {
+            let name = crate::topics::find(&cluster, &topic).await?.name;
+            cluster
+                .delete_offsets(&Str::from(group.as_str()), &name)
+                .await
+                .map_err(|error| explain(&group, error))?;
+            let document = json!({"group": group, "topic": topic, "deleted": true});
+            output::done(
+                format,
+                format_args!("group {group} has no offsets for topic {topic} now"),
+                &document,
+            )
+        }
+    }
+}
+
+async fn list(cluster: &Cluster, is_wide: bool, format: Format) -> anyhow::Result<()> {
+    let (groups, silent) = cluster.groups_and_silent_brokers().await?;
+    let names: Vec<Str> = groups.iter().map(|group| group.id.clone()).collect();
+    let lags = cluster.lags(&names).await?;
+    let mut rows = Vec::new();
+    for group in &groups {
+        let unknown = |reason: String| {
+            output::progress(output::escape(&format!("The lag of group {} is unknown: {reason}", group.id)));
+            [Value::Null, Value::Null]
+        };
+        let lag = match &lags[&group.id] {
+            Ok(lag) => match lag.unknown.first() {
+                None => [lag.messages().into(), seconds(lag.age())],
+                Some((topic, index)) => unknown(format!("no leader answers for {topic}-{index}")),
+            },
+            Err(error) => unknown(error.to_string()),
+        };
+        let mut row = [[group.id.as_str().into(), group.state.as_str().into()], lag].concat();
+        row.extend(is_wide.then(|| group.kind.as_str().into()));
+        rows.push(row);
+    }
+    let headers = ["GROUP", "STATE", "LAG", "SECONDS", "TYPE"];
+    output::rows(format, &headers[..4 + usize::from(is_wide)], &rows)?;
+    match silent.first() {
+        Some(broker) => bail!("broker {broker} has not listed its groups; `klamm cluster health` shows more"),
+        None => Ok(()),
+    }
+}
+
+async fn describe(cluster: &Cluster, group: &Str, format: Format) -> anyhow::Result<()> {
+    let lag =
+        cluster.lags(std::slice::from_ref(group)).await?.remove(group).context("no lag was returned")?;
+    let GroupLag { partitions, unknown } = lag.map_err(|error| explain(group, error))?;
+    if partitions.is_empty() && unknown.is_empty() {
+        find(cluster, group).await?;
+    }
+    let row = |lag: &Lag| {
+        vec![
+            lag.topic.as_str().into(),
+            lag.partition.0.into(),
+            lag.committed.0.into(),
+            lag.end.0.into(),
+            lag.messages.into(),
+            seconds(lag.age),
+        ]
+    };
+    let headers = ["TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "SECONDS"];
+    output::rows(format, &headers, &partitions.iter().map(row).collect::<Vec<_>>())?;
+    match unknown.first() {
+        Some((topic, index)) => {
+            let count = output::counted(unknown.len(), "partition");
+            bail!("no leader answers for {count}, first {topic}-{index}; `klamm cluster health` shows more")
+        }
+        None => Ok(()),
+    }
+}
+
+async fn find(cluster: &Cluster, group: &Str) -> anyhow::Result<GroupDescription> {
+    let found = cluster.client().describe_group(group).await.map_err(|error| explain(group, error))?;
+    // the answer of Kafka before 4.0
+    if found.state == "Dead" { Err(missing(group)) } else { Ok(found) }
+}
+
+fn missing(group: &str) -> anyhow::Error {
+    anyhow!("group {} does not exist; `klamm groups` lists all groups", output::escape(group))
+}
+
+fn explain(group: &str, error: ClientError) -> anyhow::Error {
+    match error.code() {
+        Some(ErrorCode::GroupIdNotFound) => missing(group),
+        Some(ErrorCode::NonEmptyGroup | ErrorCode::GroupSubscribedToTopic) => {
+            anyhow!("group {} has members; stop its consumers first", output::escape(group))
+        }
+        _ => error.into(),
+    }
+}
+
+fn member_row(member: &klamm_client::MemberInfo) -> Vec<Value> {
+    let part = |(name, indexes): &(Str, Vec<i32>)| {
+        format!("{name}:{}", indexes.iter().map(i32::to_string).collect::<Vec<_>>().join(","))
+    };
+    vec![
+        member.id.as_str().into(),
+        member.protocol.into(),
+        member.instance.as_deref().into(),
+        member.client_id.as_str().into(),
+        member.host.trim_start_matches('/').into(),
+        member.assignment.iter().map(part).collect::<Vec<_>>().join(" ").into(),
+    ]
+}
+
+fn seconds(age: Option<Duration>) -> Value {
+    age.map(|age| (age.as_secs_f64() * 10.0).round() / 10.0).into()
+}

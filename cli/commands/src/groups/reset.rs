@@ -1,0 +1,70 @@
+//! `klamm groups reset`.
+
+use super::{explain, find};
+use crate::{
+    output::{self, Format},
+    place::Place,
+    topics,
+};
+use anyhow::{Context, bail};
+use clap::{ArgGroup, Args};
+use klamm_sdk::{Cluster, OffsetChange, PartitionKey, ResetTo};
+use klamm_types::Str;
+
+#[derive(Args)]
+#[command(group(ArgGroup::new("target").required(true).args(["to", "shift_by"])))]
+pub struct Arguments {
+    group: String,
+    /// New offset: start, end, a number, or a time such as 2h or 2026-01-31T08:00:00Z
+    #[arg(long, aliases = ["to-offset", "to-datetime", "by-duration"], value_name = "PLACE", value_parser = Place::parse)]
+    to: Option<Place>,
+    /// Move each offset by this number of records; a negative one moves it back
+    #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
+    shift_by: Option<i64>,
+    /// Topic, or some of its partitions as orders:0,2; can be given several times [default: all that have an offset]
+    #[arg(long, short)]
+    topic: Vec<String>,
+    /// Move the offsets; without this option the command only shows them
+    #[arg(long)]
+    execute: bool,
+}
+
+pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> anyhow::Result<()> {
+    let group = Str::from(arguments.group.as_str());
+    let to = arguments.to.map_or(ResetTo::Shift(arguments.shift_by.unwrap_or(0)), ResetTo::from);
+    let mut partitions = Vec::new();
+    for topic in &arguments.topic {
+        partitions.extend(select(cluster, topic).await?);
+    }
+    let changes = cluster.preview_reset(&group, (!partitions.is_empty()).then_some(&partitions), to).await?;
+    if changes.is_empty() {
+        find(cluster, &group).await?;
+        bail!("group {} has no offset to move; --topic and --to set the first ones", output::escape(&group));
+    }
+    match arguments.execute {
+        true => cluster.reset_offsets(&group, &changes).await.map_err(|error| explain(&group, error))?,
+        false => output::progress("This is a preview. --execute moves the offsets."),
+    }
+    let row = |OffsetChange { partition: (topic, index), current, target, watermarks }: &OffsetChange| {
+        vec![
+            topic.as_str().into(),
+            index.0.into(),
+            current.map(|offset| offset.0).into(),
+            target.0.into(),
+            current.map(|offset| target.0 - offset.0).into(),
+            (watermarks.end.0 - target.0).into(),
+        ]
+    };
+    let headers = ["TOPIC", "PARTITION", "OLD", "NEW", "SHIFT", "LAG"];
+    output::rows(format, &headers, &changes.iter().map(row).collect::<Vec<_>>())
+}
+
+async fn select(cluster: &Cluster, text: &str) -> anyhow::Result<Vec<PartitionKey>> {
+    let (name, indexes) = match text.split_once(':') {
+        Some((name, list)) => (name, list.split(',').map(|index| index.trim().parse()).collect()),
+        None => (text, Ok(Vec::new())),
+    };
+    let indexes: Vec<i32> =
+        indexes.ok().with_context(|| format!("--topic {text}: the form is orders:0,2"))?;
+    topics::select(&topics::find(cluster, name).await?, &indexes)
+}

@@ -1,0 +1,225 @@
+//! Turns lines into records, and hands them to the producer.
+
+use super::{
+    Arguments,
+    encoder::{Encoders, Part},
+    json::{Field, JsonRecord},
+    lines::take_line,
+};
+use crate::output;
+use anyhow::{Context, anyhow};
+use klamm_client::ClientError;
+use klamm_protocol::ErrorCode;
+use klamm_sdk::{Acks, NewRecord, Producer, ProducerSettings, TopicHandle};
+use klamm_types::{PartitionIndex, Str, Wall};
+use std::collections::BTreeMap;
+
+pub struct Sender<'a> {
+    arguments: &'a Arguments,
+    producer: Producer,
+    encoders: Encoders<'a>,
+    topic: Option<Str>,
+    /// A topic is looked up for its first record, so that an empty input creates none.
+    handles: BTreeMap<Str, TopicHandle>,
+    headers: Vec<(&'a str, Option<&'a [u8]>)>,
+    /// Number of the last line; the first is 1.
+    pub lines: u64,
+}
+
+impl<'a> Sender<'a> {
+    pub async fn new(arguments: &'a Arguments) -> anyhow::Result<Self> {
+        let settings = ProducerSettings {
+            compression: arguments.compression,
+            acks: if arguments.acks == "1" { Acks::Leader } else { Acks::All },
+            create_topics: true,
+            ..ProducerSettings::default()
+        };
+        let producer = Producer::new(&arguments.connection.cluster()?, settings);
+        let (topic, mut encoders) = (
+            arguments.topic.as_deref().map(Str::from),
+            Encoders::new(&arguments.encoding, &arguments.connection),
+        );
+        // A wrong schema fails before the user types a line.
+        if let Some(topic) = &topic {
+            encoders.get(topic, Part::Key, None).await?;
+            encoders.get(topic, Part::Value, None).await?;
+        }
+        let header = |text: &'a String| match text.split_once('=') {
+            Some((name, value)) => (name, Some(value.as_bytes())),
+            None => (text.as_str(), None),
+        };
+        let headers = arguments.header.iter().map(header).collect();
+        Ok(Self { arguments, producer, encoders, topic, handles: BTreeMap::new(), headers, lines: 0 })
+    }
+
+    pub fn summary(&self) -> String {
+        let topics = match (&self.topic, self.handles.first_key_value()) {
+            (Some(topic), _) => topic.to_string(),
+            (None, Some((topic, _))) if self.handles.len() == 1 => topic.to_string(),
+            (None, _) => output::counted(self.handles.len(), "topic"),
+        };
+        format!("{} produced to {topics}", output::counted(self.producer.acknowledged(), "record"))
+    }
+
+    pub async fn push_chunk(&mut self, mut chunk: &[u8]) -> anyhow::Result<()> {
+        let mut whole = self.arguments.whole.then(|| std::mem::take(&mut chunk));
+        let mut target = None;
+        while let Some(line) = whole.take().or_else(|| take_line(&mut chunk)) {
+            self.lines += 1;
+            // Files of JSON lines often have blank lines, which are no values.
+            let is_json = self.arguments.json || self.arguments.encoding.has_schema(Part::Value);
+            if is_json && line.trim_ascii().is_empty() {
+                continue;
+            }
+            let pushed = match self.arguments.json {
+                true => self.push_json(line).await,
+                false => self.push_line(line, &mut target).await,
+            };
+            pushed.with_context(|| format!("line {}", self.lines))?;
+        }
+        Ok(())
+    }
+
+    /// `target` spares the lines of a chunk the search for their topic.
+    async fn push_line(
+        &mut self,
+        line: &[u8],
+        target: &mut Option<(Str, TopicHandle)>,
+    ) -> anyhow::Result<()> {
+        let arguments = self.arguments;
+        let (key, value) = match &arguments.key_separator {
+            None => (arguments.key.as_deref().map(str::as_bytes), line),
+            Some(separator) => {
+                let at = memchr::memmem::find(line, separator.as_bytes());
+                let at = at.ok_or_else(|| anyhow!("there is no {separator:?} between key and value"))?;
+                (Some(&line[..at]), &line[at + separator.len()..])
+            }
+        };
+        // With a schema, an empty value after a key is a tombstone, as `klamm consume` prints one.
+        let has_tombstones =
+            arguments.tombstones || (key.is_some() && arguments.encoding.has_schema(Part::Value));
+        let value = Some(value).filter(|value| !(value.is_empty() && has_tombstones));
+        let (topic, handle) = match target {
+            Some(target) => target,
+            None => {
+                let topic = self.topic.clone().context("no topic is named")?;
+                target.insert((topic.clone(), self.handle(&topic).await?))
+            }
+        };
+        let mut encoded = [None, None];
+        for (part, json) in [(Part::Key, key), (Part::Value, value)] {
+            if let Some(json) = json.filter(|_| arguments.encoding.has_schema(part)) {
+                encoded[part as usize] = self.encode(topic, part, None, json).await?;
+            }
+        }
+        let record = NewRecord {
+            partition: arguments.partition.map(PartitionIndex),
+            timestamp: None,
+            key: encoded[0].as_deref().or(key),
+            value: encoded[1].as_deref().or(value),
+            headers: &self.headers,
+        };
+        push(&mut self.producer, *handle, topic, &record, self.lines)
+    }
+
+    async fn push_json(&mut self, line: &[u8]) -> anyhow::Result<()> {
+        let json = JsonRecord::parse(line)?;
+        let topic = self.topic.clone().or_else(|| json.topic.as_deref().map(Str::from));
+        let topic = topic.context("the record has no topic; name one on the command line")?;
+        let handle = self.handle(&topic).await?;
+        let key = self.field_bytes(&topic, Part::Key, &json.key).await?;
+        let value = self.field_bytes(&topic, Part::Value, &json.value).await?;
+        let own = json.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref()));
+        let headers: Vec<_> = own.chain(self.headers.iter().copied()).collect();
+        let partition = self.arguments.partition.or(json.partition.filter(|_| !self.arguments.repartition));
+        let record = NewRecord {
+            partition: partition.map(PartitionIndex),
+            timestamp: json.timestamp.map(Wall),
+            key: key.as_deref(),
+            value: value.as_deref().filter(|value| !(value.is_empty() && self.arguments.tombstones)),
+            headers: &headers,
+        };
+        let pushed = push(&mut self.producer, handle, &topic, &record, self.lines);
+        let is_own_partition = self.arguments.partition.is_none();
+        pushed.map_err(
+            |error| if is_own_partition { anyhow!("{error}; --repartition ignores it") } else { error },
+        )
+    }
+
+    async fn field_bytes(
+        &mut self,
+        topic: &Str,
+        part: Part,
+        field: &Field<'_>,
+    ) -> anyhow::Result<Option<Vec<u8>>> {
+        let has_schema = field.schema.is_some() || self.arguments.encoding.has_schema(part);
+        match field.document().filter(|_| has_schema) {
+            Some(json) => self.encode(topic, part, field.schema, json.as_bytes()).await,
+            None => field.bytes(),
+        }
+    }
+
+    async fn encode(
+        &mut self,
+        topic: &Str,
+        part: Part,
+        id: Option<i32>,
+        json: &[u8],
+    ) -> anyhow::Result<Option<Vec<u8>>> {
+        let encoded =
+            self.encoders.get(topic, part, id).await?.map(|encoder| encoder.encode(json)).transpose();
+        if part == Part::Key { encoded.context("the key") } else { encoded }
+    }
+
+    async fn handle(&mut self, topic: &Str) -> anyhow::Result<TopicHandle> {
+        if let Some(handle) = self.handles.get(topic) {
+            return Ok(*handle);
+        }
+        let handle = self.producer.topic(topic).await.map_err(|error| match error.code() {
+            Some(ErrorCode::UnknownTopicOrPartition) => {
+                anyhow!("topic {topic} does not exist; `klamm topics create {topic}` creates it")
+            }
+            _ => error.into(),
+        })?;
+        self.handles.insert(topic.clone(), handle);
+        Ok(handle)
+    }
+
+    /// Sends the full batches, or all.
+    pub async fn send(&mut self, sends_all: bool) -> anyhow::Result<()> {
+        if sends_all {
+            self.producer.seal();
+        }
+        self.producer.send().await.map_err(|error| self.locate(error))
+    }
+
+    pub async fn flush(&mut self) -> anyhow::Result<()> {
+        self.producer.flush().await.map_err(|error| self.locate(error))
+    }
+
+    fn locate(&self, error: ClientError) -> anyhow::Error {
+        let error = match error.code() {
+            Some(ErrorCode::MessageTooLarge) => anyhow!("{error}; raise the topic's max.message.bytes"),
+            _ => error.into(),
+        };
+        match self.producer.failed_records().map(|lines| lines.into_inner()) {
+            Some((first, last)) if first == last => error.context(format!("line {first}")),
+            Some((first, last)) => error.context(format!("lines {first} to {last}")),
+            None => error,
+        }
+    }
+}
+
+fn push(
+    producer: &mut Producer,
+    handle: TopicHandle,
+    topic: &Str,
+    record: &NewRecord<'_>,
+    line: u64,
+) -> anyhow::Result<()> {
+    producer.push_numbered(handle, record, line).map(drop).map_err(|_| {
+        let (last, other) =
+            (producer.partition_count(handle) - 1, record.partition.unwrap_or(PartitionIndex(-1)));
+        anyhow!("topic {topic} has the partitions 0 to {last}, but not {other}")
+    })
+}

@@ -1,0 +1,77 @@
+//! The tables of `klamm topics list` and `klamm topics describe`.
+
+use super::{find, ids};
+use crate::{
+    configs,
+    output::{self, Colour, Format},
+};
+use klamm_sdk::{Cluster, ConfigResource, ConfigSource, Partition, Topic};
+use serde_json::Value;
+
+const SUMMARY: [&str; 6] = ["TOPIC", "PARTITIONS", "REPLICAS", "OFFLINE", "UNDER-REPLICATED", "ID"];
+const DETAILS: [&str; 7] = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"];
+
+fn summary(topic: &Topic) -> Vec<Value> {
+    let partitions = || topic.partitions.iter();
+    vec![
+        topic.name.as_str().into(),
+        topic.partitions.len().into(),
+        partitions().map(|one| one.replicas.len()).min().unwrap_or(0).into(),
+        partitions().filter(|one| one.leader.is_none()).count().into(),
+        partitions().filter(|one| one.isr.len() < one.replicas.len()).count().into(),
+        topic.id.to_string().into(),
+    ]
+}
+
+fn colour(partitions: &[Partition]) -> Option<Colour> {
+    if partitions.iter().any(|one| one.leader.is_none()) {
+        return Some(Colour::Red);
+    }
+    partitions.iter().any(|one| one.isr.len() < one.replicas.len()).then_some(Colour::Yellow)
+}
+
+pub fn print_summaries(format: Format, topics: &[Topic]) -> anyhow::Result<()> {
+    let rows: Vec<_> = topics.iter().map(summary).collect();
+    output::rows_in_colour(format, &SUMMARY, &rows, |index| colour(&topics[index].partitions))
+}
+
+pub async fn run(cluster: &Cluster, name: &str, with_defaults: bool, format: Format) -> anyhow::Result<()> {
+    let topic = find(cluster, name).await?;
+    let watermarks = cluster.watermarks(&topic.keys()).await?;
+    let row = |one: &Partition| {
+        let range = watermarks.get(&(topic.name.clone(), one.index));
+        vec![
+            one.index.0.into(),
+            one.leader.map(|id| id.0).into(),
+            one.leader_epoch.into(),
+            ids(&one.replicas),
+            ids(&one.isr),
+            range.map(|range| range.start.0).into(),
+            range.map(|range| range.end.0).into(),
+        ]
+    };
+    let details: Vec<_> = topic.partitions.iter().map(row).collect();
+    // A user who may read a topic need not have the right to see its settings.
+    let entries = match cluster.configs(&ConfigResource::Topic(topic.name.clone())).await {
+        Err(error) if error.code() == Some(klamm_protocol::ErrorCode::TopicAuthorizationFailed) => {
+            output::progress(format_args!("The settings are left out: {error}"));
+            Vec::new()
+        }
+        entries => entries?,
+    };
+    let entries = entries.iter().filter(|entry| with_defaults || entry.source == ConfigSource::Topic);
+    let settings: Vec<_> = entries.map(configs::row).collect();
+    if format == Format::Json {
+        let mut document = output::objects(&SUMMARY, &[summary(&topic)]);
+        document[0]["settings"] = output::objects(&configs::HEADERS, &settings);
+        document[0]["details"] = output::objects(&DETAILS, &details);
+        return output::json(&document);
+    }
+    print_summaries(format, std::slice::from_ref(&topic))?;
+    if !settings.is_empty() {
+        output::line("")?;
+        output::rows(format, &configs::HEADERS[..2 + usize::from(with_defaults)], &settings)?;
+    }
+    output::line("")?;
+    output::rows_in_colour(format, &DETAILS, &details, |index| colour(&topic.partitions[index..=index]))
+}

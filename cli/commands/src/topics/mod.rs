@@ -1,0 +1,169 @@
+//! `klamm topics`.
+
+mod describe;
+mod trim;
+
+use crate::{
+    configs::{Changes, parse_pair},
+    connection::Connection,
+    output::{self, Format},
+};
+use anyhow::{anyhow, bail, ensure};
+use clap::{ArgGroup, Args, Subcommand};
+use klamm_client::NewTopic;
+use klamm_protocol::ErrorCode;
+use klamm_sdk::{Cluster, ConfigResource, PartitionKey, Topic};
+use klamm_types::{BrokerId, PartitionIndex, Str};
+use serde_json::{Value, json};
+
+#[derive(Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    action: Option<Action>,
+    #[command(flatten)]
+    connection: Connection,
+    /// Output format
+    #[arg(long, short = 'o', value_enum, default_value_t = Format::Table, global = true)]
+    output: Format,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// List all topics (the default)
+    List {
+        /// Add the internal topics
+        #[arg(long)]
+        internal: bool,
+    },
+    /// Show a topic, its settings, and leader, replicas and offsets of each partition
+    Describe {
+        topic: String,
+        /// Show all settings, each with its source
+        #[arg(long)]
+        all: bool,
+    },
+    /// Create a topic
+    Create {
+        topic: String,
+        /// Number of partitions [default: num.partitions of the cluster]
+        #[arg(long, short)]
+        partitions: Option<i32>,
+        /// Number of replicas of each partition [default: default.replication.factor of the cluster]
+        #[arg(long, short, alias = "replication-factor")]
+        replicas: Option<i16>,
+        /// Setting of the topic; can be given several times
+        #[arg(long, short, value_name = "NAME=VALUE", value_parser = parse_pair)]
+        config: Vec<(String, String)>,
+        /// Succeed if the topic exists, and leave it as it is
+        #[arg(long)]
+        if_not_exists: bool,
+    },
+    /// Change settings of a topic
+    #[command(group(ArgGroup::new("change").required(true).multiple(true).args(["set", "unset", "partitions"])))]
+    Alter {
+        topic: String,
+        #[command(flatten)]
+        changes: Changes,
+        /// Number of partitions afterwards
+        #[arg(long, short, conflicts_with_all = ["set", "unset"])]
+        partitions: Option<i32>,
+    },
+    /// Add partitions to a topic
+    Grow {
+        topic: String,
+        /// Number of partitions afterwards
+        partitions: i32,
+    },
+    /// Delete the oldest records of a topic
+    #[command(alias = "trim")]
+    DeleteRecords(trim::Arguments),
+    /// Delete a topic and all its records
+    Delete {
+        topic: String,
+        /// Succeed if the topic does not exist
+        #[arg(long)]
+        if_exists: bool,
+    },
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let (cluster, format) = (arguments.connection.cluster()?, arguments.output);
+    match arguments.action.unwrap_or(Action::List { internal: false }) {
+        Action::List { internal } => {
+            let mut topics = cluster.metadata(None).await?.topics;
+            topics.retain(|topic| internal || !topic.internal);
+            describe::print_summaries(format, &topics)
+        }
+        Action::Describe { topic, all } => describe::run(&cluster, &topic, all, format).await,
+        Action::Create { topic, partitions, replicas, config, if_not_exists } => {
+            let new = NewTopic {
+                name: Str::from(topic),
+                partitions: partitions.unwrap_or(-1),
+                replicas: replicas.unwrap_or(-1),
+                config: config.into_iter().collect(),
+            };
+            create(&cluster, &new, if_not_exists, format).await
+        }
+        Action::Grow { topic, partitions } | Action::Alter { topic, partitions: Some(partitions), .. } => {
+            cluster.client().grow_topic(&Str::from(topic.as_str()), partitions).await?;
+            let document = json!({"topic": topic, "partitions": partitions});
+            output::done(format, format_args!("topic {topic} has {partitions} partitions"), &document)
+        }
+        Action::Alter { topic, changes, .. } => {
+            let resource = ConfigResource::Topic(find(&cluster, &topic).await?.name);
+            changes.run(&cluster, &resource, false, format).await
+        }
+        Action::DeleteRecords(arguments) => trim::run(&cluster, &arguments, format).await,
+        Action::Delete { topic, if_exists } => {
+            let mut client = cluster.client();
+            let found = client.topic(&Str::from(topic.as_str())).await?;
+            ensure!(found.is_some() || if_exists, missing(&topic));
+            if let Some(found) = &found {
+                client.delete_topic(found.id).await?;
+            }
+            let outcome = if found.is_some() { "deleted" } else { "does not exist" };
+            let document = json!({"topic": topic, "deleted": found.is_some()});
+            output::done(format, format_args!("topic {topic} {outcome}"), &document)
+        }
+    }
+}
+
+async fn create(cluster: &Cluster, new: &NewTopic, may_exist: bool, format: Format) -> anyhow::Result<()> {
+    let name = new.name.as_str();
+    let (id, is_created) = match cluster.client().create_topic(new).await {
+        Err(error) if may_exist && error.code() == Some(ErrorCode::TopicAlreadyExists) => {
+            (find(cluster, name).await?.id, false)
+        }
+        created => (created?, true),
+    };
+    let outcome = if is_created { "created" } else { "exists" };
+    let document = json!({"topic": name, "id": id.to_string(), "created": is_created});
+    output::done(format, format_args!("topic {name} {outcome}, id {id}"), &document)
+}
+
+fn missing(topic: &str) -> anyhow::Error {
+    anyhow!("topic {topic} does not exist; `klamm topics` lists all topics")
+}
+
+pub async fn find(cluster: &Cluster, topic: &str) -> anyhow::Result<Topic> {
+    cluster.topic(&Str::from(topic)).await.map_err(|error| match error.code() {
+        Some(ErrorCode::UnknownTopicOrPartition) => missing(topic),
+        _ => error.into(),
+    })
+}
+
+/// Returns these partitions of a topic, or all if the list is empty.
+pub fn select(topic: &Topic, indexes: &[i32]) -> anyhow::Result<Vec<PartitionKey>> {
+    if let Some(other) = indexes.iter().find(|index| topic.partition(PartitionIndex(**index)).is_none()) {
+        let last = topic.partitions.len().saturating_sub(1);
+        bail!("topic {} has the partitions 0 to {last}, but not {other}", topic.name);
+    }
+    let mut keys = topic.keys();
+    keys.retain(|(_, index)| indexes.is_empty() || indexes.contains(&index.0));
+    Ok(keys)
+}
+
+/// A cell with the ids of brokers.
+pub fn ids(brokers: &[BrokerId]) -> Value {
+    brokers.iter().map(|id| id.0).collect()
+}

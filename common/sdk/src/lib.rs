@@ -1,0 +1,91 @@
+//! The Kafka client of the command line and the console, on top of the connections of `klamm-client`.
+//!
+//! A [`Cluster`] pools connections, caches the leaders and has the calls for administration. A [`Producer`] batches
+//! and pipelines, a [`Reader`] keeps one fetch in flight for each broker, and a [`GroupMember`] gets partitions from a
+//! consumer group. The number of requests depends on the number of brokers, not on that of partitions.
+
+mod brokers;
+mod cluster;
+mod configs;
+mod groups;
+mod leaders;
+mod member;
+mod metadata;
+mod offsets;
+mod producer;
+mod quotas;
+mod reader;
+mod replicas;
+mod reset;
+
+pub use brokers::{LogDir, Quorum, QuorumReplica};
+pub use cluster::{Cluster, PooledClient};
+pub use configs::{ConfigEntry, ConfigResource, ConfigSource};
+pub use groups::GroupLag;
+pub use member::GroupMember;
+pub use metadata::{Broker, Metadata, Partition, Topic};
+pub use offsets::Watermarks;
+pub use producer::{Acks, NewRecord, Producer, ProducerSettings, TopicHandle};
+pub use quotas::{Quota, QuotaEntity};
+pub use reader::{Fetched, Reader, ReaderSettings};
+pub use replicas::{Election, Reassignment};
+pub use reset::{OffsetChange, ResetTo};
+
+use klamm_client::ClientError;
+use klamm_protocol::ErrorCode;
+use klamm_types::{PartitionIndex, Str};
+
+/// A topic and the index of one of its partitions.
+pub type PartitionKey = (Str, PartitionIndex);
+
+pub type Result<T, E = ClientError> = std::result::Result<T, E>;
+
+fn refused(what: String, code: ErrorCode, message: Option<&str>) -> ClientError {
+    ClientError::Refused { what, code, message: message.map(ToOwned::to_owned) }
+}
+
+fn no_result(what: String) -> ClientError {
+    refused(what, ErrorCode::UnknownServerError, Some("the response contains no result"))
+}
+
+/// Groups the elements of a request by topic, and keeps their order.
+fn by_topic<'a, P, T>(
+    partitions: impl IntoIterator<Item = (&'a Str, P)>,
+    topic: impl Fn(Str, Vec<P>) -> T,
+) -> Vec<T> {
+    let mut topics: Vec<(&Str, Vec<P>)> = Vec::new();
+    for (name, partition) in partitions {
+        match topics.last_mut() {
+            Some((last, partitions)) if *last == name => partitions.push(partition),
+            _ => topics.push((name, vec![partition])),
+        }
+    }
+    topics.into_iter().map(|(name, partitions)| topic(name.clone(), partitions)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_client::{Offsets, Position};
+
+    /// The handlers of a web server can use only such futures. The compiler makes this check.
+    #[expect(dead_code)]
+    fn futures_are_send(cluster: Cluster, mut reader: Reader, mut member: GroupMember) -> impl Future + Send {
+        async move {
+            let name = Str::default();
+            let _ = (cluster.brokers().await, cluster.quorum().await, cluster.log_dirs().await);
+            let _ = (cluster.offsets(&[], Position::End).await, cluster.watermarks(&[]).await);
+            let _ = (cluster.delete_records(&Offsets::new()).await, cluster.topic_configs(&[], None).await);
+            let _ = (cluster.groups().await, cluster.lags(&[]).await, cluster.delete_group(&name).await);
+            let _ = cluster.preview_reset(&name, None, ResetTo::End).await;
+            let _ = (cluster.reset_offsets(&name, &[]).await, cluster.delete_offsets(&name, &name).await);
+            let _ = (cluster.elect_leaders(Election::Preferred, &[]).await, cluster.quotas().await);
+            let _ = (cluster.produce(&name, &NewRecord::default()).await, member.join().await);
+            if let Ok(Some(fetched)) = reader.next().await {
+                for _ in fetched.records() {
+                    let _ = cluster.client().acls().await;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Brokers, topics and partitions.
+
+use crate::{Cluster, PartitionKey, Result, no_result};
+use klamm_client::{MetadataResponsePartition, MetadataResponseTopic, check_error_code};
+use klamm_protocol::{ErrorCode, MetadataRequest, metadata_request::MetadataRequestTopic};
+use klamm_types::{BrokerId, PartitionIndex, Str, TopicId};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// Kafka answers the request that creates a topic as it answers one for a topic that it does not create.
+const CREATION_MAX: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Metadata {
+    pub cluster_id: Option<Str>,
+    /// The brokers that are not fenced, ordered by id.
+    pub brokers: Vec<Broker>,
+    /// Ordered by name.
+    pub topics: Vec<Topic>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Broker {
+    pub id: BrokerId,
+    pub host: Str,
+    pub port: u16,
+    pub rack: Option<Str>,
+    pub fenced: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Topic {
+    pub name: Str,
+    pub id: TopicId,
+    pub internal: bool,
+    /// Ordered by index.
+    pub partitions: Vec<Partition>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Partition {
+    pub index: PartitionIndex,
+    pub leader: Option<BrokerId>,
+    pub leader_epoch: i32,
+    /// The first one is the preferred leader.
+    pub replicas: Vec<BrokerId>,
+    pub isr: Vec<BrokerId>,
+    pub offline: Vec<BrokerId>,
+}
+
+impl Metadata {
+    pub fn partitions(&self) -> impl Iterator<Item = (&Topic, &Partition)> {
+        self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)))
+    }
+}
+
+impl Topic {
+    #[must_use]
+    pub fn keys(&self) -> Vec<PartitionKey> {
+        self.partitions.iter().map(|partition| (self.name.clone(), partition.index)).collect()
+    }
+
+    #[must_use]
+    pub fn partition(&self, index: PartitionIndex) -> Option<&Partition> {
+        self.partitions.get(usize::try_from(index.0).ok()?)
+    }
+
+    fn of(topic: MetadataResponseTopic) -> Self {
+        let partition = |one: MetadataResponsePartition| Partition {
+            index: PartitionIndex(one.partition_index),
+            leader: (one.leader_id >= 0).then_some(BrokerId(one.leader_id)),
+            leader_epoch: one.leader_epoch,
+            replicas: broker_ids(one.replica_nodes),
+            isr: broker_ids(one.isr_nodes),
+            offline: broker_ids(one.offline_replicas),
+        };
+        let mut partitions: Vec<_> = topic.partitions.into_iter().map(partition).collect();
+        partitions.sort_by_key(|partition| partition.index);
+        let name = topic.name.unwrap_or_default().detached();
+        Self { name, id: TopicId(topic.topic_id), internal: topic.is_internal, partitions }
+    }
+}
+
+pub(crate) fn broker_ids(ids: Vec<i32>) -> Vec<BrokerId> {
+    ids.into_iter().map(BrokerId).collect()
+}
+
+/// Topics by name, or the error code with which the broker has refused one.
+pub(crate) type Lookup = BTreeMap<Str, Result<Arc<Topic>, i16>>;
+
+impl Cluster {
+    /// Asks for `topics`, or for all. Those that do not exist, or that the user may not see, are left out.
+    pub async fn metadata(&self, topics: Option<&[Str]>) -> Result<Metadata> {
+        Ok(self.request_metadata(topics, false).await?.0)
+    }
+
+    /// Fails with `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist.
+    pub async fn topic(&self, name: &Str) -> Result<Topic> {
+        self.request_topic(name, false).await
+    }
+
+    /// Creates a missing topic if the cluster has `auto.create.topics.enable=true`.
+    pub(crate) async fn topic_or_auto_created(&self, name: &Str) -> Result<Topic> {
+        let (creation, deadline) = (self.now().plus(CREATION_MAX), self.deadline());
+        loop {
+            let error = match self.request_topic(name, true).await {
+                Err(error) if error.code().is_some() => error,
+                outcome => return outcome,
+            };
+            let is_unknown = error.code() == Some(ErrorCode::UnknownTopicOrPartition);
+            if !self.wait_for_retry(if is_unknown { creation } else { deadline }, &error).await {
+                return Err(error);
+            }
+        }
+    }
+
+    async fn request_topic(&self, name: &Str, create: bool) -> Result<Topic> {
+        let (mut metadata, errors) = self.request_metadata(Some(std::slice::from_ref(name)), create).await?;
+        let what = || format!("topic {name}");
+        errors.into_values().try_for_each(|code| check_error_code(code, None, what))?;
+        metadata.topics.pop().ok_or_else(|| no_result(what()))
+    }
+
+    /// Takes the topics from the cache, and asks for the others with one request.
+    pub(crate) async fn look_up(&self, mut names: Vec<Str>) -> Result<Lookup> {
+        names.sort();
+        names.dedup();
+        let mut found = Lookup::new();
+        {
+            let cache = self.cache();
+            names.retain(|name| {
+                let cached = cache.topics.get(name);
+                found.extend(cached.map(|topic| (name.clone(), Ok(topic.clone()))));
+                cached.is_none()
+            });
+        }
+        if !names.is_empty() {
+            let (metadata, errors) = self.request_metadata(Some(&names), false).await?;
+            found.extend(metadata.topics.into_iter().map(|topic| (topic.name.clone(), Ok(Arc::new(topic)))));
+            found.extend(errors.into_iter().map(|(name, code)| (name, Err(code))));
+        }
+        Ok(found)
+    }
+
+    pub(crate) fn forget(&self, topic: &Str) {
+        self.cache().topics.remove(topic);
+    }
+
+    async fn request_metadata(
+        &self,
+        names: Option<&[Str]>,
+        allow_auto_topic_creation: bool,
+    ) -> Result<(Metadata, BTreeMap<Str, i16>)> {
+        let named = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
+        let topics = names.map(|names| names.iter().map(named).collect());
+        let request = MetadataRequest { topics, allow_auto_topic_creation, ..Default::default() };
+        let response = self.ask(&request).await?;
+        let (found, refused): (Vec<_>, Vec<_>) =
+            response.topics.into_iter().partition(|topic| topic.error_code == 0);
+        let mut topics: Vec<Topic> = found.into_iter().map(Topic::of).collect();
+        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        let errors: BTreeMap<_, _> =
+            refused.into_iter().map(|topic| (topic.name.unwrap_or_default(), topic.error_code)).collect();
+        let brokers = response.brokers.into_iter().map(|one| Broker {
+            id: BrokerId(one.node_id),
+            host: one.host,
+            port: one.port as u16,
+            rack: one.rack,
+            fenced: false,
+        });
+        let mut brokers: Vec<Broker> = brokers.collect();
+        brokers.sort_by_key(|broker| broker.id);
+
+        let mut cache = self.cache();
+        cache.addresses = brokers.iter().map(|one| (one.id, (one.host.to_string(), one.port))).collect();
+        if names.is_none() {
+            cache.topics.clear();
+        }
+        errors.keys().for_each(|name| drop(cache.topics.remove(name)));
+        cache.topics.extend(topics.iter().map(|topic| (topic.name.clone(), Arc::new(topic.clone()))));
+        Ok((Metadata { cluster_id: response.cluster_id, brokers, topics }, errors))
+    }
+}

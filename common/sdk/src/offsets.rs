@@ -1,0 +1,149 @@
+//! The offsets of partitions.
+
+use crate::{Cluster, PartitionKey, Result, by_topic, leaders::Question};
+use klamm_client::{Offsets, Position};
+use klamm_protocol::{
+    DeleteRecordsRequest, DeleteRecordsResponse, ListOffsetsRequest, ListOffsetsResponse,
+    delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
+    list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
+};
+use klamm_types::{Offset, PartitionIndex};
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Watermarks {
+    /// The first offset that the partition still has.
+    pub start: Offset,
+    /// The high watermark.
+    pub end: Offset,
+}
+
+pub(crate) struct ListOffsets {
+    position: Position,
+    read_committed: bool,
+    timeout_ms: i32,
+}
+
+impl Question for ListOffsets {
+    type Request = ListOffsetsRequest;
+    type Answer = Offset;
+    const WHAT: &'static str = "an offset of";
+
+    fn request(&self, partitions: &[PartitionKey]) -> ListOffsetsRequest {
+        let timestamp = match self.position {
+            Position::Start => -2,
+            Position::End => -1,
+            Position::Since(time) => time.max(0),
+        };
+        let partitions = partitions.iter().map(|(topic, index)| {
+            (topic, ListOffsetsPartition { partition_index: index.0, current_leader_epoch: -1, timestamp })
+        });
+        ListOffsetsRequest {
+            replica_id: -1,
+            isolation_level: self.read_committed.into(),
+            topics: by_topic(partitions, |name, partitions| ListOffsetsTopic { name, partitions }),
+            timeout_ms: self.timeout_ms,
+        }
+    }
+
+    fn answers(response: ListOffsetsResponse) -> Vec<(PartitionKey, i16, Offset)> {
+        let mut answers = Vec::new();
+        for topic in response.topics {
+            answers.extend(topic.partitions.iter().map(|one| {
+                (
+                    (topic.name.clone(), PartitionIndex(one.partition_index)),
+                    one.error_code,
+                    Offset(one.offset),
+                )
+            }));
+        }
+        answers
+    }
+}
+
+struct DeleteRecords<'a> {
+    before: &'a Offsets,
+    timeout_ms: i32,
+}
+
+impl Question for DeleteRecords<'_> {
+    type Request = DeleteRecordsRequest;
+    type Answer = Offset;
+    const WHAT: &'static str = "delete records of";
+
+    fn request(&self, partitions: &[PartitionKey]) -> DeleteRecordsRequest {
+        let partitions = partitions.iter().map(|key| {
+            (&key.0, DeleteRecordsPartition { partition_index: key.1.0, offset: self.before[key].0 })
+        });
+        let topics = by_topic(partitions, |name, partitions| DeleteRecordsTopic { name, partitions });
+        DeleteRecordsRequest { topics, timeout_ms: self.timeout_ms }
+    }
+
+    fn answers(response: DeleteRecordsResponse) -> Vec<(PartitionKey, i16, Offset)> {
+        let mut answers = Vec::new();
+        for topic in response.topics {
+            answers.extend(topic.partitions.iter().map(|one| {
+                let key = (topic.name.clone(), PartitionIndex(one.partition_index));
+                (key, one.error_code, Offset(one.low_watermark))
+            }));
+        }
+        answers
+    }
+}
+
+impl Cluster {
+    pub(crate) fn list_offsets(&self, position: Position) -> ListOffsets {
+        ListOffsets { position, read_committed: false, timeout_ms: self.timeout_ms() }
+    }
+
+    /// Returns the offset of a position, or the end if a time is after all records. Retries until the timeout.
+    pub async fn offsets(&self, partitions: &[PartitionKey], position: Position) -> Result<Offsets> {
+        if !matches!(position, Position::Since(_)) {
+            return self.ask_leaders(&self.list_offsets(position), partitions).await;
+        }
+        // The ends come first, because a record that arrives between the two questions must not be passed over.
+        let mut offsets = self.ask_leaders(&self.list_offsets(Position::End), partitions).await?;
+        let found = self.ask_leaders(&self.list_offsets(position), partitions).await?;
+        offsets.extend(found.into_iter().filter(|(_, offset)| *offset != Offset::NONE));
+        Ok(offsets)
+    }
+
+    /// Returns the last stable offsets: no transaction before them is open. Retries until the timeout.
+    pub async fn stable_offsets(&self, partitions: &[PartitionKey]) -> Result<Offsets> {
+        let question = ListOffsets { read_committed: true, ..self.list_offsets(Position::End) };
+        self.ask_leaders(&question, partitions).await
+    }
+
+    /// Leaves out the partitions whose leader does not answer now.
+    pub async fn watermarks(
+        &self,
+        partitions: &[PartitionKey],
+    ) -> Result<BTreeMap<PartitionKey, Watermarks>> {
+        let starts = self.ask_available_leaders(&self.list_offsets(Position::Start), partitions).await?;
+        let available: Vec<PartitionKey> = starts.keys().cloned().collect();
+        let ends = self.ask_available_leaders(&self.list_offsets(Position::End), &available).await?;
+        Ok(ends
+            .into_iter()
+            .map(|(key, end)| (key.clone(), Watermarks { start: starts[&key], end }))
+            .collect())
+    }
+
+    /// Like [`Cluster::watermarks`], but with all partitions. Retries until the timeout.
+    pub async fn all_watermarks(
+        &self,
+        partitions: &[PartitionKey],
+    ) -> Result<BTreeMap<PartitionKey, Watermarks>> {
+        let starts = self.offsets(partitions, Position::Start).await?;
+        let ends = self.offsets(partitions, Position::End).await?;
+        Ok(ends
+            .into_iter()
+            .map(|(key, end)| (key.clone(), Watermarks { start: starts[&key], end }))
+            .collect())
+    }
+
+    /// Deletes the records before these offsets, and returns the new start offsets.
+    pub async fn delete_records(&self, before: &Offsets) -> Result<Offsets> {
+        let partitions: Vec<PartitionKey> = before.keys().cloned().collect();
+        self.ask_leaders(&DeleteRecords { before, timeout_ms: self.timeout_ms() }, &partitions).await
+    }
+}
