@@ -65,7 +65,9 @@ impl<'a> Loader<'a> {
         let encoded = as_descriptor(name, text)?;
         let mut file = match &encoded {
             Some(encoded) => decode(encoded)?,
-            None => parse_text(name, text)?,
+            None if text.contains('\n') => parse_text(name, text)?,
+            // with CR as the end of lines, the first comment would hide the rest
+            None => parse_text(name, &text.replace('\r', "\n"))?,
         };
         self.guard.check(&file)?;
         self.loading.push(name.to_owned());

@@ -75,8 +75,10 @@ fn schemas_as_people_save_them_have_the_clean_text() {
     for (format, clean) in [(Format::Avro, record), (Format::Json, object), (Format::Protobuf, proto)] {
         let spaced =
             clean.replace('{', " {\r\n\t// a comment with \" and {\r\n").replace(',', " /* , */ ,  ");
-        let (clean, saved) = (parse(format, &clean), parse(format, &format!("\u{feff}{spaced}\r\n\r\n")));
-        assert_eq!((saved.text(), saved.normalized()), (clean.text(), clean.normalized()));
+        let (clean, windows) = (parse(format, &clean), format!("\u{feff}{spaced}\r\n\r\n"));
+        for saved in [parse(format, &windows), parse(format, &windows.replace('\n', ""))] {
+            assert_eq!((saved.text(), saved.normalized()), (clean.text(), clean.normalized()));
+        }
     }
 }
 
