@@ -139,7 +139,7 @@ fn uneven_leaders(check: &mut Check<'_>) {
     };
     let change = match partitions(state).any(can_return) {
         true => "Return partitions to their preferred leaders: `klamm cluster elect`.",
-        false => "Give some of its partitions another first replica: `klamm cluster reassign`.",
+        false => "Give some of its partitions another preferred leader: `klamm cluster reassign --balance`.",
     };
     let evidence = format!("It leads {share} partitions; the mean of all brokers is {mean}.");
     check.report(Hint, Subject::Broker(broker), evidence, change);
@@ -150,7 +150,7 @@ fn uneven_disks(check: &mut Check<'_>) {
     let stored = brokers.map(|(id, disks)| (id, disks.iter().map(|disk| disk.log_bytes).sum())).collect();
     if let Some(Excess { broker, share, mean }) = Excess::of(&stored, EXCESS_BYTES_MIN) {
         let evidence = format!("Its logs take {}; the mean of all brokers is {}.", bytes(share), bytes(mean));
-        let change = "Move large partitions to other brokers: `klamm cluster reassign`.";
+        let change = "Move partitions to other brokers: `klamm cluster reassign --balance`.";
         check.report(Hint, Subject::Broker(broker), evidence, change);
     }
 }

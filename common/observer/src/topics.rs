@@ -1,0 +1,51 @@
+//! The partitions and the settings of topics.
+
+use crate::reason;
+use futures::join;
+use klamm_advice::{Partition, Topic, TopicSettings};
+use klamm_sdk::{Cluster, ConfigEntry, Metadata};
+use std::collections::BTreeMap;
+
+const KEYS: [&str; 5] = [
+    "min.insync.replicas",
+    "unclean.leader.election.enable",
+    "cleanup.policy",
+    "retention.ms",
+    "retention.bytes",
+];
+
+const DENIED: &str = "the user lacks the permission DescribeConfigs on some topics";
+
+pub async fn observe(cluster: &Cluster, metadata: &Metadata) -> BTreeMap<String, Topic> {
+    let names: Vec<_> = metadata.topics.iter().map(|topic| topic.name.clone()).collect();
+    let (configs, moves) = join!(cluster.topic_configs(&names, Some(&KEYS)), cluster.reassignments());
+    let moves = moves.unwrap_or_default();
+    let topic = |topic: &klamm_sdk::Topic| {
+        let partition = |one: &klamm_sdk::Partition| {
+            let adding = moves.get(&(topic.name.clone(), one.index)).map_or(&[][..], |moving| &moving.adding);
+            let replicas = one.replicas.iter().filter(|id| !adding.contains(id)).map(|id| id.0).collect();
+            let in_sync = one.isr.iter().map(|id| id.0).collect();
+            (one.index.0, Partition { leader: one.leader.map(|id| id.0), replicas, in_sync, bytes: None })
+        };
+        let entries = configs.as_ref().map_err(reason);
+        let settings = entries.and_then(|all| {
+            all.get(&topic.name).and_then(|one| settings(one)).ok_or_else(|| DENIED.to_owned())
+        });
+        let partitions = topic.partitions.iter().map(partition).collect();
+        (topic.name.to_string(), Topic { is_internal: topic.internal, partitions, settings })
+    };
+    metadata.topics.iter().map(topic).collect()
+}
+
+fn settings(entries: &[ConfigEntry]) -> Option<TopicSettings> {
+    let value = |key: &str| entries.iter().find(|entry| entry.name == key)?.value.as_deref().map(str::trim);
+    let [min_isr, unclean, policy, millis, bytes] = KEYS.map(value);
+    let has_policy = |name: &str| policy.is_some_and(|list| list.split(',').any(|one| one.trim() == name));
+    let is_limited = [millis, bytes].iter().any(|limit| !limit.is_some_and(|limit| limit.starts_with('-')));
+    Some(TopicSettings {
+        min_insync_replicas: min_isr?.parse().ok()?,
+        unclean_election: unclean.is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        compacts: has_policy("compact"),
+        expires: is_limited && has_policy("delete"),
+    })
+}
