@@ -14,12 +14,22 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("registry/", &["common/", "registry/", "broker/core/"]),
     ("broker/", &["common/", "broker/", "registry/"]),
     ("operator/", &["common/", "operator/", "broker/core/", "broker/control/", "registry/"]),
-    ("cli/commands/", &["common/", "broker/core/", "operator/api/", "operator/plan/", "registry/"]),
+    ("console/", &["common/", "console/", "registry/client/", "registry/formats/"]),
+    (
+        "cli/commands/",
+        &["common/", "broker/core/", "operator/api/", "operator/plan/", "registry/", "console/"],
+    ),
 ];
 
 /// Folders of pure crates. A crate in common/ is pure if it has the clippy.toml that forbids clocks and I/O.
-const PURE: &[&str] =
-    &["broker/core/", "operator/plan/", "operator/api/", "registry/formats/", "registry/core/"];
+const PURE: &[&str] = &[
+    "broker/core/",
+    "operator/plan/",
+    "operator/api/",
+    "registry/formats/",
+    "registry/core/",
+    "console/core/",
+];
 
 /// The state machines, which never import each other.
 const MACHINES: &[&str] =
@@ -40,7 +50,7 @@ const IMPURE: &[&str] = &[
 ];
 
 /// Folders that know nothing of Kubernetes.
-const WITHOUT_KUBERNETES: &[&str] = &["broker/", "common/", "registry/"];
+const WITHOUT_KUBERNETES: &[&str] = &["broker/", "common/", "registry/", "console/"];
 
 struct Package {
     name: String,
@@ -156,8 +166,7 @@ mod tests {
         check("broker/server/", "operator/api/", Some("broker/ imports only common/, broker/, registry/"));
         let operator = "operator/ imports only common/, operator/, broker/core/, broker/control/, registry/";
         check("operator/controller/", "broker/controller/", Some(operator));
-        let commands =
-            "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, registry/";
+        let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, registry/, console/";
         check("cli/commands/", "broker/server/", Some(commands));
     }
 

@@ -1,0 +1,84 @@
+//! Line charts as SVG. The drawing stretches to its box, so the labels are HTML beside it.
+
+use maud::{Markup, html};
+use std::fmt::Write;
+
+/// The time that a chart covers.
+pub const SPAN_SECONDS: f64 = 120.0;
+/// A line has a gap between points that are further apart: nobody has watched then.
+const GAP_SECONDS: f64 = 15.0;
+const HEIGHT: f64 = 100.0;
+
+pub struct Series {
+    pub name: &'static str,
+    /// Ages in seconds with their values, the oldest first.
+    pub points: Vec<(f64, f64)>,
+}
+
+#[derive(Clone, Copy)]
+pub struct Unit {
+    pub format: fn(f64) -> String,
+    /// 1000 or 1024.
+    pub step: f64,
+}
+
+pub fn chart(title: &str, unit: Unit, series: &[Series]) -> Markup {
+    let highest = series.iter().flat_map(|one| &one.points).map(|(_, value)| *value).fold(0.0, f64::max);
+    let top = round_up(highest, unit.step);
+    html! {
+        figure.chart {
+            figcaption {
+                span.title { (title) }
+                @for (index, one) in series.iter().enumerate() {
+                    span class={ "legend series" (index) } {
+                        (one.name) " "
+                        b { (one.points.last().map_or_else(|| "–".to_owned(), |last| (unit.format)(last.1))) }
+                    }
+                }
+            }
+            div.plot {
+                div.scale aria-hidden="true" { @for part in [1.0, 0.5, 0.0] { span { ((unit.format)(top * part)) } } }
+                svg viewBox={ "0 0 " (SPAN_SECONDS) " " (HEIGHT) } preserveAspectRatio="none" role="img"
+                    aria-label={ (title) " in the last two minutes, at most " ((unit.format)(highest)) } {
+                    path.grid d={ "M0 0H" (SPAN_SECONDS) "M0 50H" (SPAN_SECONDS) "M0 100H" (SPAN_SECONDS) } {}
+                    @for (index, one) in series.iter().enumerate().rev() {
+                        path class={ "line series" (index) } d=(path(&one.points, top)) {}
+                    }
+                }
+                div.span aria-hidden="true" { span { "2 min ago" } span { "now" } }
+            }
+        }
+    }
+}
+
+/// Returns the next round number whose half is round too.
+fn round_up(value: f64, step: f64) -> f64 {
+    let factors = [1.0, 2.0, 4.0, 10.0, 20.0, 40.0, 100.0, 200.0, 400.0];
+    let mut candidates = (0..7).flat_map(|power| factors.map(|factor| factor * step.powi(power)));
+    candidates.find(|candidate| *candidate >= value.max(2.0)).unwrap_or(value)
+}
+
+fn path(points: &[(f64, f64)], top: f64) -> String {
+    let (mut path, mut before) = (String::new(), f64::INFINITY);
+    for (age, value) in points.iter().filter(|(age, _)| *age <= SPAN_SECONDS) {
+        let command = if before - age > GAP_SECONDS { 'M' } else { 'L' };
+        let _ = write!(path, "{command}{:.1} {:.1}h0", SPAN_SECONDS - age, HEIGHT * (1.0 - value / top));
+        before = *age;
+    }
+    path
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scales_are_round_and_lines_have_gaps() {
+        assert_eq!(
+            [round_up(0.0, 1000.0), round_up(41.0, 1000.0), round_up(1500.0, 1024.0)],
+            [2.0, 100.0, 2048.0]
+        );
+        let points = [(200.0, 1.0), (60.0, 0.0), (2.0, 5.0), (0.0, 10.0)];
+        assert_eq!(path(&points, 10.0), "M60.0 100.0h0M118.0 50.0h0L120.0 0.0h0");
+    }
+}

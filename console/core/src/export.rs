@@ -1,0 +1,149 @@
+//! Records as lines of a file: JSON, which is exact, or CSV for a spreadsheet.
+
+use crate::text;
+use base64::{Engine, prelude::BASE64_STANDARD};
+use std::{borrow::Cow, fmt::Write};
+
+/// A record whose key and value are JSON if a schema has decoded them.
+pub struct Exported<'a> {
+    pub topic: &'a str,
+    pub partition: i32,
+    pub offset: i64,
+    pub timestamp: i64,
+    pub key: Option<&'a [u8]>,
+    pub value: Option<&'a [u8]>,
+    pub headers: Vec<(&'a [u8], Option<&'a [u8]>)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Json,
+    Csv,
+}
+
+impl Format {
+    pub fn extension(self) -> &'static str {
+        if self == Format::Csv { "csv" } else { "jsonl" }
+    }
+
+    /// Excel needs the byte order mark to read UTF-8.
+    pub fn first_line(self) -> &'static str {
+        if self == Format::Csv { "\u{feff}partition,offset,time,key,value,headers\r\n" } else { "" }
+    }
+
+    pub fn write(self, record: &Exported<'_>, out: &mut String) {
+        if self == Format::Csv { write_csv(record, out) } else { write_json(record, out) }
+    }
+}
+
+fn write_json(record: &Exported<'_>, out: &mut String) {
+    out.push_str("{\"topic\":");
+    write_string(record.topic, out);
+    let Exported { partition, offset, timestamp, .. } = record;
+    let _ = write!(out, ",\"partition\":{partition},\"offset\":{offset},\"timestamp\":{timestamp},");
+    write_field("key", record.key, out);
+    out.push(',');
+    write_field("value", record.value, out);
+    out.push_str(",\"headers\":[");
+    for (index, (key, value)) in record.headers.iter().enumerate() {
+        out.push_str(if index == 0 { "{" } else { ",{" });
+        write_field("key", Some(key), out);
+        out.push(',');
+        write_field("value", *value, out);
+        out.push('}');
+    }
+    out.push_str("]}\n");
+}
+
+fn write_field(name: &str, bytes: Option<&[u8]>, out: &mut String) {
+    let _ = match bytes.map(|bytes| (bytes, str::from_utf8(bytes))) {
+        None => write!(out, "\"{name}\":null"),
+        Some((_, Ok(text))) => write!(out, "\"{name}\":").map(|()| write_string(text, out)),
+        Some((bytes, Err(_))) => write!(out, "\"{name}Base64\":\"{}\"", BASE64_STANDARD.encode(bytes)),
+    };
+}
+
+/// Escapes more than JSON demands, so that the file is safe to print on a terminal.
+fn write_string(text: &str, out: &mut String) {
+    out.push('"');
+    for letter in text.chars() {
+        let _ = match letter {
+            '"' | '\\' | '\n' | '\t' => write!(out, "{}", letter.escape_default()),
+            _ if text::is_hidden(letter) => write!(out, "\\u{:04x}", u32::from(letter)),
+            _ => out.write_char(letter),
+        };
+    }
+    out.push('"');
+}
+
+fn write_csv(record: &Exported<'_>, out: &mut String) {
+    let header = |(key, value): &(&[u8], Option<&[u8]>)| format!("{}={}", plain(Some(key)), plain(*value));
+    let headers = record.headers.iter().map(header).collect::<Vec<_>>().join(", ");
+    let _ = write!(out, "{},{},{}", record.partition, record.offset, crate::units::time(record.timestamp));
+    for cell in [plain(record.key), plain(record.value), headers.into()] {
+        let _ = write!(out, ",\"{}\"", without_formulas(&cell).replace('"', "\"\""));
+    }
+    out.push_str("\r\n");
+}
+
+fn plain(bytes: Option<&[u8]>) -> Cow<'_, str> {
+    let bytes = bytes.unwrap_or_default();
+    let binary = || format!("base64:{}", BASE64_STANDARD.encode(bytes)).into();
+    text::head(bytes, usize::MAX).map_or_else(binary, text::line)
+}
+
+/// Puts an apostrophe before each formula. In many countries a spreadsheet splits at semicolons, and then ignores the
+/// quotes, so each semicolon may begin a cell.
+fn without_formulas(cell: &str) -> String {
+    let part = |part: &str| {
+        let is_number = part.parse::<f64>().is_ok_and(f64::is_finite);
+        let start = part.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '"');
+        let is_formula = start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) && !is_number;
+        format!("{}{part}", if is_formula { "'" } else { "" })
+    };
+    cell.split(';').map(part).collect::<Vec<_>>().join(";")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn line(format: Format, value: &[u8]) -> String {
+        let (mut out, headers) = (String::new(), vec![(&b"@h"[..], None)]);
+        let record = Exported {
+            topic: "t",
+            partition: 1,
+            offset: 2,
+            timestamp: 3,
+            key: None,
+            value: Some(value),
+            headers,
+        };
+        format.write(&record, &mut out);
+        out
+    }
+
+    #[test]
+    fn cells_are_never_formulas() {
+        let check = |value: &[u8], cell: &str| {
+            assert_eq!(
+                line(Format::Csv, value),
+                format!("1,2,1970-01-01 00:00:00.003,\"\",\"{cell}\",\"'@h=\"\r\n")
+            );
+        };
+        check(b"=1+1", "'=1+1");
+        check(b" -1+A1", "' -1+A1");
+        check(b"-1.5", "-1.5");
+        check(b"a;=B2", "a;'=B2");
+        check(b"\"a\"\n=1\x1b[2J", "\"\"a\"\"\\n=1\\x1b[2J");
+        check(b"\xff", "base64:/w==");
+    }
+
+    #[test]
+    fn json_is_exact_and_has_no_control_characters() {
+        let value = "\"\\\n\x1b\x7f\u{9b}\u{202e}ä";
+        let written = line(Format::Json, value.as_bytes());
+        assert!(!written.trim_end().contains(text::is_hidden), "{written}");
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&written).unwrap()["value"], value);
+    }
+}

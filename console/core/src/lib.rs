@@ -1,0 +1,15 @@
+//! The pure part of the web console: the requests that it accepts, the records that a page selects, and the way in
+//! which names, records and numbers become text. `console/server` has the pages.
+
+pub mod chart;
+pub mod diff;
+pub mod export;
+pub mod form;
+pub mod guard;
+pub mod search;
+pub mod secrets;
+pub mod selection;
+pub mod text;
+pub mod top;
+pub mod units;
+pub mod url;
