@@ -11,6 +11,7 @@ mod completions;
 mod configs;
 mod connect;
 mod connection;
+mod console;
 mod consume;
 mod down;
 mod groups;
@@ -81,6 +82,8 @@ enum Command {
     Trace(trace::Arguments),
     /// Run a worker of Kafka Connect, and show its tasks
     Connect(connect::Arguments),
+    /// Serve web pages about a cluster: brokers, topics, records, groups, schemas, connectors and permissions
+    Console(console::Arguments),
     /// Print the completion script of a shell
     Completions { shell: clap_complete::Shell },
     /// Print the names that complete the last word, for the completion scripts
@@ -119,6 +122,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Produce(arguments) => produce::run(arguments).await,
         Command::Consume(arguments) => consume::run(arguments).await,
         Command::Trace(arguments) => trace::run(arguments).await,
+        Command::Console(arguments) => console::run(arguments).await,
         Command::Connect(arguments) => connect::run(arguments).await,
         Command::Cluster(arguments) => cluster::run(arguments).await,
         Command::Acls(arguments) => acls::run(arguments).await,

@@ -6,7 +6,7 @@ use similar::{ChangeTag, TextDiff};
 
 /// The comparison takes quadratic time in the worst case.
 const LINES_MAX: usize = 5000;
-const CONTEXT_LINES: usize = 12;
+const CONTEXT_LINES: usize = 4;
 
 /// Returns `None` if a text is too long.
 pub fn lines(old: &str, new: &str) -> Option<Markup> {

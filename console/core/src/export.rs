@@ -13,6 +13,8 @@ pub struct Exported<'a> {
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     pub headers: Vec<(&'a [u8], Option<&'a [u8]>)>,
+    /// The bytes of a key and a value that are decoded.
+    pub encoded: [Option<&'a [u8]>; 2],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,10 +43,16 @@ fn write_json(record: &Exported<'_>, out: &mut String) {
     write_string(record.topic, out);
     let Exported { partition, offset, timestamp, .. } = record;
     let _ = write!(out, ",\"partition\":{partition},\"offset\":{offset},\"timestamp\":{timestamp},");
-    write_field("key", record.key, out);
-    out.push(',');
-    write_field("value", record.value, out);
-    out.push_str(",\"headers\":[");
+    for ((name, bytes), encoded) in
+        [("key", record.key), ("value", record.value)].into_iter().zip(record.encoded)
+    {
+        match bytes.zip(encoded) {
+            Some((json, encoded)) => write_decoded(name, &String::from_utf8_lossy(json), encoded, out),
+            None => write_field(name, bytes, out),
+        }
+        out.push(',');
+    }
+    out.push_str("\"headers\":[");
     for (index, (key, value)) in record.headers.iter().enumerate() {
         out.push_str(if index == 0 { "{" } else { ",{" });
         write_field("key", Some(key), out);
@@ -61,6 +69,19 @@ fn write_field(name: &str, bytes: Option<&[u8]>, out: &mut String) {
         Some((_, Ok(text))) => write!(out, "\"{name}\":").map(|()| write_string(text, out)),
         Some((bytes, Err(_))) => write!(out, "\"{name}Base64\":\"{}\"", BASE64_STANDARD.encode(bytes)),
     };
+}
+
+/// The exact bytes go with the JSON, so that an import needs no registry.
+fn write_decoded(name: &str, json: &str, encoded: &[u8], out: &mut String) {
+    let _ = write!(out, "\"{name}\":");
+    for letter in json.chars() {
+        let _ = match letter {
+            '\n' | '\r' | '\t' => out.write_char(' '), // valid JSON has these only between its tokens
+            _ if text::is_hidden(letter) => write!(out, "\\u{:04x}", u32::from(letter)),
+            _ => out.write_char(letter),
+        };
+    }
+    let _ = write!(out, ",\"{name}Base64\":\"{}\"", BASE64_STANDARD.encode(encoded));
 }
 
 /// Escapes more than JSON demands, so that the file is safe to print on a terminal.
@@ -118,6 +139,7 @@ mod tests {
             key: None,
             value: Some(value),
             headers,
+            encoded: [None; 2],
         };
         format.write(&record, &mut out);
         out
@@ -137,6 +159,13 @@ mod tests {
         check(b"a;=B2", "a;'=B2");
         check(b"\"a\"\n=1\x1b[2J", "\"\"a\"\"\\n=1\\x1b[2J");
         check(b"\xff", "base64:/w==");
+    }
+
+    #[test]
+    fn decoded_values_keep_their_bytes() {
+        let mut out = String::new();
+        write_decoded("value", "{\"a\":\t\"\u{9b}\"}", b"\0", &mut out);
+        assert_eq!(out, r#""value":{"a": "\u009b"},"valueBase64":"AA==""#);
     }
 
     #[test]

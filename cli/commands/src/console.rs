@@ -1,0 +1,79 @@
+//! `klamm console`.
+
+use crate::{
+    connection::{Connection, parse_bootstrap},
+    output,
+};
+use anyhow::{Context, anyhow};
+use clap::{Args, builder::FalseyValueParser};
+use klamm_console::{Options, Settings};
+use std::net::SocketAddr;
+use tokio::{
+    net::TcpListener,
+    signal::unix::{SignalKind, signal},
+};
+
+/// The start of the line that is printed when the console listens.
+pub const READY: &str = "The console is at";
+
+#[derive(Args)]
+pub struct Arguments {
+    /// IP address and port of the pages
+    #[arg(long, env = "KLAMM_CONSOLE_LISTEN", value_name = "ADDRESS:PORT", default_value = "127.0.0.1:3030")]
+    listen: SocketAddr,
+    /// Host name under which browsers may open the console, beside localhost and IP addresses; * for any
+    #[arg(long, env = "KLAMM_CONSOLE_ALLOW_HOSTS", value_name = "NAME", value_delimiter = ',')]
+    allow_host: Vec<String>,
+    /// URL of the schema registry [default: schema.registry.url in --command-config, else through the brokers]
+    #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL", hide_env_values = true)]
+    registry: Option<String>,
+    /// URL of the REST API of Kafka Connect
+    #[arg(long, env = "KLAMM_CONNECT", value_name = "URL", hide_env_values = true)]
+    connect: Option<String>,
+    /// Refuse all changes
+    #[arg(long, env = "KLAMM_CONSOLE_READ_ONLY", value_parser = FalseyValueParser::new())]
+    read_only: bool,
+    /// Name of the cluster on the pages [default: its first address]
+    #[arg(long, value_name = "TEXT")]
+    name: Option<String>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let Arguments { listen, allow_host, registry, connect, read_only, name, connection } = arguments;
+    let bootstrap =
+        parse_bootstrap(&connection.bootstrap()?).map_err(|reason| anyhow!("--bootstrap: {reason}"))?;
+    let first = bootstrap.first().map(|(host, port)| format!("{host}:{port}"));
+    let options = Options {
+        name: name.or(first).unwrap_or_default(),
+        bootstrap,
+        properties: connection.properties()?,
+        timeout: connection.timeout(),
+        registry,
+        connect,
+        allowed_hosts: allow_host,
+        is_read_only: read_only,
+    };
+    let settings = Settings::new(klamm_world::real::world(), options).map_err(|reason| anyhow!(reason))?;
+    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let listener = TcpListener::bind(listen).await;
+    let listener =
+        listener.with_context(|| format!("cannot listen on {listen} (--listen sets another address)"))?;
+    if !listen.ip().is_loopback() && !settings.has_logins() {
+        output::progress(format_args!("the cluster has no logins, so whoever reaches {listen} can use it"));
+    }
+    output::line(format_args!("{READY} {}", url(listener.local_addr()?)))?;
+    tokio::select! {
+        _ = terminate.recv() => Ok(()),
+        _ = interrupt.recv() => Ok(()),
+        never = klamm_console::serve(listener, settings) => match never {},
+    }
+}
+
+fn url(address: SocketAddr) -> String {
+    match address.ip().is_unspecified() || address.ip() == std::net::Ipv4Addr::LOCALHOST {
+        true => format!("http://localhost:{}", address.port()),
+        false => format!("http://{address}"),
+    }
+}

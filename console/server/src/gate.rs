@@ -1,0 +1,145 @@
+//! The checks that each request passes, and the headers of each response. No route can leave them out.
+
+use crate::{
+    Console,
+    layout::{self, Page},
+    problem::Problem,
+    visit::Visit,
+};
+use axum::{
+    body::Body,
+    response::{IntoResponse, Redirect, Response},
+};
+use hyper::{
+    HeaderMap, Method, Request, StatusCode,
+    body::Incoming,
+    header::{self, HeaderValue},
+    http::request::Parts,
+};
+use klamm_console_core::{
+    form::Form,
+    guard::{self, Purpose, Sender},
+    text, url,
+};
+use std::sync::Arc;
+use tower_service::Service;
+
+const FORM_BYTES_MAX: usize = 8 << 20;
+const LOGIN_BYTES_MAX: usize = 128 << 10;
+
+/// The last segments of the routes that stream or download.
+const TRANSFERS: [&str; 3] = ["stream", "export", "bytes"];
+
+const HEADERS: [(&str, &str); 6] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    // with no-referrer, browsers would send `Origin: null` with our own forms
+    ("referrer-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("cross-origin-opener-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+pub async fn answer(console: Arc<Console>, request: Request<Incoming>) -> Response {
+    let (parts, body) = request.into_parts();
+    let mut response =
+        match guard::check(sender(&parts.headers), purpose(&parts), &console.settings.allowed_hosts) {
+            _ if parts.uri.path() == "/healthz" => "ok".into_response(),
+            Err(refusal) => (StatusCode::FORBIDDEN, refusal.to_string()).into_response(),
+            Ok(()) => visit(console, parts, Body::new(body)).await,
+        };
+    for (name, value) in HEADERS {
+        response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+    }
+    response
+}
+
+pub fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name).map(|value| value.to_str().unwrap_or_default())
+}
+
+fn sender(headers: &HeaderMap) -> Sender<'_> {
+    let [host, origin, site, destination] =
+        ["host", "origin", "sec-fetch-site", "sec-fetch-dest"].map(|name| header(headers, name));
+    Sender { host, origin, site, destination }
+}
+
+fn is_change(parts: &Parts) -> bool {
+    !matches!(parts.method, Method::GET | Method::HEAD)
+}
+
+fn purpose(parts: &Parts) -> Purpose {
+    // in /topics/stream the last segment is a name
+    let is_transfer = match parts.uri.path().split('/').collect::<Vec<_>>()[..] {
+        ["", last] | ["", _, _, .., last] => TRANSFERS.contains(&last),
+        _ => false,
+    };
+    if is_change(parts) || is_transfer { Purpose::Act } else { Purpose::View }
+}
+
+/// Browsers share cookies between the ports of a host, and two consoles must not replace each other's.
+pub fn cookie_name(headers: &HeaderMap) -> String {
+    let (_, port) = guard::split_port(header(headers, "host").unwrap_or_default());
+    format!("klamm-{}", port.unwrap_or(0))
+}
+
+pub fn token(headers: &HeaderMap) -> Option<&str> {
+    let name = cookie_name(headers);
+    let cookies = header(headers, "cookie")?.split(';').filter_map(|cookie| cookie.trim().split_once('='));
+    cookies.filter(|(key, _)| *key == name).map(|(_, token)| token).next()
+}
+
+async fn visit(console: Arc<Console>, parts: Parts, body: Body) -> Response {
+    let known = match token(&parts.headers) {
+        Some(token) => console.users.find(&console.settings, token).await,
+        None => None,
+    };
+    let visit = Visit {
+        user: known.unwrap_or_else(|| console.users.anonymous.clone()),
+        console,
+        path: parts.uri.path().to_owned(),
+        form: Arc::new(Form::parse(parts.uri.query().unwrap_or_default().as_bytes())),
+        name: Default::default(),
+    };
+    let is_from_script = header(&parts.headers, "accept") == Some("text/plain");
+    let mut response = route(visit.clone(), parts, body).await.into_response();
+    if let Some(problem) = response.extensions_mut().remove::<Problem>() {
+        return match is_from_script {
+            true => (problem.status, text::line(&problem.message).into_owned()).into_response(),
+            false => (problem.status, layout::document(&visit, &Page::of_problem(&problem))).into_response(),
+        };
+    }
+    if let Some(page) = response.extensions_mut().remove::<Page>() {
+        return layout::document(&visit, &page).into_response();
+    }
+    // the script goes to the next page itself, and `fetch` would load it a second time
+    if is_from_script && response.headers().contains_key(header::LOCATION) {
+        *response.status_mut() = StatusCode::NO_CONTENT;
+    }
+    response
+}
+
+async fn route(mut visit: Visit, mut parts: Parts, body: Body) -> Result<Response, Problem> {
+    let is_public = matches!(visit.path.as_str(), "/login" | "/logout") || visit.path.starts_with("/assets/");
+    if !is_public && visit.settings().has_logins() && visit.user.name().is_none() {
+        if purpose(&parts) == Purpose::Act {
+            return Err(Problem::new(StatusCode::UNAUTHORIZED, "Your login has ended. Reload the page."));
+        }
+        return Ok(Redirect::to(&format!("/login?next={}", url::escape(&visit.link(&[])))).into_response());
+    }
+    if is_change(&parts) {
+        if !is_public && !visit.may_change() {
+            return Err(Problem::new(StatusCode::FORBIDDEN, "This console is read-only."));
+        }
+        let too_large = |_| Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "The form is too large.");
+        let body = axum::body::to_bytes(body, if is_public { LOGIN_BYTES_MAX } else { FORM_BYTES_MAX }).await;
+        visit.form = Arc::new(Form::parse(&body.map_err(too_large)?));
+    }
+    let mut routes = visit.console.routes.clone();
+    parts.extensions.insert(visit);
+    Ok(routes.call(Request::from_parts(parts, Body::empty())).await.into_response())
+}

@@ -1,0 +1,159 @@
+//! The frame around each page, and the files that it loads.
+
+use crate::{problem::Problem, ui, visit::Visit};
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use hyper::header;
+use klamm_console_core::text::{self, Name};
+use maud::{DOCTYPE, Markup, html};
+use std::{
+    hash::{DefaultHasher, Hash, Hasher},
+    sync::LazyLock,
+};
+
+/// Names, media types and contents.
+const ASSETS: [(&str, &str, &str); 3] = [
+    ("console.css", "text/css; charset=utf-8", include_str!("../assets/console.css")),
+    ("console.js", "text/javascript; charset=utf-8", include_str!("../assets/console.js")),
+    ("icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
+];
+
+/// The addresses of the assets change with their content, so browsers may keep them.
+static VERSION: LazyLock<u64> = LazyLock::new(|| {
+    let mut hasher = DefaultHasher::new();
+    ASSETS.hash(&mut hasher);
+    hasher.finish()
+});
+
+/// Labels, with the first segments of their pages.
+const SECTIONS: [(&str, &[&str]); 7] = [
+    ("Overview", &["", "brokers"]),
+    ("Topics", &["topics"]),
+    ("Groups", &["groups"]),
+    ("Schemas", &["schemas"]),
+    ("Connectors", &["connectors"]),
+    ("Transactions", &["transactions"]),
+    ("Access", &["users", "acls", "quotas"]),
+];
+
+pub type Answer<T = Page> = Result<T, Problem>;
+
+#[derive(Clone)]
+pub struct Page {
+    title: String,
+    body: Markup,
+}
+
+impl Page {
+    pub fn new(title: &str, body: Markup) -> Self {
+        Self { title: title.to_owned(), body }
+    }
+
+    pub fn of_problem(problem: &Problem) -> Self {
+        let body = html! {
+            div.card.empty {
+                h1 { (problem.title()) }
+                p role="alert" { (text::line(&problem.message)) }
+                p { a href="/" { "Go to the overview" } }
+            }
+        };
+        Self::new(problem.title(), body)
+    }
+}
+
+/// The gate adds the frame.
+impl IntoResponse for Page {
+    fn into_response(self) -> Response {
+        axum::Extension(self).into_response()
+    }
+}
+
+/// The confirmation of a change. The address carries only its number, so a link cannot put words on a page.
+#[derive(Clone, Copy)]
+pub enum Done {
+    Created,
+    Saved,
+    Deleted,
+    Produced,
+    Reset,
+    Requested,
+    Aborted,
+}
+
+impl Done {
+    const TEXTS: [&str; 7] = [
+        "Created.",
+        "Saved.",
+        "Deleted.",
+        "The record is written.",
+        "The offsets are reset.",
+        "Kafka Connect has accepted the request.",
+        "The transaction is aborted, and its producer is fenced.",
+    ];
+
+    pub fn at(self, address: &str) -> Answer<Redirect> {
+        let separator = if address.contains('?') { '&' } else { '?' };
+        Ok(Redirect::to(&format!("{address}{separator}done={}", self as usize)))
+    }
+}
+
+pub fn document(visit: &Visit, page: &Page) -> Html<String> {
+    let asset = |name: &str| format!("/assets/{name}?{:x}", *VERSION);
+    let done = visit.form.number::<usize>("done").ok().flatten().and_then(|index| Done::TEXTS.get(index));
+    let document = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (Name(&page.title)) " · Klamm" }
+                link rel="icon" href=(asset("icon.svg"));
+                link rel="stylesheet" href=(asset("console.css"));
+                script defer src=(asset("console.js")) {}
+            }
+            body {
+                a.skip href="#main" { "Skip to the content" }
+                header.top {
+                    a.brand href="/" { img src=(asset("icon.svg")) alt="" width="20" height="20"; "Klamm" }
+                    (navigation(visit))
+                }
+                main #main {
+                    p #lost .notice.warn role="status" hidden { "The page is no longer live. Reload it." }
+                    @if let Some(done) = done { p.notice.good role="status" { (done) } }
+                    (page.body)
+                }
+            }
+        }
+    };
+    Html(document.into_string())
+}
+
+fn navigation(visit: &Visit) -> Markup {
+    let current = visit.path.split('/').nth(1).unwrap_or_default();
+    html! {
+        @if !visit.settings().has_logins() || visit.user.name().is_some() {
+            nav aria-label="Sections" {
+                @for (label, segments) in SECTIONS {
+                    a href={ "/" (segments[0]) } aria-current=[segments.contains(&current).then_some("page")] {
+                        (label)
+                    }
+                }
+            }
+        }
+        div.context {
+            @if !visit.may_change() { (ui::badge(ui::Tone::Plain, "Read-only")) }
+            span.cluster { (Name(&visit.settings().name)) }
+            @if let Some(name) = visit.user.name() {
+                b { (Name(name)) }
+                form method="post" action="/logout" { button.small { "Log out" } }
+            }
+        }
+    }
+}
+
+pub async fn asset(visit: Visit) -> Answer<Response> {
+    let found = ASSETS.into_iter().find(|(name, ..)| visit.name == *name);
+    let (_, media_type, content) = found.ok_or_else(|| Problem::not_found("There is no such file."))?;
+    let headers =
+        [(header::CONTENT_TYPE, media_type), (header::CACHE_CONTROL, "max-age=31536000, immutable")];
+    Ok((headers, content).into_response())
+}

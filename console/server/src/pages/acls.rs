@@ -1,0 +1,131 @@
+//! Access control lists.
+
+use super::{settle, users::head};
+use crate::{
+    layout::{Answer, Done, Page},
+    problem::Problem,
+    ui::{self, Dialog, Listing, Tone},
+    visit::Visit,
+};
+use axum::response::Redirect;
+use klamm_console_core::{form::Form, text::Name};
+use klamm_protocol::ErrorCode;
+use klamm_security::acl::{Acl, CLUSTER_NAME, Operation, Pattern, PatternType, Permission, ResourceType};
+use maud::{Markup, html};
+use std::fmt::Debug;
+
+pub async fn page(visit: Visit) -> Answer {
+    let without_list = |content: Markup| Ok(Page::new("ACLs", html! { (head(&visit, html! {})) (content) }));
+    let mut acls = match visit.cluster().client().acls().await {
+        Ok(acls) => acls,
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
+            let hint =
+                "Every client may do everything here. `klamm up --secure` starts a cluster with permissions.";
+            return without_list(ui::empty("No authorizer", ui::with_code(hint)));
+        }
+        Err(error) => return without_list(html! { (Problem::from(error)) }),
+    };
+    acls.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
+    let listing = Listing::new(&visit, acls, |acl| format!("{}\n{}", acl.principal, acl.pattern.name));
+    let rows = html! { @for acl in &listing.rows { (row(&visit, acl)) } };
+    let columns = ["Principal", "Permission", "Operation", "Resource", "Name", "Host", "_Actions"];
+    let empty = ui::empty("No ACLs", ui::with_code("Add one here, or with `klamm acls add`."));
+    Ok(Page::new(
+        "ACLs",
+        html! { (head(&visit, dialog(&visit))) (listing.show(&visit, "ACLs", &columns, rows, empty)) },
+    ))
+}
+
+fn row(visit: &Visit, acl: &Acl) -> Markup {
+    let Pattern { resource_type, pattern_type, name } = &acl.pattern;
+    let [permission, operation, resource, pattern] =
+        [&acl.permission as &dyn Debug, &acl.operation, resource_type, pattern_type]
+            .map(|part| format!("{part:?}"));
+    let fields = [
+        ("principal", acl.principal.as_str()),
+        ("permission", &permission),
+        ("operation", &operation),
+        ("resource", &resource),
+        ("pattern", &pattern),
+        ("name", name),
+        ("host", &acl.host),
+    ];
+    html! { tr {
+        td.name { (Name(&acl.principal)) }
+        td { (ui::badge(if acl.permission == Permission::Allow { Tone::Good } else { Tone::Bad }, &permission)) }
+        td { (operation) }
+        td { (resource) }
+        td.name { (Name(name)) @if *pattern_type == PatternType::Prefixed { " " (ui::badge(Tone::Plain, "prefix")) } }
+        td { (Name(&acl.host)) }
+        td.buttons { (ui::action(visit, "Delete", "/acls/delete", &fields, "Delete this ACL?")) }
+    } }
+}
+
+/// Returns all values of one of Kafka's enums, with their names.
+fn variants<T: Debug>(from_code: fn(i8) -> Option<T>) -> impl Iterator<Item = (String, T)> {
+    (0..i8::MAX).filter_map(from_code).map(|variant| (format!("{variant:?}"), variant))
+}
+
+fn select<T: Debug>(label: &str, field: &str, chosen: &str, from_code: fn(i8) -> Option<T>) -> Markup {
+    let names: Vec<String> = variants(from_code).map(|(name, _)| name).collect();
+    ui::select(
+        label,
+        field,
+        chosen,
+        &names.iter().map(|name| (name.as_str(), name.as_str())).collect::<Vec<_>>(),
+    )
+}
+
+fn dialog(visit: &Visit) -> Markup {
+    let fields = html! {
+        div.pair {
+            label { span { "Principal" } input name="principal" required placeholder="User:alice"; }
+            label { span { "Host" } input name="host" required value="*"; }
+            (select("Permission", "permission", "Allow", Permission::from_code))
+            (select("Operation", "operation", "Read", Operation::from_code))
+            (select("Resource", "resource", "Topic", ResourceType::from_code))
+            (select("Pattern", "pattern", "Literal", PatternType::from_code))
+        }
+        label { span { "Name" } input name="name" placeholder="* for all; empty for the cluster"; }
+    };
+    Dialog { label: "Add ACL", class: "primary", action: "/acls", submit: "Add" }.with(visit, fields)
+}
+
+/// `text` reads a field: as it is for an existing ACL, and trimmed for one that somebody has typed.
+fn parse(form: &Form, text: for<'a> fn(&'a Form, &str) -> &'a str) -> Answer<Acl> {
+    fn choice<T: Debug>(form: &Form, field: &str, from_code: fn(i8) -> Option<T>) -> Answer<T> {
+        let found = variants(from_code).find(|(name, _)| name == form.text(field));
+        found.map(|(_, variant)| variant).ok_or_else(|| Problem::invalid(format!("Choose the {field}.")))
+    }
+    let resource_type = choice(form, "resource", ResourceType::from_code)?;
+    let name = match text(form, "name") {
+        "" if resource_type == ResourceType::Cluster => CLUSTER_NAME,
+        name => name,
+    };
+    Ok(Acl {
+        pattern: Pattern {
+            resource_type,
+            pattern_type: choice(form, "pattern", PatternType::from_code)?,
+            name: name.into(),
+        },
+        principal: text(form, "principal").into(),
+        host: text(form, "host").into(),
+        operation: choice(form, "operation", Operation::from_code)?,
+        permission: choice(form, "permission", Permission::from_code)?,
+    })
+}
+
+pub async fn add(visit: Visit) -> Answer<Redirect> {
+    let acl = parse(&visit.form, Form::text)?;
+    acl.validate().map_err(|invalid| Problem::invalid(format!("The ACL is invalid: {invalid}.")))?;
+    visit.cluster().client().create_acls(std::slice::from_ref(&acl)).await?;
+    settle(|| async { Ok(visit.cluster().client().acls().await?.contains(&acl)) }).await;
+    Done::Created.at("/acls")
+}
+
+pub async fn delete(visit: Visit) -> Answer<Redirect> {
+    let acl = parse(&visit.form, Form::raw)?;
+    visit.cluster().client().delete_acls(std::slice::from_ref(&acl)).await?;
+    settle(|| async { Ok(!visit.cluster().client().acls().await?.contains(&acl)) }).await;
+    Done::Deleted.at("/acls")
+}

@@ -1,0 +1,146 @@
+//! The connectors of Kafka Connect, with their tasks and errors.
+
+use crate::{
+    connect::{Connect, Connector, Info, State, Status},
+    layout::{Answer, Done, Page},
+    problem::Problem,
+    ui::{self, Listing, Tone},
+    visit::Visit,
+};
+use axum::response::Redirect;
+use hyper::Method;
+use klamm_console_core::{
+    secrets::is_secret,
+    text::{self, Name},
+    url,
+};
+use klamm_security::acl::Operation;
+use maud::{Markup, html};
+use std::collections::BTreeMap;
+
+const TRACE_BYTES_MAX: usize = 8 << 10;
+
+pub async fn list(visit: Visit) -> Answer {
+    let heading = ui::heading(None, "Connectors", html! {});
+    let all = async {
+        Connect::open(&visit, Operation::Describe).await?.get("/connectors?expand=status&expand=info").await
+    };
+    let all: BTreeMap<String, Connector> = match all.await {
+        Err(problem) if problem.status.is_server_error() => {
+            let hint = html! {
+                (text::line(&problem.message)) br;
+                (ui::with_code("`klamm connect` runs a worker, and `klamm console --connect URL` names one."))
+            };
+            return Ok(Page::new(
+                "Connectors",
+                html! { (heading) (ui::empty("No worker of Kafka Connect", hint)) },
+            ));
+        }
+        all => all?,
+    };
+    let listing = Listing::new(&visit, all, |(name, _)| name.clone());
+    let rows = html! { @for (name, Connector { status, info }) in &listing.rows {
+        @let count = |state: &str| status.tasks.iter().filter(|task| task.state == state).count();
+        tr {
+            td.name { (ui::link("connectors", name)) }
+            td { (badge(&status.connector)) }
+            td {
+                (count("RUNNING")) " of " (status.tasks.len()) " running "
+                @if count("FAILED") > 0 { (ui::badge(Tone::Bad, &format!("{} failed", count("FAILED")))) }
+            }
+            td { (Name(&status.kind)) }
+            td.name { (Name(class(info))) }
+        }
+    } };
+    let empty =
+        ui::empty("No connectors", html! { "Apply a Connector resource, or use the worker's REST API." });
+    let list =
+        listing.show(&visit, "Connectors", &["Connector", "State", "Tasks", "Type", "Class"], rows, empty);
+    Ok(Page::new("Connectors", html! { (heading) (list) }))
+}
+
+fn class(info: &Info) -> &str {
+    let class = info.config.get("connector.class").and_then(Option::as_deref);
+    class.and_then(|class| class.rsplit('.').next()).unwrap_or(ui::UNKNOWN)
+}
+
+fn badge(state: &State) -> Markup {
+    match state.state.as_str() {
+        "RUNNING" => ui::badge(Tone::Good, "Running"),
+        "FAILED" => ui::badge(Tone::Bad, "Failed"),
+        "PAUSED" => ui::badge(Tone::Plain, "Paused"),
+        "STOPPED" => ui::badge(Tone::Plain, "Stopped"),
+        other => ui::badge(Tone::Warn, &other.to_lowercase()),
+    }
+}
+
+fn target(visit: &Visit) -> String {
+    format!("/connectors/{}", url::escape(&visit.name))
+}
+
+pub async fn page(visit: Visit) -> Answer {
+    let connect = Connect::open(&visit, Operation::Describe).await?;
+    let (info, status) = (target(&visit), format!("{}/status", target(&visit)));
+    let (info, status): (Info, Status) = tokio::try_join!(connect.get(&info), connect.get(&status))?;
+    let act =
+        |label, verb, task: &str| ui::action(&visit, label, &visit.path, &[("do", verb), ("task", task)], "");
+    let is_halted = matches!(status.connector.state.as_str(), "PAUSED" | "STOPPED");
+    let actions = html! {
+        @if is_halted { (act("Resume", "resume", "")) } @else { (act("Pause", "pause", "")) }
+        (act("Restart all", "restart", ""))
+    };
+    let tasks = html! { @for task in &status.tasks { tr {
+        td { (task.id) }
+        td { (badge(task)) }
+        td.name { (Name(task.worker_id.as_deref().unwrap_or(ui::UNKNOWN))) }
+        td.buttons { (act("Restart", "restart", &task.id.to_string())) }
+    } } };
+    let settings = html! { @for (name, value) in &info.config {
+        @let value = value.as_deref().unwrap_or_default();
+        tr {
+            td.code { (Name(name)) }
+            td.name { @if is_secret(name, value) { span.muted { "hidden" } } @else { span.code { (Name(value)) } } }
+        }
+    } };
+    let body = html! {
+        (ui::heading(Some(("Connectors", "/connectors")), &visit.name, actions))
+        dl.card.stats {
+            (ui::stat("State", badge(&status.connector)))
+            (ui::stat("Type", Name(&status.kind)))
+            (ui::stat("Tasks", status.tasks.len()))
+            (ui::stat("Class", Name(class(&info))))
+        }
+        (error("Error of the connector", &status.connector, &info))
+        h2 { "Tasks" }
+        @if status.tasks.is_empty() { p.card.note { "The connector has no task." } }
+        @else { (ui::table("Tasks", &["Task", "State", "Worker", "_Actions"], tasks)) }
+        @for task in &status.tasks { (error(&format!("Error of task {}", task.id), task, &info)) }
+        h2 { "Settings" }
+        (ui::table("Settings", &["Setting", "Value"], settings))
+    };
+    Ok(Page::new(&visit.name, body))
+}
+
+/// An exception often repeats a setting, such as the URL of a database with its password.
+fn error(title: &str, state: &State, info: &Info) -> Markup {
+    let Some(trace) = &state.trace else { return html! {} };
+    let settings = info.config.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
+    let secrets = settings.filter(|(name, value)| value.len() > 3 && is_secret(name, value));
+    let trace = secrets.fold(trace.clone(), |trace, (_, secret)| trace.replace(secret, "(hidden)"));
+    let shown = &trace[..trace.floor_char_boundary(TRACE_BYTES_MAX)];
+    html! { h2 { (title) } pre.card.trace tabindex="0" { (text::block(shown)) } }
+}
+
+pub async fn act(visit: Visit) -> Answer<Redirect> {
+    let (method, verb) = match (visit.form.text("do"), visit.form.number::<u32>("task")?) {
+        ("restart", Some(task)) => (Method::POST, format!("tasks/{task}/restart")),
+        ("restart", None) => (Method::POST, "restart?includeTasks=true".to_owned()),
+        (verb @ ("pause" | "resume"), None) => (Method::PUT, verb.to_owned()),
+        _ => return Err(Problem::invalid("A connector can be restarted, paused and resumed.")),
+    };
+    Connect::open(&visit, Operation::Alter)
+        .await?
+        .send(method, &format!("{}/{verb}", target(&visit)))
+        .await?;
+    Done::Requested.at(&visit.path)
+}

@@ -1,0 +1,121 @@
+//! The reset of a group's offsets. The preview carries its offsets in the form, so the reset sets exactly those.
+
+use super::groups;
+use crate::{
+    layout::{Answer, Done, Page},
+    problem::Problem,
+    ui::{self, Listing},
+    visit::Visit,
+};
+use axum::response::Redirect;
+use klamm_console_core::{text::Name, units, url};
+use klamm_sdk::{OffsetChange, ResetTo, Watermarks};
+use klamm_types::{Offset, PartitionIndex};
+use maud::{Markup, html};
+
+const COLUMNS: [&str; 6] = ["Topic", ">Partition", ">Committed", ">New offset", ">Change", ">Lag afterwards"];
+
+const TARGETS: [(&str, &str); 5] = [
+    ("start", "The oldest record"),
+    ("end", "The end"),
+    ("time", "A time"),
+    ("offset", "An offset"),
+    ("shift", "A shift by records"),
+];
+
+pub async fn page(visit: Visit) -> Answer {
+    let (form, mut client) = (&visit.form, visit.cluster().client());
+    let (group, lag) =
+        tokio::try_join!(async { Ok(client.describe_group(&visit.name).await?) }, groups::lag_of(&visit))?;
+    let changes = if form.has("to") { Some(changes(&visit).await) } else { None };
+    let topics = groups::topics(&lag).into_iter().map(|topic| (topic.as_str(), topic.as_str()));
+    let topics: Vec<_> = [("", "All topics")].into_iter().chain(topics).collect();
+    let body = html! {
+        (ui::heading(Some((&visit.name, &url::page("groups", &visit.name))), "Reset offsets", html! {}))
+        @if !group.members.is_empty() {
+            p.notice.warn {
+                "The group has " (units::counted(group.members.len(), "member")) ". Stop them before a reset."
+            }
+        }
+        form.bar {
+            (ui::select("Topic", "topic", form.text("topic"), &topics))
+            (ui::select("Reset to", "to", form.text("to"), &TARGETS))
+            label data-for="time" { span { "Time (UTC) or age" } input name="at" placeholder="2026-01-31 14:30 or 2h"
+                value=[(form.text("to") == "time").then(|| form.text("at"))]; }
+            label data-for="offset shift" {
+                span { "Number" } input type="number" name="number" value=(form.text("number"));
+            }
+            button.primary[changes.is_none()] { "Preview" }
+        }
+        @match changes {
+            None => { p.card.note { "The preview shows the new offset of each partition. It changes nothing." } }
+            Some(Err(problem)) => (problem),
+            Some(Ok(changes)) if changes.is_empty() => { p.card.note { "The group has no offsets to reset." } }
+            Some(Ok(changes)) => (preview(&visit, &changes)),
+        }
+    };
+    Ok(Page::new("Reset offsets", body))
+}
+
+async fn changes(visit: &Visit) -> Answer<Vec<OffsetChange>> {
+    let form = &visit.form;
+    let to = match form.text("to") {
+        "start" => ResetTo::Start,
+        "end" => ResetTo::End,
+        "time" => ResetTo::Time(units::parse_time(form.text("at"), visit.now_millis())?),
+        "offset" => ResetTo::Offset(Offset(form.required_number("number")?)),
+        "shift" => ResetTo::Shift(form.required_number("number")?),
+        _ => return Err(Problem::invalid("Choose the target of the reset.")),
+    };
+    let keys = match form.text("topic") {
+        "" => None,
+        topic => Some(visit.cluster().topic(&topic.into()).await?.keys()),
+    };
+    Ok(visit.cluster().preview_reset(&visit.name, keys.as_deref(), to).await?)
+}
+
+fn preview(visit: &Visit, changes: &[OffsetChange]) -> Markup {
+    let shift = |change: &OffsetChange| change.current.map(|current| change.target.0 - current.0);
+    let (again, skipped): (Vec<i64>, Vec<i64>) =
+        changes.iter().filter_map(shift).partition(|shift| *shift < 0);
+    let listing = Listing::new(visit, changes, |change| change.partition.0.clone());
+    let rows = html! { @for change in &listing.rows { tr {
+        td.name { (Name(&change.partition.0)) }
+        td.number { (change.partition.1.0) }
+        td.number { (ui::or_unknown(change.current.map(|offset| units::count(offset.0)))) }
+        td.number { b { (units::count(change.target.0)) } }
+        td.number { (ui::or_unknown(shift(change).map(units::count))) }
+        td.number { (units::count(change.watermarks.end.0 - change.target.0)) }
+    } } };
+    let entry = |one: &OffsetChange| format!("{}:{}:{}", one.partition.0, one.partition.1.0, one.target.0);
+    html! {
+        (ui::table("Preview", &COLUMNS, rows))
+        (listing.pager(visit))
+        form.bar.pager method="post" action=(visit.path) {
+            span {
+                "The group will read " b { (units::counted(-again.iter().sum::<i64>(), "record")) } " again, and skip "
+                b { (units::count(skipped.iter().sum::<i64>())) } "."
+            }
+            input type="hidden" name="offsets" value=(changes.iter().map(entry).collect::<Vec<_>>().join(" "));
+            @if visit.may_change() { button.primary { "Reset " (units::counted(changes.len(), "partition")) } }
+        }
+    }
+}
+
+pub async fn apply(visit: Visit) -> Answer<Redirect> {
+    let change = |entry: &str| {
+        let [topic, index, offset] = entry.split(':').collect::<Vec<_>>()[..] else { return None };
+        let (partition, target) =
+            ((topic.into(), PartitionIndex(index.parse().ok()?)), Offset(offset.parse().ok()?));
+        Some(OffsetChange {
+            partition,
+            current: None,
+            target,
+            watermarks: Watermarks { start: target, end: target },
+        })
+    };
+    let changes: Option<Vec<_>> = visit.form.required("offsets")?.split(' ').map(change).collect();
+    let changes = changes.ok_or_else(|| Problem::invalid("The form is incomplete. Make a new preview."))?;
+    visit.cluster().reset_offsets(&visit.name, &changes).await?;
+    Done::Reset.at(&url::page("groups", &visit.name))
+}

@@ -1,0 +1,134 @@
+//! The subjects of the schema registry, and the differences between their versions.
+
+use crate::{
+    layout::{Answer, Page},
+    problem::Problem,
+    registry::{self, Registry},
+    ui::{self, Listing, Tone},
+    visit::Visit,
+};
+use klamm_console_core::{
+    diff,
+    text::{self, Name},
+};
+use klamm_registry_client::{LATEST, Registered};
+use klamm_registry_formats::{Change, changes};
+use maud::{Markup, html};
+
+/// The prefix of the subjects of all contexts.
+const ALL: &str = ":*:";
+
+pub async fn list(visit: Visit) -> Answer {
+    let heading = ui::heading(None, "Schemas", html! {});
+    let mut subjects = match registry::open(&visit)?.schemas(ALL, true).await {
+        Err(error) if error.is_off() => {
+            let hint =
+                ui::with_code("Start the console with `--registry URL` to see schemas and decoded records.");
+            return Ok(Page::new("Schemas", html! { (heading) (ui::empty("No schema registry", hint)) }));
+        }
+        subjects => subjects?,
+    };
+    subjects.sort_by(|a, b| a.subject.cmp(&b.subject));
+    let listing = Listing::new(&visit, subjects, |latest| latest.subject.clone());
+    let rows = html! { @for latest in &listing.rows { tr {
+        td.name { (ui::link("schemas", &latest.subject)) }
+        td { (ui::badge(Tone::Plain, format_name(latest.definition.format()))) }
+        td.number { (latest.version) }
+        td.number { (latest.id) }
+    } } };
+    let hint = "Serializers register their schemas. By hand: `klamm schemas register SUBJECT FILE`.";
+    let (columns, empty) =
+        (["Subject", "Format", ">Latest version", ">Id"], ui::empty("No schemas", ui::with_code(hint)));
+    Ok(Page::new("Schemas", html! { (heading) (listing.show(&visit, "Subjects", &columns, rows, empty)) }))
+}
+
+pub fn format_name(format: &str) -> &str {
+    match format {
+        "AVRO" => "Avro",
+        "PROTOBUF" => "Protobuf",
+        "JSON" => "JSON Schema",
+        other => other,
+    }
+}
+
+pub async fn page(visit: Visit) -> Answer {
+    let (mut registry, subject) = (registry::open(&visit)?, visit.name.as_str());
+    let shown = version(&mut registry, subject, visit.form.number("version")?.unwrap_or(LATEST)).await?;
+    let versions = registry.versions(subject, false).await?;
+    let level = registry.level(subject).await.ok();
+    let earlier = visit.form.number("against")?.filter(|other| *other != shown.version);
+    let earlier = earlier.or_else(|| versions.iter().copied().filter(|other| *other < shown.version).max());
+    let differences = match earlier {
+        Some(earlier) => Some(differences(&mut registry, earlier, &shown).await),
+        None => None,
+    };
+    let numbers: Vec<String> = versions.iter().rev().map(i32::to_string).collect();
+    let options: Vec<_> = numbers.iter().map(|number| (number.as_str(), number.as_str())).collect();
+    let against = [&[("", "The version before")], &options[..]].concat();
+    let body = html! {
+        (ui::heading(Some(("Schemas", "/schemas")), subject, html! {}))
+        dl.card.stats {
+            (ui::stat("Format", Name(format_name(shown.definition.format()))))
+            (ui::stat("Version", shown.version))
+            (ui::stat("Id", shown.id))
+            (ui::stat("Compatibility", Name(&ui::or_unknown(level))))
+        }
+        @if versions.len() > 1 {
+            form.bar {
+                (ui::select("Version", "version", &shown.version.to_string(), &options))
+                (ui::select("Compare with", "against", visit.form.text("against"), &against))
+                button { "Show" }
+            }
+        }
+        @match differences {
+            Some(Ok(differences)) => (differences),
+            Some(Err(problem)) => (problem),
+            None => {}
+        }
+        h2 { "Version " (shown.version) }
+        @for reference in shown.definition.references.iter().flatten() {
+            p { "References " (ui::link("schemas", &reference.subject_from(subject))) ", version " (reference.version) }
+        }
+        pre.card { (text::block(&source(&shown))) }
+    };
+    Ok(Page::new(subject, body))
+}
+
+async fn version(registry: &mut Registry, subject: &str, version: i32) -> Answer<Registered> {
+    let found = registry.version(subject, version).await?;
+    found.ok_or_else(|| Problem::not_found("There is no such subject or version."))
+}
+
+fn source(version: &Registered) -> String {
+    let schema = &version.definition.schema;
+    text::indent_json(schema).unwrap_or_else(|| schema.trim_end().to_owned()) + "\n"
+}
+
+async fn differences(registry: &mut Registry, earlier: i32, new: &Registered) -> Answer<Markup> {
+    let old = version(registry, &new.subject, earlier).await?;
+    let before = registry::parse(registry, &old.subject, &old.definition).await?;
+    let changes = changes(&before, &registry::parse(registry, &new.subject, &new.definition).await?);
+    let columns = ["Path", "Change", "Before", "After", "Reads old records", "Old readers read it"];
+    Ok(html! {
+        h2 { "Changes from version " (old.version) " to " (new.version) }
+        @if changes.is_empty() { p.card.note { "Both versions describe the same records." } }
+        @else { (ui::table("Changes", &columns, html! { @for change in &changes { (row(change)) } })) }
+        @if let Some(lines) = diff::lines(&source(&old), &source(new)).filter(|lines| !lines.0.is_empty()) {
+            pre.card.diff { (lines) }
+        }
+    })
+}
+
+fn row(change: &Change) -> Markup {
+    let verdict = |rules: &[&str]| match rules {
+        [] => ui::badge(Tone::Good, "Yes"),
+        _ => html! { (ui::badge(Tone::Bad, "No")) " " span.muted { (rules.join(", ")) } },
+    };
+    html! { tr {
+        td.name.code { (Name(&change.path)) }
+        td { (change.kind.name()) }
+        @for side in [&change.old, &change.new] { td.name.code { (Name(side.as_deref().unwrap_or(ui::UNKNOWN))) } }
+        td { (verdict(&change.backward)) }
+        td { (verdict(&change.forward)) }
+    } }
+}

@@ -1,0 +1,186 @@
+//! The page with the records of a topic. A search and the live view get their rows from [`super::stream`].
+
+use super::{
+    decoder::Decoder,
+    produce,
+    row::{COLUMNS, row},
+    scan::{Extent, Scan},
+};
+use crate::{
+    layout::{Answer, Page},
+    pages::topic,
+    ui,
+    visit::Visit,
+};
+use klamm_console_core::{
+    selection::{Selection, Start},
+    top::Top,
+};
+use maud::{Markup, html};
+use std::{collections::BTreeMap, ops::Range};
+
+const ROWS: usize = 50;
+
+/// Compaction and transactions leave offsets without records, so each window is this much larger than the last.
+const WINDOW_GROWTH: i64 = 8;
+
+const STARTS: [(&str, &str); 5] =
+    [("newest", "Newest"), ("oldest", "Oldest"), ("offset", "Offset"), ("time", "Time"), ("live", "Live")];
+
+pub async fn page(visit: Visit) -> Answer {
+    let partitions = visit.cluster().topic(&visit.name).await?.partitions.len();
+    let content = match Selection::parse(&visit.form, visit.now_millis()) {
+        Ok(selection) if selection.search.is_some() || selection.start == Start::Live => {
+            Ok(streamed(&visit, &selection))
+        }
+        Ok(selection) => listed(&visit, &selection).await,
+        Err(invalid) => Err(invalid.into()),
+    };
+    let export =
+        |format| visit.form.link(&format!("{}/export", visit.path), &[("format", format), ("cursor", "")]);
+    let actions = html! {
+        @if visit.form.text("from") != "live" {
+            a.button href=(export("json")) { "Export JSON" }
+            a.button href=(export("csv")) { "Export CSV" }
+        }
+        (produce::dialog(&visit, partitions))
+    };
+    let body = html! {
+        (topic::head(&visit, actions))
+        (controls(&visit, partitions))
+        @match content { Ok(content) => (content), Err(problem) => (problem), }
+    };
+    Ok(Page::new(&visit.name, body))
+}
+
+fn controls(visit: &Visit, partitions: usize) -> Markup {
+    let form = &visit.form;
+    let at = |start| (form.text("from") == start).then(|| form.text("at"));
+    let start = match form.text("from") {
+        "" | "newest" if form.has("search") => "oldest",
+        start => start,
+    };
+    html! {
+        form.bar role="search" {
+            label.wide {
+                span { "Search" }
+                input type="search" name="search" value=(form.text("search")) placeholder="in keys, values and headers";
+            }
+            (ui::select("From", "from", start, &STARTS))
+            label data-for="offset" { span { "Offset" } input type="number" name="at" min="0" value=[at("offset")]; }
+            label data-for="time" {
+                span { "Time (UTC) or age" }
+                input name="at" value=[at("time")] placeholder="2026-01-31 14:30 or 15m" required;
+            }
+            label {
+                span { "Partition" }
+                input type="number" name="partition" min="0" max=(partitions.saturating_sub(1)) placeholder="all"
+                    value=(form.text("partition"));
+            }
+            label.check { input type="checkbox" name="committed" checked[form.has("committed")]; "Only committed" }
+            button { "Show" }
+        }
+    }
+}
+
+fn streamed(visit: &Visit, selection: &Selection) -> Markup {
+    let is_live = selection.start == Start::Live;
+    html! {
+        div.records data-stream=(visit.form.link(&format!("{}/stream", visit.path), &[])) data-newest-first[is_live] {
+            div.bar.progress {
+                div #progress { "Connecting…" }
+                button type="button" data-stops { @if is_live { "Pause" } @else { "Stop" } }
+            }
+            div #notices {}
+            (ui::table("Records", &COLUMNS, html! {}))
+        }
+    }
+}
+
+async fn listed(visit: &Visit, selection: &Selection) -> Answer<Markup> {
+    let is_newest = selection.start == Start::Newest;
+    let (mut scan, mut decoder) = (Scan::open(visit, selection, Extent::Page).await?, Decoder::new(visit)?);
+    let mut top = Top::new(ROWS, is_newest);
+    if is_newest {
+        let (mut unread, mut size) = (scan.ranges.clone(), ROWS as i64);
+        while open_windows(&mut scan, &mut top, &mut unread, size) {
+            fill(visit, &mut scan, &mut decoder, &mut top, false).await?;
+            size = size.saturating_mul(WINDOW_GROWTH);
+        }
+    } else {
+        scan.read_all();
+        fill(visit, &mut scan, &mut decoder, &mut top, true).await?;
+    }
+    let rows = top.into_rows();
+    for (place, _) in &rows {
+        let range = scan.ranges.entry(place.partition);
+        range.and_modify(
+            |range| if is_newest { range.end = place.offset } else { range.start = place.offset + 1 },
+        );
+    }
+    let cursor =
+        scan.cursor(&selection.cursor, if is_newest { |range| range.end } else { |range| range.start });
+    let hint = format!("Produce one here, or run `date | klamm produce {}`.", visit.name);
+    Ok(html! {
+        (scan.offline_notice())
+        @if let Some(problem) = &decoder.problem { (problem) }
+        @if !rows.is_empty() {
+            div.records { (ui::table("Records", &COLUMNS, html! { @for (_, row) in &rows { (row) } })) }
+        }
+        @else if is_newest && selection.cursor.0.is_empty() && scan.offline.is_empty() {
+            (ui::empty("No records", ui::with_code(&hint)))
+        }
+        @else { (ui::empty("No records here", html! { "Choose another start." })) }
+        @if rows.len() == ROWS && scan.remaining() > 0 {
+            div.bar.pager {
+                a.button href=(visit.link(&[("cursor", &cursor.to_string())])) {
+                    @if is_newest { "Older" } @else { "Newer" }
+                }
+            }
+        }
+    })
+}
+
+/// Reads the last `size` unread offsets of each partition that can still add to the page. Returns false if none can.
+fn open_windows(
+    scan: &mut Scan,
+    top: &mut Top<Markup>,
+    unread: &mut BTreeMap<i32, Range<i64>>,
+    size: i64,
+) -> bool {
+    unread.retain(|partition, range| !range.is_empty() && top.open_window(*partition, range.end));
+    for (partition, range) in unread.iter_mut() {
+        let start = range.end.saturating_sub(size).max(range.start);
+        scan.read(*partition, start..range.end);
+        range.end = start;
+    }
+    !unread.is_empty()
+}
+
+/// Forwards, the first record of a partition that misses the page ends that partition.
+async fn fill(
+    visit: &Visit,
+    scan: &mut Scan,
+    decoder: &mut Decoder,
+    top: &mut Top<Markup>,
+    is_forwards: bool,
+) -> Answer<()> {
+    while !scan.is_finished() {
+        let Some(fetched) = scan.next().await? else { continue };
+        let partition = fetched.partition.1.0;
+        for record in fetched.records() {
+            let record = record?;
+            match top.offer(partition, record.offset.0, record.timestamp.0) {
+                Some(place) => {
+                    top.insert(place, row(&visit.name, partition, &decoder.decode(record).await, None))
+                }
+                None if is_forwards => {
+                    scan.read(partition, 0..0);
+                    break;
+                }
+                None => {}
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,48 @@
+//! All addresses of the console. A GET changes nothing.
+
+use crate::{
+    layout,
+    pages::{acls, connectors, groups, login, overview, quotas, reset, schemas, settings, topic, topics},
+    pages::{transactions, users},
+    problem::Problem,
+    records,
+};
+use axum::{
+    Router,
+    routing::{get, post},
+};
+
+pub fn all() -> Router {
+    Router::new()
+        .route("/", get(overview::page))
+        .route("/stream", get(overview::stream))
+        .route("/assets/{name}", get(layout::asset))
+        .route("/login", get(login::page).post(login::log_in))
+        .route("/logout", post(login::log_out))
+        .route("/brokers/{name}", get(settings::of_broker))
+        .route("/topics", get(topics::page).post(topics::create))
+        .route("/topics/{name}", get(topic::page))
+        .route("/topics/{name}/grow", post(topic::grow))
+        .route("/topics/{name}/delete", post(topic::delete))
+        .route("/topics/{name}/settings", get(settings::of_topic).post(settings::change))
+        .route("/topics/{name}/records", get(records::list::page).post(records::produce::send))
+        .route("/topics/{name}/records/stream", get(records::stream::start))
+        .route("/topics/{name}/records/export", get(records::export::start))
+        .route("/topics/{name}/record", get(records::single::page))
+        .route("/topics/{name}/record/bytes", get(records::single::download))
+        .route("/groups", get(groups::list))
+        .route("/groups/{name}", get(groups::page))
+        .route("/groups/{name}/delete", post(groups::delete))
+        .route("/groups/{name}/reset", get(reset::page).post(reset::apply))
+        .route("/schemas", get(schemas::list))
+        .route("/schemas/{name}", get(schemas::page))
+        .route("/connectors", get(connectors::list))
+        .route("/connectors/{name}", get(connectors::page).post(connectors::act))
+        .route("/transactions", get(transactions::page).post(transactions::abort))
+        .route("/users", get(users::page).post(users::set))
+        .route("/users/delete", post(users::delete))
+        .route("/acls", get(acls::page).post(acls::add))
+        .route("/acls/delete", post(acls::delete))
+        .route("/quotas", get(quotas::page).post(quotas::set))
+        .fallback(async || Problem::not_found("There is no such page."))
+}

@@ -1,0 +1,132 @@
+//! The settings of a console, checked once at its start.
+
+use hyper::Uri;
+use klamm_auth::client_tls;
+use klamm_client::Mechanism;
+use klamm_types::{SecurityProtocol, Str};
+use klamm_world::World;
+use std::{collections::BTreeMap, time::Duration};
+
+pub struct Options {
+    /// The name of the cluster in the header of each page.
+    pub name: String,
+    pub bootstrap: Vec<(String, u16)>,
+    /// The settings of a Kafka client. Credentials among them are not used.
+    pub properties: BTreeMap<String, String>,
+    pub timeout: Duration,
+    pub registry: Option<String>,
+    pub connect: Option<String>,
+    pub allowed_hosts: Vec<String>,
+    pub is_read_only: bool,
+}
+
+pub struct Settings {
+    pub(crate) world: World,
+    pub(crate) name: String,
+    /// Without a login.
+    pub(crate) client: klamm_client::Settings,
+    /// Set if people must log in.
+    pub(crate) mechanism: Option<Mechanism>,
+    pub(crate) http_tls: rustls::ClientConfig,
+    pub(crate) registry: Option<String>,
+    pub(crate) connect: Option<String>,
+    pub(crate) allowed_hosts: Vec<String>,
+    pub(crate) is_read_only: bool,
+}
+
+impl Settings {
+    /// The error is a sentence for the user, without secrets.
+    pub fn new(world: World, options: Options) -> Result<Self, String> {
+        let Options { name, bootstrap, properties, timeout, registry, connect, allowed_hosts, is_read_only } =
+            options;
+        let protocol = properties.get("security.protocol").map_or("PLAINTEXT", |name| name.trim());
+        let protocol = SecurityProtocol::of_name(&protocol.to_uppercase()).ok_or_else(|| {
+            format!("security.protocol: {protocol} is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+        })?;
+        let mechanism = protocol.has_sasl().then(|| mechanism(&properties)).transpose()?;
+        let disk = world.disk.as_ref();
+        let tls = protocol.has_tls().then(|| client_tls::connector(&properties, disk)).transpose()?;
+        let http_tls = client_tls::config(&http_properties(&properties, mechanism.is_some()), disk)?;
+        let registry = registry.or_else(|| properties.get("schema.registry.url").cloned());
+        let [registry, connect] = [registry, connect].map(|url| url.filter(|url| !url.trim().is_empty()));
+        registry
+            .iter()
+            .flat_map(|urls| urls.split(','))
+            .try_for_each(|url| check_url("the registry", url))?;
+        connect.iter().try_for_each(|url| check_url("Kafka Connect", url))?;
+        let client_id = Str::from_static("klamm-console");
+        let client = klamm_client::Settings { bootstrap, tls, login: None, client_id, timeout };
+        Ok(Self { world, name, client, mechanism, http_tls, registry, connect, allowed_hosts, is_read_only })
+    }
+
+    pub fn has_logins(&self) -> bool {
+        self.mechanism.is_some()
+    }
+}
+
+fn mechanism(properties: &BTreeMap<String, String>) -> Result<Mechanism, String> {
+    let name = properties.get("sasl.mechanism").map_or("GSSAPI", |name| name.trim());
+    match Mechanism::from_name(name) {
+        Some(mechanism @ (Mechanism::Plain | Mechanism::Scram(_))) => Ok(mechanism),
+        _ => Err(format!(
+            "sasl.mechanism is {name}, but people log in to the console with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"
+        )),
+    }
+}
+
+/// Returns the TLS settings for the REST APIs: those of the registry, else those of Kafka. With logins they have no
+/// key, because a client certificate would give everybody its rights.
+fn http_properties(properties: &BTreeMap<String, String>, has_logins: bool) -> BTreeMap<String, String> {
+    let own = properties
+        .iter()
+        .filter_map(|(name, value)| Some((name.strip_prefix("schema.registry.")?.to_owned(), value.clone())));
+    let (own, mut all): (BTreeMap<_, _>, _) = (own.collect(), properties.clone());
+    for store in ["ssl.truststore.", "ssl.keystore."] {
+        let is_replaced = own.keys().any(|name| name.starts_with(store));
+        all.retain(|name, _| !(is_replaced && name.starts_with(store)));
+    }
+    all.extend(own);
+    all.retain(|name, _| !(has_logins && name.starts_with("ssl.key")));
+    all
+}
+
+fn check_url(service: &str, url: &str) -> Result<(), String> {
+    let uri = url.trim().parse::<Uri>().ok().filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")));
+    match uri.as_ref().and_then(Uri::authority) {
+        None => Err(format!("the URL of {service} is not like http://host:port")),
+        Some(authority) if authority.as_str().contains('@') => {
+            Err(format!("the URL of {service} has a user, but the console has no rights of its own"))
+        }
+        Some(_) => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn settings(properties: &[(&str, &str)], registry: &str) -> Result<Settings, String> {
+        let options = Options {
+            name: String::new(),
+            bootstrap: Vec::new(),
+            properties: properties.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect(),
+            timeout: Duration::ZERO,
+            registry: Some(registry.to_owned()),
+            connect: None,
+            allowed_hosts: Vec::new(),
+            is_read_only: false,
+        };
+        Settings::new(klamm_world::real::world(), options)
+    }
+
+    #[tokio::test]
+    async fn the_console_takes_no_credentials() {
+        let sasl =
+            [("security.protocol", "sasl_plaintext"), ("sasl.mechanism", "PLAIN"), ("sasl.jaas.config", "x")];
+        let secured = settings(&sasl, "").unwrap();
+        assert!(secured.client.login.is_none() && secured.mechanism == Some(Mechanism::Plain));
+        assert!(settings(&sasl[..1], "").err().unwrap().starts_with("sasl.mechanism is GSSAPI"));
+        let refusal = settings(&[], "http://ann:hunter2@registry.example").err().unwrap();
+        assert!(refusal.contains("no rights of its own") && !refusal.contains("hunter2"));
+    }
+}
