@@ -1,8 +1,10 @@
 //! State that the reconciliations of a namespace share. An operator that starts anew needs none of it.
 
 use crate::{
-    applied::Applied, broker_admin::BrokerAdmins, caches::Caches, metrics::Metrics, reconcile::Retries,
+    applied::Applied, broker_admin::BrokerAdmins, caches::Caches, error::Error, metrics::Metrics,
+    reconcile::Retries,
 };
+use futures::TryFutureExt;
 use klamm_plan::cluster::{BROKERS_MAX, Defaults, Names, Tenure};
 use klamm_types::Mono;
 use klamm_world::World;
@@ -11,7 +13,12 @@ use kube::{
     runtime::events::{Recorder, Reporter},
 };
 use parking_lot::{Mutex, MutexGuard};
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, sync::Arc, time::Duration};
+use tokio::time::timeout;
+
+/// Longer than the time-outs of all requests of a healthy reconciliation. One that is ended loses no progress, because
+/// its steps are stored in Kubernetes and Kafka, and the operator may be killed between any two of them.
+const RECONCILIATION_MAX: Duration = Duration::from_secs(300);
 
 /// The time at which a Service first led to a new pod, by the pod's uid.
 pub(crate) type Routes = HashMap<String, Mono>;
@@ -30,6 +37,7 @@ pub(crate) struct Context {
     pub(crate) admins: BrokerAdmins,
     pub(crate) caches: Caches,
     pub(crate) metrics: Arc<Metrics>,
+    reconciliation_max: Duration,
     retries: Mutex<Retries>,
     applied: Mutex<Applied>,
     /// Other operators, by namespace and name of the Cluster.
@@ -63,6 +71,7 @@ impl Context {
             client,
             world,
             metrics,
+            reconciliation_max: RECONCILIATION_MAX,
             retries: Mutex::default(),
             applied: Mutex::default(),
             tenures: Mutex::default(),
@@ -82,6 +91,18 @@ impl Context {
     pub(crate) fn with_assigned_ids(mut self, assigned_ids: bool) -> Self {
         self.defaults.assigned_ids = assigned_ids;
         self
+    }
+
+    #[cfg(test)]
+    pub(crate) fn with_reconciliation_max(self, reconciliation_max: Duration) -> Self {
+        Self { reconciliation_max, ..self }
+    }
+
+    /// Ends a reconciliation that hangs. An object has one at a time, so it would otherwise never get another.
+    pub(crate) fn in_time<T>(&self, work: impl Future<Output = T>) -> impl Future<Output = Result<T, Error>> {
+        let limit = self.reconciliation_max;
+        // The future is large, and each copy of it on the way would take as much of the stack.
+        timeout(limit, Box::pin(work)).map_err(move |_| Error::Overdue(limit))
     }
 
     pub(crate) fn now(&self) -> Mono {

@@ -11,29 +11,31 @@ use klamm_plan::cluster::{
     ObservedProducers, Operation, RestartTicket, port,
 };
 use klamm_types::BrokerId;
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
+use tokio::time::timeout;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 
 /// Time-out of a connection and of a request.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
+/// Time-out of a whole call. tonic's time-outs cover neither the handshakes nor the body of a response, and a node that
+/// is cut off during them never closes the connection.
+const CALL_MAX: Duration = Duration::from_secs(6);
+
 /// Address of a broker's control service.
-pub(crate) struct Address<'a> {
+pub(crate) struct Address {
     pub(crate) broker: BrokerId,
-    /// IP address of the pod, which is known before DNS has the pod.
-    pub(crate) ip: &'a str,
+    /// Has the IP address of the pod, which is known before DNS has the pod.
+    pub(crate) socket: SocketAddr,
     /// Host name in the broker's certificate.
     pub(crate) host: String,
 }
 
 /// Returns the state that the broker reports.
-pub(crate) async fn identify(
-    address: &Address<'_>,
-    ca: &str,
-    operator: &Pair,
-) -> Result<ObservedBroker, Error> {
-    let reply = connect(address, ca, operator).await?.identify(IdentifyRequest {}).await;
-    let identity = reply.map_err(|status| control_error(address.broker, &status))?.into_inner();
+pub(crate) async fn identify(address: &Address, ca: &str, operator: &Pair) -> Result<ObservedBroker, Error> {
+    let identity =
+        call(address, ca, operator, |mut client| async move { client.identify(IdentifyRequest {}).await })
+            .await?;
     if identity.node_id != address.broker.0 {
         let message = format!("it answers as broker {}", identity.node_id);
         return Err(Error::Control { broker: address.broker.0, message });
@@ -43,7 +45,7 @@ pub(crate) async fn identify(
 
 /// Formats the empty volume of a broker. The broker becomes the only voter of a new quorum if `is_voter`, otherwise an observer.
 pub(crate) async fn format(
-    address: &Address<'_>,
+    address: &Address,
     ca: &str,
     operator: &Pair,
     cluster_id: &str,
@@ -58,12 +60,11 @@ pub(crate) async fn format(
     };
     let initial_voters = is_voter.then(voter).into_iter().collect();
     let request = FormatRequest { cluster_id: cluster_id.to_owned(), initial_voters };
-    let reply = connect(address, ca, operator).await?.format(request).await;
-    reply.map(drop).map_err(|status| control_error(address.broker, &status))
+    call(address, ca, operator, |mut client| async move { client.format(request).await }).await.map(drop)
 }
 
 pub(crate) async fn operate(
-    address: &Address<'_>,
+    address: &Address,
     ca: &str,
     operator: &Pair,
     operation: &Operation,
@@ -82,20 +83,45 @@ pub(crate) async fn operate(
             Message::ElectSurvivingReplicas(LostBrokers { ids: lost.iter().map(|id| id.0).collect() })
         }
     });
-    let reply = connect(address, ca, operator).await?.operate(OperateRequest { operation }).await;
-    reply.map(drop).map_err(|status| control_error(address.broker, &status))
+    let request = OperateRequest { operation };
+    call(address, ca, operator, |mut client| async move { client.operate(request).await }).await.map(drop)
 }
 
 pub(crate) async fn traffic(
-    address: &Address<'_>,
+    address: &Address,
     ca: &str,
     operator: &Pair,
 ) -> Result<Vec<PartitionTraffic>, Error> {
-    let reply = connect(address, ca, operator).await?.describe_traffic(TrafficRequest {}).await;
-    Ok(reply.map_err(|status| control_error(address.broker, &status))?.into_inner().partitions)
+    let reply =
+        call(
+            address,
+            ca,
+            operator,
+            |mut client| async move { client.describe_traffic(TrafficRequest {}).await },
+        );
+    Ok(reply.await?.partitions)
 }
 
-async fn connect(address: &Address<'_>, ca: &str, operator: &Pair) -> Result<ControlClient<Channel>, Error> {
+/// Sends one request over a new connection.
+async fn call<T, F: Future<Output = Result<tonic::Response<T>, tonic::Status>>>(
+    address: &Address,
+    ca: &str,
+    operator: &Pair,
+    request: impl FnOnce(ControlClient<Channel>) -> F,
+) -> Result<T, Error> {
+    let exchange = async {
+        let reply = request(connect(address, ca, operator).await?).await;
+        reply.map(tonic::Response::into_inner).map_err(|status| control_error(address.broker, &status))
+    };
+    timeout(CALL_MAX, exchange).await.unwrap_or_else(|_| {
+        Err(Error::Control {
+            broker: address.broker.0,
+            message: format!("it did not answer within {CALL_MAX:?}"),
+        })
+    })
+}
+
+async fn connect(address: &Address, ca: &str, operator: &Pair) -> Result<ControlClient<Channel>, Error> {
     let failed = |error: tonic::transport::Error| {
         // The causes explain the error: connection refused, timed out, or a wrong certificate.
         let mut message = error.to_string();
@@ -112,8 +138,7 @@ async fn connect(address: &Address<'_>, ca: &str, operator: &Pair) -> Result<Con
         .ca_certificate(Certificate::from_pem(ca))
         .identity(identity)
         .domain_name(address.host.clone());
-    let ip = if address.ip.contains(':') { format!("[{}]", address.ip) } else { address.ip.to_owned() };
-    let endpoint = Endpoint::from_shared(format!("https://{ip}:{}", port::CONTROL)).map_err(failed)?;
+    let endpoint = Endpoint::from_shared(format!("https://{}", address.socket)).map_err(failed)?;
     let endpoint =
         endpoint.connect_timeout(ANSWER_MAX).timeout(ANSWER_MAX).tls_config(tls).map_err(failed)?;
     Ok(ControlClient::new(endpoint.connect().await.map_err(failed)?))

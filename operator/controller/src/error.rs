@@ -1,6 +1,7 @@
 //! Errors of a reconciliation. The operator always retries.
 
 use klamm_plan::{Reason, Refusal};
+use std::time::Duration;
 use thiserror::Error;
 
 #[derive(Debug, Error)]
@@ -26,6 +27,8 @@ pub(crate) enum Error {
     Kafka(#[from] klamm_client::ClientError),
     #[error("schema registry: {0}")]
     Registry(#[from] klamm_registry_client::Error),
+    #[error("the reconciliation did not end within {0:?}")]
+    Overdue(Duration),
 }
 
 impl Error {

@@ -20,6 +20,8 @@ struct Objects {
     requests: Vec<String>,
     /// Requests whose path contains the text fail with the status code.
     fault: Option<(&'static str, u16)>,
+    /// True if requests never get an answer.
+    is_silent: bool,
 }
 
 impl FakeApi {
@@ -57,7 +59,14 @@ impl FakeApi {
         self.objects().fault = fault;
     }
 
+    pub(crate) fn set_silent(&self, is_silent: bool) {
+        self.objects().is_silent = is_silent;
+    }
+
     async fn answer(&self, request: Request<Body>) -> Response<Full<Bytes>> {
+        if self.objects().is_silent {
+            std::future::pending::<()>().await;
+        }
         let (parts, body) = request.into_parts();
         let body = body.collect().await.unwrap().to_bytes();
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();

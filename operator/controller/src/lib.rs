@@ -27,6 +27,8 @@ mod reconcile;
 mod rollout_metrics;
 mod run;
 mod schemas;
+#[cfg(test)]
+mod silent_peers;
 mod topics;
 mod uninstall;
 mod users;

@@ -19,13 +19,17 @@ use kube::{
     Client, Config,
     client::{Body, ClientBuilder},
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use tokio::{
     signal::unix::{SignalKind, signal},
     sync::watch as channel,
 };
 use tower::util::MapRequestLayer;
 use tracing::info;
+
+/// Time after which a silent connection to the API server is closed, so that the list of a watch cannot hang. The
+/// server ends each watch before it, after 290 s.
+const SILENCE_MAX: Duration = Duration::from_secs(330);
 
 /// Runs the operator until SIGTERM, SIGINT or the loss of the Lease, or runs the command of the options.
 ///
@@ -62,7 +66,8 @@ pub async fn run(options: Options) -> Result<()> {
 
 /// Returns a client, the operator's namespace and its name in the Lease.
 async fn kubernetes(options: &Options, metrics: &Arc<Metrics>) -> Result<(Client, String, String)> {
-    let config = Config::infer().await.context("found neither a KUBECONFIG nor a service account")?;
+    let mut config = Config::infer().await.context("found neither a KUBECONFIG nor a service account")?;
+    (config.read_timeout, config.reset_reader_on_write) = (Some(SILENCE_MAX), true);
     let namespace = options.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
     let identity = options.identity.clone().or_else(|| std::env::var("HOSTNAME").ok());
     let metrics = Arc::clone(metrics);
@@ -135,4 +140,4 @@ async fn shutdown_deadline(mut stopping: channel::Receiver<bool>) {
 }
 
 /// Time for running reconciliations to finish after a shutdown request. They can be interrupted at any time.
-const SHUTDOWN_MAX: std::time::Duration = std::time::Duration::from_secs(5);
+const SHUTDOWN_MAX: Duration = Duration::from_secs(5);

@@ -3,12 +3,13 @@
 use crate::context::Context;
 use futures::{StreamExt, channel::mpsc::UnboundedReceiver};
 use klamm_plan::cluster::Names;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{any::type_name, collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{
     sync::{Notify, watch},
     task::JoinSet,
     time::{Instant, sleep, timeout},
 };
+use tracing::warn;
 
 /// Changes are collected for a multiple of the last reconciliation's duration. A long `kubectl apply` so causes few, large batches.
 const DEBOUNCE_FACTOR: u32 = 5;
@@ -59,10 +60,25 @@ async fn work<W: Worker>(context: Arc<Context>, names: Names, wake: Arc<Notify>)
     loop {
         take_notification(&wake);
         let started = Instant::now();
-        let Some(pause) = worker.reconcile(&context, &names).await else { return names };
+        let Some(pause) = reconcile(&mut worker, &context, &names).await else { return names };
         let debounce = (started.elapsed() * DEBOUNCE_FACTOR).clamp(DEBOUNCE_MIN, DEBOUNCE_MAX);
         let _ = timeout(pause, futures::future::join(wake.notified(), sleep(debounce))).await;
     }
+}
+
+/// Replaces a worker that hangs. A new one reads everything again, as after a restart of the operator.
+pub(crate) async fn reconcile<W: Worker>(
+    worker: &mut W,
+    context: &Context,
+    names: &Names,
+) -> Option<Duration> {
+    let outcome = context.in_time(worker.reconcile(context, names)).await;
+    outcome.unwrap_or_else(|error| {
+        let kind = type_name::<W>();
+        warn!(namespace = names.namespace, cluster = names.cluster, kind, %error, "starting the worker again");
+        *worker = W::default();
+        Some(DEBOUNCE_MAX)
+    })
 }
 
 fn take_notification(wake: &Notify) -> bool {

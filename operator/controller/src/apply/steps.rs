@@ -193,11 +193,11 @@ async fn format(
 }
 
 /// Returns the address of a broker's control service, the trusted authorities and the operator's certificate.
-fn control_access<'a>(
-    view: &'a ClusterView,
+fn control_access(
+    view: &ClusterView,
     valid: &ValidatedCluster,
     broker: BrokerId,
-) -> Result<(control::Address<'a>, String, Pair), Error> {
+) -> Result<(control::Address, String, Pair), Error> {
     let gone = || Error::Control { broker: broker.0, message: "its pod does not run any more".to_owned() };
     let address =
         view.addresses.get(&broker).and_then(|ip| broker_address(valid, broker, ip)).ok_or_else(gone)?;

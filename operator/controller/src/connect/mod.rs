@@ -4,7 +4,7 @@ pub(crate) mod connector;
 mod objects;
 pub(crate) mod pool;
 mod responses;
-mod rest;
+pub(crate) mod rest;
 mod steps;
 mod workers;
 

@@ -21,14 +21,14 @@ const WRITE_MAX: Duration = Duration::from_secs(100);
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
 
 /// The message may contain secrets, so this type has neither `Debug` nor `Display`.
-pub(super) struct RestError {
+pub(crate) struct RestError {
     /// `None` without a usable response.
-    pub(super) status: Option<StatusCode>,
-    pub(super) message: String,
+    pub(crate) status: Option<StatusCode>,
+    pub(crate) message: String,
 }
 
 /// The ready workers of a pool. Each forwards requests to their leader.
-pub(super) struct Rest(Vec<SocketAddr>);
+pub(crate) struct Rest(Vec<SocketAddr>);
 
 /// Returns a path with a name as its second segment.
 pub(super) fn path(collection: &str, name: &str, rest: &str) -> String {
@@ -36,11 +36,11 @@ pub(super) fn path(collection: &str, name: &str, rest: &str) -> String {
 }
 
 impl Rest {
-    pub(super) fn new(workers: &[Worker]) -> Self {
+    pub(crate) fn new(workers: &[Worker]) -> Self {
         Self(workers.iter().filter_map(|worker| worker.address).collect())
     }
 
-    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, RestError> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, RestError> {
         self.call(Method::GET, path, Value::Null).await
     }
 

@@ -2,8 +2,9 @@
 
 use super::Authorities;
 use crate::control::{self, Address};
-use klamm_plan::cluster::{ObservedBroker, ValidatedCluster};
+use klamm_plan::cluster::{ObservedBroker, ValidatedCluster, port};
 use klamm_types::BrokerId;
+use std::net::SocketAddr;
 
 /// Returns the answer of the broker's control service. Returns `None` if the operator has no certificate for the request.
 pub(super) async fn identify(
@@ -23,8 +24,9 @@ pub(super) async fn identify(
 }
 
 /// Returns the address of a broker's control service.
-pub(crate) fn address<'a>(valid: &ValidatedCluster, id: BrokerId, ip: &'a str) -> Option<Address<'a>> {
+pub(crate) fn address(valid: &ValidatedCluster, id: BrokerId, ip: &str) -> Option<Address> {
     let (pool, _) = valid.brokers().find(|(_, broker)| *broker == id)?;
     let host = valid.names.host(&valid.names.broker(&pool.name, id));
-    Some(Address { broker: id, ip, host })
+    let socket = SocketAddr::new(ip.parse().ok()?, u16::try_from(port::CONTROL).ok()?);
+    Some(Address { broker: id, socket, host })
 }

@@ -12,7 +12,7 @@ const ASKED: Duration = Duration::from_secs(1);
 
 pub(crate) async fn cluster(cluster: Arc<Cluster>, context: Arc<Context>) -> Result<Action, Error> {
     let started = context.now();
-    let outcome = reconcile(&cluster, &context).await;
+    let outcome = context.in_time(reconcile(&cluster, &context)).await.flatten();
     if let Err(error) = &outcome {
         report(&cluster, &context, error).await;
     }
@@ -58,7 +58,7 @@ async fn report(cluster: &Cluster, context: &Context, error: &Error) {
     let is_lasting = context.retries().is_lasting(&super::key("Cluster", cluster));
     let refusal = error.refusal().or_else(|| error.lasting().filter(|_| is_lasting));
     let Some(refusal) = refusal.filter(|_| observe::is_in_charge(context, &names(cluster))) else { return };
-    if let Err(error) = apply::failure(context, cluster, &refusal).await {
+    if let Err(error) = context.in_time(apply::failure(context, cluster, &refusal)).await.flatten() {
         debug!(%error, "cannot write the error into the status");
     }
 }

@@ -33,6 +33,14 @@ pub(crate) struct Operator {
 impl Operator {
     /// Starts an operator in this namespace with the Cluster `orders`.
     pub(crate) fn start(api: &FakeApi, namespace: &str) -> Self {
+        Self::start_with(api, namespace, |context| context)
+    }
+
+    pub(crate) fn start_with(
+        api: &FakeApi,
+        namespace: &str,
+        change: impl FnOnce(Context) -> Context,
+    ) -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default(); // fails if another test has done it
         let client = api.client();
         let context = Context::new(
@@ -42,7 +50,7 @@ impl Operator {
             "test".to_owned(),
             Arc::new(Metrics::default()),
         );
-        let operator = Self { api: api.clone(), context: Arc::new(context) };
+        let operator = Self { api: api.clone(), context: Arc::new(change(context)) };
         api.paths().iter().for_each(|path| operator.report(path));
         operator
     }

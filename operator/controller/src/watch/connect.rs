@@ -110,7 +110,7 @@ async fn run<K, F>(
     let measured = move |object: Arc<K>, context: Arc<Context>| {
         in_own_task(async move {
             let (key, started) = (reconcile::key(kind, &*object), context.now());
-            let outcome = reconciler(object, Arc::clone(&context)).await;
+            let outcome = context.in_time(reconciler(object, Arc::clone(&context))).await.flatten();
             reconcile::record(&context, &key, started, &outcome);
             outcome
         })
