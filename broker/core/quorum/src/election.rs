@@ -57,7 +57,10 @@ impl Quorum {
 
     /// Starts an election: a new epoch, with this node's own vote.
     fn start_election(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let epoch = LeaderEpoch(self.state.epoch.0 + 1);
+        let Some(epoch) = self.next_epoch() else {
+            self.wait_for_leader(now);
+            return self.role = Role::Resigned; // an only voter that is unattached would try again at once
+        };
         self.set_state(ElectionState { epoch, leader: None, voted: Some(self.me) }, out);
         self.role = Role::Candidate(Campaign { granted: [self.me].into(), ..Campaign::default() });
         self.timer = now.mono.plus(self.jittered(self.timeouts.election));
@@ -353,6 +356,11 @@ impl Quorum {
             let request = Request::EndEpoch { epoch, leader: self.me.id, preferred: preferred.clone() };
             self.send(Target::Node(voter.id), request, PendingRequest::Notice, After::Nothing, out);
         }
+    }
+
+    /// `None` if the epochs are used up.
+    pub(crate) fn next_epoch(&self) -> Option<LeaderEpoch> {
+        self.state.epoch.0.checked_add(1).map(LeaderEpoch)
     }
 
     fn log_end(&self) -> SnapshotId {

@@ -4,7 +4,7 @@ use crate::{
     Answer, CallId, ControlRecord, Delay, ElectionState, Failure, FetchedBatch, Request, RequestId,
     SnapshotId, Target, Voters,
 };
-use klamm_types::{Bytes, LeaderEpoch, Offset};
+use klamm_types::{BrokerId, Bytes, LeaderEpoch, Offset};
 use thiserror::Error;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -140,4 +140,10 @@ pub enum InvalidEvent {
         /// High watermark of this node.
         committed: Offset,
     },
+    /// The process must stop, since its metadata may differ from that of the others.
+    #[error(
+        "node {leader} leads epoch {epoch} of the metadata quorum, but this node has records of another leader of that \
+         epoch: it was connected to a copy of the cluster, and needs a new metadata log directory"
+    )]
+    ForeignRecords { epoch: LeaderEpoch, leader: BrokerId },
 }

@@ -5,7 +5,7 @@ use crate::{
     SnapshotId, Target, Voter, Voters, requests::PendingRequest,
 };
 use klamm_protocol::ErrorCode;
-use klamm_types::{Bytes, LeaderEpoch, Mono, Mutant, Now, Offset};
+use klamm_types::{BrokerId, Bytes, LeaderEpoch, Mono, Mutant, Now, Offset};
 use std::time::Duration;
 
 /// Fetch state of this node. It waits for one request at a time, but also accepts late answers to earlier ones.
@@ -192,6 +192,9 @@ impl Quorum {
         out: &mut Vec<Effect>,
     ) -> Result<(), InvalidEvent> {
         let current = self.fetcher.under_way == Some(request);
+        if let Some(other) = answer.as_ref().ok().filter(|_| current).and_then(|one| self.other_leader(one)) {
+            return self.leave_shared_epoch(now, other, out);
+        }
         let Some(body) = self.accept_leader_response(now, current, answer, out) else { return Ok(()) };
         if log != (SnapshotId { end: self.log.end(), epoch: self.log.last_epoch() }) {
             return Ok(()); // the log has changed since the request
@@ -212,6 +215,32 @@ impl Quorum {
             }
             _ => self.fetcher.not_before = now.mono.plus(self.timeouts.retry),
         }
+        Ok(())
+    }
+
+    /// The leader that a response names for this node's epoch, if this voter follows another one. An observer cannot
+    /// cause an election, and takes any leader after its fetch timeout.
+    fn other_leader(&self, answer: &Answer) -> Option<BrokerId> {
+        let is_comparable =
+            self.role == Role::Follower && self.is_voter() && answer.epoch == self.state.epoch;
+        answer.leader.filter(|leader| is_comparable && Some(*leader) != self.state.leader)
+    }
+
+    /// The node that this one follows says that `other` leads their epoch. One quorum never elects two leaders, so this
+    /// node has heard from a copy of the quorum: nodes with copied disks, and therefore with the same identities.
+    ///
+    /// It would wait for its leader until the next election, and a quorum that works has none. So it moves to the next
+    /// epoch, which causes one. With records of this epoch it stops instead. They would pass for those of `other`,
+    /// because replication compares only epochs and offsets.
+    fn leave_shared_epoch(
+        &mut self,
+        now: Now,
+        other: BrokerId,
+        out: &mut Vec<Effect>,
+    ) -> Result<(), InvalidEvent> {
+        let epoch = self.state.epoch;
+        let next = self.next_epoch().filter(|_| self.log.last_epoch() < epoch);
+        self.unattach(now, next.ok_or(InvalidEvent::ForeignRecords { epoch, leader: other })?, out);
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! The restart of a quorum whose majority is lost for good. This is outside of Raft's guarantees, so only a person may decide it.
 
 use crate::{ControlRecord, Effect, Payload, Quorum, Role, Voter, Voters};
-use klamm_types::{LeaderEpoch, Mutant, Now};
+use klamm_types::{Mutant, Now};
 
 impl Quorum {
     /// The only voter wins the next election at once. Other nodes then follow it as observers.
@@ -9,8 +9,9 @@ impl Quorum {
         if matches!(self.role, Role::Leader(_)) {
             return;
         }
+        let Some(epoch) = self.next_epoch() else { return };
         // The record gets an epoch of its own, so that a node with another record at this offset truncates its log.
-        self.unattach(now, LeaderEpoch(self.state.epoch.0 + 1), out);
+        self.unattach(now, epoch, out);
         let voters = Voters::from_iter([Voter {
             key: self.me,
             endpoints: self.endpoints.clone(),

@@ -7,6 +7,11 @@ use crate::{
 use klamm_protocol::ErrorCode;
 use klamm_types::{LeaderEpoch, Now};
 
+/// A request can move a node to any epoch up to this one, and beyond it only to the next. An epoch never decreases, so
+/// one request with an epoch near `i32::MAX` would otherwise leave the quorum without further elections. A node that is
+/// further behind learns the epoch from the responses to its own requests.
+const LEAP_MAX: LeaderEpoch = LeaderEpoch(1 << 30);
+
 /// A request without a response yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PendingRequest {
@@ -45,6 +50,13 @@ impl Quorum {
 
     pub(crate) fn handle_request(&mut self, now: Now, call: CallId, request: Request, out: &mut Vec<Effect>) {
         match request {
+            Request::Vote { epoch, .. }
+            | Request::BeginEpoch { epoch, .. }
+            | Request::EndEpoch { epoch, .. }
+                if epoch > LEAP_MAX && epoch.0 - 1 > self.state.epoch.0 =>
+            {
+                self.refuse(call, ErrorCode::InvalidRequest, None, out);
+            }
             Request::Vote { epoch, candidate, voter, log, pre_vote } => {
                 self.handle_vote(now, call, epoch, candidate, voter, log, pre_vote, out);
             }
