@@ -42,6 +42,12 @@ fn beside_its_original() -> Result<()> {
             original.restore(copy).await?;
             let read = original.secret.clients().consume("payments").await?;
             ensure!(sorted(read) == sorted(records(0..200)), "the copy has changed the original");
+            // The original's controller refuses the brokers of the copy only after they have joined its quorum.
+            let logs = space.kubectl("logs -l klamm.dev/cluster=orders --tail=-1", "").await?;
+            ensure!(
+                !logs.contains("registration of a broker was refused"),
+                "the copy has reached it: {logs}"
+            );
             Ok(())
         };
         outcome.await.and(space.remove().await)

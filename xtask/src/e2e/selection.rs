@@ -17,7 +17,7 @@ pub const LONG: [&str; 23] = [
     "lost_quorum",
     "measured_upgrade",
     "pools",
-    "restored_namespace",
+    "restored_namespace::after",
     "rollouts::interrupted",
     "volume_growth",
     "schema_registry",

@@ -53,4 +53,15 @@ pub enum StartError {
         "klamm.control.listener needs klamm.tls.certificate.file with a name klamm://NAMESPACE/CLUSTER/broker/ID, and klamm.tls.trust.file"
     )]
     NoIdentity,
+    /// The pod was restored into another namespace.
+    #[error(
+        "this pod runs in the namespace {own}, but has the addresses or the certificate of a broker in {original}; \
+         the operator replaces it when the Cluster is restored too"
+    )]
+    CopiedPod {
+        /// The namespace of the pod.
+        own: String,
+        /// The namespace in its files.
+        original: String,
+    },
 }

@@ -4,6 +4,7 @@
 pub(crate) mod check;
 mod directories;
 pub mod error;
+mod namespace;
 #[cfg(test)]
 mod quorum_tests;
 pub mod running;
@@ -59,6 +60,7 @@ pub async fn start(world: World, settings: Settings, host_info: &HostInfo) -> Re
         world.spawn.spawn("http", Box::pin(serving));
     }
     let members = Members::of_certificate(world.disk.as_ref(), &settings)?;
+    namespace::check(world.disk.as_ref(), &settings, host_info, members.as_ref())?;
     certificates::start_for_node(&world, &settings, &status, &admin_shutdown);
     wait_for_format(&world, &settings, &status, members.clone(), &admin_shutdown).await?;
     let budget = Budget::new(budget_bytes(&settings, host_info));

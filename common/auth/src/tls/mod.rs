@@ -129,6 +129,12 @@ impl Members {
         Some(Self(format!("klamm://{cluster}/")))
     }
 
+    /// The namespace of the cluster.
+    #[must_use]
+    pub fn namespace(&self) -> &str {
+        self.0.trim_start_matches("klamm://").split('/').next().unwrap_or_default()
+    }
+
     /// Returns true if the identity in a certificate is that of a member.
     #[must_use]
     pub fn contains(&self, identity: Option<&Str>) -> bool {

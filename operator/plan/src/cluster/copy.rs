@@ -1,8 +1,8 @@
 //! A Cluster that was restored into another namespace together with its pods.
 //!
-//! These pods have started with the ConfigMap of the original. They advertise its addresses, so their clients write
-//! into the original. They may be ready, but the plan treats them as brokers that do not run, and replaces them all at
-//! once: a new pod cannot catch up with a leader whose address leads to the original.
+//! These pods have started with the ConfigMap of the original. Their brokers refuse to start. Older ones advertise its
+//! addresses and may be ready, but the plan treats them as brokers that do not run. It replaces them all at once: a new
+//! pod cannot catch up with a leader whose address leads to the original.
 
 use super::{Names, Observed, ValidatedCluster};
 use crate::resources::config_hash;
