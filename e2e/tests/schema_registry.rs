@@ -28,10 +28,13 @@ fn a_user_registers_the_schemas_of_its_topic() -> Result<()> {
 
         cluster.wait_ready().await?;
         space.kubectl("wait --for=condition=Ready --timeout=60s ktp/payments", "").await?;
-        user.clients().produce("payments", &["\0\0\0\0\x01\x02".to_owned()]).await?;
-        let refused = user.clients().produce("payments", &["paid".to_owned()]).await;
+        // The Secret's client.properties lead `klamm` to the registry, with TLS and the password.
+        user.klamm("produce payments --schema", "7\n").await?;
+        let subjects = user.klamm("schemas list", "").await?;
+        ensure!(subjects.contains("payments-value"), "{subjects}");
+        let refused = user.klamm("produce payments", "paid\n").await;
         ensure!(
-            refused.as_ref().is_err_and(|error| error.to_string().contains("validate record")),
+            refused.as_ref().is_err_and(|error| error.to_string().contains("INVALID_RECORD")),
             "{refused:?}"
         );
         Ok(())
