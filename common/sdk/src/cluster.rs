@@ -114,12 +114,19 @@ impl Cluster {
                 }
                 Err(error) => error,
             };
-            self.0.connections.lock().remove(&broker);
-            // Brokers close connections that are idle, and when they restart.
-            if !(was_idle && matches!(error, ClientError::Io { .. })) {
+            self.drop_connections(broker);
+            // Brokers close connections that are idle, and when they restart. If any broker can answer, a new
+            // connection also gets past one that has become silent.
+            let is_silent = broker.is_none() && matches!(error, ClientError::TimedOut { .. });
+            if !(was_idle && (is_silent || matches!(error, ClientError::Io { .. }))) {
                 return Err(error);
             }
         }
+    }
+
+    /// The connections for any broker go too. They may lead to the same one, and the search for new leaders needs them.
+    pub(crate) fn drop_connections(&self, broker: Option<BrokerId>) {
+        self.0.connections.lock().retain(|target, _| target.is_some() && *target != broker);
     }
 
     pub(crate) async fn connect(&self, broker: Option<BrokerId>) -> Result<Connection> {

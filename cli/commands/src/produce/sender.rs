@@ -12,15 +12,12 @@ use klamm_client::ClientError;
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Acks, NewRecord, Producer, ProducerSettings, TopicHandle};
 use klamm_types::{PartitionIndex, Str, Wall};
-use std::collections::BTreeMap;
 
 pub struct Sender<'a> {
     arguments: &'a Arguments,
     producer: Producer,
     encoders: Encoders<'a>,
     topic: Option<Str>,
-    /// A topic is looked up for its first record, so that an empty input creates none.
-    handles: BTreeMap<Str, TopicHandle>,
     headers: Vec<(&'a str, Option<&'a [u8]>)>,
     /// Number of the last line; the first is 1.
     pub lines: u64,
@@ -49,15 +46,13 @@ impl<'a> Sender<'a> {
             None => (text.as_str(), None),
         };
         let headers = arguments.header.iter().map(header).collect();
-        Ok(Self { arguments, producer, encoders, topic, handles: BTreeMap::new(), headers, lines: 0 })
+        Ok(Self { arguments, producer, encoders, topic, headers, lines: 0 })
     }
 
     pub fn summary(&self) -> String {
-        let topics = match (&self.topic, self.handles.first_key_value()) {
-            (Some(topic), _) => topic.to_string(),
-            (None, Some((topic, _))) if self.handles.len() == 1 => topic.to_string(),
-            (None, _) => output::counted(self.handles.len(), "topic"),
-        };
+        let count = self.producer.topics().len();
+        let only = self.topic.as_ref().or(self.producer.topics().next().filter(|_| count == 1));
+        let topics = only.map_or_else(|| output::counted(count, "topic"), Str::to_string);
         format!("{} produced to {topics}", output::counted(self.producer.acknowledged(), "record"))
     }
 
@@ -171,18 +166,14 @@ impl<'a> Sender<'a> {
         if part == Part::Key { encoded.context("the key") } else { encoded }
     }
 
+    /// A topic is looked up for its first record, so that an empty input creates none.
     async fn handle(&mut self, topic: &Str) -> anyhow::Result<TopicHandle> {
-        if let Some(handle) = self.handles.get(topic) {
-            return Ok(*handle);
-        }
-        let handle = self.producer.topic(topic).await.map_err(|error| match error.code() {
+        self.producer.topic(topic).await.map_err(|error| match error.code() {
             Some(ErrorCode::UnknownTopicOrPartition) => {
                 anyhow!("topic {topic} does not exist; `klamm topics create {topic}` creates it")
             }
             _ => error.into(),
-        })?;
-        self.handles.insert(topic.clone(), handle);
-        Ok(handle)
+        })
     }
 
     /// Sends the full batches, or all.

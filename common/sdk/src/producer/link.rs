@@ -30,6 +30,7 @@ impl Link {
         let ((requests, inbox), owned) = (unbounded_channel(), cluster.clone());
         let task = async move {
             if let Err(error) = run(&owned, broker, inbox, &replies).await {
+                owned.drop_connections(Some(broker));
                 let _ = replies.send((broker, Err(error)));
             }
         };

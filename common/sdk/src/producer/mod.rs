@@ -12,7 +12,10 @@ use klamm_protocol::{ErrorCode, InitProducerIdRequest};
 use klamm_records::Compression;
 use klamm_types::{Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Str, Wall};
 use queue::Queue;
-use std::ops::{Range, RangeInclusive};
+use std::{
+    collections::BTreeMap,
+    ops::{Range, RangeInclusive},
+};
 
 /// [`Producer::send`] waits while more than this is not acknowledged.
 const BUFFERED_BYTES_MAX: usize = 32 << 20;
@@ -75,6 +78,7 @@ pub struct Producer {
     settings: ProducerSettings,
     identity: Option<klamm_records::Producer>,
     targets: Vec<Target>,
+    handles: BTreeMap<Str, TopicHandle>,
     delivery: Delivery,
     pushed: u64,
     time: Option<Wall>,
@@ -84,13 +88,22 @@ impl Producer {
     #[must_use]
     pub fn new(cluster: &Cluster, settings: ProducerSettings) -> Self {
         let (cluster, delivery) = (cluster.clone(), Delivery::new(cluster, &settings));
-        Self { cluster, settings, identity: None, targets: Vec::new(), delivery, pushed: 0, time: None }
+        Self {
+            cluster,
+            settings,
+            identity: None,
+            targets: Vec::new(),
+            handles: BTreeMap::new(),
+            delivery,
+            pushed: 0,
+            time: None,
+        }
     }
 
     /// Looks up the partitions of a topic, once.
     pub async fn topic(&mut self, name: &Str) -> Result<TopicHandle> {
-        if let Some(index) = self.targets.iter().position(|target| target.name == *name) {
-            return Ok(TopicHandle(index));
+        if let Some(handle) = self.handles.get(name) {
+            return Ok(*handle);
         }
         let topic = match self.settings.create_topics {
             true => self.cluster.topic_or_auto_created(name).await?,
@@ -110,7 +123,7 @@ impl Producer {
             available.extend(0..queues.len());
         }
         self.targets.push(Target { name: name.clone(), queues, available, turn: 1 });
-        Ok(TopicHandle(self.targets.len() - 1))
+        Ok(*self.handles.entry(name.clone()).or_insert(TopicHandle(self.targets.len() - 1)))
     }
 
     async fn request_identity(&self) -> Result<Option<klamm_records::Producer>> {
@@ -134,6 +147,11 @@ impl Producer {
                 outcome => return outcome,
             }
         }
+    }
+
+    /// The topics that were looked up.
+    pub fn topics(&self) -> impl ExactSizeIterator<Item = &Str> {
+        self.handles.keys()
     }
 
     #[must_use]
