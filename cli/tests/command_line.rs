@@ -2,6 +2,14 @@
 
 #![allow(clippy::unwrap_used)] // everything here is a test
 
+#[path = "command_line/admin.rs"]
+mod admin;
+#[path = "command_line/cluster.rs"]
+mod cluster;
+#[path = "command_line/profiles.rs"]
+mod profiles;
+#[path = "command_line/records.rs"]
+mod records;
 #[path = "command_line/schemas.rs"]
 mod schemas;
 
@@ -26,12 +34,15 @@ impl Home {
 
     /// Starts the cluster with more options of `klamm up`.
     fn start_with(name: &str, options: &str) -> Self {
+        Self::start_brokers(name, options, 1, unused_port().unwrap())
+    }
+
+    fn start_brokers(name: &str, options: &str, count: u16, port: u16) -> Self {
         let path = std::env::temp_dir().join(format!("klamm-command-line-{name}-{}", std::process::id()));
         std::fs::create_dir_all(&path).unwrap();
-        let port = unused_port().unwrap();
         let manifest = format!(
             "apiVersion: klamm.dev/v1alpha1\r\nkind: Cluster\r\nmetadata: {{name: small}}\r\nspec:\r\n  \
-             pools: [{{name: brokers, replicas: 1}}]\r\n  listeners: [{{name: plain, port: {port}}}]\r\n---\r\n\
+             pools: [{{name: brokers, replicas: {count}}}]\r\n  listeners: [{{name: plain, port: {port}}}]\r\n---\r\n\
              apiVersion: klamm.dev/v1alpha1\r\nkind: Topic\r\nmetadata: {{name: lines}}\r\nspec: {{clusterRef: {{name: small}}}}\r\n"
         );
         // as PowerShell's `>` writes a file
@@ -40,20 +51,21 @@ impl Home {
         std::fs::write(path.join("cluster.yaml"), bytes).unwrap();
         let home = Self { path, address: format!("localhost:{port}") };
         let ready = home.succeed(&format!("up --detach -f cluster.yaml{options}"), b"");
-        assert!(ready.contains(&format!("The cluster small is ready at {}\n", home.address)), "{ready}");
+        assert!(ready.contains(&format!("The cluster small is ready at {}", home.address)), "{ready}");
         home
     }
 
     fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_klamm"));
         command.args(arguments.split(' ')).current_dir(&self.path).env("KLAMM_BOOTSTRAP", &self.address);
+        command.env("XDG_CONFIG_HOME", self.path.join("config"));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }
 
     fn run(&self, arguments: &str, input: &[u8]) -> Output {
         let mut child = self.command(arguments).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(input).unwrap();
+        let _ = child.stdin.take().unwrap().write_all(input); // a command that fails may stop reading
         child.wait_with_output().unwrap()
     }
 

@@ -30,7 +30,8 @@ enum Action {
     /// List all ACLs (the default), or those that have what the options name
     List(Selection),
     /// Add an ACL for each principal, resource and operation, and list them
-    #[command(group(required("who", &PRINCIPALS)), group(required("what", &RESOURCES)), group(required("how", &OPERATIONS)))]
+    #[command(group(required("who", &PRINCIPALS)), group(required("what", &RESOURCES)))]
+    #[command(group(required("how", &OPERATIONS)))]
     Add(Selection),
     /// Delete the ACLs that `list` shows with the same options, and list them
     #[command(alias = "remove", group(required("which", &[&PRINCIPALS[..], &RESOURCES, &["principal"]].concat())))]

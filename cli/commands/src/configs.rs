@@ -1,10 +1,13 @@
 //! Shows and changes the settings of a topic, a group or brokers.
 
-use crate::output::{self, Format};
+use crate::{
+    connection::read_unresolved,
+    output::{self, Format},
+};
 use clap::Args;
 use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
 pub const HEADERS: [&str; 3] = ["SETTING", "VALUE", "SOURCE"];
 
@@ -13,6 +16,9 @@ pub struct Changes {
     /// Setting to change; can be given several times
     #[arg(long, short = 'c', visible_alias = "config", value_name = "NAME=VALUE", value_parser = parse_pair)]
     set: Vec<(String, String)>,
+    /// File of settings to change, for those with a password
+    #[arg(long, alias = "add-config-file", value_name = "FILE")]
+    set_file: Option<PathBuf>,
     /// Setting that returns to its default; can be given several times
     #[arg(long, alias = "delete-config", value_name = "NAME")]
     unset: Vec<String>,
@@ -24,9 +30,14 @@ pub fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
 }
 
 impl Changes {
-    pub fn to_map(&self) -> BTreeMap<String, Option<String>> {
-        let set = self.set.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
-        self.unset.iter().map(|name| (name.clone(), None)).chain(set).collect()
+    fn to_map(&self) -> anyhow::Result<BTreeMap<String, Option<String>>> {
+        let of_file = self.set_file.as_deref().map(read_unresolved).transpose()?.unwrap_or_default();
+        anyhow::ensure!(
+            self.set_file.is_none() || !of_file.is_empty(),
+            "--set-file: the file has no setting"
+        );
+        let set = of_file.into_iter().chain(self.set.clone()).map(|(name, value)| (name, Some(value)));
+        Ok(self.unset.iter().map(|name| (name.clone(), None)).chain(set).collect())
     }
 
     /// Makes the changes, or shows the settings if there are none.
@@ -37,7 +48,7 @@ impl Changes {
         with_defaults: bool,
         format: Format,
     ) -> anyhow::Result<()> {
-        let changes = self.to_map();
+        let changes = self.to_map()?;
         if changes.is_empty() {
             let mut entries = cluster.configs(resource).await?;
             entries.retain(|entry| with_defaults || entry.source != ConfigSource::Default);

@@ -19,17 +19,21 @@ pub type Properties = BTreeMap<String, String>;
 // The variables are not read by clap, because `--profile` ranks between them and the other options.
 #[derive(Args)]
 pub struct Connection {
-    /// Addresses of one or more brokers: host:port, separated by commas [env: KLAMM_BOOTSTRAP] [default: localhost:9092]
+    /// Addresses of one or more brokers: host:port, separated by commas [env: KLAMM_BOOTSTRAP] [default:
+    /// localhost:9092]
     #[arg(long, short = 'b', aliases = ["bootstrap-server", "brokers"], value_name = "ADDRESSES", global = true)]
     bootstrap: Option<String>,
     /// Time in seconds after which a request fails
-    #[arg(long, default_value_t = 15, value_name = "SECONDS", global = true, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    #[arg(long, default_value_t = 15, value_name = "SECONDS", global = true)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=3600))]
     timeout: u64,
-    /// File with settings of Kafka's clients: bootstrap.servers, security.protocol, sasl.* and ssl.* [env: KLAMM_COMMAND_CONFIG]
+    /// File with settings of Kafka's clients: bootstrap.servers, security.protocol, sasl.* and ssl.* [env:
+    /// KLAMM_COMMAND_CONFIG]
     #[arg(long, aliases = ["consumer.config", "producer.config"], value_name = "FILE", global = true)]
     command_config: Option<PathBuf>,
     /// Cluster that `klamm profiles add` has saved [env: KLAMM_PROFILE]
-    #[arg(long, value_name = "PROFILE", global = true, conflicts_with = "command_config", value_parser = profiles::parse_name)]
+    #[arg(long, value_name = "PROFILE", global = true, conflicts_with = "command_config")]
+    #[arg(value_parser = profiles::parse_name)]
     profile: Option<String>,
     #[arg(skip)]
     source: OnceLock<Source>,

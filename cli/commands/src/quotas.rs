@@ -33,7 +33,8 @@ enum Action {
     Set {
         #[command(flatten)]
         entity: Entity,
-        /// producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate or connection_creation_rate
+        /// producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate or
+        /// connection_creation_rate
         #[arg(required = true, value_name = "NAME=VALUE", value_parser = parse_quota)]
         quotas: Vec<(String, f64)>,
     },

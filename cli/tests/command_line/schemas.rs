@@ -14,11 +14,11 @@ fn start(name: &str) -> (Home, u16) {
 }
 
 impl Home {
-    fn write(&self, file: &str, text: &str) {
+    pub(super) fn write(&self, file: &str, text: &str) {
         std::fs::write(self.path.join(file), format!("\u{feff}{text}\r\n")).unwrap();
     }
 
-    fn json(&self, arguments: &str) -> Value {
+    pub(super) fn json(&self, arguments: &str) -> Value {
         serde_json::from_str(&self.succeed(&format!("{arguments} -o json"), b"")).unwrap()
     }
 
@@ -79,6 +79,14 @@ fn keys_protobuf_and_references_work() {
     let lines = "7|{\"total\":{\"cents\":5}}\n7|\n";
     home.succeed("produce lines -k | --key-schema --schema --message Order", lines.as_bytes());
     assert_eq!(home.succeed("consume lines -f -k | --max 2", b""), lines);
+
+    // The key is encoded again. The value is not of the first message, so its bytes travel with it.
+    let json = home.succeed("consume lines --to-end -o json", b"");
+    assert!(json.contains(r#""key":7,"keySchema":3,"value":{"total":{"cents":5}},"valueBase64""#), "{json}");
+    home.succeed("topics create copy", b"");
+    home.succeed("produce copy --json", json.as_bytes());
+    let raw = |topic| home.succeed(&format!("consume {topic} --to-end --raw -F %k|%S|%s"), b"");
+    assert_eq!(raw("copy"), raw("lines"));
 }
 
 #[test]

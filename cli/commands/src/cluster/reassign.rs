@@ -8,13 +8,16 @@ use crate::{
     output::{self, Format},
     topics::{self, ids},
 };
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::{ArgGroup, Args};
 use klamm_balance::Goal;
 use klamm_sdk::Cluster;
 use klamm_types::{BrokerId, PartitionIndex};
 use serde::Deserialize;
-use std::path::{Path, PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("goal").required(true).args(["to", "replicas", "drain", "balance", "file"])))]
@@ -64,22 +67,26 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
     let running = cluster.reassignments().await?;
     let layout = Layout::new(&cluster.metadata(None).await?, &cluster.log_dirs().await?);
     let mut rounds = plan(cluster, arguments, &layout).await?;
+    // The replicas of such a partition are the old and the new ones together, so the plan would rest on wrong ones.
+    if let Some((topic, index)) = rounds.iter().flat_map(Replicas::keys).find(|key| running.contains_key(key))
+    {
+        bail!("{topic}-{index} is moving already; see `klamm cluster reassignments`");
+    }
     if let [only] = &mut rounds[..] {
         only.retain(|key, target| layout.replicas.get(key) != Some(target));
     }
     let (mut rows, registered) = (Vec::new(), cluster.brokers().await?);
-    for (key, target) in rounds.iter().flatten().collect::<std::collections::BTreeMap<_, _>>() {
+    for (key, target) in rounds.iter().flatten().collect::<BTreeMap<_, _>>() {
         let (topic, index) = key;
         let old =
             layout.replicas.get(key).with_context(|| format!("there is no partition {topic}-{index}"))?;
-        // Its replicas are the old and the new ones together, so the plan would rest on a wrong number.
         ensure!(
-            !running.contains_key(key),
-            "{topic}-{index} is moving already; see `klamm cluster reassignments`"
+            target.iter().collect::<BTreeSet<_>>().len() == target.len(),
+            "{topic}-{index}: a broker is named twice"
         );
         let added: Vec<_> = target.iter().filter(|id| !old.contains(id)).collect();
         if let Some(id) = added.iter().find(|id| registered.iter().all(|broker| broker.id != ***id)) {
-            anyhow::bail!("there is no broker {id}; `klamm cluster` lists the brokers");
+            bail!("there is no broker {id}; `klamm cluster` lists the brokers");
         }
         let copied = layout.sizes.get(key).map(|size| size * added.len() as u64);
         rows.push(vec![

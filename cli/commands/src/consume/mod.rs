@@ -13,6 +13,7 @@ use klamm_sdk::{Cluster, PartitionKey};
 use klamm_types::Str;
 use layout::Template;
 use printer::Printer;
+use std::time::Duration;
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("start").args(["from_beginning", "offset", "since", "last"])))]
@@ -58,10 +59,15 @@ pub struct Arguments {
     /// Exit when no record has arrived for this time
     #[arg(long, short, value_name = "SECONDS")]
     exit_after: Option<u64>,
-    /// Print the value, or also place, time, key and headers, or JSON that `klamm produce --json` reads [default: value]
+    /// Kafka's spelling of --exit-after
+    #[arg(long, hide = true, conflicts_with = "exit_after")]
+    timeout_ms: Option<u64>,
+    /// Print the value, or also place, time, key and headers, or JSON that `klamm produce --json` reads [default:
+    /// value]
     #[arg(long, short = 'o', value_enum)]
     output: Option<Output>,
-    /// Print this text for each record: %t topic, %p partition, %o offset, %T milliseconds, %d time, %k key, %s value, %h headers, %K and %S sizes, \n, \t
+    /// Print this text for each record: %t topic, %p partition, %o offset, %T milliseconds, %d time, %k key, %s value,
+    /// %h headers, %K and %S sizes, \n, \t
     #[arg(long, short = 'F', value_name = "TEXT", value_parser = Template::parse)]
     format: Option<Template>,
     /// Print the key and this text before each value
@@ -92,6 +98,10 @@ impl Arguments {
     fn start(&self) -> Place {
         let is_oldest = self.from_beginning || (self.until().is_some() && self.last.is_none());
         self.offset.or(self.since).unwrap_or(if is_oldest { Place::Start } else { Place::End })
+    }
+
+    fn silence_max(&self) -> Option<Duration> {
+        self.exit_after.map(Duration::from_secs).or(self.timeout_ms.map(Duration::from_millis))
     }
 
     fn reads_committed(&self) -> bool {

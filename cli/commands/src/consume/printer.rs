@@ -75,13 +75,11 @@ impl<'a> Printer<'a> {
     }
 
     pub fn is_done(&self) -> bool {
-        let is_silent = |seconds| {
-            self.last_record.elapsed() >= Duration::from_secs(seconds) && self.reader.is_caught_up()
-        };
+        let is_silent = |time| self.last_record.elapsed() >= time && self.reader.is_caught_up();
         let is_finished = || self.arguments.until().is_some() && self.reader.is_finished();
         self.left == 0
             || (self.unprinted.is_none()
-                && (is_finished() || self.arguments.exit_after.is_some_and(is_silent)))
+                && (is_finished() || self.arguments.silence_max().is_some_and(is_silent)))
     }
 
     /// Prints some records of one partition. If this is cancelled, the positions stay correct, and no step may follow.

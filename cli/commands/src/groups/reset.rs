@@ -16,7 +16,8 @@ use klamm_types::Str;
 pub struct Arguments {
     group: String,
     /// New offset: start, end, a number, or a time such as 2h or 2026-01-31T08:00:00Z
-    #[arg(long, aliases = ["to-offset", "to-datetime", "by-duration"], value_name = "PLACE", value_parser = Place::parse)]
+    #[arg(long, aliases = ["to-offset", "to-datetime", "by-duration"], value_name = "PLACE")]
+    #[arg(value_parser = Place::parse)]
     to: Option<Place>,
     /// Move each offset by this number of records; a negative one moves it back
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
@@ -52,10 +53,10 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
             current.map(|offset| offset.0).into(),
             target.0.into(),
             current.map(|offset| target.0 - offset.0).into(),
-            (watermarks.end.0 - target.0).into(),
+            watermarks.end.0.into(),
         ]
     };
-    let headers = ["TOPIC", "PARTITION", "OLD", "NEW", "SHIFT", "LAG"];
+    let headers = ["TOPIC", "PARTITION", "OLD", "NEW", "SHIFT", "END"];
     output::rows(format, &headers, &changes.iter().map(row).collect::<Vec<_>>())
 }
 

@@ -19,7 +19,8 @@ pub struct Options {
     #[arg(long, value_name = "SUBJECT[:VERSION] or FILE", num_args = 0..=1, default_missing_value = "")]
     schema: Option<String>,
     /// The same for keys [default: TOPIC-key]
-    #[arg(long, value_name = "SUBJECT[:VERSION] or FILE", num_args = 0..=1, default_missing_value = "", requires = "keys")]
+    #[arg(long, value_name = "SUBJECT[:VERSION] or FILE", num_args = 0..=1, default_missing_value = "")]
+    #[arg(requires = "keys")]
     key_schema: Option<String>,
     /// Protobuf message of the values [default: the first of the schema]
     #[arg(long, value_name = "NAME", requires = "schema")]

@@ -16,6 +16,8 @@ use klamm_sdk::{Cluster, ConfigResource, PartitionKey, Topic};
 use klamm_types::{BrokerId, PartitionIndex, Str};
 use serde_json::{Value, json};
 
+const CHANGES: [&str; 4] = ["set", "set_file", "unset", "partitions"];
+
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
@@ -59,13 +61,13 @@ enum Action {
         if_not_exists: bool,
     },
     /// Change settings of a topic
-    #[command(group(ArgGroup::new("change").required(true).multiple(true).args(["set", "unset", "partitions"])))]
+    #[command(group(ArgGroup::new("change").required(true).multiple(true).args(CHANGES)))]
     Alter {
         topic: String,
         #[command(flatten)]
         changes: Changes,
         /// Number of partitions afterwards
-        #[arg(long, short, conflicts_with_all = ["set", "unset"])]
+        #[arg(long, short, conflicts_with_all = ["set", "set_file", "unset"])]
         partitions: Option<i32>,
     },
     /// Add partitions to a topic

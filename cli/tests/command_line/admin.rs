@@ -1,0 +1,114 @@
+//! `klamm topics`, `groups` and `quotas`, Kafka's spellings, and completion.
+
+use super::Home;
+use serde_json::{Value, json};
+use std::{
+    io::{BufRead, BufReader},
+    process::Command,
+};
+
+/// Returns one field of each row.
+pub fn column(rows: &Value, name: &str) -> Value {
+    rows.as_array().unwrap().iter().map(|row| row[name].clone()).collect()
+}
+
+#[test]
+fn topics_are_described_and_changed() {
+    let home = Home::start("topics");
+    let create =
+        format!("topics --bootstrap-server {} --create --topic t --replication-factor 1", home.address);
+    assert_eq!(home.json(&format!("{create} --partitions 2 --config retention.ms=60000"))["created"], true);
+    assert_eq!(home.json(&format!("{create} --if-not-exists"))["created"], false);
+    home.succeed("produce t -p 1", b"a\nb\n");
+    home.succeed("topics alter t --set cleanup.policy=compact,delete --unset retention.ms", b"");
+    let described = &home.json("topics describe t")[0];
+    assert_eq!((&described["topic"], &described["partitions"]), (&json!("t"), &json!(2)));
+    assert_eq!(
+        described["settings"],
+        json!([{"setting": "cleanup.policy", "value": "compact,delete", "source": "topic"}])
+    );
+    let second =
+        json!({"partition": 1, "leader": 0, "epoch": 0, "replicas": [0], "isr": [0], "start": 0, "end": 2});
+    assert_eq!(described["details"][1], second);
+    assert!(home.succeed("topics describe t", b"").contains("PARTITION  LEADER  EPOCH  REPLICAS  ISR"));
+    assert!(home.fail("topics alter t -c retention.ms=soon", b"").contains("retention.ms"));
+    assert!(home.fail("topics delete-records t --before 1", b"").contains("t-0 ends at offset 0"));
+    assert_eq!(home.json("topics --alter --topic t --partitions 3")["partitions"], 3);
+    assert_eq!(home.json("topics delete t")["deleted"], true);
+    assert_eq!(home.json("topics delete t --if-exists")["deleted"], false);
+    assert!(home.fail("topics describe t", b"").contains("topic t does not exist"));
+}
+
+#[test]
+fn groups_are_reset_and_deleted() {
+    let home = Home::start("reset");
+    home.succeed("produce lines", b"a\nb\nc\n");
+    let mut member = home.command("consume lines -g g -f").spawn().unwrap();
+    let mut lines = BufReader::new(member.stdout.take().unwrap()).lines();
+    assert_eq!(lines.nth(2).unwrap().unwrap(), "c");
+    assert_eq!(column(&home.json("groups members g"), "assignment"), json!(["lines:0"]));
+    for refused in ["groups reset g --topic lines --to start --execute", "groups delete g"] {
+        assert!(home.fail(refused, b"").contains("group g has members"), "{refused}");
+    }
+    drop(lines);
+    assert!(member.wait().unwrap().success());
+
+    let preview = json!([{"topic": "lines", "partition": 0, "old": 3, "new": 1, "shift": -2, "end": 3}]);
+    assert_eq!(home.json("groups reset g --shift-by -2"), preview);
+    assert_eq!(home.json("groups describe g")[0]["committed"], 3);
+    assert_eq!(home.json("groups reset g --shift-by -2 --execute"), preview);
+    assert_eq!(home.succeed("consume lines -g g --to-end", b""), "b\nc\n");
+    home.succeed("groups --reset-offsets --group g --all-topics --to-earliest --execute", b"");
+    assert_eq!(home.json("groups describe g")[0]["lag"], 3);
+
+    home.succeed("groups reset new --topic lines:0 --to 2 --execute", b"");
+    assert_eq!(home.json("groups describe new")[0]["committed"], 2);
+    home.succeed("groups delete-offsets new --topic lines", b"");
+    assert_eq!(home.succeed("consume lines -g new --to-end", b""), "a\nb\nc\n");
+    home.succeed("groups config g --set share.auto.offset.reset=earliest", b"");
+    assert!(home.succeed("groups config g", b"").contains("earliest"));
+    home.succeed("groups delete g", b"");
+    for action in ["describe g", "members g", "delete g", "reset g --to end", "delete-offsets g -t lines"] {
+        assert!(home.fail(&format!("groups {action}"), b"").contains("group g does not exist"), "{action}");
+    }
+}
+
+#[test]
+fn quotas_are_set_and_deleted() {
+    let home = Home::start("quotas");
+    home.succeed(
+        "quotas set --user ann --default-client-id producer_byte_rate=1000 request_percentage=2.5",
+        b"",
+    );
+    let row =
+        |name, n| json!({"user": "ann", "client-id": "<default>", "ip": null, "quota": name, "value": n});
+    let rate = row("producer_byte_rate", json!(1000));
+    assert_eq!(home.json("quotas"), json!([rate, row("request_percentage", json!(2.5))]));
+    home.succeed("quotas delete --user ann --default-client-id request_percentage", b"");
+    assert_eq!(home.json("quotas"), json!([rate]));
+    assert!(home.fail("quotas delete --user ann", b"").contains("user ann has no such quota"));
+    assert_eq!(home.run("quotas set producer_byte_rate=1", b"").status.code(), Some(2));
+}
+
+#[test]
+fn bash_completes_names() {
+    let home = Home::start("completion");
+    home.succeed("topics create links", b"");
+    home.succeed("groups reset billing -t lines --to end --execute", b"");
+    home.succeed("profiles add prod -b a:1", b"");
+    let complete = |words: &str| {
+        let script = r#"source <("$0" completions bash); COMP_LINE="$0 $1"; COMP_POINT=${#COMP_LINE}
+            read -ra COMP_WORDS <<< "$COMP_LINE"; [[ $1 == *" " ]] && COMP_WORDS+=("")
+            COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+            _klamm "$0" "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[*]}""#;
+        let mut bash = Command::new("bash");
+        bash.args(["-c", script, env!("CARGO_BIN_EXE_klamm"), &words.replace('@', &home.address)]);
+        let output = bash.env("XDG_CONFIG_HOME", home.path.join("config")).output().unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    };
+    assert_eq!(complete("consume -b @ li"), "lines links\n");
+    assert_eq!(complete("topics -b @ describe --topic link"), "links\n");
+    assert_eq!(complete("groups -b @ reset "), "billing\n");
+    assert_eq!(complete("topics --profile p"), "prod\n");
+    assert_eq!(complete("quo"), "quotas\n");
+}

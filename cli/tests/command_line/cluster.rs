@@ -1,0 +1,132 @@
+//! `klamm cluster`, and records while a leader fails, on three brokers.
+
+use super::{Home, admin::column, records::numbers, unused_port};
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeSet,
+    io::{BufRead, BufReader, Write},
+    process::Command,
+    time::{Duration, Instant},
+};
+
+fn start(name: &str) -> Home {
+    // `klamm up` adds 100 for each broker
+    let mut drawn = BTreeSet::new();
+    let port = std::iter::repeat_with(|| unused_port().unwrap()).find(|port| {
+        drawn.insert(*port);
+        drawn.contains(&(port - 100)) && drawn.contains(&(port - 200))
+    });
+    Home::start_brokers(name, " --no-registry", 3, port.unwrap() - 200)
+}
+
+/// A broker learns of a change a moment after the controller.
+fn eventually(expected: &Value, actual: impl Fn() -> Value) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while actual() != *expected && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    assert_eq!(actual(), *expected);
+}
+
+impl Home {
+    fn details(&self, name: &str) -> Value {
+        let output = self.run("topics describe t -o json", b"");
+        let described = serde_json::from_slice::<Value>(&output.stdout);
+        described.map_or(Value::Null, |described| column(&described[0]["details"], name))
+    }
+
+    fn signal(&self, broker: u8, signal: &str) {
+        let config =
+            self.path.canonicalize().unwrap().join(format!(".klamm/small/broker-{broker}/broker.yaml"));
+        let is_broker = |entry: &std::fs::DirEntry| {
+            let line = std::fs::read_to_string(entry.path().join("cmdline")).unwrap_or_default();
+            line.split('\0').any(|word| config == *word)
+        };
+        let pid = std::fs::read_dir("/proc").unwrap().flatten().find(is_broker).unwrap().file_name();
+        assert!(
+            Command::new("sh").args(["-c", "kill -s $0 $1", signal]).arg(pid).status().unwrap().success()
+        );
+    }
+}
+
+#[test]
+fn replicas_move_and_records_survive_a_leader() {
+    let home = start("three");
+    home.succeed("cluster health --until-healthy", b"");
+    assert_eq!(column(&home.json("cluster"), "state"), json!(["running", "running", "running"]));
+    assert_eq!(home.succeed("cluster quorum", b"").matches("leader").count(), 1);
+    home.write("new.properties", "log.retention.ms = 86400000");
+    home.succeed("cluster config --set-file new.properties", b"");
+    eventually(&json!(true), || json!(home.succeed("cluster config --broker 2", b"").contains("86400000")));
+
+    home.succeed("topics create t -p 3 -r 1", b"");
+    home.succeed("produce t -p 0", b"first\n");
+    let before = home.details("replicas");
+    assert_eq!(column(&home.json("cluster reassign t --to 2"), "new"), json!([[2], [2]]));
+    assert_eq!(home.details("replicas"), before, "a preview moves nothing");
+    home.succeed("cluster reassign t --to 2 --execute", b"");
+    assert_eq!(home.details("replicas"), json!([[2], [2], [2]]));
+    assert!(home.fail("cluster reassign t --to 7", b"").contains("there is no broker 7"));
+    assert!(
+        home.fail("cluster reassign --drain 2", b"")
+            .contains("no other broker can take the replica of lines-0")
+    );
+    home.succeed("topics delete lines", b"");
+    home.succeed("cluster reassign --drain 2 --execute", b"");
+    assert_eq!(home.json("cluster")[2]["replicas"], 0);
+    home.succeed("cluster reassign --balance --execute", b"");
+    assert_eq!(column(&home.json("cluster"), "replicas"), json!([1, 1, 1]));
+    home.succeed("cluster reassign t --replicas 3 --execute", b"");
+    assert_eq!(home.json("topics")[0]["replicas"], 3);
+    let entries: Vec<_> =
+        (0..3).map(|index| json!({"topic": "t", "partition": index, "replicas": [1, 2, 0]})).collect();
+    home.write("moves.json", &json!({"version": 1, "partitions": entries}).to_string());
+    home.succeed("cluster reassign --file moves.json --execute", b"");
+    eventually(&json!([1, 1, 1]), || {
+        home.run("cluster elect t", b"");
+        home.details("leader")
+    });
+    assert_eq!(home.json("cluster reassignments --watch"), json!([]));
+
+    // The leader is killed with requests in flight.
+    let mut consumer = home.command("consume t -p 0 --offset 1 -n 60000 --timeout 120").spawn().unwrap();
+    let mut consumed = BufReader::new(consumer.stdout.take().unwrap()).lines();
+    let mut producer = home.command("produce t -p 0 --timeout 120").spawn().unwrap();
+    let (mut input, line) = (producer.stdin.take().unwrap(), |n| format!("{n:0100}"));
+    input.write_all(numbers(0..1, line).as_bytes()).unwrap();
+    assert_eq!(consumed.next().unwrap().unwrap(), line(0));
+    input.write_all(numbers(1..30_000, line).as_bytes()).unwrap();
+    home.signal(1, "KILL");
+    input.write_all(numbers(30_000..60_000, line).as_bytes()).unwrap();
+    drop(input);
+    let output = producer.wait_with_output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stderr), "60000 records produced to t\n");
+    assert!(consumed.map(Result::unwrap).eq((1..60_000).map(line)) && consumer.wait().unwrap().success());
+    eventually(&json!([60_001, 0, 0]), || home.details("end"));
+    assert_eq!(home.run("cluster health", b"").status.code(), Some(1));
+}
+
+#[test]
+fn records_get_past_a_silent_leader_that_is_the_only_bootstrap_address() {
+    let home = start("silent");
+    home.succeed("topics create t -p 1 -r 3", b"");
+    eventually(&json!([0]), || {
+        home.run("cluster reassign t --to 0,1,2 --execute", b"");
+        home.run("cluster elect t", b"");
+        home.details("leader")
+    });
+    let mut consumer = home.command("consume t -f -n 2 --timeout 8").spawn().unwrap();
+    let mut consumed = BufReader::new(consumer.stdout.take().unwrap()).lines();
+    let mut producer = home.command("produce t --timeout 8").spawn().unwrap();
+    let mut input = producer.stdin.take().unwrap();
+    input.write_all(b"before\n").unwrap();
+    assert_eq!(consumed.next().unwrap().unwrap(), "before");
+    home.signal(0, "STOP");
+    input.write_all(b"after\n").unwrap();
+    drop(input);
+    let (produced, last) = (producer.wait_with_output().unwrap(), consumed.next());
+    let ended = consumer.wait_with_output().unwrap();
+    home.signal(0, "KILL");
+    assert!(produced.status.success() && ended.status.success(), "{produced:?} {ended:?}");
+    assert_eq!(last.unwrap().unwrap(), "after");
+}
