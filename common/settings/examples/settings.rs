@@ -12,14 +12,14 @@ fn main() {
     TOPIC.iter().for_each(|setting| print(setting, &synonyms(setting)));
 
     println!("\n## Groups\n");
-    println!("`kafka-configs --entity-type groups` sets them, also before the group exists.\n");
+    println!("`klamm groups config` sets them, also before the group exists.\n");
     println!("| Setting | Type | Default | Valid values | Broker setting | Meaning | Klamm |");
     println!("|---|---|---|---|---|---|---|");
     GROUP.iter().for_each(|setting| print(setting, &synonyms(setting)));
 
     println!("\n## Brokers\n");
     println!(
-        "*file*: the configuration file, read at the start. *running*: also `kafka-configs`, for one broker or for all, while they run. *running for one listener*: also `kafka-configs`, as `listener.name.<listener>.<setting>` of one broker. A listener can have its own value of each setting that begins with `ssl.`.\n"
+        "*file*: the configuration file, read at the start. *running*: also `klamm cluster config`, for one broker or for all, while they run. *running for one listener*: also `klamm cluster config`, as `listener.name.<listener>.<setting>` of one broker. A listener can have its own value of each setting that begins with `ssl.`.\n"
     );
     println!("| Setting | Type | Default | Valid values | Set in | Meaning | Klamm |");
     println!("|---|---|---|---|---|---|---|");
