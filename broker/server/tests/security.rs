@@ -1,6 +1,8 @@
 //! Clients that authenticate with SASL, and the permissions of their users.
 
 mod alone;
+#[path = "security/assertions.rs"]
+mod assertions;
 #[path = "security/clock.rs"]
 mod clock;
 #[path = "security/fuzz.rs"]

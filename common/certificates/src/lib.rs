@@ -10,10 +10,12 @@ mod jks;
 mod names;
 mod pem;
 mod pkcs12;
+mod signing_key;
 mod store;
 mod subject;
 mod trust;
 
 pub use names::CertificateNames;
+pub use signing_key::SigningKey;
 pub use store::{KeyEntry, StoreError, StoreType, read_key, read_trusted};
 pub use trust::{Certificate, Curve, Hash, Problem, Refusal, Role, Scheme, TrustStore};

@@ -1,6 +1,6 @@
 //! PEM text. As in Kafka, blanks may replace line breaks, because the text can be the value of a setting.
 
-use crate::StoreError;
+use crate::{StoreError, encrypted_key};
 use base64::{Engine, prelude::BASE64_STANDARD};
 
 const BEGIN: &str = "-----BEGIN ";
@@ -37,6 +37,16 @@ pub fn certificates(sections: &[Section]) -> Vec<Vec<u8>> {
     let certificates =
         sections.iter().filter(|one| matches!(one.label.as_str(), "CERTIFICATE" | "X509 CERTIFICATE"));
     certificates.map(|one| one.content.clone()).collect()
+}
+
+/// Returns the first private key, decrypted.
+pub fn private_key(sections: &[Section], password: Option<&str>) -> Result<Vec<u8>, StoreError> {
+    let key = sections.iter().find(|one| one.label.ends_with("PRIVATE KEY")).ok_or(StoreError::NoKey)?;
+    if key.label.starts_with("ENCRYPTED") {
+        encrypted_key::decrypt(&key.content, password)
+    } else {
+        Ok(key.content.clone())
+    }
 }
 
 fn decode(body: &str) -> Result<Vec<u8>, StoreError> {

@@ -1,6 +1,6 @@
 //! The content of a store, regardless of its type.
 
-use crate::{elliptic_key::with_public_key, encrypted_key, jks, pem, pkcs12};
+use crate::{elliptic_key::with_public_key, jks, pem, pkcs12};
 use std::fmt;
 
 /// The type of a store in `ssl.keystore.type` and `ssl.truststore.type`.
@@ -56,13 +56,7 @@ pub fn read_key(
     let entry = match kind {
         StoreType::Pem => {
             let sections = pem::sections(store)?;
-            let chain = pem::certificates(&sections);
-            let key = sections.into_iter().find(|one| one.label.ends_with("PRIVATE KEY"));
-            let key = key.ok_or(StoreError::NoKey)?;
-            let is_encrypted = key.label.starts_with("ENCRYPTED");
-            let key =
-                if is_encrypted { encrypted_key::decrypt(&key.content, key_password)? } else { key.content };
-            KeyEntry { key, chain }
+            KeyEntry { key: pem::private_key(&sections, key_password)?, chain: pem::certificates(&sections) }
         }
         StoreType::Java if jks::is_jks(store) => jks::read_key(store, password, key_password.or(password))?,
         StoreType::Java => pkcs12::read_key(store, password.or(key_password))?,

@@ -161,7 +161,7 @@ macro_rules! constructors {
         }
     )*};
 }
-constructors! { int Int; short Short; long Long; double Double; text String; list List; }
+constructors! { int Int; short Short; long Long; double Double; text String; list List; class Class; }
 
 pub(super) const fn flag(
     name: &'static str,

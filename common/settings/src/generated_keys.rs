@@ -410,6 +410,28 @@ pub const SASL_MECHANISM_CONTROLLER_PROTOCOL: Key<Str> =
     Key::new("sasl.mechanism.controller.protocol", Some("GSSAPI"));
 pub const SASL_MECHANISM_INTER_BROKER_PROTOCOL: Key<Str> =
     Key::new("sasl.mechanism.inter.broker.protocol", Some("GSSAPI"));
+pub const SASL_OAUTHBEARER_ASSERTION_ALGORITHM: Key<Str> =
+    Key::new("sasl.oauthbearer.assertion.algorithm", Some("RS256"));
+pub const SASL_OAUTHBEARER_ASSERTION_CLAIM_AUD: Key<Option<Str>> =
+    Key::new("sasl.oauthbearer.assertion.claim.aud", None);
+pub const SASL_OAUTHBEARER_ASSERTION_CLAIM_EXP_SECONDS: Key<u32> =
+    Key::new("sasl.oauthbearer.assertion.claim.exp.seconds", Some("300"));
+pub const SASL_OAUTHBEARER_ASSERTION_CLAIM_ISS: Key<Option<Str>> =
+    Key::new("sasl.oauthbearer.assertion.claim.iss", None);
+pub const SASL_OAUTHBEARER_ASSERTION_CLAIM_JTI_INCLUDE: Key<bool> =
+    Key::new("sasl.oauthbearer.assertion.claim.jti.include", Some("false"));
+pub const SASL_OAUTHBEARER_ASSERTION_CLAIM_NBF_SECONDS: Key<u32> =
+    Key::new("sasl.oauthbearer.assertion.claim.nbf.seconds", Some("60"));
+pub const SASL_OAUTHBEARER_ASSERTION_CLAIM_SUB: Key<Option<Str>> =
+    Key::new("sasl.oauthbearer.assertion.claim.sub", None);
+pub const SASL_OAUTHBEARER_ASSERTION_FILE: Key<Option<Str>> =
+    Key::new("sasl.oauthbearer.assertion.file", None);
+pub const SASL_OAUTHBEARER_ASSERTION_PRIVATE_KEY_FILE: Key<Option<Str>> =
+    Key::new("sasl.oauthbearer.assertion.private.key.file", None);
+pub const SASL_OAUTHBEARER_ASSERTION_PRIVATE_KEY_PASSPHRASE: Key<Option<Str>> =
+    Key::new("sasl.oauthbearer.assertion.private.key.passphrase", None);
+pub const SASL_OAUTHBEARER_ASSERTION_TEMPLATE_FILE: Key<Option<Str>> =
+    Key::new("sasl.oauthbearer.assertion.template.file", None);
 pub const SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_ID: Key<Option<Str>> =
     Key::new("sasl.oauthbearer.client.credentials.client.id", None);
 pub const SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_SECRET: Key<Option<Str>> =
@@ -428,6 +450,8 @@ pub const SASL_OAUTHBEARER_JWKS_ENDPOINT_RETRY_BACKOFF_MS: Key<Duration> =
     Key::new("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Some("100"));
 pub const SASL_OAUTHBEARER_JWKS_ENDPOINT_URL: Key<Option<Str>> =
     Key::new("sasl.oauthbearer.jwks.endpoint.url", None);
+pub const SASL_OAUTHBEARER_JWT_RETRIEVER_CLASS: Key<Str> =
+    Key::new("sasl.oauthbearer.jwt.retriever.class", Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever"));
 pub const SASL_OAUTHBEARER_SCOPE: Key<Option<Str>> =
     Key::new("sasl.oauthbearer.scope", None);
 pub const SASL_OAUTHBEARER_SCOPE_CLAIM_NAME: Key<Str> =
@@ -724,6 +748,17 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(SASL_LOGIN_REFRESH_WINDOW_FACTOR);
     let _ = settings.read(SASL_MECHANISM_CONTROLLER_PROTOCOL);
     let _ = settings.read(SASL_MECHANISM_INTER_BROKER_PROTOCOL);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_ALGORITHM);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_AUD);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_EXP_SECONDS);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_ISS);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_JTI_INCLUDE);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_NBF_SECONDS);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_SUB);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_FILE);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_PRIVATE_KEY_FILE);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_PRIVATE_KEY_PASSPHRASE);
+    let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_TEMPLATE_FILE);
     let _ = settings.read(SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_ID);
     let _ = settings.read(SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_SECRET);
     let _ = settings.read(SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS);
@@ -733,6 +768,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(SASL_OAUTHBEARER_JWKS_ENDPOINT_RETRY_BACKOFF_MAX_MS);
     let _ = settings.read(SASL_OAUTHBEARER_JWKS_ENDPOINT_RETRY_BACKOFF_MS);
     let _ = settings.read(SASL_OAUTHBEARER_JWKS_ENDPOINT_URL);
+    let _ = settings.read(SASL_OAUTHBEARER_JWT_RETRIEVER_CLASS);
     let _ = settings.read(SASL_OAUTHBEARER_SCOPE);
     let _ = settings.read(SASL_OAUTHBEARER_SCOPE_CLAIM_NAME);
     let _ = settings.read(SASL_OAUTHBEARER_SUB_CLAIM_NAME);

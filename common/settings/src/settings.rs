@@ -262,7 +262,7 @@ mod tests {
             "listener.name.plaintext.principal.builder.class=com.example.Mine",
             "zookeeper.connect=a:2181",
             "zookeeper.metadata.migration.enable=true",
-            "sasl.oauthbearer.assertion.file=/a",
+            "sasl.oauthbearer.jwt.retriever.class=com.example.Mine",
         ] {
             assert!(!is_taken(line), "{line}");
         }

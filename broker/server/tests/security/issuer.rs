@@ -4,19 +4,16 @@ use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as BASE64},
 };
-use http_body_util::Full;
+use http_body_util::{BodyExt as _, Full};
 use hyper::{Request, Response, body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use klamm_net::{Duplex, tls::TlsAcceptor};
 use klamm_types::Bytes;
 use klamm_world::real;
-use ring::signature::{Ed25519KeyPair, KeyPair as _};
+use ring::signature::{ECDSA_P256_SHA256_FIXED, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use rustls::{ServerConfig, pki_types::PrivateKeyDer};
 use serde_json::{Value, json};
-use std::{
-    future::ready,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 #[derive(Clone)]
 pub struct Issuer {
@@ -35,6 +32,26 @@ pub struct State {
     pub is_down: bool,
     pub key_requests: usize,
     pub token_requests: usize,
+    /// The public key that verifies assertions.
+    pub client_key: Vec<u8>,
+    /// The last form with a valid assertion, with `JWT` in its place, and the claims of the assertion.
+    pub assertion: Option<(String, Value)>,
+}
+
+impl State {
+    fn accepts_assertion(&mut self, form: &str) -> bool {
+        self.assertion = self.verify(form);
+        self.assertion.is_some()
+    }
+
+    fn verify(&self, form: &str) -> Option<(String, Value)> {
+        let assertion = form.split_once("assertion=")?.1.split('&').next()?;
+        let (signed, signature) = assertion.rsplit_once('.')?;
+        let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, &self.client_key);
+        key.verify(signed.as_bytes(), &BASE64.decode(signature).ok()?).ok()?;
+        let claims = serde_json::from_slice(&BASE64.decode(signed.split_once('.')?.1).ok()?).ok()?;
+        Some((form.replace(assertion, "JWT"), claims))
+    }
 }
 
 fn key_pair(key: u8) -> Ed25519KeyPair {
@@ -77,7 +94,7 @@ impl Issuer {
                     connection = decrypted;
                 }
                 let issuer = shared.clone();
-                let service = service_fn(move |request| ready(issuer.respond(&request)));
+                let service = service_fn(move |request| issuer.clone().respond(request));
                 tokio::spawn(
                     http1::Builder::new().serve_connection(TokioIo::new(Duplex::from(connection)), service),
                 );
@@ -90,13 +107,18 @@ impl Issuer {
         self.state.lock().expect("no thread has panicked")
     }
 
-    fn respond(&self, request: &Request<Incoming>) -> hyper::http::Result<Response<Full<Bytes>>> {
+    async fn respond(self, request: Request<Incoming>) -> hyper::http::Result<Response<Full<Bytes>>> {
+        let (head, body) = request.into_parts();
+        let form = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
         let mut state = self.state();
-        let (status, body) = if request.uri() == "/keys" {
+        let (status, body) = if head.uri == "/keys" {
             state.key_requests += 1;
             (200, key_set(state.key))
-        } else if request.method() == "POST"
-            && request.headers()["authorization"] == format!("Basic {}", STANDARD.encode("app:walnut"))
+        } else if head.method == "POST"
+            && match head.headers.get("authorization") {
+                Some(header) => *header == format!("Basic {}", STANDARD.encode("app:walnut")),
+                None => state.accepts_assertion(&String::from_utf8_lossy(&form)),
+            }
         {
             state.token_requests += 1;
             (200, json!({"access_token": token(state.key, &state.claims)}).to_string())

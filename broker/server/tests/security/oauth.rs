@@ -15,7 +15,7 @@ const HANDLER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerV
 const ENABLED: (&str, &str) = ("listener.name.clients.sasl.enabled.mechanisms", "OAUTHBEARER");
 const JAAS: &str = "listener.name.clients.oauthbearer.sasl.jaas.config";
 
-async fn start(name: &str, url: &str, more: &[(&str, &str)]) -> Broker {
+pub async fn start(name: &str, url: &str, more: &[(&str, &str)]) -> Broker {
     let keys = format!("{url}/keys");
     let settings = [
         ENABLED,

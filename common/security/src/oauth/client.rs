@@ -1,7 +1,7 @@
 //! The ways in which a client gets a token: from a token endpoint (RFC 6749 §4.4), or without a signature from its login module.
 
 use super::{
-    InvalidOption,
+    Assertion, InvalidOption,
     token::{BASE64, Parts},
 };
 use crate::{Secret, jaas::LoginModule};
@@ -14,8 +14,8 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct TokenRequest {
     /// The value of the header `Authorization`.
-    pub authorization: Secret<String>,
-    pub form: String,
+    pub authorization: Option<Secret<String>>,
+    pub form: Secret<String>,
 }
 
 /// A token from a token endpoint.
@@ -32,11 +32,36 @@ impl TokenRequest {
     pub fn new(id: &str, secret: &str, scope: Option<&str>, encodes_header: bool) -> Self {
         let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
         let pair = [id, secret].map(|text| if encodes_header { encode(text) } else { text.to_owned() });
-        let scope = scope.map(|scope| format!("&scope={}", encode(scope))).unwrap_or_default();
         Self {
-            authorization: Secret::new(format!("Basic {}", STANDARD.encode(pair.join(":")))),
-            form: format!("grant_type=client_credentials{scope}"),
+            authorization: Some(Secret::new(format!("Basic {}", STANDARD.encode(pair.join(":"))))),
+            ..Self::with_form("client_credentials", &[("scope", scope)])
         }
+    }
+
+    /// The client logs in with an assertion in place of a secret (RFC 7523 §2.2).
+    #[must_use]
+    pub fn with_client_assertion(assertion: &Assertion, id: Option<&str>, scope: Option<&str>) -> Self {
+        let fields = [
+            ("client_assertion_type", Some("urn:ietf:params:oauth:client-assertion-type:jwt-bearer")),
+            ("client_assertion", Some(assertion.0.expose().as_str())),
+            ("client_id", id),
+            ("scope", scope),
+        ];
+        Self::with_form("client_credentials", &fields)
+    }
+
+    /// The assertion is the grant (RFC 7523 §2.1).
+    #[must_use]
+    pub fn with_assertion_grant(assertion: &Assertion, scope: Option<&str>) -> Self {
+        let fields = [("assertion", Some(assertion.0.expose().as_str())), ("scope", scope)];
+        Self::with_form("urn:ietf:params:oauth:grant-type:jwt-bearer", &fields)
+    }
+
+    fn with_form(grant_type: &str, fields: &[(&str, Option<&str>)]) -> Self {
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        form.append_pair("grant_type", grant_type);
+        form.extend_pairs(fields.iter().filter_map(|(name, value)| Some((*name, (*value)?))));
+        Self { authorization: None, form: Secret::new(form.finish()) }
     }
 }
 
@@ -115,8 +140,8 @@ mod tests {
     fn the_header_is_encoded_on_request() {
         for (encodes, pair) in [(false, "a b:c/d"), (true, "a+b:c%2Fd")] {
             let request = TokenRequest::new("a b", "c/d", Some("x y&z"), encodes);
-            assert_eq!(*request.authorization.expose(), format!("Basic {}", STANDARD.encode(pair)));
-            assert_eq!(request.form, "grant_type=client_credentials&scope=x+y%26z");
+            assert_eq!(*request.authorization.unwrap().expose(), format!("Basic {}", STANDARD.encode(pair)));
+            assert_eq!(request.form.expose(), "grant_type=client_credentials&scope=x+y%26z");
         }
     }
 

@@ -1,5 +1,6 @@
 //! OAUTHBEARER (RFC 7628): the client sends a JSON Web Token.
 
+mod assertion;
 mod client;
 mod exchange;
 mod keys;
@@ -10,6 +11,7 @@ mod token;
 mod unsecured;
 mod validator;
 
+pub use assertion::{Assertion, AssertionClaims, UnsignedAssertion};
 pub use client::{Grant, TokenRequest, UnsecuredClaims, refusal_code};
 pub use exchange::{Answer, CONFIRMATION, Exchange};
 pub use keys::{InvalidKeySet, KeySet};

@@ -3,8 +3,8 @@
 use super::{
     super::{
         ConfigDef, Kind,
-        ValidValues::Any,
-        definition::{double, int, list, long, text, unset, unused},
+        ValidValues::{Any, Between, OneOfAnyCase},
+        definition::{class, double, flag, int, list, long, text, unset, unused},
     },
     NO_CLASSES,
 };
@@ -14,6 +14,12 @@ const ON_DEMAND: &str = "Klamm requests a token when a login needs one";
 const LOGIN_HANDLERS: &[&str] = &[
     "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
     "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+];
+
+const RETRIEVERS: &[&str] = &[
+    "org.apache.kafka.common.security.oauthbearer.ClientCredentialsJwtRetriever",
+    "org.apache.kafka.common.security.oauthbearer.FileJwtRetriever",
+    "org.apache.kafka.common.security.oauthbearer.JwtBearerJwtRetriever",
 ];
 
 const SERVER_HANDLERS: &[&str] = &[
@@ -31,6 +37,25 @@ unset("sasl.server.callback.handler.class", Kind::Class, Any,
 unset("sasl.login.connect.timeout.ms", Kind::Int, Any, "Longest wait for a connection to the issuer of OAuth tokens. Without a value it is 10 s.").per_listener(),
 unset("sasl.login.read.timeout.ms", Kind::Int, Any, "Longest wait for a response of the issuer of OAuth tokens. Without a value it is 10 s.").per_listener(),
 double("sasl.login.refresh.window.factor", "0.8", Any, "Part of the lifetime of this broker's OAuth token after which it requests a new one.").per_listener(),
+text("sasl.oauthbearer.assertion.algorithm", "RS256", OneOfAnyCase(&["ES256", "RS256"]),
+        "Signature of this broker's assertions.").per_listener(),
+unset("sasl.oauthbearer.assertion.claim.aud", Kind::String, Any, "Audience of an assertion.").per_listener(),
+int("sasl.oauthbearer.assertion.claim.exp.seconds", "300", Between(0, 86_400),
+        "Time for which an assertion is valid.").per_listener(),
+unset("sasl.oauthbearer.assertion.claim.iss", Kind::String, Any,
+        "Issuer of an assertion. With a value, the broker requests its token with an assertion.").per_listener(),
+flag("sasl.oauthbearer.assertion.claim.jti.include", "false", "Gives each assertion a random id.").per_listener(),
+int("sasl.oauthbearer.assertion.claim.nbf.seconds", "60", Between(0, 3600),
+        "Time for which an assertion is valid before it was made.").per_listener(),
+unset("sasl.oauthbearer.assertion.claim.sub", Kind::String, Any, "Subject of an assertion.").per_listener(),
+unset("sasl.oauthbearer.assertion.file", Kind::String, Any,
+        "File with a signed assertion, for which the broker gets its token. It then signs none itself.").per_listener(),
+unset("sasl.oauthbearer.assertion.private.key.file", Kind::String, Any,
+        "PEM file with the key that signs assertions.").per_listener(),
+unset("sasl.oauthbearer.assertion.private.key.passphrase", Kind::Password, Any,
+        "Password of the key that signs assertions.").per_listener(),
+unset("sasl.oauthbearer.assertion.template.file", Kind::String, Any,
+        "JSON file whose objects header and payload have more fields for each assertion.").per_listener(),
 unset("sasl.oauthbearer.client.credentials.client.id", Kind::String, Any, "Client id of this broker at the token endpoint, in place of the option clientId of the login module.").per_listener(),
 unset("sasl.oauthbearer.client.credentials.client.secret", Kind::Password, Any, "Secret of this broker at the token endpoint, in place of the option clientSecret of the login module.").per_listener(),
 int("sasl.oauthbearer.clock.skew.seconds", "30", Any, "Accepted difference between the issuer's clock and that of the broker.").per_listener(),
@@ -40,6 +65,9 @@ long("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", Any, "Interval betw
 long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "10000", Any, "Longest pause after a failed request for the issuer's keys.").per_listener(),
 long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "100", Any, "First pause after a failed request for the issuer's keys. It doubles after each failure.").per_listener(),
 unset("sasl.oauthbearer.jwks.endpoint.url", Kind::String, Any, "The https:, http: or file: URL of the keys that sign tokens (JSON Web Key Set).").per_listener(),
+class("sasl.oauthbearer.jwt.retriever.class", "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever", Any,
+        "With JwtBearerJwtRetriever an assertion is the grant, and not the client's login.")
+        .only(RETRIEVERS, NO_CLASSES).per_listener(),
 unset("sasl.oauthbearer.scope", Kind::String, Any, "Scope that this broker requests for its own token.").per_listener(),
 text("sasl.oauthbearer.scope.claim.name", "scope", Any, "Claim with the scopes of a token.").per_listener(),
 text("sasl.oauthbearer.sub.claim.name", "sub", Any, "Claim with the name of the user.").per_listener(),

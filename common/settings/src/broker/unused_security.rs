@@ -3,15 +3,14 @@
 use super::{
     super::{
         ConfigDef,
-        Kind::{Boolean, Class, Double, Int, List, Long, Password, String},
-        ValidValues::{Any, Between, From, OneOfAnyCase},
+        Kind::{Class, Double, Int, List, Long, String},
+        ValidValues::{Any, From},
         definition::{refused, unused},
     },
     METRICS, NO_AUTHORIZATION, NO_CLASSES,
 };
 
 const TICKETS: &str = "the Kerberos library gets tickets from the keytab when a login needs them";
-const NO_ASSERTIONS: &str = "Klamm requests tokens with a client secret, or reads them from a file";
 
 // The classes that Kafka chooses by itself if none is named.
 const LOGINS: &[&str] = &[
@@ -23,10 +22,6 @@ const CLIENT_HANDLERS: &[&str] = &[
     "org.apache.kafka.common.security.authenticator.SaslClientCallbackHandler",
     "org.apache.kafka.common.security.kerberos.KerberosClientCallbackHandler",
     "org.apache.kafka.common.security.oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
-];
-const RETRIEVERS: &[&str] = &[
-    "org.apache.kafka.common.security.oauthbearer.ClientCredentialsJwtRetriever",
-    "org.apache.kafka.common.security.oauthbearer.FileJwtRetriever",
 ];
 
 pub(super) const SECURITY: &[ConfigDef] = &[
@@ -52,37 +47,6 @@ pub(super) const SECURITY: &[ConfigDef] = &[
     unused("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Any, TICKETS).per_listener(),
     unused("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Any, TICKETS).per_listener(),
     refused("sasl.login.class", Class, None, Any, NO_CLASSES).only(LOGINS, NO_CLASSES),
-    unused(
-        "sasl.oauthbearer.assertion.algorithm",
-        String,
-        Some("RS256"),
-        OneOfAnyCase(&["ES256", "RS256"]),
-        NO_ASSERTIONS,
-    ),
-    unused("sasl.oauthbearer.assertion.claim.aud", String, None, Any, NO_ASSERTIONS),
-    unused(
-        "sasl.oauthbearer.assertion.claim.exp.seconds",
-        Int,
-        Some("300"),
-        Between(0, 86_400),
-        NO_ASSERTIONS,
-    ),
-    refused("sasl.oauthbearer.assertion.claim.iss", String, None, Any, NO_ASSERTIONS),
-    unused("sasl.oauthbearer.assertion.claim.jti.include", Boolean, Some("false"), Any, NO_ASSERTIONS),
-    unused("sasl.oauthbearer.assertion.claim.nbf.seconds", Int, Some("60"), Between(0, 3600), NO_ASSERTIONS),
-    unused("sasl.oauthbearer.assertion.claim.sub", String, None, Any, NO_ASSERTIONS),
-    refused("sasl.oauthbearer.assertion.file", String, None, Any, NO_ASSERTIONS),
-    refused("sasl.oauthbearer.assertion.private.key.file", String, None, Any, NO_ASSERTIONS),
-    unused("sasl.oauthbearer.assertion.private.key.passphrase", Password, None, Any, NO_ASSERTIONS),
-    unused("sasl.oauthbearer.assertion.template.file", String, None, Any, NO_ASSERTIONS),
-    refused(
-        "sasl.oauthbearer.jwt.retriever.class",
-        Class,
-        Some("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever"),
-        Any,
-        NO_CLASSES,
-    )
-    .only(RETRIEVERS, NO_CLASSES),
     refused(
         "sasl.oauthbearer.jwt.validator.class",
         Class,

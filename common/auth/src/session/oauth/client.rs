@@ -1,15 +1,15 @@
 //! The login of this process with a token.
 
-use super::endpoint::Endpoint;
+use super::{credentials::Credentials, endpoint::Endpoint};
 use crate::session::options::{JAAS, Options};
 use klamm_client::{ClientError, SaslChannel, SaslClient};
 use klamm_security::{
     Mechanism, Secret,
     jaas::LoginModule,
-    oauth::{CONFIRMATION, Grant, Message, TokenRequest, UnsecuredClaims},
+    oauth::{CONFIRMATION, Grant, Message, UnsecuredClaims},
 };
 use klamm_settings::keys;
-use klamm_types::{Bytes, Mono, Str};
+use klamm_types::{Bytes, Mono};
 use klamm_world::{BoxFuture, World};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{Mutex, oneshot};
@@ -95,7 +95,7 @@ impl SaslClient for OAuthClient {
 #[derive(Debug)]
 struct Issuer {
     endpoint: Endpoint,
-    request: TokenRequest,
+    credentials: Credentials,
     renewal_share: f64,
     cached: Mutex<Option<CachedToken>>,
     /// The end and the result of the last request. It is locked during a request.
@@ -111,25 +111,14 @@ struct CachedToken {
 
 impl Issuer {
     fn new(endpoint: Endpoint, options: Options<'_>, module: &LoginModule) -> Result<Self, String> {
-        let value = |setting, option| {
-            let value = options.get(setting).or_else(|| module.option(option).map(str::trim).map(Str::from));
-            value.ok_or_else(|| format!("{}, or {option} in {JAAS}, is missing", options.full_name(setting)))
-        };
-        let request = TokenRequest::new(
-            &value(keys::SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_ID.name, "clientId")?,
-            &value(keys::SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_SECRET.name, "clientSecret")?,
-            value(keys::SASL_OAUTHBEARER_SCOPE.name, "scope").ok().as_deref(),
-            options
-                .get("sasl.oauthbearer.header.urlencode")
-                .is_some_and(|flag| flag.eq_ignore_ascii_case("true")),
-        );
+        let credentials = Credentials::new(options, module)?;
         let factor = keys::SASL_LOGIN_REFRESH_WINDOW_FACTOR.name;
         let share = options
             .get(factor)
             .and_then(|text| text.parse().ok())
             .filter(|share| (0.5..=1.0).contains(share));
         let renewal_share = share.ok_or_else(|| options.error(factor, "expected a number from 0.5 to 1"))?;
-        Ok(Self { endpoint, request, renewal_share, cached: Mutex::default(), last: Mutex::default() })
+        Ok(Self { endpoint, credentials, renewal_share, cached: Mutex::default(), last: Mutex::default() })
     }
 
     async fn token(self: &Arc<Self>, world: &World) -> TokenResult {
@@ -165,7 +154,8 @@ impl Issuer {
     }
 
     async fn request(&self, world: &World) -> TokenResult {
-        let response = self.endpoint.fetch(world, Some(&self.request)).await?;
+        let request = self.credentials.request(world).await?;
+        let response = self.endpoint.fetch(world, Some(&request)).await?;
         let now = world.clock.now();
         let grant = Grant::parse(response.as_bytes(), now.wall);
         let Grant { token, lifetime } =

@@ -131,11 +131,13 @@ fn request(uri: &Uri, post: Option<&TokenRequest>) -> hyper::http::Result<Reques
         .header(header::ACCEPT, "application/json, application/jwk-set+json")
         .header(header::USER_AGENT, concat!("klamm/", env!("CARGO_PKG_VERSION")));
     let Some(post) = post else { return request.body(Full::default()) };
-    request
-        .method(Method::POST)
-        .header(header::AUTHORIZATION, post.authorization.expose())
-        .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
-        .body(Full::from(post.form.clone()))
+    let request =
+        request.method(Method::POST).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+    let request = match &post.authorization {
+        Some(value) => request.header(header::AUTHORIZATION, value.expose()),
+        None => request,
+    };
+    request.body(Full::from(post.form.expose().clone()))
 }
 
 async fn exchange(connection: Connection, request: Request<Full<Bytes>>) -> Result<String, Failure> {

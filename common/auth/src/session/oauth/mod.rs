@@ -1,6 +1,7 @@
 //! OAUTHBEARER with Kafka's settings (KIP-255, KIP-768): the broker's side, the client's side, and their requests to the issuer.
 
 mod client;
+mod credentials;
 mod endpoint;
 mod keys;
 mod server;
