@@ -2,7 +2,7 @@
 
 use super::{
     ConfigDef,
-    ValidValues::{Any, Check},
+    ValidValues::{Any, Between},
     definition::{int, list},
 };
 
@@ -10,7 +10,7 @@ pub const CLIENT_METRICS: &[ConfigDef] = &[
     int(
         "interval.ms",
         "300000",
-        Check(is_interval, "100 to 3600000"),
+        Between(100, 3_600_000),
         "Time between two pushes of a client. The shortest one of its subscriptions applies.",
     )
     .group(&[]),
@@ -23,7 +23,3 @@ pub const CLIENT_METRICS: &[ConfigDef] = &[
     .group(&[]),
     list("metrics", "", Any, "Prefixes of the names of the metrics, or * for all.").group(&[]),
 ];
-
-fn is_interval(value: &str) -> bool {
-    value.trim().parse().is_ok_and(|millis: i32| (100..=3_600_000).contains(&millis))
-}

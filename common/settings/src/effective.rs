@@ -151,23 +151,8 @@ impl Layers<'_> {
     /// All group settings.
     #[must_use]
     pub fn describe_group(&self, group: &Values) -> Vec<ConfigDescription> {
-        self.describe_all(GROUP, group, Source::Group)
-    }
-
-    /// All settings of a subscription to the metrics of clients.
-    #[must_use]
-    pub fn describe_client_metrics(&self, subscription: &Values) -> Vec<ConfigDescription> {
-        self.describe_all(crate::client_metrics::CLIENT_METRICS, subscription, Source::ClientMetrics)
-    }
-
-    fn describe_all(
-        &self,
-        all: &'static [ConfigDef],
-        own: &Values,
-        source: Source,
-    ) -> Vec<ConfigDescription> {
         let describe = |definition: &'static ConfigDef| {
-            let mut described = self.describe_own(definition, own, source);
+            let mut described = self.describe_own(definition, group, Source::Group);
             // as in Kafka, a setting without a broker setting is its own synonym
             if let (Some(default), []) = (definition.default, definition.synonyms) {
                 let default = Str::from_static(default);
@@ -175,7 +160,14 @@ impl Layers<'_> {
             }
             described
         };
-        all.iter().map(describe).collect()
+        GROUP.iter().map(describe).collect()
+    }
+
+    /// All settings of a subscription to the metrics of clients.
+    #[must_use]
+    pub fn describe_client_metrics(&self, subscription: &Values) -> Vec<ConfigDescription> {
+        let all = crate::client_metrics::CLIENT_METRICS.iter();
+        all.map(|definition| self.describe_own(definition, subscription, Source::ClientMetrics)).collect()
     }
 
     fn describe_own(

@@ -1,7 +1,7 @@
 //! The loggers of this node as a resource with settings (KIP-412). Nothing of it is in the metadata.
 
 use crate::{
-    api::call::Call,
+    api::{call::Call, limits::repeated},
     state::loggers::{CHANGED_MAX, LEVELS, Loggers, ROOT},
 };
 use klamm_metadata::decide::{Operation, Refused};
@@ -50,6 +50,9 @@ pub(super) fn describe(
 /// Makes all changes, or none.
 pub(super) fn alter(call: &Call, one: &AlterConfigsResource, validate_only: bool) -> Result<(), Refused> {
     check(call, AclOperation::AlterConfigs, &one.resource_name)?;
+    if let Some(name) = repeated(one.configs.iter().map(|config| &config.name)).first() {
+        return Err(Refused::new(ErrorCode::InvalidRequest, format!("{name:?} is in the request twice")));
+    }
     let loggers = &call.broker.node.loggers;
     let changes = one.configs.iter().map(change).collect::<Result<Vec<_>, _>>()?;
     if changes.iter().any(|(_, level)| level.is_some())

@@ -39,6 +39,9 @@ async fn add(call: &Call, request: &AddRaftVoterRequest) -> Result<Result<(), Re
     if !call.broker.controller.leadership().active {
         return Err(NotController); // before the new voter is contacted, which only the active controller does
     }
+    if let Err(code) = wire::of_cluster(request.cluster_id.as_ref(), &call.broker.node.cluster_id) {
+        return Ok(Err(Refused::new(code, code.message())));
+    }
     let versions = match kraft_versions(&call.broker, request).await {
         Ok(versions) => versions,
         Err(refused) => return Ok(Err(refused)),

@@ -35,12 +35,7 @@ fn describe(call: &Call, request: &DescribeQuorumRequest) -> DescribeQuorumRespo
         topic.topic_name == METADATA_TOPIC && topic.partitions.iter().map(|one| one.partition_index).eq([0])
     };
     if !(request.topics.len() == 1 && request.topics.iter().all(is_metadata)) {
-        let text = format!("only the quorum of {METADATA_TOPIC}-0 can be described");
-        return DescribeQuorumResponse {
-            error_code: ErrorCode::InvalidRequest.code(),
-            error_message: Some(Str::from(text)),
-            ..Default::default()
-        };
+        return unknown_partitions(request);
     }
     let mut response = DescribeQuorumResponse {
         topics: vec![TopicData {
@@ -54,6 +49,20 @@ fn describe(call: &Call, request: &DescribeQuorumRequest) -> DescribeQuorumRespo
         without_directories(&mut response);
     }
     response
+}
+
+/// As in Kafka, a request for anything but the metadata log alone gets an error for each partition.
+fn unknown_partitions(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
+    let unknown = |partition_index| PartitionData {
+        partition_index,
+        error_code: ErrorCode::UnknownTopicOrPartition.code(),
+        ..Default::default()
+    };
+    let topics = request.topics.iter().map(|topic| TopicData {
+        topic_name: topic.topic_name.clone(),
+        partitions: topic.partitions.iter().map(|one| unknown(one.partition_index)).collect(),
+    });
+    DescribeQuorumResponse { topics: topics.collect(), ..Default::default() }
 }
 
 /// Removes the fields that versions 0 and 1 do not have: directory ids and the nodes with their listeners (KIP-853).
