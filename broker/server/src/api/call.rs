@@ -1,12 +1,11 @@
 //! A request with its context, and the encoding of its response.
 
-use super::{records::produce_connection::ProduceConnection, throttling::Throttling};
+use super::{connection::ConnectionState, throttling::Throttling};
 use crate::{
     group::{Groups, confirm_leadership},
     state::Broker,
 };
 use klamm_auth::session::Client;
-use klamm_broker_controller::HeartbeatConnection;
 use klamm_net::{Answer, Peer, PendingAnswer, Reservation};
 use klamm_protocol::{ApiKey, ErrorCode, Request, RequestFrame, encode_response};
 use klamm_security::acl::Operation;
@@ -39,12 +38,7 @@ pub struct Call {
     pub key: ApiKey,
     /// The client id in the request header.
     pub client_id: Str,
-    /// The client's connection. Its end tells the active controller that a broker may have died.
-    pub heartbeats: Arc<HeartbeatConnection>,
-    pub produces: Arc<ProduceConnection>,
-    pub shares: Arc<crate::share::ShareConnection>,
-    /// Name and version of the client's software, from its ApiVersions request (KIP-511).
-    pub software: Arc<std::sync::OnceLock<(Str, Str)>>,
+    pub connection: Arc<ConnectionState>,
     /// The correlation id of the request and of its response.
     pub correlation_id: i32,
     /// The use of the client's quotas, if it has any.

@@ -57,19 +57,14 @@ where
     };
     Box::pin(async move {
         let call = Arc::new(call);
-        let response = match call.scope {
-            Scope::Broker => forward_and_wait(&call, &request, decide, error_response).await,
-            Scope::Controller => {
-                let decided = decide_allowed(&call, request.clone(), &decide, error_response).await;
-                decided.unwrap_or_else(|error| error_response(&request, &error.into()))
-            }
-        };
+        let response = forward_and_wait(&call, &request, decide, error_response).await;
         drop(reservation);
         answer::<R>(&call, response)
     })
 }
 
-/// Like [`forward`]. Returns when this broker's metadata contains the result.
+/// Like [`forward`]. Returns when this broker's metadata contains the result. A controller listener forwards
+/// nothing: its clients look for the active controller themselves (KIP-919).
 pub async fn forward_and_wait<R, D, W>(
     call: &Arc<Call>,
     request: &R,
@@ -81,6 +76,10 @@ where
     D: Fn(Arc<Call>, R) -> W,
     W: Future<Output = Result<R::Response, NotController>>,
 {
+    if call.scope == Scope::Controller {
+        let decided = decide_allowed(call, request.clone(), &decide, error_response).await;
+        return decided.unwrap_or_else(|error| error_response(request, &error.into()));
+    }
     let response = forward(call, request, decide, error_response).await;
     if !READ_ONLY.contains(&R::KEY) {
         wait_for_metadata(call).await;
@@ -215,11 +214,8 @@ pub fn own_call(broker: &Arc<Broker>, key: ApiKey, version: i16) -> Arc<Call> {
         frame_bytes: 0,
         key,
         client_id: Str::from(format!("broker-{}", broker.node.id).as_str()),
-        heartbeats: Arc::default(),
-        produces: Arc::default(),
+        connection: Arc::default(),
         round_trip: std::time::Duration::ZERO,
-        shares: Arc::default(),
-        software: Arc::default(),
         correlation_id: 0,
         throttling: None,
     })

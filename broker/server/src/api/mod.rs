@@ -8,6 +8,7 @@
 mod authorization;
 mod call;
 mod cluster;
+mod connection;
 mod controller;
 mod forward;
 mod groups;
@@ -16,35 +17,26 @@ mod memory;
 mod records;
 mod sasl;
 mod security;
+mod service;
 mod share;
 mod throttling;
 mod topics;
 mod transactions;
 
 pub use call::Scope;
+pub use service::{ClientService, RefusalService};
 pub(crate) use topics::auto_create::{create_internal_topic, create_topic};
 pub(crate) use topics::auto_create::{create_schemas_topic, learn_schemas_topic};
 pub use transactions::write_txn_markers::write_markers;
 
-use crate::state::Broker;
 use call::{Call, close, serve, serve_on_cluster};
 use controller::envelope;
-use klamm_auth::session::Session;
-use klamm_broker_controller::HeartbeatConnection;
 use klamm_metadata::Release;
-use klamm_net::{Answer, Peer, PendingAnswer, Reservation, Service};
-use klamm_partition::trace::FirstByte;
+use klamm_net::{PendingAnswer, Reservation};
 use klamm_protocol::{ApiKey, EnvelopeRequest, EnvelopeResponse, ErrorCode, RequestFrame};
 use klamm_security::acl::Operation;
-use klamm_types::{Bytes, Mono, Str};
-use klamm_world::BoxFuture;
-use records::produce_connection::ProduceConnection;
-use std::{
-    ops::RangeInclusive,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
-use throttling::Throttling;
+use klamm_types::Bytes;
+use std::{ops::RangeInclusive, sync::Arc};
 
 macro_rules! serve_allowed {
     ((cluster $operation:ident), ($call:ident, $frame:ident, $reservation:ident), $handler:path) => {
@@ -116,14 +108,8 @@ macro_rules! served {
                 $(ApiKey::$forwarded => {
                     forward::serve(call, frame, reservation, $folder::$file::decide, error_response!($folder::$file, frame.version))
                 })*
-                // a broker checks these requests before it forwards them
-                $(ApiKey::$checked if call.scope == Scope::Broker || changes_only_loggers(frame) => {
-                    serve(call, frame, reservation, $checked_folder::$checked_file::handle)
-                })*
-                $(ApiKey::$checked => {
-                    use $checked_folder::$checked_file::{decide, error_response};
-                    forward::serve(call, frame, reservation, decide, error_response)
-                })*
+                // the node that receives these requests checks them first
+                $(ApiKey::$checked => serve(call, frame, reservation, $checked_folder::$checked_file::handle),)*
                 key => close(format!("the API {} is not served", key.name())),
             }
         }
@@ -306,192 +292,8 @@ impl Scope {
     }
 }
 
-/// The loggers of a node that is only a controller are changed through its controller listener (KIP-919).
-fn changes_only_loggers(frame: &RequestFrame) -> bool {
-    frame.key == ApiKey::IncrementalAlterConfigs
-        && call::body(frame)
-            .is_ok_and(|request| cluster::incremental_alter_configs::has_only_loggers(&request))
-}
-
 fn serves_quorum(key: ApiKey) -> bool {
     QUORUM.iter().any(|(served, _)| *served == key)
-}
-
-/// Serves the requests of one connection.
-pub struct ClientService {
-    broker: Arc<Broker>,
-    peer: Arc<Peer>,
-    session: Session,
-    scope: Scope,
-    heartbeats: Arc<HeartbeatConnection>,
-    produces: Arc<ProduceConnection>,
-    shares: Arc<crate::share::ShareConnection>,
-    software: Arc<OnceLock<(Str, Str)>>,
-    first_byte: FirstByte,
-    /// The arrival of the first request, and the time until the second one.
-    opening: Option<(Mono, Option<Duration>)>,
-}
-
-/// Closes the connection at the first request, for a reason.
-pub struct RefusalService(String);
-
-impl RefusalService {
-    #[must_use]
-    pub fn new(reason: String) -> Self {
-        Self(reason)
-    }
-
-    /// Refuses a client that is not a member of the cluster, on a listener for members.
-    #[must_use]
-    pub fn non_member(peer: &Peer) -> Self {
-        let client = peer.identity.as_deref().unwrap_or("a client without an identity");
-        Self(format!("{client} is not a member of this cluster, and {} is for members only", peer.listener))
-    }
-}
-
-impl Service for RefusalService {
-    fn start(&mut self, _: Bytes, _: Reservation) -> PendingAnswer {
-        close(self.0.clone())
-    }
-}
-
-impl ClientService {
-    /// Creates the service for a client's connection.
-    #[must_use]
-    pub fn new(broker: Arc<Broker>, peer: Peer, session: Session, scope: Scope) -> Self {
-        Self {
-            broker,
-            peer: Arc::new(peer),
-            session,
-            scope,
-            heartbeats: Arc::default(),
-            produces: Arc::default(),
-            shares: Arc::default(),
-            software: Arc::default(),
-            first_byte: FirstByte::default(),
-            opening: None,
-        }
-    }
-
-    #[must_use]
-    pub fn with_first_byte(self, first_byte: FirstByte) -> Self {
-        Self { first_byte, ..self }
-    }
-
-    /// Returns the call of a request of which only the API is known.
-    fn call(&self, key: ApiKey) -> Call {
-        let arrived = self.broker.node.now();
-        Call {
-            broker: Arc::clone(&self.broker),
-            peer: Arc::clone(&self.peer),
-            client: self.session.client().clone(),
-            scope: self.scope,
-            version: 0,
-            arrived,
-            first_byte: arrived,
-            round_trip: Duration::ZERO,
-            frame_bytes: 0,
-            key,
-            client_id: Str::default(),
-            heartbeats: Arc::clone(&self.heartbeats),
-            produces: Arc::clone(&self.produces),
-            shares: Arc::clone(&self.shares),
-            software: Arc::clone(&self.software),
-            correlation_id: 0,
-            throttling: None,
-        }
-    }
-
-    /// Decodes the header of a request. The error is the answer to a request that this listener does not serve.
-    fn decode(&mut self, frame: Bytes) -> Result<(Call, RequestFrame), PendingAnswer> {
-        let frame_bytes = frame.len();
-        let frame =
-            RequestFrame::decode(frame).map_err(|error| close(format!("malformed request: {error}")))?;
-        let key = frame.key;
-        let call = self.call(key);
-        let round_trip = match &mut self.opening {
-            Some((first, gap)) => *gap.get_or_insert_with(|| call.arrived.since(*first)),
-            None => self.opening.insert((call.arrived, None)).1.unwrap_or_default(),
-        };
-        let call = Call {
-            round_trip,
-            version: frame.version,
-            first_byte: self.first_byte.take().unwrap_or(call.arrived),
-            frame_bytes,
-            client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
-            correlation_id: frame.correlation_id,
-            ..call
-        };
-        match self.scope.versions(self.broker.node.settings.release, key) {
-            Some(versions) if versions.contains(&call.version) => Ok((call, frame)),
-            Some(_) if key == ApiKey::ApiVersions => Err(cluster::api_versions::unsupported(call)),
-            Some(versions) => Err(close(format!(
-                "{} version {} is not served, only {} to {}",
-                key.name(),
-                call.version,
-                versions.start(),
-                versions.end()
-            ))),
-            None => Err(close(format!("the API {} is not served", key.name()))),
-        }
-    }
-}
-
-/// Starts a request, and counts it for the client's quotas.
-fn start_throttled(call: Call, frame: &RequestFrame, reservation: Reservation) -> PendingAnswer {
-    let Some(throttling) = Throttling::of(&call, call.frame_bytes) else {
-        return dispatch(call, frame, reservation);
-    };
-    let broker = Arc::clone(&call.broker);
-    let call = Call { throttling: Some(Arc::clone(&throttling)), ..call };
-    throttling.measure(broker, dispatch(call, frame, reservation))
-}
-
-impl Service for ClientService {
-    fn is_authenticated(&self) -> bool {
-        self.session.is_authenticated()
-    }
-
-    fn is_from_node(&self, head: [u8; 2]) -> bool {
-        ApiKey::from_code(i16::from_be_bytes(head))
-            .is_some_and(|key| memory::may_be_from_node(&self.call(key)))
-    }
-
-    fn log_in(&mut self, frame: &Bytes) -> Option<BoxFuture<'_, Answer>> {
-        if self.session.expects_raw_message() {
-            self.first_byte.take();
-            return Some(Box::pin(sasl::raw_message(&mut self.session, &self.broker, frame.clone())));
-        }
-        let key = ApiKey::from_code(i16::from_be_bytes(*frame.first_chunk()?))?;
-        if !matches!(key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) {
-            return None;
-        }
-        Some(match self.decode(frame.clone()) {
-            Ok((call, frame)) if key == ApiKey::SaslHandshake => {
-                Box::pin(sasl::handshake(&mut self.session, call, frame))
-            }
-            Ok((call, frame)) => Box::pin(sasl::authenticate(&mut self.session, call, frame)),
-            Err(answer) => answer,
-        })
-    }
-
-    fn start(&mut self, frame: Bytes, reservation: Reservation) -> PendingAnswer {
-        let (call, frame) = match self.decode(frame) {
-            Ok(decoded) => decoded,
-            Err(answer) => return answer,
-        };
-        if call.key != ApiKey::ApiVersions && !self.session.permits_requests(call.arrived) {
-            return close(format!("{} needs an authenticated client", call.key.name()));
-        }
-        let reservation = match memory::keep(&call, &frame, reservation) {
-            Ok(kept) => kept,
-            Err(reason) => return close(reason),
-        };
-        match self.scope {
-            Scope::Controller if serves_quorum(call.key) => dispatch_quorum(call, &frame, reservation),
-            _ => start_throttled(call, &frame, reservation),
-        }
-    }
 }
 
 #[cfg(test)]

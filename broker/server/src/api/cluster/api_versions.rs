@@ -16,7 +16,7 @@ pub async fn handle(call: Arc<Call>, request: ApiVersionsRequest) -> ApiVersions
         return ApiVersionsResponse { error_code: ErrorCode::InvalidRequest.code(), ..Default::default() };
     }
     if call.version >= 3 {
-        call.software.get_or_init(|| {
+        call.connection.software.get_or_init(|| {
             (request.client_software_name.detached(), request.client_software_version.detached())
         });
     }

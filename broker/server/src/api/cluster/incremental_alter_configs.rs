@@ -41,10 +41,6 @@ pub async fn handle(
     answer
 }
 
-pub fn has_only_loggers(request: &IncrementalAlterConfigsRequest) -> bool {
-    request.resources.iter().all(|one| one.resource_type == loggers::RESOURCE_TYPE)
-}
-
 async fn check(call: &Call, one: &AlterConfigsResource) -> Result<(), Refused> {
     let is_set = |config: &AlterableConfig| config.config_operation != Operation::Delete as i8;
     let change = |config: &AlterableConfig| {

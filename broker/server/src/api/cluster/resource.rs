@@ -1,6 +1,9 @@
 //! The resources in requests about configurations.
 
-use crate::{api::call::Call, background::certificates};
+use crate::{
+    api::call::{Call, Scope},
+    background::certificates,
+};
 use klamm_metadata::{Resource, ResourceKind, decide::Refused};
 use klamm_protocol::ErrorCode;
 use klamm_security::acl::Operation;
@@ -42,7 +45,8 @@ pub(super) async fn check_changes(
 ) -> Result<(), Refused> {
     check_permission(call, Operation::AlterConfigs, kind, name)?;
     // The next checks open files that the changes name. The permission for a topic or a group must not reach them.
-    if ResourceKind::from_wire(kind) != Some(ResourceKind::Broker) {
+    // A controller listener takes the settings of any broker (KIP-919), whose files are elsewhere.
+    if ResourceKind::from_wire(kind) != Some(ResourceKind::Broker) || call.scope == Scope::Controller {
         return Ok(());
     }
     check_broker(kind, name, call.broker.node.id)?;

@@ -16,6 +16,7 @@ const COMPRESSIONS: [i8; 4] = [4, 3, 1, 2];
 
 fn select(call: &Call, instance: Uuid) -> (ClientFacts, Selection) {
     let (software, version) = call
+        .connection
         .software
         .get()
         .map_or(("unknown", "unknown"), |(name, version)| (name.as_str(), version.as_str()));

@@ -42,6 +42,6 @@ pub async fn broker_registration(
 }
 
 pub async fn broker_heartbeat(call: Arc<Call>, request: BrokerHeartbeatRequest) -> BrokerHeartbeatResponse {
-    let from = (call.peer.address.ip(), call.heartbeats.as_ref());
+    let from = (call.peer.address.ip(), &call.connection.heartbeats);
     call.broker.controller.broker_heartbeat(request, Some(from)).await
 }

@@ -57,11 +57,8 @@ pub fn open(call: &Call, request: EnvelopeRequest) -> Result<(Arc<Call>, Request
         frame_bytes: call.frame_bytes,
         key: frame.key,
         client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
-        heartbeats: Arc::default(),
-        produces: Arc::default(),
+        connection: Arc::default(),
         round_trip: call.round_trip,
-        shares: Arc::default(),
-        software: Arc::default(),
         correlation_id: frame.correlation_id,
         throttling: has_quotas.then(Arc::default),
     });

@@ -110,7 +110,7 @@ fn submit(
     }
     let (wait_for_all, reservation) = (request.acks == -1, Arc::new(reservation));
     Submission { batches, transaction, wait_for_all, pending: pending.clone(), reservation }
-        .start(&call.broker, &call.produces);
+        .start(&call.broker, &call.connection.produces);
     pending
 }
 
@@ -149,8 +149,11 @@ fn validate(
         const WITHOUT_ID: &str = "a request with a transactional batch needs a transactional id";
         return refused(ErrorCode::TransactionalIdAuthorizationFailed, WITHOUT_ID);
     }
-    let rules =
-        call.produces.rules(&call.broker, local.id.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let rules = call
+        .connection
+        .produces
+        .rules(&call.broker, local.id.topic)
+        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
     Ok((local, batch, rules))
 }
 

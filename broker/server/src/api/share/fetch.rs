@@ -65,7 +65,7 @@ async fn serve(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchRes
         }
         OPENS => {
             let session = call.broker.shares.open_session(&call.broker, group, member)?;
-            call.shares.add(&call.broker, &session);
+            call.connection.shares.add(&call.broker, &session);
             session
         }
         _ => continue_session(call, group, member, epoch)?,

@@ -1,0 +1,19 @@
+//! The state that the requests of one connection share.
+
+use super::records::produce_connection::ProduceConnection;
+use crate::share::ShareConnection;
+use klamm_broker_controller::HeartbeatConnection;
+use klamm_types::Str;
+use std::sync::OnceLock;
+
+/// It is dropped when the connection has closed and its last request has ended.
+#[derive(Default)]
+pub struct ConnectionState {
+    /// Its end tells the active controller that a broker may have died.
+    pub heartbeats: HeartbeatConnection,
+    pub produces: ProduceConnection,
+    /// Its end releases the records of its share sessions.
+    pub shares: ShareConnection,
+    /// Name and version of the client's software, from its ApiVersions request (KIP-511).
+    pub software: OnceLock<(Str, Str)>,
+}

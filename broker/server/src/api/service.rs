@@ -1,0 +1,185 @@
+//! The service of a connection: it decodes the header of each request, and starts its handler.
+
+use super::{
+    call::{Call, Scope, close},
+    cluster,
+    connection::ConnectionState,
+    dispatch, dispatch_quorum, memory, sasl, serves_quorum,
+    throttling::Throttling,
+};
+use crate::state::Broker;
+use klamm_auth::session::Session;
+use klamm_net::{Answer, Peer, PendingAnswer, Reservation, Service};
+use klamm_partition::trace::FirstByte;
+use klamm_protocol::{ApiKey, RequestFrame};
+use klamm_types::{Bytes, Mono, Str};
+use klamm_world::BoxFuture;
+use std::{sync::Arc, time::Duration};
+
+/// Serves the requests of one connection.
+pub struct ClientService {
+    broker: Arc<Broker>,
+    peer: Arc<Peer>,
+    session: Session,
+    scope: Scope,
+    connection: Arc<ConnectionState>,
+    first_byte: FirstByte,
+    /// The arrival of the first request, and the time until the second one.
+    opening: Option<(Mono, Option<Duration>)>,
+}
+
+/// Closes the connection at the first request, for a reason.
+pub struct RefusalService(String);
+
+impl RefusalService {
+    #[must_use]
+    pub fn new(reason: String) -> Self {
+        Self(reason)
+    }
+
+    /// Refuses a client that is not a member of the cluster, on a listener for members.
+    #[must_use]
+    pub fn non_member(peer: &Peer) -> Self {
+        let client = peer.identity.as_deref().unwrap_or("a client without an identity");
+        Self(format!("{client} is not a member of this cluster, and {} is for members only", peer.listener))
+    }
+}
+
+impl Service for RefusalService {
+    fn start(&mut self, _: Bytes, _: Reservation) -> PendingAnswer {
+        close(self.0.clone())
+    }
+}
+
+impl ClientService {
+    /// Creates the service for a client's connection.
+    #[must_use]
+    pub fn new(broker: Arc<Broker>, peer: Peer, session: Session, scope: Scope) -> Self {
+        Self {
+            broker,
+            peer: Arc::new(peer),
+            session,
+            scope,
+            connection: Arc::default(),
+            first_byte: FirstByte::default(),
+            opening: None,
+        }
+    }
+
+    #[must_use]
+    pub fn with_first_byte(self, first_byte: FirstByte) -> Self {
+        Self { first_byte, ..self }
+    }
+
+    /// Returns the call of a request of which only the API is known.
+    fn call(&self, key: ApiKey) -> Call {
+        let arrived = self.broker.node.now();
+        Call {
+            broker: Arc::clone(&self.broker),
+            peer: Arc::clone(&self.peer),
+            client: self.session.client().clone(),
+            scope: self.scope,
+            version: 0,
+            arrived,
+            first_byte: arrived,
+            round_trip: Duration::ZERO,
+            frame_bytes: 0,
+            key,
+            client_id: Str::default(),
+            connection: Arc::clone(&self.connection),
+            correlation_id: 0,
+            throttling: None,
+        }
+    }
+
+    /// Decodes the header of a request. The error is the answer to a request that this listener does not serve.
+    fn decode(&mut self, frame: Bytes) -> Result<(Call, RequestFrame), PendingAnswer> {
+        let frame_bytes = frame.len();
+        let frame =
+            RequestFrame::decode(frame).map_err(|error| close(format!("malformed request: {error}")))?;
+        let key = frame.key;
+        let call = self.call(key);
+        let round_trip = match &mut self.opening {
+            Some((first, gap)) => *gap.get_or_insert_with(|| call.arrived.since(*first)),
+            None => self.opening.insert((call.arrived, None)).1.unwrap_or_default(),
+        };
+        let call = Call {
+            round_trip,
+            version: frame.version,
+            first_byte: self.first_byte.take().unwrap_or(call.arrived),
+            frame_bytes,
+            client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
+            correlation_id: frame.correlation_id,
+            ..call
+        };
+        match self.scope.versions(self.broker.node.settings.release, key) {
+            Some(versions) if versions.contains(&call.version) => Ok((call, frame)),
+            Some(_) if key == ApiKey::ApiVersions => Err(cluster::api_versions::unsupported(call)),
+            Some(versions) => Err(close(format!(
+                "{} version {} is not served, only {} to {}",
+                key.name(),
+                call.version,
+                versions.start(),
+                versions.end()
+            ))),
+            None => Err(close(format!("the API {} is not served", key.name()))),
+        }
+    }
+}
+
+/// Starts a request, and counts it for the client's quotas.
+fn start_throttled(call: Call, frame: &RequestFrame, reservation: Reservation) -> PendingAnswer {
+    let Some(throttling) = Throttling::of(&call, call.frame_bytes) else {
+        return dispatch(call, frame, reservation);
+    };
+    let broker = Arc::clone(&call.broker);
+    let call = Call { throttling: Some(Arc::clone(&throttling)), ..call };
+    throttling.measure(broker, dispatch(call, frame, reservation))
+}
+
+impl Service for ClientService {
+    fn is_authenticated(&self) -> bool {
+        self.session.is_authenticated()
+    }
+
+    fn is_from_node(&self, head: [u8; 2]) -> bool {
+        ApiKey::from_code(i16::from_be_bytes(head))
+            .is_some_and(|key| memory::may_be_from_node(&self.call(key)))
+    }
+
+    fn log_in(&mut self, frame: &Bytes) -> Option<BoxFuture<'_, Answer>> {
+        if self.session.expects_raw_message() {
+            self.first_byte.take();
+            return Some(Box::pin(sasl::raw_message(&mut self.session, &self.broker, frame.clone())));
+        }
+        let key = ApiKey::from_code(i16::from_be_bytes(*frame.first_chunk()?))?;
+        if !matches!(key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) {
+            return None;
+        }
+        Some(match self.decode(frame.clone()) {
+            Ok((call, frame)) if key == ApiKey::SaslHandshake => {
+                Box::pin(sasl::handshake(&mut self.session, call, frame))
+            }
+            Ok((call, frame)) => Box::pin(sasl::authenticate(&mut self.session, call, frame)),
+            Err(answer) => answer,
+        })
+    }
+
+    fn start(&mut self, frame: Bytes, reservation: Reservation) -> PendingAnswer {
+        let (call, frame) = match self.decode(frame) {
+            Ok(decoded) => decoded,
+            Err(answer) => return answer,
+        };
+        if call.key != ApiKey::ApiVersions && !self.session.permits_requests(call.arrived) {
+            return close(format!("{} needs an authenticated client", call.key.name()));
+        }
+        let reservation = match memory::keep(&call, &frame, reservation) {
+            Ok(kept) => kept,
+            Err(reason) => return close(reason),
+        };
+        match self.scope {
+            Scope::Controller if serves_quorum(call.key) => dispatch_quorum(call, &frame, reservation),
+            _ => start_throttled(call, &frame, reservation),
+        }
+    }
+}
