@@ -26,7 +26,7 @@ pub struct Brokers {
     pub apis: Vec<Api>,
     /// Number of sequences that were sent. Each has its own names.
     sent: u64,
-    _processes: [Broker; 2],
+    processes: [Broker; 2],
 }
 
 /// The answers of both brokers to a sequence.
@@ -36,14 +36,17 @@ pub struct Answers {
 }
 
 impl Brokers {
-    /// Starts both brokers in `folder`.
-    pub fn start(folder: &Path, kinds: [Kind; 2], apis: &[Api]) -> Result<Brokers> {
+    /// Starts both brokers in `folder`, with the log directory `data`, and perhaps `data-2`.
+    pub fn start(folder: &Path, kinds: [Kind; 2], apis: &[Api], has_two_dirs: bool) -> Result<Brokers> {
         let [kafka, klamm] = kinds.map(|kind| {
             let (folder, apis) = (folder.join(kind.name()), apis.to_vec());
             thread::spawn(move || -> Result<(Broker, Player)> {
-                let broker = Broker::start(kind, &folder, SETTINGS)?;
+                let path = folder.display().to_string();
+                let dirs =
+                    if has_two_dirs { format!("log.dirs={path}/data,{path}/data-2") } else { String::new() };
+                let broker = Broker::start(kind, &folder, &format!("{SETTINGS}\n{dirs}"))?;
                 let port = broker.bootstrap().rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-                let player = Player::new(Peer::new(port.context("an address has a port")?, apis))?;
+                let player = Player::new(Peer::new(port.context("an address has a port")?, apis), path)?;
                 Ok((broker, player))
             })
         });
@@ -56,7 +59,12 @@ impl Brokers {
             shared = schema::limit(shared, &player.peer.call("ApiVersions", 0, &json!({}))?);
         }
         ensure!(!shared.is_empty(), "the brokers serve no common API");
-        Ok(Brokers { kafka, klamm, apis: shared, sent: 0, _processes: [kafka_process, klamm_process] })
+        Ok(Brokers { kafka, klamm, apis: shared, sent: 0, processes: [kafka_process, klamm_process] })
+    }
+
+    /// The addresses of Kafka and of Klamm.
+    pub fn addresses(&self) -> [String; 2] {
+        self.processes.each_ref().map(Broker::bootstrap)
     }
 
     /// Sends a sequence to both brokers.

@@ -55,6 +55,30 @@ const KNOWN: &[Known] = &[
         reason: "Klamm shortens the interval after a change of the group (ADR 39)",
     },
     Known {
+        api: "DescribeConfigs",
+        path: "Documentation",
+        applies: |request, _, _| request.body["Resources"][0]["ResourceType"] == LOGGERS,
+        reason: "null and an empty text mean the same",
+    },
+    Known {
+        api: "ApiVersions",
+        path: "FinalizedFeatures[]",
+        applies: |_, _, klamm| klamm["Name"] == "kraft.version",
+        reason: "static voters only name the first ones of Klamm's dynamic quorum",
+    },
+    Known {
+        api: "ApiVersions",
+        path: "SupportedFeatures[].MinVersion",
+        applies: |_, kafka, klamm| *kafka == 7 && *klamm == 25,
+        reason: "Klamm's metadata.version begins with 4.0",
+    },
+    Known {
+        api: "CreateDelegationToken",
+        path: "",
+        applies: |_, kafka, klamm| (kafka == "User" || kafka == "ANONYMOUS") && klamm == "",
+        reason: "Kafka's refusal repeats the principal, which clients do not read",
+    },
+    Known {
         api: "Fetch",
         path: "AbortedTransactions",
         applies: |_, kafka, klamm| kafka.is_null() && klamm.as_array().is_some_and(Vec::is_empty),
@@ -126,6 +150,9 @@ const KNOWN: &[Known] = &[
 
 const UNUSED_GROUP: &str =
     "Kafka keeps a group without members and offsets for some minutes, Klamm forgets it at once";
+
+/// The type of the resource.
+const LOGGERS: i32 = 8;
 
 const GROUP_ID_NOT_FOUND: i32 = 69;
 

@@ -11,6 +11,7 @@ mod encode;
 mod generate;
 mod groups;
 mod known;
+mod listing;
 mod names;
 mod peer;
 mod player;
@@ -60,7 +61,7 @@ pub struct Args {
     /// Send only sequences of a consumer group (KIP-848), which are otherwise every fifth
     #[arg(long)]
     groups: bool,
-    /// Send the sequences that found something in the past, in place of random ones
+    /// Send the sequences that found something in the past, and compare the lists of APIs
     #[arg(long, conflicts_with = "file")]
     fixed: bool,
     /// Send the sequences of a file, and print all answers
@@ -70,13 +71,15 @@ pub struct Args {
 
 pub fn run(args: &Args) -> Result<()> {
     let jars = klamm_tools::installed::kafka_jars(&shell::cache(), &shell::root().join("e2e/clients"))?;
-    let kinds = [Kind::Kafka(jars), broker::build_klamm()?];
+    let kinds = [Kind::Kafka(jars.clone()), broker::build_klamm()?];
     let folder = std::env::temp_dir().join(format!("klamm-compare-{}", std::process::id()));
-    let mut brokers = Brokers::start(&folder, kinds, &schema::apis(&read_schema()?))?;
+    // The brokers choose different directories for new logs, which random requests would show.
+    let has_two_dirs = args.fixed || args.file.is_some();
+    let mut brokers = Brokers::start(&folder, kinds, &schema::apis(&read_schema()?), has_two_dirs)?;
     let began = Instant::now();
     let failed = match &args.file {
         Some(file) => run_fixed(&mut brokers, &fs::read_to_string(file)?, true)?,
-        None if args.fixed => run_fixed(&mut brokers, FIXED, false)?,
+        None if args.fixed => check_lists(&brokers, &jars) + run_fixed(&mut brokers, FIXED, false)?,
         None => run_random(&mut brokers, args)?,
     };
     println!("{:.1} s after the start of the brokers", began.elapsed().as_secs_f64());
@@ -85,6 +88,23 @@ pub fn run(args: &Args) -> Result<()> {
         bail!("Kafka and Klamm differ; the folder of the brokers is {}", folder.display());
     }
     Ok(fs::remove_dir_all(folder)?)
+}
+
+/// Returns the number of failed checks.
+fn check_lists(brokers: &Brokers, jars: &str) -> usize {
+    let checks = [
+        ("kafka-broker-api-versions shows the same APIs and versions", listing::same_versions(brokers, jars)),
+        ("Each API is in a sequence", listing::each_api_is_sent(brokers, FIXED)),
+    ];
+    for (name, outcome) in &checks {
+        match outcome {
+            Ok(()) => println!("ok       {name}"),
+            Err(error) => println!("FAILED   {name}: {error:#}"),
+        }
+    }
+    let failed = checks.iter().filter(|(_, outcome)| outcome.is_err()).count();
+    println!("{} passed, {failed} failed", checks.len() - failed);
+    failed
 }
 
 /// Runs sequences with a name, and returns the number of those with a difference.

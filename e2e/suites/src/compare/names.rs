@@ -12,16 +12,17 @@ const UUID: usize = 36;
 const HOUR_MS: i64 = 3_600_000;
 
 /// Numbers that identify something, by the name of their field.
-const NUMBERED: [&str; 2] = ["ProducerId", "SessionId"];
+const NUMBERED: [&str; 3] = ["ProducerId", "SessionId", "SubscriptionId"];
 
 /// Texts for people.
 const MESSAGES: [&str; 4] = ["StatusDetail", "ErrorMessage", "Documentation", "BatchIndexErrorMessage"];
 
-/// Properties of a machine.
-const OF_MACHINES: [&str; 3] = ["LogDir", "TotalBytes", "UsableBytes"];
+/// Properties of a machine or of its metadata log.
+const OF_MACHINES: [&str; 3] = ["FinalizedFeaturesEpoch", "TotalBytes", "UsableBytes"];
 
 /// Fields that identify an element of a list. Lists are sorted by them, because Kafka promises no order.
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 16] = [
+    "LogDir",
     "TransactionalId",
     "Name",
     "Topic",
@@ -69,6 +70,10 @@ impl Names {
     /// Returns the symbol of a topic of this sequence.
     pub fn own(&self, topic: &str) -> Option<String> {
         topic.strip_prefix(&self.prefix).map(|name| format!("${name}"))
+    }
+
+    pub fn add_folder(&mut self, path: &str) {
+        self.ids.push(Id { symbol: "<folder>".to_owned(), field: String::new(), value: json!(path) });
     }
 
     /// Remembers the current id of a topic, as text. A former id of the same name stays known.
@@ -151,7 +156,7 @@ impl Names {
         match value {
             Value::Object(fields) => fields.iter().for_each(|(name, value)| self.reveal(number, name, value)),
             Value::Array(values) => values.iter().for_each(|value| self.reveal(number, field, value)),
-            Value::Number(id) if NUMBERED.contains(&field) && id.as_i64() > Some(0) => {
+            Value::Number(id) if NUMBERED.contains(&field) && !matches!(id.as_i64(), Some(-1 | 0)) => {
                 self.add(number, field, value.clone());
             }
             Value::String(text) => {

@@ -8,7 +8,11 @@ use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// Requests that change the metadata log. The broker applies the change after its answer.
-const CHANGES: [&str; 8] = [
+const CHANGES: [&str; 12] = [
+    "CreateAcls",
+    "DeleteAcls",
+    "AlterClientQuotas",
+    "AlterUserScramCredentials",
     "CreateTopics",
     "DeleteTopics",
     "CreatePartitions",
@@ -31,13 +35,15 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 pub struct Player {
     pub peer: Peer,
+    /// The broker's folder, which has its log directories.
+    folder: String,
     barriers: u64,
 }
 
 impl Player {
     /// Waits until the broker coordinates groups and gives producer ids.
-    pub fn new(peer: Peer) -> Result<Player> {
-        let mut player = Player { peer, barriers: 0 };
+    pub fn new(peer: Peer, folder: String) -> Result<Player> {
+        let mut player = Player { peer, folder, barriers: 0 };
         player.until("a coordinator", "FindCoordinator", 1, &json!({ "Key": "c0-group" }), |answer| {
             answer["ErrorCode"] == 0
         })?;
@@ -83,6 +89,7 @@ impl Player {
     /// Sends a sequence and returns the answers with symbols. Topics and groups get names with this number, and are deleted at the end.
     pub fn play(&mut self, number: u64, began_ms: i64, sequence: &[Request]) -> Result<Vec<Value>> {
         let mut names = Names::new(number, began_ms, self.peer.port);
+        names.add_folder(&self.folder);
         let mut answers = Vec::new();
         for (at, request) in sequence.iter().enumerate() {
             let mut answer = self.peer.call(&request.api, request.version, &names.resolve(&request.body))?;
@@ -100,6 +107,9 @@ impl Player {
                 if answer["ErrorCode"] == CONCURRENT_TRANSACTIONS {
                     answer = self.peer.call(&request.api, request.version, &body)?;
                 }
+            }
+            if request.api == "AlterReplicaLogDirs" {
+                self.wait_for_moves()?;
             }
             if request.api == "Produce" {
                 self.retry_refused_batches(request.version, &names.resolve(&request.body), &mut answer)?;
@@ -119,6 +129,12 @@ impl Player {
             !answer["TransactionStates"][0]["TransactionState"]
                 .as_str()
                 .is_some_and(|state| state.starts_with("Prepare"))
+        })
+    }
+
+    fn wait_for_moves(&mut self) -> Result<()> {
+        self.until("the moves of logs", "DescribeLogDirs", 4, &json!({ "Topics": null }), |answer| {
+            !answer.to_string().contains(r#""IsFutureKey":true"#)
         })
     }
 

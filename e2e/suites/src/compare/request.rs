@@ -8,6 +8,7 @@
 //! | `<$t0>` | the id of that topic |
 //! | `<3>`, `<3b>` | the first and second id that the answer to request 3 revealed |
 //! | `<epoch a>`, `<owned a>` | the epoch and the partitions that member `a` got last |
+//! | `<folder>/data`, `<folder>/data-2` | the log directories |
 //! | `now`, `now-1000` | the start of the sequence, in milliseconds |
 
 use anyhow::{Context, Result};
