@@ -122,7 +122,7 @@ impl Part {
                 long.env_remove("KUBECONFIG");
                 let mut ipv6 = xtask(&["e2e", "--on", "ipv6", "--as-built", e2e::IPV6])?;
                 ipv6.env_remove("KUBECONFIG");
-                vec![kind, long, ipv6]
+                vec![xtask(&["faults", "--seeded-bugs"])?, kind, long, ipv6]
             }
             _ => Vec::new(),
         })

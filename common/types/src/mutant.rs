@@ -58,6 +58,12 @@ mutants! {
     ForgetPreparedTransactions,
     /// The transaction coordinator answers and sends markers before its record is committed.
     AnswerBeforeTransactionIsStored,
+    /// The transaction coordinator never aborts a transaction that has timed out.
+    IgnoreTransactionTimeout,
+    /// The leader of the first partition of a user's topic writes each marker as an abort.
+    AbortInFirstPartition,
+    /// A new leader of a share partition takes the stored acknowledgements for released records.
+    ForgetStoredAcknowledgements,
     /// A member of a consumer group gets a partition that its former owner has not released yet (KIP-848).
     AssignUnreleasedPartitions,
     /// The leader acknowledges records that only it has.

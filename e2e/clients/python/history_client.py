@@ -25,6 +25,8 @@ BASE = {"bootstrap.servers": BOOTSTRAP, "socket.timeout.ms": 6000, "reconnect.ba
 # Delivery timeout. It is longer than all faults that can keep a partition without a leader, so the producer never gives up a record.
 DELIVERY_S = 300
 ADMIN_LIMIT_S = 60
+# Time for which a member keeps revoked partitions. A coordinator that does not wait gives them to the next owner in it.
+RELEASE_S = 1
 FILLING = "x" * 200
 now = time.monotonic_ns
 stop = threading.Event()
@@ -130,6 +132,8 @@ class Reader:
 
     def revoked(self, consumer, partitions):
         self.flush()
+        if NAME.startswith("consumer/"):
+            time.sleep(RELEASE_S)
         print_operation(now(), "revoke", partitions=[one.partition for one in partitions])
 
     def read(self):

@@ -25,6 +25,7 @@ pub fn append_marker(
         let batch = marker.batch(producer, epoch, now.wall);
         return Box::pin(broker.groups.coordinators.append_marker(partition.id.partition, batch, rule));
     }
+    marker.aborts |= Mutant::AbortInFirstPartition.active() && partition.id.partition.0 == 0;
     let (pending, batch) =
         (PendingProduce::new(1), ValidatedBatch::own(marker.batch(producer, epoch, now.wall)));
     let bytes = batch.batch().bytes().len();

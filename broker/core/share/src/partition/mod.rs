@@ -102,7 +102,9 @@ impl SharePartition {
         for batch in flatten(stored.batches.iter(), start) {
             let (end, count) = (Offset(batch.last.0.saturating_add(1)), batch.deliveries.max(0));
             let state = match batch.state {
-                DeliveryState::ACKNOWLEDGED => State::Acknowledged,
+                DeliveryState::ACKNOWLEDGED if !Mutant::ForgetStoredAcknowledgements.active() => {
+                    State::Acknowledged
+                }
                 DeliveryState::ARCHIVING => State::Archiving { is_rejected: count < rules.deliveries_max },
                 DeliveryState::ARCHIVED => State::Archived,
                 _ => State::Available,

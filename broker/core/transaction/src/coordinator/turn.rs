@@ -103,6 +103,9 @@ impl Turn<'_> {
     fn expire(&mut self) {
         let ongoing = self.slot.stored.as_ref().filter(|stored| stored.state == State::Ongoing);
         match ongoing.map(|stored| self.rules().fence(stored)) {
+            Some(_) if Mutant::IgnoreTransactionTimeout.active() => {
+                self.slot.due = self.now.mono.plus(RETRY_AFTER)
+            }
             Some(Decision::Store(next, _)) => {
                 self.append(Append { next: Some(next), answer: None, is_timeout: true })
             }

@@ -174,6 +174,19 @@ async fn transaction_outlives_its_coordinator(simulation: Simulation) -> Result<
     setup.verify().await
 }
 
+/// A transaction has a record in each of two partitions.
+async fn transaction_spans_two_partitions(simulation: Simulation) -> Result<(), Violation> {
+    let mut setup = Setup::start(&simulation).await;
+    let (number, batch) = setup.batch(0);
+    setup.produce(&batch).await.unwrap();
+    setup.partition = 1 - setup.partition;
+    setup.ask_coordinator(setup.session.add_partition(setup.partition)).await;
+    let value = setup.clients.ledger().add_record(number, setup.partition);
+    setup.produce(&setup.session.produce(setup.partition, 0, value, Wall(0))).await.unwrap();
+    setup.commit(number).await;
+    setup.verify().await
+}
+
 fn check<F>(script: fn(Simulation) -> F, mutant: Mutant, anomaly: &str)
 where
     F: Future<Output = Result<(), Violation>> + Send + 'static,
@@ -203,4 +216,9 @@ fn leaders_abort_orphans() {
 #[test]
 fn leaders_keep_live_transactions() {
     check(transaction_outlives_its_coordinator, Mutant::AbortLiveTransactions, "lost transaction");
+}
+
+#[test]
+fn all_partitions_get_the_same_outcome() {
+    check(transaction_spans_two_partitions, Mutant::AbortInFirstPartition, "torn transaction");
 }
