@@ -104,6 +104,16 @@ fn ready() -> Rig {
 }
 
 #[test]
+fn a_full_group_refuses_only_new_members() {
+    let rig = &mut Rig::new(GroupConfig { streams_max_size: 1, ..GroupConfig::default() });
+    let (mut a, mut b) = (Thread::new("a", "p"), Thread::new("b", "q"));
+    assert_eq!(
+        [a.error(rig), b.error(rig), a.error(rig)],
+        [ErrorCode::None, ErrorCode::GroupMaxSizeReached, ErrorCode::None]
+    );
+}
+
+#[test]
 fn a_group_is_ready_when_its_topics_fit() {
     let (rig, mut a) = (&mut Rig::new(GroupConfig::default()), Thread::new("a", "p"));
     let mut check = |topic, partitions, statuses: &[i8], missing: &[(&str, i32)], state: &str, tasks| {
