@@ -23,6 +23,8 @@ def attributes(item):
 class Collector:
     def __init__(self):
         self.items, self.resource, self.headers = {signal: [] for signal in SIGNALS}, {}, {}
+        # The attributes of each resource with metrics, and their names.
+        self.metric_names = []
         # Replies to the next requests with spans: "unavailable", "invalid" or "partial".
         self.faults = []
         self.is_answering = threading.Event()
@@ -40,7 +42,10 @@ class Collector:
         assert request.ByteSize() == size, "the request has fields that OTLP lacks"
         for resource in getattr(request, resources):
             self.resource, self.headers = attributes(resource.resource), dict(headers)
-            self.items[signal] += [item for scope in getattr(resource, scopes) for item in getattr(scope, items)]
+            received = [item for scope in getattr(resource, scopes) for item in getattr(scope, items)]
+            self.items[signal] += received
+            if signal == "metrics":
+                self.metric_names.append((attributes(resource.resource), [metric.name for metric in received]))
         return None, b""
 
 

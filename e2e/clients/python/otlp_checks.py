@@ -4,6 +4,8 @@ import json
 import os
 import random
 import re
+import socket
+import struct
 import time
 import urllib.request
 
@@ -152,6 +154,53 @@ def _():
         eventually("metrics are dropped", lambda: broker.count("dropped", "metrics") > 0)
         broker.stop()
         expect(1, len(re.findall(f'endpoint fails signal="metrics".*{reason}', broker.log())), broker.log())
+
+
+@check("the metrics of Java's producer and of librdkafka reach the collector, if a subscription matches them")
+def _() -> None:
+    collector = HttpCollector()
+    broker = Broker("clients", collector.url, {})
+    address = f"127.0.0.1:{broker.port}"
+    subscription = "--name shop --metrics org.apache.kafka.producer. --interval 200 --match 'client_id=shop-.*'"
+    run(f"kafka-client-metrics --bootstrap-server {address} --alter {subscription}")
+    contains(run(f"kafka-client-metrics --bootstrap-server {address} --describe"), "interval.ms=200")
+    settings = {"bootstrap.servers": address, "broker.address.family": "v4"}
+    producers = [Producer(settings | {"client.id": name}) for name in ("other", "shop-c")]
+    java = "--topic orders --num-records 10000 --record-size 1 --throughput 10 --command-property client.id=shop-java"
+    process = spawn("java", "kafka-producer-perf-test", "--bootstrap-server", address, *java.split())
+
+    def pushed() -> dict[str, tuple[str, str, bool]]:
+        for producer in producers:
+            producer.produce("orders", b"value")
+            producer.flush(60)
+        return {
+            one["client_id"]: (one["client_software_name"], one["principal"], is_selected(names))
+            for one, names in collector.metric_names if "client_id" in one
+        }
+
+    def is_selected(names: list[str]) -> bool:
+        return bool(names) and all(name.startswith("org.apache.kafka.producer.") for name in names)
+
+    eventually("both clients push", lambda: len(pushed()) >= 2)
+    process.kill()
+    software = {"shop-c": "confluent-kafka-python", "shop-java": "apache-kafka-java"}
+    expect({client: (name, "User:ANONYMOUS", True) for client, name in software.items()}, pushed())
+    broker.stop()
+
+
+@check("kafka-configs changes the level of a logger in a running broker")
+def _() -> None:
+    broker = Broker("loggers", HttpCollector().url, {})
+    tool = f"kafka-configs --bootstrap-server 127.0.0.1:{broker.port} --broker-logger 0"
+    assert "DEBUG" not in broker.log()
+    run(f"{tool} --alter --add-config klamm_net=DEBUG")
+    contains(run(f"{tool} --describe"), "klamm_net=DEBUG")
+    with socket.create_connection(("127.0.0.1", broker.port)) as connection:
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # closes it with a reset
+    eventually("the reset is logged", lambda: re.search("DEBUG.*klamm_net", broker.log()))
+    run(f"{tool} --alter --delete-config klamm_net")
+    contains(run(f"{tool} --describe"), "klamm_net=INFO")
+    broker.stop()
 
 
 @check("klamm trace needs a permission")

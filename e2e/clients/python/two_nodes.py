@@ -55,6 +55,7 @@ def spawn(name, *command):
         process = subprocess.Popen(command, stdout=log, stderr=log)
     atexit.register(process.wait)
     atexit.register(process.kill)
+    return process
 
 
 class Cluster:

@@ -12,6 +12,7 @@ use std::process::Command;
 const TOOLS: &[(&str, &str)] = &[
     ("kafka-acls", "org.apache.kafka.tools.AclCommand"),
     ("kafka-broker-api-versions", "org.apache.kafka.tools.BrokerApiVersionsCommand"),
+    ("kafka-client-metrics", "org.apache.kafka.tools.ClientMetricsCommand"),
     ("kafka-cluster", "org.apache.kafka.tools.ClusterTool"),
     ("kafka-configs", "kafka.admin.ConfigCommand"),
     ("kafka-console-consumer", "org.apache.kafka.tools.consumer.ConsoleConsumer"),
@@ -108,6 +109,7 @@ impl Installed {
             "kafka-go-checks" => self.build_go("kafka-go").map(drop),
             "go-transaction-checks" => self.build_go("go-transactions").map(drop),
             "franz-go" => self.build_franz_go_tests(),
+            "confluent-kafka-python" => self.install_confluent_tests(),
             "exactly-once-checks" => {
                 self.librdkafka()?;
                 EXACTLY_ONCE.iter().try_for_each(|name| self.install_application(name))
@@ -124,6 +126,18 @@ impl Installed {
             go.arg(folder.join("kgo")).arg("github.com/twmb/franz-go/pkg/kgo");
             shell::fetch(go.env("CGO_ENABLED", "0").current_dir(&sources))
         })
+    }
+
+    fn install_confluent_tests(&self) -> Result<()> {
+        let [sources, folder] =
+            [&self.sources, &self.cache].map(|parent| parent.join("confluent-kafka-python"));
+        install_python(&folder.join("python"), &sources.join("requirements.txt"))?;
+        once(
+            &folder.join("suite"),
+            &[sources.join("fetch.sh")],
+            "the tests of confluent-kafka-python",
+            || shell::fetch(Command::new(sources.join("fetch.sh")).arg(folder.join("suite"))),
+        )
     }
 
     fn install_streams(&self) -> Result<()> {
@@ -236,6 +250,12 @@ impl Installed {
         ] {
             write_tool(bin, tool, &format!("exec '{}' \"$@\"", self.cache.join(path).display()))?;
         }
+        let pytest = format!(
+            "cd '{}' && PYTHONPATH='{}' exec ../python/bin/python -B -m pytest -q -p no:cacheprovider \"$@\"",
+            self.cache.join("confluent-kafka-python/suite").display(),
+            self.sources.join("confluent-kafka-python").display()
+        );
+        write_tool(bin, "confluent-kafka-tests", &pytest)?;
         let built = self.cache.join("built/librdkafka");
         let runner = format!(
             "ln -sfn '{0}/src' ../src; LD_LIBRARY_PATH='{0}/src:{0}/src-cpp' exec '{0}/tests/test-runner' \"$@\"",

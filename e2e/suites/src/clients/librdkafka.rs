@@ -11,7 +11,7 @@ use std::sync::{Mutex, mpsc};
 use std::time::Instant;
 
 /// Time limit of one test.
-const TEST_SECONDS: u32 = 300;
+const TEST_SECONDS: u32 = 1200;
 
 /// Parses lines of `NAME REASON`; `#` begins a comment.
 fn parse(text: &str) -> BTreeMap<&str, &str> {

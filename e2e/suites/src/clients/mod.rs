@@ -52,10 +52,11 @@ pub struct Args {
 }
 
 /// Suites that take minutes.
-const LONG: [&str; 10] = [
+const LONG: [&str; 11] = [
     "registry-serializer-checks",
     "registry-kill-checks",
     "franz-go",
+    "confluent-kafka-python",
     "exactly-once-checks",
     "dashboard-checks",
     "security-switch-checks",
