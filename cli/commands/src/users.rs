@@ -8,6 +8,7 @@ use anyhow::{Context, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use klamm_client::UserInfo;
 use klamm_security::scram;
+use serde_json::json;
 use std::{io::Read, path::PathBuf};
 
 #[derive(Args)]
@@ -66,12 +67,20 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 Mechanism::ScramSha512 => scram::Mechanism::Sha512,
             };
             client.set_password(&user, mechanism, &password).await?;
-            if given.is_none() { output::line(password) } else { Ok(()) }
+            let random = given.is_none().then_some(password);
+            match arguments.output {
+                Format::Json => output::json(&json!({"user": user, "password": random})),
+                Format::Table => random.map_or(Ok(()), output::line),
+            }
         }
         Action::Delete { user } => {
             let found = client.users().await?.into_iter().find(|one| *one.name == *user);
             let Some(found) = found else { bail!("there is no user {user}") };
-            Ok(client.delete_user(&found).await?)
+            client.delete_user(&found).await?;
+            match arguments.output {
+                Format::Json => output::json(&json!({"user": user, "deleted": true})),
+                Format::Table => Ok(()),
+            }
         }
     }
 }

@@ -63,6 +63,7 @@ fn a_user_works_through_a_profile() {
     assert!(home.fail("produce lines --profile ann", b"x\n").contains("TOPIC_AUTHORIZATION_FAILED"));
     assert_eq!(home.run("acls delete --profile admin", b"").status.code(), Some(2), "it would delete all");
 
+    assert_eq!(home.json("users delete ann --profile admin"), json!({"user": "ann", "deleted": true}));
     home.succeed("profiles delete ann", b"");
     assert_eq!(column(&home.json("profiles"), "current"), json!([false]));
     assert!(home.fail("topics --profile ann", b"").contains("there is no profile ann"));

@@ -1,7 +1,10 @@
 //! `klamm produce` and `klamm consume`.
 
 use super::Home;
-use std::process::Command;
+use klamm_client::Settings;
+use klamm_sdk::{Cluster, ResetTo};
+use klamm_types::{Offset, PartitionIndex};
+use std::{process::Command, time::Duration};
 
 pub fn numbers(range: std::ops::Range<u32>, line: impl Fn(u32) -> String) -> String {
     range.map(|number| line(number) + "\n").collect()
@@ -96,6 +99,31 @@ fn a_lost_offset_is_told() {
         let told = "klamm: offset 1 of lines-0 is out of range; continuing at 3\n";
         assert_eq!((&output.stdout[..], &output.stderr[..]), (&b"d\n"[..], told.as_bytes()), "{command}");
     }
+}
+
+/// A restore of older data leaves such an offset. No command commits one, so the test uses the library.
+#[tokio::test]
+async fn an_offset_after_the_end_is_told() {
+    let home = Home::start("past-end");
+    home.succeed("produce lines", b"a\nb\n");
+    let bootstrap = Settings::parse_bootstrap(&home.address).unwrap();
+    let timeout = Duration::from_secs(120);
+    let settings = Settings { bootstrap, tls: None, login: None, client_id: "test".into(), timeout };
+    let cluster = Cluster::new(klamm_world::real::world(), settings);
+    let (group, partitions) = ("g".into(), [("lines".into(), PartitionIndex(0))]);
+    let mut changes = cluster.preview_reset(&group, Some(&partitions), ResetTo::End).await.unwrap();
+    changes[0].target = Offset(500);
+    for (start, printed, next) in [(" --from-beginning", "a\nb\n", 0), ("", "", 2)] {
+        cluster.reset_offsets(&group, &changes).await.unwrap();
+        let output = home.run(&format!("consume lines -g g -e 0{start}"), b"");
+        let told = format!("klamm: offset 500 of lines-0 is out of range; continuing at {next}\n");
+        assert_eq!((output.stdout, output.stderr), (printed.into(), told.into()));
+        assert_eq!(home.json("groups describe g")[0]["committed"], 2);
+    }
+    let output = home.run("consume lines -g g --to-end", b"");
+    assert!(output.stdout.is_empty() && output.stderr.is_empty(), "{output:?}");
+    cluster.reset_offsets(&group, &changes).await.unwrap();
+    assert_eq!(home.succeed("consume lines -g g --to-end", b""), "a\nb\n");
 }
 
 #[test]

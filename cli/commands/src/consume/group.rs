@@ -1,6 +1,11 @@
 //! `klamm consume --group`. A record is committed after it was printed.
 
-use super::{Arguments, offsets, partitions, printer::Printer, stops};
+use super::{
+    Arguments, offsets, partitions,
+    printer::{Printer, tell_lost},
+    stops,
+};
+use crate::place::Place;
 use klamm_client::{ClientError, Offsets};
 use klamm_sdk::{Cluster, GroupMember};
 use klamm_types::Str;
@@ -62,9 +67,24 @@ impl Consumer<'_> {
                 None => new.push(key),
             }
         }
+        if self.arguments.until().is_some() {
+            self.move_back_into_range(&mut positions).await?;
+        }
         positions.extend(offsets(self.cluster, &new, self.arguments.start(), self.arguments).await?);
         let assigned: Vec<_> = positions.keys().cloned().collect();
         self.printer.assign(positions, &stops(self.cluster, &assigned, self.arguments).await?);
+        Ok(())
+    }
+
+    /// The reader would not notice an offset after the end, because it takes such a partition for finished.
+    async fn move_back_into_range(&self, positions: &mut Offsets) -> Result<(), ClientError> {
+        let partitions: Vec<_> = positions.keys().cloned().collect();
+        for (key, range) in self.cluster.all_watermarks(&partitions).await? {
+            if let Some(position) = positions.get_mut(&key).filter(|position| **position > range.end) {
+                let next = if self.arguments.start() == Place::Start { range.start } else { range.end };
+                tell_lost(&key, std::mem::replace(position, next), next);
+            }
+        }
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use klamm_client::Offsets;
 use klamm_records::Record;
 use klamm_sdk::{Cluster, PartitionKey, Reader, ReaderSettings};
 use klamm_types::Offset;
-use std::{ops::Range, time::Duration};
+use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 /// With `--rate`, records are printed this many times per second.
@@ -124,14 +124,15 @@ impl<'a> Printer<'a> {
             tokio::time::sleep(Duration::from_millis(100)).await;
         } else if let Some(fetched) = self.reader.next().await? {
             let (partition, next) = (fetched.partition.clone(), fetched.next);
-            if let Some(Range { start, end }) = fetched.lost {
-                let (topic, index) = &partition;
-                output::progress(format_args!(
-                    "klamm: offset {start} of {topic}-{index} is out of range; continuing at {end}"
-                ));
-            }
+            fetched.lost.iter().for_each(|lost| tell_lost(&partition, lost.start, lost.end));
             self.unprinted = Some(Unprinted { partition, next, records: Box::new(fetched.into_records()) });
         }
         Ok(())
     }
+}
+
+pub fn tell_lost((topic, index): &PartitionKey, lost: Offset, next: Offset) {
+    output::progress(format_args!(
+        "klamm: offset {lost} of {topic}-{index} is out of range; continuing at {next}"
+    ));
 }
