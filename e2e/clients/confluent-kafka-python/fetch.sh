@@ -5,7 +5,8 @@ set -euo pipefail
 mkdir -p "$1/apt/lists/partial"
 cd "$1/apt"
 keys=/usr/share/keyrings/debian-archive-keyring.gpg
-echo "deb-src [signed-by=$keys] http://deb.debian.org/debian trixie main" >sources.list
+mirror=$(apt-get indextargets --format "\$(REPO_URI)" 'Label: Debian' | sed -n 1p)
+echo "deb-src [signed-by=$keys] ${mirror:?apt knows no mirror of Debian} trixie main" >sources.list
 options=(-qq -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$PWD/lists")
 options+=(-o "Dir::Cache=$PWD" -o "APT::Sandbox::User=$(id -un)")
 apt-get "${options[@]}" update
