@@ -26,6 +26,7 @@ mod response_room;
 mod shards;
 #[cfg(test)]
 mod tests;
+mod topic_traffic;
 pub mod trace;
 mod traffic;
 mod transactions;
@@ -47,6 +48,7 @@ pub use read::{ANY_REPLICA, FetchClient, FollowerId, PartitionFetch, ReadRequest
 pub use repair::ShortLog;
 pub use response_room::ResponseRoom;
 pub use shards::{LocalPartition, Shards};
+pub use topic_traffic::{TopicCounters, TopicTraffic};
 pub use traffic::ClientBytes;
 pub use transactions::Guarded;
 pub use watch::{Interest, PartitionEvent, PartitionKey, Reader, Watch, Watchers};

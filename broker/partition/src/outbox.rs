@@ -1,6 +1,6 @@
 //! Requests of the log threads to other tasks: ISR changes, flushes, repairs, and the deletion of files.
 
-use super::produce_gap::ProduceGaps;
+use super::{produce_gap::ProduceGaps, topic_traffic::TopicTraffic};
 use klamm_replication::Proposal;
 use klamm_storage::Removal;
 use klamm_types::TopicIdPartition;
@@ -27,6 +27,7 @@ pub struct Outbox {
     flush: Notify,
     synced: Notify,
     pub produce_gaps: ProduceGaps,
+    pub topic_traffic: TopicTraffic,
     /// The partitions with a suspicious or damaged log.
     pub repairs: PartitionRequests,
     /// The partitions that must complete their log before they lead.
@@ -71,6 +72,7 @@ impl Outbox {
             flush: Notify::new(),
             synced: Notify::new(),
             produce_gaps: ProduceGaps::default(),
+            topic_traffic: TopicTraffic::default(),
             repairs: PartitionRequests::default(),
             short_logs: PartitionRequests::default(),
             aborted_indexes: PartitionRequests::default(),

@@ -1,7 +1,7 @@
 //! One partition with a replica on this broker: its log, its replication state, and the requests that wait for it.
 
 use super::{
-    AppendInfo, Outbox, PendingProduce, ProduceError,
+    AppendInfo, Outbox, PendingProduce, ProduceError, TopicCounters,
     produce_errors::{error_after_append, error_before_append, error_of_unexpected_sequence},
     produce_gap::GapTimer,
     repair::RepeatedFetches,
@@ -78,6 +78,7 @@ pub struct Partition {
     pub(super) append_times: AppendTimes,
     pub(super) gap: GapTimer,
     pub(super) traffic: TrafficMeter,
+    pub(super) counters: Arc<TopicCounters>,
     queued: Vec<QueuedBatch>,
     /// Batches that arrive during a hand-over.
     held: Vec<QueuedBatch>,
@@ -101,6 +102,7 @@ impl Partition {
         let replica = Replica::new(me, log.high_watermark(), log.end(), log.durable_end());
         Self {
             id,
+            counters: outbox.topic_traffic.counters(id.topic, &log.name().topic),
             log,
             replica,
             append_times: AppendTimes::default(),
@@ -426,7 +428,11 @@ impl Partition {
         if !appended.duplicate {
             self.gap.record_append(now.mono); // no commit follows a duplicate, so it would hide a pause of its producer
         }
-        self.traffic.window.produced += queued.batch.batch().bytes().len() as u64;
+        let bytes = queued.batch.batch().bytes().len() as u64;
+        self.traffic.window.produced += bytes;
+        if queued.origin == Origin::Client && !appended.duplicate {
+            self.counters.count_batch(bytes, u64::try_from(queued.header().record_count).unwrap_or(0));
+        }
         let produced = AppendInfo {
             base_offset: appended.base_offset,
             append_time: appended.append_time.unwrap_or(Wall(-1)),

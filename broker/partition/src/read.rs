@@ -1,6 +1,6 @@
 //! Reads of a partition for consumers and followers.
 
-use super::{AbortedRange, Partition, watch::Interest};
+use super::{AbortedRange, Partition, TopicCounters, watch::Interest};
 use klamm_protocol::{ErrorCode, fetch_response::EpochEndOffset};
 use klamm_records::HEADER_BYTES;
 use klamm_replication::{EpochEnd, Event, ThrottleEffect};
@@ -92,9 +92,18 @@ pub struct ReadResult {
     pub may_have_empty_batches: bool,
     /// The data to load into the page cache before the read can succeed.
     pub uncached: Option<FileSlice>,
+    /// For a consumer's records: the counters of the topic, and the number of offsets.
+    pub consumed: Option<(Arc<TopicCounters>, u64)>,
 }
 
 impl ReadResult {
+    /// Counts the records as sent to a consumer. A read does not, because a fetch that waits for more repeats it.
+    pub fn count_sent(&self) {
+        if let Some((counters, offsets)) = self.consumed.as_ref().filter(|_| !self.records.is_empty()) {
+            counters.count_sent(self.bytes().into(), *offsets);
+        }
+    }
+
     /// The size of the records, in bytes.
     #[must_use]
     pub fn bytes(&self) -> u32 {
@@ -169,6 +178,7 @@ impl Partition {
             aborted: Some(Vec::new()),
             may_have_empty_batches: false,
             uncached: None,
+            consumed: None,
         };
         if let FetchClient::Consumer { same_rack } = &item.client
             && let Some(preferred) = self.replica.nearest(same_rack, fetch.offset)
@@ -224,6 +234,7 @@ impl Partition {
             }
             nothing.may_have_empty_batches = self.log.may_have_empty_batches(fetch.offset);
             self.traffic.window.consumed += u64::from(records.length);
+            nothing.consumed = Some((Arc::clone(&self.counters), fetched.offsets));
         }
         let end = match item.limit {
             Limit::HighWatermark => fetched.high_watermark,

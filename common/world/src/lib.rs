@@ -12,4 +12,4 @@ pub mod real;
 pub use disk::{Disk, Entry, File, OutOfFiles, Space, file_of};
 pub use klamm_types::Mutant;
 pub use network::{ByteSink, ByteStream, Connection, Listener, Network};
-pub use ports::{BoxFuture, Clock, Entropy, Spawn, Timeout, WARMING_MAX, World};
+pub use ports::{BoxFuture, Clock, Entropy, Spawn, Timeout, Usage, WARMING_MAX, World};

@@ -57,6 +57,21 @@ pub trait Spawn: Send + Sync {
     fn may_replace_idle_thread(&self) -> bool;
     /// Number of available CPU cores.
     fn cores(&self) -> usize;
+    /// The resources that this process uses, if they can be read. May block.
+    fn usage(&self) -> Option<Usage> {
+        None
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Usage {
+    pub cores: u64,
+    pub open_files: u64,
+    pub open_files_max: u64,
+    pub resident_bytes: u64,
+    pub swapped_bytes: u64,
+    /// The time for which the current threads have waited for a processor.
+    pub cpu_wait_nanos: u64,
 }
 
 /// The deadline passed.
@@ -121,6 +136,11 @@ impl World {
             }
         })
         .await;
+    }
+
+    pub async fn usage(&self) -> Option<Usage> {
+        let spawn = Arc::clone(&self.spawn);
+        self.blocking(move || spawn.usage()).await
     }
 
     /// Runs work that may block outside of all tasks, and returns its result.

@@ -211,7 +211,11 @@ async fn flush(broker: &Broker, logs: Vec<(usize, TopicIdPartition)>) {
 async fn run_round(broker: &Broker, work: Vec<(usize, TopicIdPartition, FlushWork)>) {
     let (logs, work): (Vec<_>, Vec<_>) =
         work.into_iter().map(|(shard, id, flush)| ((shard, id), flush)).unzip();
+    let began = broker.node.now();
     let done = flush_round(&broker.node.world, work).await;
+    if !done.is_empty() {
+        broker.node.metrics.machine.record_flush(broker.node.now().since(began));
+    }
     let mut results: BTreeMap<usize, Vec<_>> = BTreeMap::new();
     for ((index, id), flushed) in logs.into_iter().zip(done) {
         results.entry(index).or_default().push((id, flushed));
@@ -225,7 +229,9 @@ async fn check_space(broker: Arc<Broker>) {
     for device in devices(&broker) {
         let checked = Arc::clone(&device);
         let check = broker.node.world.blocking(move || checked.check_space(RESERVE_BYTES, BALLAST_BYTES));
-        if check.await.is_ok_and(|state| state.free_bytes < RESERVE_BYTES / 2) {
+        let Ok(state) = check.await else { continue };
+        broker.node.metrics.machine.set_free_bytes(device.path(), state.free_bytes);
+        if state.free_bytes < RESERVE_BYTES / 2 {
             let _ = device.drop_ballast(); // the device logs it
         }
     }
@@ -260,8 +266,11 @@ async fn write_checkpoint(
             Checkpoint::HighWatermarks => high_watermarks,
         });
     }
-    let device = Arc::clone(device);
-    broker.node.world.blocking(move || device.write_checkpoint(which, since, offsets)).await
+    let (written, began) = (Arc::clone(device), broker.node.now());
+    broker.node.world.blocking(move || written.write_checkpoint(which, since, offsets)).await?;
+    // a checkpoint takes two syncs: of its file, and of the directory
+    broker.node.metrics.machine.record_sync(device.path(), broker.node.now().since(began) / 2);
+    Ok(())
 }
 
 /// Flushes all logs, writes all checkpoint files, marks the shutdown as clean, and releases the log directories. Returns true if all of it

@@ -2,18 +2,21 @@
 //!
 //! Counters of the hot path are looked up once, at start. Gauges are set at each scrape.
 
+mod clients;
 mod compaction;
 mod damage;
 mod definitions;
 mod groups;
 mod lag;
 mod listeners;
+mod machine;
 mod open_transactions;
 mod otlp;
 mod produce_results;
 mod recent_latency;
 mod schema_registry;
 mod share;
+mod traffic;
 mod transactions;
 
 pub use compaction::CompactionMetrics;
@@ -24,6 +27,7 @@ pub use lag::{GroupLags, TopicLag};
 pub use open_transactions::OpenTransactionMetrics;
 pub use otlp::OtlpMetrics;
 pub use share::ShareCounters;
+pub(crate) use traffic::topic_traffic;
 pub use transactions::{TransactionCounters, TransactionSnapshot};
 
 use definitions::{Labels, MetricRegistry};
@@ -100,6 +104,8 @@ pub struct Snapshot {
     pub partitions: u64,
     /// Bytes of the local logs by topic.
     pub log_bytes: BTreeMap<String, u64>,
+    pub traffic: BTreeMap<String, klamm_evidence::TopicTraffic>,
+    pub usage: klamm_world::Usage,
     /// Work items in the queues of the log threads.
     pub queued: u64,
     /// Memory for request bodies in bytes: free, total.
@@ -121,6 +127,9 @@ pub struct Metrics {
     rendering: Mutex<()>,
     pub(crate) produce_results: produce_results::ProduceResults,
     pub(crate) produce_latency: recent_latency::RecentLatency,
+    pub(crate) traffic: traffic::TrafficMetrics,
+    pub(crate) machine: machine::MachineMetrics,
+    pub(crate) clients: clients::RecentClients,
     by_api: BTreeMap<ApiKey, ApiMetrics>,
     offline_partitions: Gauge,
     under_replicated_partitions: Gauge,
@@ -241,6 +250,8 @@ impl Metrics {
             "kafka.log:type=Log,name=Size",
             Family::default(),
         );
+        let traffic = traffic::TrafficMetrics::new(&mut registry);
+        let machine = machine::MachineMetrics::new(&mut registry);
         let listeners = ListenerMetrics::new(&mut registry);
         let groups = GroupMetrics::new(&mut registry);
         let transactions = TransactionMetrics::new(&mut registry);
@@ -254,6 +265,9 @@ impl Metrics {
             produce_results: produce_results::ProduceResults::new(&mut registry),
             registry_metrics: schema_registry::define(&mut registry),
             produce_latency: recent_latency::RecentLatency::default(),
+            traffic,
+            machine,
+            clients: clients::RecentClients::default(),
             registry,
             rendering: Mutex::default(),
             by_api,
@@ -381,6 +395,8 @@ impl Metrics {
             self.log_bytes.get_or_create(&TopicLabel { topic: topic.clone() }).set(*bytes as i64);
         }
         snapshot.listeners.iter().for_each(|(name, counters)| self.listeners.set(name, counters));
+        self.traffic.set(&snapshot.traffic);
+        self.machine.set(&snapshot.usage);
         self.groups.set_gauges(&snapshot.groups);
         self.transactions.set_gauges(&snapshot.transactions);
         self.shares.set_gauges(snapshot.shares);
@@ -426,7 +442,10 @@ mod tests {
             age: Duration::from_millis(1500),
         };
         let lags = GroupLags { topics: vec![lag], omitted: 0 };
-        metrics.render(&Snapshot { log_bytes, listeners, groups, lags, ..Snapshot::default() })
+        let traffic = BTreeMap::from([("orders".to_owned(), klamm_evidence::TopicTraffic::default())]);
+        metrics.machine.set_free_bytes("/data".as_ref(), 9);
+        metrics.machine.record_sync("/data".as_ref(), Duration::ZERO);
+        metrics.render(&Snapshot { traffic, log_bytes, listeners, groups, lags, ..Snapshot::default() })
     }
 
     #[test]

@@ -159,7 +159,13 @@ impl Acquisition {
         let Some(aborted) = &read.aborted else { return Ok(Step::FindAborted(from, read)) };
         let step = self.lock(now, from, &read, aborted, waits)?;
         if let Step::Done(delivery) = &step {
-            leader.correct_consumed_bytes(0, klamm_types::chunks_len(&delivery.records) as u32);
+            let bytes = klamm_types::chunks_len(&delivery.records) as u32;
+            leader.correct_consumed_bytes(0, bytes);
+            if let Some((counters, _)) = &read.consumed {
+                let ranges =
+                    delivery.acquired.iter().map(|one| one.offsets.end.0.abs_diff(one.offsets.start.0));
+                counters.count_sent(bytes.into(), ranges.sum());
+            }
         }
         Ok(step)
     }

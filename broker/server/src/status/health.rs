@@ -2,7 +2,7 @@
 
 use crate::{
     lag::LagCache,
-    metrics::Snapshot,
+    metrics::{Snapshot, topic_traffic},
     state::Broker,
     status::{
         http::Health,
@@ -30,6 +30,8 @@ impl BrokerHealth {
             offline_log_directories: broker.shards.dirs().devices().filter(|one| one.check().is_err()).count()
                 as u64,
             budget_bytes: (broker.budget.free_bytes() as u64, broker.budget.total_bytes() as u64),
+            traffic: topic_traffic(broker.shards.outbox()),
+            usage: broker.node.world.usage().await.unwrap_or_default(),
             ..Snapshot::default()
         };
         for topic in image.topics() {

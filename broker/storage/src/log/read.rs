@@ -35,6 +35,9 @@ pub struct LogReadInfo {
     pub records: Option<FileSlice>,
     /// Bytes within the limit that `records` leaves out, because they belong to an incomplete batch.
     pub omitted_bytes: u32,
+    /// The offsets in `records`. No header is read for it: if the size limit has ended the read, it is an estimate from
+    /// the mean size of the records up to the end of the segment.
+    pub offsets: u64,
     /// The first of these batches.
     pub first: Option<FirstBatch>,
     /// Log start offset.
@@ -54,6 +57,7 @@ struct BatchPosition {
 struct BatchRange {
     records: FileSlice,
     omitted_bytes: u32,
+    offsets: u64,
     first: FirstBatch,
     /// The index of the segment.
     at: usize,
@@ -83,6 +87,7 @@ impl Log {
         let mut fetched = LogReadInfo {
             records: None,
             omitted_bytes: 0,
+            offsets: 0,
             first: None,
             start,
             high_watermark: self.high_watermark(),
@@ -98,6 +103,7 @@ impl Log {
             }
             fetched.records = Some(range.records);
             fetched.omitted_bytes = range.omitted_bytes;
+            fetched.offsets = range.offsets;
             fetched.first = Some(range.first);
         }
         Ok(fetched)
@@ -178,8 +184,12 @@ impl Log {
                     .map_err(|error| self.device.handle_error(&self.directory, &error))?,
             );
             let records = FileSlice { file: file.handle(), position, length: trimmed };
+            let all_offsets =
+                u128::try_from(limit.min(self.end_of_segment(at)).0 - first.base_offset.0).unwrap_or(0);
+            let all_bytes = u128::from(stop - position);
             return Ok(Some(BatchRange {
                 records,
+                offsets: ((all_offsets * u128::from(trimmed) + all_bytes / 2) / all_bytes) as u64,
                 omitted_bytes: length - trimmed,
                 first,
                 at,

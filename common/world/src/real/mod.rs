@@ -8,6 +8,7 @@ mod network;
 mod ports;
 mod runtime;
 mod unused_port;
+mod usage;
 
 pub use limits::{hostname, memory_limit_bytes, raise_open_files};
 pub use network::listen;

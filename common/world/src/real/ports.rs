@@ -66,6 +66,10 @@ impl Spawn for RealSpawn {
         true // waking the thread costs more than its work
     }
 
+    fn usage(&self) -> Option<crate::Usage> {
+        super::usage::usage()
+    }
+
     fn cores(&self) -> usize {
         std::thread::available_parallelism().map_or(1, usize::from)
     }

@@ -1,6 +1,6 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569): the settings of resources, with values, sources and documentation.
 
-use super::{loggers, record_traces, resource};
+use super::{evidence, loggers, record_traces, resource};
 use crate::api::{call::Call, limits::remove_repeated};
 use klamm_metadata::{
     Image, ResourceKind,
@@ -29,6 +29,9 @@ pub async fn handle(call: Arc<Call>, mut request: DescribeConfigsRequest) -> Des
         && only.resource_type == klamm_client::RegistryCall::RESOURCE_TYPE
     {
         return super::call_registry::handle(&call, only).await;
+    }
+    if let Some(query) = evidence::query_of(&request) {
+        return evidence::handle(&call, query).await;
     }
     remove_repeated(&mut request.resources, |one| {
         // a broker's id can be written in many ways

@@ -7,6 +7,7 @@ mod call_registry;
 pub mod describe_cluster;
 pub mod describe_configs;
 pub mod describe_log_dirs;
+mod evidence;
 pub mod incremental_alter_configs;
 pub mod list_config_resources;
 mod loggers;

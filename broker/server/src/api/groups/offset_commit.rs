@@ -1,6 +1,7 @@
 //! OffsetCommit: commits the offsets of a group. Errors for missing topics and partitions are added here; the coordinator handles the rest.
 
 use crate::api::call::Call;
+use klamm_evidence::ClientActivity;
 use klamm_group::Request;
 use klamm_metadata::Image;
 use klamm_protocol::{
@@ -17,6 +18,7 @@ const TOPIC_IDS_FROM: i16 = 10;
 
 pub async fn handle(call: Arc<Call>, request: OffsetCommitRequest) -> OffsetCommitResponse {
     let group = request.group_id.clone();
+    call.record_activity(&ClientActivity { commits: 1, ..ClientActivity::default() });
     commit(&call, request, |known| call.ask_group(&group, Request::CommitOffsets(known))).await
 }
 

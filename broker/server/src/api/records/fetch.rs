@@ -78,6 +78,7 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
             Ok(read) => omit_empty_batches(&call.broker.node.world, read).await,
             error => error,
         };
+        outcome.iter().for_each(ReadResult::count_sent);
         let is_reported = record_result(&call, session, &key, &outcome);
         if incremental && !is_reported {
             continue;

@@ -7,6 +7,7 @@ pub mod fetch;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+mod produce_activity;
 mod produce_checks;
 pub mod produce_connection;
 mod produce_trace;

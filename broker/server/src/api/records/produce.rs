@@ -2,6 +2,7 @@
 //! is met. An idle log thread lends its partitions to the connection's task, which then appends by itself.
 
 use super::{
+    produce_activity::ProduceActivity,
     produce_checks::{Submission, UncheckedBatch},
     produce_connection::TopicRules,
     produce_trace::ProduceTrace,
@@ -42,7 +43,8 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
         Err(reply) => return reply,
     };
     let mut trace = ProduceTrace::start(&call, &request);
-    let pending = submit(&call, &request, reservation, trace.as_deref_mut());
+    let mut activity = ProduceActivity::start(&call);
+    let pending = submit(&call, &request, reservation, trace.as_deref_mut(), &mut activity);
     // the batches are passed on, and the waiting request must not keep their memory
     for topic in &mut request.topic_data {
         topic.name = topic.name.detached();
@@ -61,6 +63,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
         for outcome in &outcomes {
             call.broker.node.metrics.produce_results.count(outcome.as_ref().err().map(|error| error.code));
         }
+        activity.finish(&call, &outcomes);
         let now = call.broker.node.now();
         call.broker.node.metrics.produce_latency.record(now, now.since(call.arrived));
         if let Some(trace) = trace {
@@ -86,6 +89,7 @@ fn submit(
     request: &ProduceRequest,
     reservation: Reservation,
     mut trace: Option<&mut ProduceTrace>,
+    activity: &mut ProduceActivity,
 ) -> PendingProduce {
     let timeline = trace.as_ref().map(|trace| Arc::clone(&trace.timeline));
     let pending = PendingProduce::new(partitions(request).count()).with_timeline(timeline);
@@ -103,6 +107,7 @@ fn submit(
                 if let Some(trace) = &mut trace {
                     trace.add(slot, local.id, batch.batch());
                 }
+                activity.add(call, request.acks, batch.batch());
                 batches.push_back(UncheckedBatch { slot, local, batch, rules, guard: None });
             }
             Err(error) => pending.complete(slot, Err(error)),

@@ -5,13 +5,17 @@ use klamm_metadata::Image;
 use klamm_records::{Compression, Encoding, RecordRules};
 use klamm_registry_server::BatchContract;
 use klamm_settings::{TimestampType, TopicSettings};
-use klamm_types::TopicId;
+use klamm_types::{Mono, TopicId};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Weak},
+    time::Duration,
 };
 use tokio::sync::oneshot::{self, error::TryRecvError};
+
+/// The broker compresses a sample of a connection's uncompressed records this often, to learn what it would save.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub struct ProduceConnection(Mutex<State>);
@@ -23,6 +27,8 @@ struct State {
     /// The metadata from which `rules` were computed. That takes longer than the check of a small batch.
     image: Weak<Image>,
     rules: BTreeMap<TopicId, TopicRules>,
+    has_begun: bool,
+    next_sample: Mono,
 }
 
 /// The settings of a topic that apply to a produced batch.
@@ -33,6 +39,20 @@ pub struct TopicRules {
 }
 
 impl ProduceConnection {
+    /// Returns true for the first produce request of the connection.
+    pub(super) fn begin(&self) -> bool {
+        !std::mem::replace(&mut self.0.lock().has_begun, true)
+    }
+
+    pub(super) fn is_sample_due(&self, now: Mono) -> bool {
+        let mut state = self.0.lock();
+        let is_due = now >= state.next_sample;
+        if is_due {
+            state.next_sample = now.plus(SAMPLE_INTERVAL);
+        }
+        is_due
+    }
+
     /// Returns the end of an earlier request that still has batches to check.
     pub(super) fn take_unfinished(&self) -> Option<oneshot::Receiver<()>> {
         let mut end = self.0.lock().unfinished.take()?;

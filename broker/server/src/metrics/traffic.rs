@@ -1,0 +1,114 @@
+//! Metrics of the traffic of clients: by topic, and by the settings of producers.
+
+use super::{
+    TopicLabel,
+    definitions::{Labels, MetricRegistry},
+};
+use klamm_evidence::TopicTraffic;
+use klamm_partition::Outbox;
+use klamm_records::Compression;
+use prometheus_client::{
+    encoding::EncodeLabelSet,
+    metrics::{counter::Counter, family::Family},
+};
+use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct ProducerLabels {
+    acks: &'static str,
+    compression: &'static str,
+}
+
+impl Labels for ProducerLabels {
+    const NAMES: &'static [&'static str] = &["acks", "compression"];
+}
+
+/// Name, description, metric of Apache Kafka, and the counter of the topic.
+type TopicCounter = (&'static str, &'static str, &'static str, fn(&TopicTraffic) -> u64);
+
+const TOPIC_COUNTERS: [TopicCounter; 5] = [
+    (
+        "topic_received_bytes",
+        "Bytes that producers have appended, by topic",
+        "kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec",
+        |topic| topic.bytes_in,
+    ),
+    (
+        "topic_received_records",
+        "Records that producers have appended, by topic",
+        "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec",
+        |topic| topic.records_in,
+    ),
+    (
+        "topic_received_batches",
+        "Batches that producers have appended, by topic",
+        "kafka.server:type=BrokerTopicMetrics,name=TotalProduceRequestsPerSec",
+        |topic| topic.batches_in,
+    ),
+    (
+        "topic_sent_bytes",
+        "Bytes of records sent to consumers, by topic",
+        "kafka.server:type=BrokerTopicMetrics,name=BytesOutPerSec",
+        |topic| topic.bytes_out,
+    ),
+    (
+        "topic_sent_records",
+        "Offsets sent to consumers, by topic; estimated from the bytes if a size limit ends the fetch",
+        "",
+        |topic| topic.records_out,
+    ),
+];
+
+pub(crate) struct TrafficMetrics {
+    by_topic: [Family<TopicLabel, Counter>; TOPIC_COUNTERS.len()],
+    /// By `acks` plus one, and by the number of the compression.
+    produced_bytes: [[Counter; Compression::ALL.len()]; 3],
+}
+
+impl TrafficMetrics {
+    pub(super) fn new(registry: &mut MetricRegistry) -> Self {
+        let by_topic = TOPIC_COUNTERS.map(|(name, help, kafka, _)| {
+            registry.add::<TopicLabel, _>(name, help, kafka, Family::default())
+        });
+        let produced = registry.add::<ProducerLabels, _>(
+            "produce_received_bytes",
+            "Bytes of the batches of producers, by their acks and compression",
+            "",
+            Family::<ProducerLabels, Counter>::default(),
+        );
+        let counter =
+            |acks, compression| produced.get_or_create(&ProducerLabels { acks, compression }).clone();
+        let produced_bytes =
+            ["all", "0", "1"].map(|acks| Compression::ALL.map(|one| counter(acks, one.name())));
+        Self { by_topic, produced_bytes }
+    }
+
+    /// `acks` is −1, 0 or 1.
+    pub fn count_produced(&self, acks: i16, compression: Compression, bytes: u64) {
+        self.produced_bytes[(acks + 1) as usize][compression as usize].inc_by(bytes);
+    }
+
+    pub(super) fn set(&self, topics: &BTreeMap<String, TopicTraffic>) {
+        for (family, (_, _, _, counter)) in self.by_topic.iter().zip(TOPIC_COUNTERS) {
+            family.clear(); // removes the series of deleted topics
+            for (topic, traffic) in topics {
+                family.get_or_create(&TopicLabel { topic: topic.clone() }).inc_by(counter(traffic));
+            }
+        }
+    }
+}
+
+/// Reads the counters of the topics that have had traffic on this broker.
+pub(crate) fn topic_traffic(outbox: &Outbox) -> BTreeMap<String, TopicTraffic> {
+    let topics = outbox.topic_traffic.active().into_iter().map(|one| {
+        let traffic = TopicTraffic {
+            bytes_in: one.bytes_in.load(Relaxed),
+            batches_in: one.batches_in.load(Relaxed),
+            records_in: one.records_in.load(Relaxed),
+            bytes_out: one.bytes_out.load(Relaxed),
+            records_out: one.records_out.load(Relaxed),
+        };
+        (one.topic.to_string(), traffic)
+    });
+    topics.collect()
+}
