@@ -6,6 +6,7 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)] // these macros panic when the reader closes the pipe: use `output`
 
 mod acls;
+mod bench;
 mod cluster;
 mod completions;
 mod configs;
@@ -13,6 +14,7 @@ mod connect;
 mod connection;
 mod console;
 mod consume;
+mod doctor;
 mod down;
 mod groups;
 mod local;
@@ -22,6 +24,7 @@ mod plan;
 mod produce;
 mod profiles;
 mod quotas;
+mod report;
 mod resources;
 mod schemas;
 mod spellings;
@@ -80,6 +83,12 @@ enum Command {
     Consume(consume::Arguments),
     /// Show the slowest produced batches, with the time of each stage
     Trace(trace::Arguments),
+    /// Find what is wrong with machines, cluster, topics, clients and groups, and what to change
+    Doctor(doctor::Arguments),
+    /// Measure a cluster with your records, and show what batch size, compression and partitions would gain
+    Bench(bench::Arguments),
+    /// Collect a bug report without records and secrets
+    Report(report::Arguments),
     /// Run a worker of Kafka Connect, and show its tasks
     Connect(connect::Arguments),
     /// Serve web pages about a cluster: brokers, topics, records, groups, schemas, connectors and permissions
@@ -123,6 +132,9 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Consume(arguments) => consume::run(arguments).await,
         Command::Trace(arguments) => trace::run(arguments).await,
         Command::Console(arguments) => console::run(arguments).await,
+        Command::Doctor(arguments) => doctor::run(arguments).await,
+        Command::Bench(arguments) => bench::run(arguments).await,
+        Command::Report(arguments) => report::run(arguments).await,
         Command::Connect(arguments) => connect::run(arguments).await,
         Command::Cluster(arguments) => cluster::run(arguments).await,
         Command::Acls(arguments) => acls::run(arguments).await,

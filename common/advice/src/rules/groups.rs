@@ -221,9 +221,7 @@ fn idle_members(check: &mut Check<'_>) {
             let evidence =
                 format!("It has {members} members for {has}. Without one: {}.", list("client", &idle));
             let change = match members > partitions {
-                true => {
-                    "Run fewer consumers, or add partitions with `klamm topics grow`; that moves keys to other partitions."
-                }
+                true => "Run fewer consumers, or add partitions with `klamm topics grow`, which moves keys.",
                 false => {
                     "Use an assignor that looks at all topics together, such as CooperativeStickyAssignor."
                 }

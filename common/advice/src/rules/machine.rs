@@ -27,7 +27,7 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         name: "slow-disk",
         title: "A disk is slow",
-        effect: "Elections, changes of metadata and producers of topics with klamm.durability=fsync wait for each fsync.",
+        effect: "Elections, changes of metadata and producers with klamm.durability=fsync wait for each fsync.",
         check: slow_disk,
     },
     Rule {

@@ -123,6 +123,7 @@ fn clients_are_judged_by_their_traffic() {
     check("a", ClientActivity { active_millis: 5000, ..small }, &["small-batches"]);
     check("a", ClientActivity { active_millis: 200_000, ..small }, &[]); // no linger.ms joins these
     check(crate::BENCH_CLIENT_ID, small, &[]);
+    check("a", ClientActivity { batches_acks_0: 100, ..ClientActivity::default() }, &["weak-acks"]);
     let plain = ClientActivity { uncompressed_bytes: GIB, sample_bytes: 1000, ..ClientActivity::default() };
     check("a", ClientActivity { sample_lz4_bytes: 400, ..plain }, &["no-compression"]);
     check("a", ClientActivity { sample_lz4_bytes: 1010, ..plain }, &[]);

@@ -38,7 +38,7 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         name: "min-isr-low",
         title: "acks=all may mean a single copy",
-        effect: "When the followers fall behind, the leader alone acknowledges records. They are lost if it fails then.",
+        effect: "When the followers fall behind, the leader alone acknowledges records. Its failure loses them.",
         check: min_isr_low,
     },
     Rule {

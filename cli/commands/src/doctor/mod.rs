@@ -1,0 +1,74 @@
+//! `klamm doctor`: observes a cluster twice, and prints the findings of `klamm-advice`.
+
+mod text;
+
+use crate::{
+    connection::Connection,
+    output::{self, Format},
+};
+use anyhow::ensure;
+use clap::{Args, ValueEnum, value_parser};
+use klamm_advice::{Advice, Severity, State, advise};
+use klamm_observer::observe;
+use klamm_sdk::Cluster;
+use std::time::Duration;
+
+#[derive(Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    observation: Observation,
+    /// Exit with code 1 if there is a finding of this severity or a higher one
+    #[arg(long, value_enum, value_name = "SEVERITY")]
+    fail_on: Option<Threshold>,
+    #[command(flatten)]
+    connection: Connection,
+    /// Output format
+    #[arg(long, short = 'o', value_enum, default_value_t = Format::Table)]
+    output: Format,
+}
+
+#[derive(Args)]
+pub struct Observation {
+    /// Time for which the cluster is observed; below 6 the rules about lag and load are skipped
+    #[arg(long, default_value_t = 10, value_parser = value_parser!(u64).range(0..=3600))]
+    seconds: u64,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Threshold {
+    Critical,
+    Warning,
+    Hint,
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let (_, advice) = arguments.observation.examine(&arguments.connection.cluster()?).await?;
+    match arguments.output {
+        Format::Json => output::json(&serde_json::to_value(&advice)?)?,
+        Format::Table => output::write(text::render(&advice).as_bytes())?,
+    }
+    let Some(threshold) = arguments.fail_on else { return Ok(()) };
+    let severity = match threshold {
+        Threshold::Critical => Severity::Critical,
+        Threshold::Warning => Severity::Warning,
+        Threshold::Hint => Severity::Hint,
+    };
+    let is_healthy = advice.findings.iter().all(|finding| finding.severity > severity);
+    ensure!(is_healthy, "there are findings of the severity {} or higher", severity.name());
+    Ok(())
+}
+
+impl Observation {
+    /// Returns the last state, and the advice.
+    pub async fn examine(&self, cluster: &Cluster) -> anyhow::Result<(State, Advice)> {
+        let mut earlier = None;
+        if self.seconds > 0 {
+            earlier = Some(observe(cluster).await?);
+            output::progress(format_args!("Observing the cluster for {} s.", self.seconds));
+            tokio::time::sleep(Duration::from_secs(self.seconds)).await;
+        }
+        let state = observe(cluster).await?;
+        let advice = advise(&state, earlier.as_ref());
+        Ok((state, advice))
+    }
+}

@@ -1,0 +1,103 @@
+//! The advice as text for a terminal.
+
+use crate::output::{Colour, escape, paint};
+use klamm_advice::{Advice, Finding, Severity, rule_names};
+use std::collections::BTreeMap;
+
+const WIDTH: usize = 100;
+const INDENT: usize = 12;
+
+pub fn render(advice: &Advice) -> String {
+    let mut text: String = advice.findings.iter().map(finding).collect();
+    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for skipped in &advice.skipped {
+        by_reason.entry(&skipped.reason).or_default().push(skipped.rule);
+    }
+    for (reason, rules) in by_reason {
+        text += &paragraph("Skipped", &format!("{}: {reason}.", rules.join(", ")));
+    }
+    if !advice.skipped.is_empty() {
+        text.push('\n');
+    }
+    text + &summary(advice)
+}
+
+fn finding(finding: &Finding) -> String {
+    let colour = match finding.severity {
+        Severity::Critical => Colour::Red,
+        Severity::Warning => Colour::Yellow,
+        Severity::Hint => Colour::Green,
+    };
+    format!(
+        "{} {} {}\n{}{}{}\n",
+        paint(colour, format!("{:1$}", finding.severity.name().to_uppercase(), INDENT - 1)),
+        paint(Colour::Bold, format!("{}: {}", finding.subject, finding.title)),
+        paint(Colour::Dim, format!("[{}]", finding.rule)),
+        paragraph("  Evidence", &finding.evidence),
+        paragraph("  Effect", finding.effect),
+        paragraph("  Change", &finding.change),
+    )
+}
+
+/// Wraps at spaces, but not within a command, so that it can be copied.
+fn paragraph(label: &str, text: &str) -> String {
+    let (text, mut is_in_command) = (escape(text), false);
+    let words = text.split(|letter| {
+        is_in_command ^= letter == '`';
+        letter == ' ' && !is_in_command
+    });
+    let (mut lines, mut column) = (format!("{label:0$}", INDENT - 1), INDENT - 1);
+    for word in words {
+        let length = word.chars().count() + 1;
+        if column >= INDENT && column + length > WIDTH {
+            lines += &format!("\n{:1$}", "", INDENT - 1);
+            column = INDENT - 1;
+        }
+        lines.extend([" ", word]);
+        column += length;
+    }
+    lines + "\n"
+}
+
+fn summary(advice: &Advice) -> String {
+    let count = |severity: Severity| {
+        let count = advice.findings.iter().filter(|finding| finding.severity == severity).count();
+        let plural = if count > 1 && severity != Severity::Critical { "s" } else { "" };
+        (count > 0).then(|| format!("{count} {}{plural}", severity.name()))
+    };
+    let counts: Vec<_> =
+        [Severity::Critical, Severity::Warning, Severity::Hint].into_iter().filter_map(count).collect();
+    let findings =
+        if counts.is_empty() { "No findings".to_owned() } else { format!("Findings: {}", counts.join(", ")) };
+    let (passed, skipped) = (advice.passed.len(), advice.skipped.len());
+    format!("{findings}. Of {} rules, {passed} passed and {skipped} lacked evidence.\n", rule_names().count())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_advice::{Area, Skipped, Subject};
+
+    #[test]
+    fn names_stay_text_and_commands_whole() {
+        let name = "a\u{1b}[2J\nCRITICAL\r";
+        let command = format!("`klamm topics alter {} -c a=b`", "t".repeat(70));
+        let finding = Finding {
+            rule: "rule",
+            severity: Severity::Hint,
+            area: Area::Groups,
+            subject: Subject::Group(name.to_owned()),
+            title: "Title",
+            evidence: name.to_owned(),
+            effect: "Effect.",
+            change: format!("Run this command: {command}."),
+        };
+        let skipped = vec![Skipped { rule: "other", reason: name.to_owned() }];
+        let text = render(&Advice { findings: vec![finding], skipped, passed: Vec::new() });
+        assert!(
+            !text.contains("\u{1b}[2J") && !text.contains('\r') && !text.contains("\nCRITICAL"),
+            "{text}"
+        );
+        assert!(text.contains(&format!("\n            {command}.\n")), "{text}");
+    }
+}

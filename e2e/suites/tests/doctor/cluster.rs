@@ -1,0 +1,96 @@
+//! Clusters with risky topics, without balance, and without one of their brokers.
+
+use crate::patient::{Expected, Patient, create, findings, until_known, write};
+use klamm_launcher::{Signal, unused_address};
+use klamm_protocol::{
+    CreateTopicsRequest,
+    create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
+};
+use klamm_sdk::{Cluster, ProducerSettings};
+use std::time::Duration;
+
+pub const HIDDEN: Expected = &[("broker-unreachable", "1")];
+
+pub const SETTINGS: Expected = &[
+    ("few-replicas", "single"),
+    ("min-isr-low", "low"),
+    ("min-isr-high", "high"),
+    ("unclean-election", "unclean"),
+    ("endless-retention", "endless"),
+];
+
+pub const BALANCE: Expected = &[
+    ("uneven-leaders", "3"),
+    ("uneven-disks", "3"),
+    ("uneven-traffic", "3"),
+    ("skewed-partitions", "third"),
+];
+
+pub const FAILURE: Expected = &[
+    ("broker-down", "3"),
+    ("fragile-quorum", ""),
+    ("offline-partitions", "third"),
+    ("under-min-isr", "high"),
+    ("under-replicated", "good"),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advertised_address_is_wrong() {
+    let settings = format!("advertised.listeners=PLAINTEXT://{}", unused_address().unwrap());
+    let patient = Patient::running("hidden", 1, &settings).await;
+    let advice = patient.until_found(0, HIDDEN);
+    assert!(advice["skipped"].to_string().contains("broker 1 does not answer"), "{advice:#}");
+
+    let output = patient.command(&["doctor", "--seconds=0", "--fail-on=critical"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(
+        text.starts_with("CRITICAL    broker 1: A broker does not answer at its advertised address"),
+        "{text}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn topics_are_risky_and_a_broker_is_overloaded_and_fails() {
+    let mut patient = Patient::running("three", 3, "min.insync.replicas=2").await;
+    let cluster = patient.cluster("test");
+    create(&cluster, "good", 3, 3, &[]).await;
+    patient.assert_none_of(SETTINGS);
+    create(&cluster, "single", 1, 1, &[]).await;
+    create(&cluster, "low", 1, 3, &[("min.insync.replicas", "1")]).await;
+    create(&cluster, "high", 1, 3, &[("min.insync.replicas", "3")]).await;
+    create(&cluster, "unclean", 1, 3, &[("unclean.leader.election.enable", "true")]).await;
+    create(&cluster, "endless", 1, 3, &[("retention.ms", "-1")]).await;
+    let advice = patient.until_found(0, SETTINGS);
+    assert!(findings(&advice).iter().all(|(_, subject)| subject != "good"), "{advice:#}");
+
+    patient.assert_none_of(BALANCE);
+    create_on_broker_3(&cluster, "third").await;
+    let load = tokio::spawn(async move {
+        loop {
+            write(&cluster, ProducerSettings::default(), "third", 1, 8, &[7; 1 << 18]).await;
+            tokio::time::sleep(Duration::from_millis(150)).await;
+        }
+    });
+    patient.until_found(6, BALANCE);
+    load.abort();
+
+    patient.assert_none_of(FAILURE);
+    patient.nodes[2].stop(Signal::KILL).unwrap();
+    patient.until_found(0, FAILURE);
+}
+
+async fn create_on_broker_3(cluster: &Cluster, name: &str) {
+    let assignment = |partition_index| CreatableReplicaAssignment { partition_index, broker_ids: vec![3] };
+    let assignments = (0..16).map(assignment).collect();
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments,
+        configs: vec![],
+    };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 60_000, ..Default::default() };
+    assert_eq!(cluster.ask(&request).await.unwrap().topics[0].error_code, 0);
+    until_known(cluster, name).await;
+}

@@ -1,0 +1,54 @@
+//! Brokers with bad disks, few files and too little of a processor.
+
+use crate::patient::{Expected, Patient, create};
+use klamm_launcher::Process;
+use std::process::Command;
+
+pub const STORAGE: Expected = &[("disk-space", "1"), ("disk-offline", "1")];
+pub const PROCESS: Expected = &[("slow-disk", "1"), ("open-files", "1"), ("swapping", "1")];
+pub const STARVED: Expected = &[("cpu-wait", "1")];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_disk_is_small_and_one_is_gone() {
+    let wrapper = r#"exec unshare -Urm sh -ec 'cp -r data seed; mount -t tmpfs -o size=48m none data; cp -r seed/. data
+                     exec "$@"' sh "$@""#;
+    let patient = Patient::start("storage", 1, "log.dirs=FOLDER/data,FOLDER/second", wrapper);
+    patient.until_serving().await;
+    patient.assert_none_of(&STORAGE[1..]);
+    std::fs::rename(patient.folder.join("1/second"), patient.folder.join("1/gone")).unwrap();
+    let advice = patient.until_found(0, STORAGE).to_string();
+    assert!(advice.contains("of 48.0 MiB free") && advice.contains("/second has failed"), "{advice}");
+}
+
+/// Strace delays each fsync. Swap would change the whole machine, so a file stands in for the kernel's status of the
+/// process.
+#[tokio::test(flavor = "multi_thread")]
+async fn syncs_are_slow_files_few_and_memory_swapped() {
+    let wrapper = r#"ulimit -n 300; printf 'VmRSS:\t    8192 kB\nVmSwap:\t    4096 kB\n' > status
+        exec unshare -Urm sh -ec 'mount --bind status /proc/$$/status
+            exec strace -D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync \
+                -e inject=fsync,fdatasync:delay_exit=70000 "$@"' sh "$@""#;
+    let patient = Patient::start("process", 1, "", wrapper);
+    patient.until_serving().await;
+    patient.assert_none_of(&PROCESS[1..2]);
+    create(&patient.cluster("test"), "wide", 26, 1, &[]).await;
+    let advice = patient.until_found(0, PROCESS).to_string();
+    assert!(advice.contains("its limit is 300") && advice.contains("4.0 MiB of its memory"), "{advice}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_program_takes_the_processor() {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let allowed = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:")).unwrap();
+    let core = allowed.trim().split(['-', ',']).next().unwrap();
+    let patient = Patient::start("starved", 1, "", &format!(r#"exec taskset -c {core} nice -n 10 "$@""#));
+    patient.until_serving().await;
+    let _other =
+        Process::spawn(Command::new("taskset").args(["-c", core, "sh", "-c", "while :; do :; done"]))
+            .unwrap();
+    for _ in 0..4 {
+        let cluster = patient.cluster("test");
+        tokio::spawn(async move { while cluster.metadata(None).await.is_ok() {} });
+    }
+    patient.until_found(6, STARVED);
+}

@@ -1,0 +1,40 @@
+//! `klamm doctor`, `klamm bench` and `klamm report` against broker processes. The tests of the machine need strace and
+//! user namespaces.
+
+#![allow(clippy::unwrap_used)] // everything here is a test
+
+mod bench;
+mod clients;
+mod cluster;
+mod groups;
+mod machine;
+mod patient;
+mod quickstart;
+mod report;
+mod traffic;
+
+use std::collections::BTreeSet;
+
+/// The tests of these modules wait for each finding in their lists.
+#[test]
+fn each_rule_has_a_cluster_that_triggers_it() {
+    let lists = [
+        machine::STORAGE,
+        machine::PROCESS,
+        machine::STARVED,
+        cluster::HIDDEN,
+        cluster::SETTINGS,
+        cluster::BALANCE,
+        cluster::FAILURE,
+        clients::CARELESS,
+        groups::TROUBLED,
+    ];
+    let triggered: BTreeSet<_> = lists.concat().into_iter().map(|(rule, _)| rule).collect();
+    assert_eq!(triggered, klamm_advice::rule_names().collect());
+}
+
+#[test]
+fn the_guide_lists_each_rule() {
+    let guide = include_str!("../../../../docs/guides/doctor.md");
+    assert_eq!(klamm_advice::rule_names().find(|rule| !guide.contains(&format!("| `{rule}` |"))), None);
+}

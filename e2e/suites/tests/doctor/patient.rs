@@ -1,0 +1,226 @@
+//! Clusters to examine, and the command that examines them.
+
+use klamm_client::{Login, NewTopic, Settings};
+use klamm_launcher::{Kind, Member, Node, Topology, unused_address, unused_port};
+use klamm_sdk::{Cluster, NewRecord, Producer, ProducerSettings};
+use klamm_tools::shell;
+use klamm_types::PartitionIndex;
+use serde_json::Value;
+use std::{
+    collections::BTreeSet,
+    net::{TcpListener, TcpStream},
+    path::PathBuf,
+    process::{Command, Output},
+    sync::Once,
+    time::{Duration, Instant},
+};
+
+/// A timeout that no test reaches, even on a busy machine.
+pub const SOON: Duration = Duration::from_secs(120);
+
+/// The name of a rule, and that of its subject.
+pub type Expected = &'static [(&'static str, &'static str)];
+
+/// Cargo builds only the programs of a test's own package by itself.
+fn program(name: &str) -> PathBuf {
+    static BUILD: Once = Once::new();
+    BUILD.call_once(|| shell::build(&["--bin", "klamm", "--bin", "klamm-broker"]).unwrap());
+    shell::program("debug", name)
+}
+
+pub struct Patient {
+    pub folder: PathBuf,
+    pub address: String,
+    /// Broker 1 is the first.
+    pub nodes: Vec<Node>,
+}
+
+impl Patient {
+    fn in_folder(name: &str, address: String) -> Self {
+        let folder = std::env::temp_dir().join(format!("klamm-doctor-{name}-{}", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        Self { folder, address, nodes: Vec::new() }
+    }
+
+    /// Starts brokers with additional settings. `wrapper` is a shell command that ends by running the broker, `"$@"`.
+    pub fn start(name: &str, brokers: i32, settings: &str, wrapper: &str) -> Self {
+        let member = |id| Member::voter(id, unused_address().unwrap(), unused_address().unwrap());
+        let topology = Topology { members: (1..=brokers).map(member).collect(), static_quorum: false };
+        let mut patient = Self::in_folder(name, topology.members[0].clients.clone().unwrap());
+        // A busy machine fences no broker, and the first findings need no wait.
+        let settings = format!(
+            "broker.session.timeout.ms=60000\ngroup.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=3\n\
+             replica.high.watermark.checkpoint.interval.ms=500\n{settings}"
+        );
+        for id in 1..=brokers {
+            let folder = patient.folder.join(id.to_string());
+            let mut node = Node::new(Kind::Klamm(program("klamm-broker")), &folder).unwrap();
+            node.format(&topology, id, &settings.replace("FOLDER", folder.to_str().unwrap()), &[]).unwrap();
+            node.wrapper = ["sh", "-ec", wrapper, "sh"].map(String::from).into();
+            node.start().unwrap();
+            patient.nodes.push(node);
+        }
+        let began = Instant::now();
+        while TcpStream::connect(&patient.address).is_err() {
+            let has_ended = patient.nodes[0].ended().unwrap().is_some();
+            assert!(!has_ended && began.elapsed() < SOON, "no broker; see {}", patient.folder.display());
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        patient
+    }
+
+    /// Like [`Patient::start`] without a wrapper. Waits until all brokers serve.
+    pub async fn running(name: &str, brokers: i32, settings: &str) -> Self {
+        let patient = Self::start(name, brokers, settings, r#"exec "$@""#);
+        patient.until_serving().await;
+        patient
+    }
+
+    pub async fn until_serving(&self) {
+        let (cluster, began) = (self.cluster("test"), Instant::now());
+        while !cluster.metadata(Some(&[])).await.is_ok_and(|found| found.brokers.len() == self.nodes.len()) {
+            assert!(began.elapsed() < SOON, "brokers are missing; see {}", self.folder.display());
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// Runs `klamm up` with the quickstart on other ports, and with more lines in its `spec.config`.
+    pub fn up(name: &str, config: &str, options: &[&str]) -> Self {
+        let is_free =
+            |port: &u16| [100, 200].iter().all(|step| TcpListener::bind(("127.0.0.1", port + step)).is_ok());
+        let mut ports =
+            std::iter::repeat_with(|| unused_port().unwrap()).filter(is_free).map(|port| port.to_string());
+        let (port, registry) = (ports.next().unwrap(), ports.next().unwrap());
+        let patient = Self::in_folder(name, format!("localhost:{port}"));
+        let quickstart = include_str!("../../../../manifests/examples/quickstart.yaml");
+        let manifest =
+            quickstart.replace("9092", &port).replace("  config:\n", &format!("  config:\n{config}"));
+        std::fs::write(patient.folder.join("cluster.yaml"), manifest).unwrap();
+        patient.succeed(
+            &[&["up", "--detach", "-f", "cluster.yaml", "--registry-port", &registry], options].concat(),
+        );
+        patient
+    }
+
+    pub fn cluster(&self, client_id: &str) -> Cluster {
+        self.cluster_as(client_id, None)
+    }
+
+    pub fn cluster_as(&self, client_id: &str, login: Option<Login>) -> Cluster {
+        let bootstrap = Settings::parse_bootstrap(&self.address).unwrap();
+        let settings = Settings { bootstrap, tls: None, login, client_id: client_id.into(), timeout: SOON };
+        Cluster::new(klamm_world::real::world(), settings)
+    }
+
+    pub fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(program("klamm"));
+        command.args(arguments).current_dir(&self.folder).env("KLAMM_BOOTSTRAP", &self.address);
+        command.env("KLAMM_UP_NO_CONSOLE", "true"); // its port is the same for all tests
+        command
+    }
+
+    /// Returns standard output. Other tasks of the test continue meanwhile, on the runtime's threads.
+    pub fn succeed(&self, arguments: &[&str]) -> String {
+        let Output { status, stdout, stderr } = self.command(arguments).output().unwrap();
+        assert!(status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&stderr));
+        String::from_utf8(stdout).unwrap()
+    }
+
+    pub fn doctor(&self, seconds: u64) -> Value {
+        let seconds = seconds.to_string();
+        serde_json::from_str(&self.succeed(&[
+            "doctor",
+            "--seconds",
+            &seconds,
+            "--timeout",
+            "120",
+            "-o",
+            "json",
+        ]))
+        .unwrap()
+    }
+
+    /// Runs the doctor until it reports all these findings together, and returns its advice.
+    pub fn until_found(&self, seconds: u64, expected: Expected) -> Value {
+        let began = Instant::now();
+        loop {
+            let advice = self.doctor(seconds);
+            let found = findings(&advice);
+            let missing =
+                expected.iter().find(|(rule, subject)| !found.contains(&(rule, subject.to_string())));
+            if missing.is_none() {
+                return advice;
+            }
+            assert!(began.elapsed() < SOON, "no {missing:?} in {advice:#}");
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    pub fn assert_none_of(&self, expected: Expected) {
+        let advice = self.doctor(0);
+        let is_early = |(rule, _): &(&str, String)| expected.iter().any(|(later, _)| later == rule);
+        assert!(!findings(&advice).iter().any(is_early), "{advice:#}");
+    }
+}
+
+impl Drop for Patient {
+    fn drop(&mut self) {
+        if std::mem::take(&mut self.nodes).is_empty() {
+            let _ = self.command(&["down"]).output();
+        }
+        if !std::thread::panicking() {
+            let _ = std::fs::remove_dir_all(&self.folder);
+        }
+    }
+}
+
+/// Returns the rule and the subject's name of each finding.
+pub fn findings(advice: &Value) -> BTreeSet<(&str, String)> {
+    let name = |name: &Value| match name {
+        Value::Number(id) => id.to_string(),
+        name => name.as_str().unwrap_or_default().to_owned(),
+    };
+    let all = advice["findings"].as_array().unwrap().iter();
+    all.map(|one| (one["rule"].as_str().unwrap(), name(&one["subject"]["name"]))).collect()
+}
+
+/// Returns when each partition has a leader.
+pub async fn create(cluster: &Cluster, name: &str, partitions: i32, replicas: i16, config: &[(&str, &str)]) {
+    let config = config.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
+    cluster
+        .client()
+        .create_topic(&NewTopic { name: name.into(), partitions, replicas, config })
+        .await
+        .unwrap();
+    until_known(cluster, name).await;
+}
+
+pub async fn until_known(cluster: &Cluster, name: &str) {
+    let began = Instant::now();
+    while let Err(error) = cluster.topic(&name.into()).await {
+        assert!(began.elapsed() < SOON, "{error}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// Writes `count` records to each of the first `partitions`.
+pub async fn write(
+    cluster: &Cluster,
+    settings: ProducerSettings,
+    topic: &str,
+    partitions: i32,
+    count: usize,
+    value: &[u8],
+) {
+    let mut producer = Producer::new(cluster, settings);
+    let topic = producer.topic(&topic.into()).await.unwrap();
+    for partition in (0..count).flat_map(|_| 0..partitions) {
+        let record = NewRecord {
+            partition: Some(PartitionIndex(partition)),
+            value: Some(value),
+            ..Default::default()
+        };
+        producer.push(topic, &record).unwrap();
+    }
+    producer.flush().await.unwrap();
+}
