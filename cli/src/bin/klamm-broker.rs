@@ -6,10 +6,10 @@ use std::{env, os::unix::process::CommandExt, process::Command, process::ExitCod
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // The image has one entry point and no shell: `docker run IMAGE klamm up` calls `klamm-broker klamm up`.
-    let mut arguments = env::args_os().skip(1);
-    if arguments.next().is_some_and(|first| first == "klamm") {
-        return run_klamm(arguments);
+    if let Some(mut other) = other_program() {
+        let error = other.args(env::args_os().skip(2)).exec();
+        eprintln!("klamm-broker: cannot start {}: {error}", other.get_program().display());
+        return ExitCode::FAILURE;
     }
     thread::spawn(return_free_memory);
     klamm_server::program::main()
@@ -27,10 +27,15 @@ fn return_free_memory() {
     }
 }
 
-/// Replaces this process with the program `klamm` from the same folder.
-fn run_klamm(arguments: impl Iterator<Item = std::ffi::OsString>) -> ExitCode {
-    let program = env::current_exe().unwrap_or_default().with_file_name("klamm");
-    let error = Command::new(&program).arg0("klamm").args(arguments).exec();
-    eprintln!("klamm-broker: cannot start {}: {error}", program.display());
-    ExitCode::FAILURE
+/// This program is the entry point of the image, so `docker run IMAGE klamm up` calls `klamm-broker klamm up`. In the
+/// image the first argument can name any program, such as `sh`.
+fn other_program() -> Option<Command> {
+    let first = env::args_os().nth(1)?;
+    if first == "klamm" {
+        let mut klamm = Command::new(env::current_exe().unwrap_or_default().with_file_name("klamm"));
+        klamm.arg0("klamm");
+        return Some(klamm);
+    }
+    let is_own = first == "format" || first == "help" || first.as_encoded_bytes().starts_with(b"-");
+    (!is_own && env::var_os("KLAMM_IN_IMAGE").is_some()).then(|| Command::new(first))
 }

@@ -79,6 +79,14 @@ pub async fn bind(
     bind_selected(world, settings, budget, host_info, shutdown, None).await
 }
 
+/// The host of this node in `controller.quorum.voters`. A voter stores the address that it advertises in the metadata
+/// log. The name of its machine would not do there: a container gets a new one each time that it is created.
+fn voter_host(settings: &Settings) -> Option<String> {
+    let (voters, own) = (settings.read(keys::CONTROLLER_QUORUM_VOTERS), format!("{}@", settings.node_id()));
+    let (host, _port) = elements(&voters).find_map(|voter| voter.strip_prefix(&own))?.rsplit_once(':')?;
+    Some(host.trim_matches(['[', ']']).to_owned()).filter(|host| host != "localhost" && host != "127.0.0.1")
+}
+
 /// Binds the listener of this name, or all listeners.
 pub(crate) async fn bind_selected(
     world: &World,
@@ -123,7 +131,8 @@ pub(crate) async fn bind_selected(
         let socket = world.network.listen(address).map_err(bind)?;
         let address = socket.local_address().map_err(bind)?;
         let advertised = advertised.iter().find(|one| one.name == listener.name);
-        let host = [advertised.map_or("", |one| one.host), listener.host, &host_info.hostname];
+        let as_voter = voter_host(settings).filter(|_| controller).unwrap_or_default();
+        let host = [advertised.map_or("", |one| one.host), listener.host, &as_voter, &host_info.hostname];
         let host =
             host.into_iter().find(|host| !matches!(*host, "" | "0.0.0.0" | "::")).unwrap_or("localhost");
         let port = advertised.map_or(0, |one| one.port);
@@ -198,6 +207,18 @@ fn login_limits(settings: &Settings, host_info: &HostInfo) -> LoginLimits {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_static_voter_keeps_the_host_by_which_the_others_know_it() {
+        let check = |voters: &str, expected: Option<&str>| {
+            let settings = Settings::new([("node.id", "1"), ("controller.quorum.voters", voters)]);
+            assert_eq!(voter_host(&settings.expect("they are valid")).as_deref(), expected);
+        };
+        check("11@a:9093,1@b:9093", Some("b"));
+        check("1@[fd00::1]:9093", Some("fd00::1"));
+        check("1@localhost:9093", None); // brokers on other machines need the host's name
+        check("2@a:9093", None);
+    }
 
     #[test]
     fn listeners_for_nodes_are_internal() {

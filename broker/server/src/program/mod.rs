@@ -7,6 +7,7 @@ mod log_filter;
 use crate::{HostInfo, start};
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, Parser, Subcommand};
+use config::environment::{Environment, Node};
 use export::{Export, LogLayer};
 use klamm_broker_controller::{self as controller, InitialVoters};
 use klamm_security::scram::NewUser;
@@ -20,15 +21,18 @@ use tracing_subscriber::{layer::SubscriberExt, util::SubscriberInitExt};
 /// The error number of a missing file.
 const ENOENT: i32 = 2;
 
+const DEFAULT_CONFIG: &str = "/etc/klamm/broker.yaml";
+
 /// A Kafka broker.
 #[derive(Parser)]
 #[command(name = "klamm-broker", version)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// The configuration file: flat Kafka keys, .properties or YAML
-    #[arg(long, short, global = true, value_name = "FILE", default_value = "/etc/klamm/broker.yaml")]
-    config: PathBuf,
+    /// The configuration file: flat Kafka keys, .properties or YAML [default: /etc/klamm/broker.yaml, else the KAFKA_
+    /// variables of Kafka's images]
+    #[arg(long, short, global = true, value_name = "FILE")]
+    config: Option<PathBuf>,
     /// A setting that replaces that of the file; may be repeated
     #[arg(long = "override", global = true, value_name = "KEY=VALUE", value_parser = setting)]
     overrides: Vec<(String, String)>,
@@ -68,12 +72,15 @@ struct FormatVoters {
 }
 
 impl FormatVoters {
-    fn initial(&self, settings: &Settings) -> anyhow::Result<InitialVoters> {
+    fn initial(&self, settings: &Settings, node: Option<&Node>) -> anyhow::Result<InitialVoters> {
         match &self.initial_controllers {
             Some(list) => Ok(InitialVoters::parse(settings, list)?),
             None if self.no_initial_controllers => Ok(InitialVoters::None),
             None if self.standalone => Ok(InitialVoters::Standalone),
-            None => Ok(InitialVoters::default_for(settings)?),
+            None => {
+                Ok(node
+                    .map_or_else(|| InitialVoters::default_for(settings), |node| Ok(node.voters.clone()))?)
+            }
         }
     }
 }
@@ -121,22 +128,48 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
         name.parse::<klamm_types::Mutant>().map_err(anyhow::Error::msg)?.enable_in_process();
         tracing::warn!(name, "this broker runs with a seeded bug");
     }
-    let file = arguments.config.display().to_string();
-    let content =
-        std::fs::read(&arguments.config).with_context(|| format!("cannot read {file} (--config)"))?;
-    let settings = config::parse(&file, &content, &arguments.overrides)?;
+    let has_file = arguments.config.is_some() || std::path::Path::new(DEFAULT_CONFIG).exists();
+    let environment = Environment::of_process().filter(|_| !has_file);
+    let node = environment.map(|environment| environment.node(&arguments.overrides)).transpose()?;
+    let settings = node.as_ref().map_or_else(|| read_file(&arguments), |node| Ok(node.settings.clone()))?;
     let files_max = real::raise_open_files();
     let runtime = real::runtime()?;
     let done = runtime.block_on(async {
         match arguments.command {
             Some(Command::Format { cluster_id, voters, add_scram }) => {
-                format(&settings, cluster_id, &voters.initial(&settings)?, &add_scram)
+                format(&settings, cluster_id, &voters.initial(&settings, node.as_ref())?, &add_scram)
             }
-            None => serve(settings, files_max, log_export).await,
+            None => {
+                node.as_ref().map(format_once).transpose()?;
+                serve(settings, files_max, log_export, node.is_some()).await
+            }
         }
     });
     runtime.shutdown_background(); // does not wait for a disk that hangs
     done
+}
+
+fn read_file(arguments: &Arguments) -> anyhow::Result<Settings> {
+    let path = arguments.config.clone().unwrap_or_else(|| DEFAULT_CONFIG.into());
+    let file = path.display().to_string();
+    let content = std::fs::read(&path).with_context(|| format!("cannot read {file} (--config)"))?;
+    Ok(config::parse(&file, &content, &arguments.overrides)?)
+}
+
+/// Formats the directories that are new, as Kafka's images do at each start.
+fn format_once(node: &Node) -> anyhow::Result<()> {
+    node.notes.iter().for_each(|note| tracing::warn!("{note}"));
+    let directory = controller::metadata_directory(&node.settings);
+    let formatted = || {
+        let known = LogDir::identity(real::world().disk.as_ref(), &directory)?;
+        let default = known.is_none().then(|| Environment::CLUSTER_ID.to_owned());
+        format(&node.settings, node.cluster_id.clone().or(default), &node.voters, &[])
+    };
+    formatted().map_err(|error| match format!("{error:#}").contains("Permission denied") {
+        true => error
+            .context("the volume or file belongs to another user; set `user` of the container to its owner"),
+        false => error,
+    })
 }
 
 /// Refuses settings that a start would refuse. Logins start tasks, for example to fetch the keys of an issuer. They are on
@@ -196,12 +229,17 @@ fn format(
     Ok(())
 }
 
-async fn serve(settings: Settings, files_max: u64, log_export: &LogLayer) -> anyhow::Result<()> {
+async fn serve(
+    settings: Settings,
+    files_max: u64,
+    log_export: &LogLayer,
+    replaces_image: bool,
+) -> anyhow::Result<()> {
     let host_info =
         HostInfo { memory_bytes: real::memory_limit_bytes(), hostname: real::hostname(), files_max };
     let world = real::world();
     let export = Export::start(&world, &settings, &host_info.hostname, log_export)?;
-    let result = run_broker(world, settings, &host_info, export.as_ref()).await;
+    let result = run_broker(world, settings, &host_info, export.as_ref(), replaces_image).await;
     if let Some(export) = export {
         export.finish(log_export, result.as_ref().err()).await;
     }
@@ -213,7 +251,9 @@ async fn run_broker(
     settings: Settings,
     host_info: &HostInfo,
     export: Option<&Export>,
+    replaces_image: bool,
 ) -> anyhow::Result<()> {
+    let id = settings.node_id();
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let mut running = tokio::select! {
         biased;
@@ -227,6 +267,12 @@ async fn run_broker(
     }
     for (listener, address) in &running.addresses {
         tracing::info!(%listener, %address, "listening");
+    }
+    if replaces_image {
+        // Testcontainers and scripts wait for one of these texts, so the level of the log must not hide them.
+        println!(
+            "ready: [KafkaServer id={id}] started; Kafka Server started; Transitioning from RECOVERY to RUNNING"
+        );
     }
     tokio::select! {
         biased;

@@ -1,5 +1,7 @@
 //! The broker's configuration file with flat Kafka keys, in `.properties` or YAML form. All returned settings are valid.
 
+pub mod environment;
+
 use klamm_settings::{ConfigErrors, Settings};
 use klamm_types::decode_text_or_latin1;
 use std::collections::BTreeMap;
