@@ -12,6 +12,8 @@ mod profiles;
 mod records;
 #[path = "command_line/schemas.rs"]
 mod schemas;
+#[path = "command_line/up.rs"]
+mod up;
 
 use klamm_world::real::unused_port;
 use std::{

@@ -158,10 +158,6 @@ pub fn read_properties(file: &Path) -> anyhow::Result<Properties> {
     Ok(properties)
 }
 
-pub fn client_settings(file: &Path) -> anyhow::Result<ClientSettings> {
-    settings_of(file, &read_properties(file)?)
-}
-
 fn settings_of(file: &Path, properties: &Properties) -> anyhow::Result<ClientSettings> {
     ClientSettings::of(properties, klamm_world::real::world().disk.as_ref())
         .map_err(|reason| anyhow!("{}: {reason}", file.display()))

@@ -1,18 +1,12 @@
 //! `klamm down`: stops the clusters that `klamm up` has started, and deletes their data on request.
 
 use crate::{
-    local::{DataFolder, Folder, down_command, running_brokers},
+    local::{DataFolder, Folder, down_command, running_brokers, stop_brokers, stop_companions},
     output,
 };
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
-use rustix::process::{Pid, Signal, kill_process};
-use std::{
-    collections::BTreeSet,
-    time::{Duration, Instant},
-};
-
-const STOP_MAX: Duration = Duration::from_secs(60);
+use std::collections::BTreeSet;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -37,8 +31,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let mut stopped = false;
     for folder in &folders {
-        if !folder.running().is_empty() {
-            stop(folder)?;
+        let had_companions = stop_companions(folder)?;
+        if stop_brokers(folder)? || had_companions {
             stopped = true;
             output::line(format_args!("stopped {}", folder.path.display()))?;
         }
@@ -58,21 +52,4 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     others
         .iter()
         .try_for_each(|other| output::line(format_args!("`{}` stops the cluster there", down_command(other))))
-}
-
-fn stop(folder: &Folder) -> anyhow::Result<()> {
-    for process in folder.running().into_values().filter_map(|pid| Pid::from_raw(pid as i32)) {
-        let _ = kill_process(process, Signal::TERM); // fails if the process has just exited
-    }
-    let started = Instant::now();
-    while let Some((id, pid)) = folder.running().into_iter().next() {
-        if started.elapsed() > STOP_MAX {
-            bail!(
-                "broker {id} (process {pid}) has not stopped within {STOP_MAX:?}; its log is in {}",
-                folder.path.display()
-            );
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    Ok(())
 }

@@ -49,6 +49,9 @@ struct Arguments {
 enum Command {
     /// Start a cluster on this machine
     Up(up::Arguments),
+    /// Keep the sample data of `klamm up` moving
+    #[command(hide = true)]
+    SampleData(up::sample::Arguments),
     /// Stop the cluster that `klamm up` started
     Down(down::Arguments),
     /// Show what a changed Cluster will restart and move on Kubernetes, and whether changed Schemas are compatible
@@ -119,6 +122,7 @@ pub fn main() -> ExitCode {
 async fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Up(arguments) => up::run(arguments).await,
+        Command::SampleData(arguments) => up::sample::run(arguments).await,
         Command::Down(arguments) => down::run(&arguments),
         Command::Plan(arguments) => plan::run(&arguments).await,
         Command::ReadRegistry(arguments) => plan::schemas::read_registry(arguments).await,

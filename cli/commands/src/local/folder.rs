@@ -99,7 +99,9 @@ impl Folder {
 
     fn write(&self) -> anyhow::Result<()> {
         let file = self.path.join(STATE_FILE);
-        std::fs::write(&file, serde_json::to_string_pretty(&self.state)?)
+        let partial = file.with_extension(std::process::id().to_string()); // other processes read the file meanwhile
+        std::fs::write(&partial, serde_json::to_string_pretty(&self.state)?)
+            .and_then(|()| std::fs::rename(partial, &file))
             .with_context(|| file.display().to_string())
     }
 
@@ -107,8 +109,22 @@ impl Folder {
         self.state.brokers.get(&id.0).ok_or_else(|| anyhow!("{} has no broker {id}", self.path.display()))
     }
 
+    /// Reads the state again, because a second `klamm up` may have started a broker.
+    pub fn reload(&mut self) -> anyhow::Result<()> {
+        if let Some(current) = Self::read(&self.path)? {
+            self.state = current.state;
+        }
+        Ok(())
+    }
+
+    /// The listeners between the brokers. Unlike the advertised ones, this machine can always reach them.
+    pub fn internal_addresses(&self) -> impl Iterator<Item = (String, u16)> {
+        self.state.brokers.values().map(|node| ("127.0.0.1".to_owned(), node.ports.brokers))
+    }
+
     /// Records the process of a broker.
     pub fn set_pid(&mut self, id: BrokerId, pid: Option<u32>) -> anyhow::Result<()> {
+        self.reload()?;
         if let Some(node) = self.state.brokers.get_mut(&id.0) {
             node.pid = pid;
         }
@@ -127,14 +143,29 @@ impl Folder {
     /// Process ids of the running brokers, by broker id.
     pub fn running(&self) -> BTreeMap<i32, u32> {
         let pids = self.state.brokers.iter().filter_map(|(id, node)| Some((*id, node.pid?)));
-        pids.filter(|(_, pid)| broker_arguments(*pid).is_some()).collect()
+        // After a reboot, the id may belong to a broker of another cluster.
+        let name = Path::new(self.path.file_name().unwrap_or_default());
+        let is_own = |(id, pid): &(i32, u32)| {
+            let file = name.join(format!("broker-{id}/broker.yaml"));
+            broker_arguments(*pid).is_some_and(|arguments| arguments.iter().any(|one| one.ends_with(&file)))
+        };
+        pids.filter(is_own).collect()
     }
 
-    pub fn check_stopped(&self) -> anyhow::Result<()> {
-        let Some((id, pid)) = self.running().into_iter().next() else { return Ok(()) };
-        let cluster = self.path.file_name().unwrap_or_default().display();
-        let down = down_command(self.path.parent().unwrap_or(&self.path));
-        bail!("the cluster {cluster} is already running (broker {id} is process {pid}); `{down}` stops it")
+    /// The brokers that have ended while others run. Fails if all run.
+    pub fn lost_brokers(&self) -> anyhow::Result<Vec<BrokerId>> {
+        let running = self.running();
+        let Some((id, pid)) = running.first_key_value() else { return Ok(Vec::new()) };
+        let lost = self.state.brokers.keys().filter(|id| !running.contains_key(id));
+        let lost: Vec<_> = lost.copied().map(BrokerId).collect();
+        if lost.is_empty() {
+            let cluster = self.path.file_name().unwrap_or_default().display();
+            let down = down_command(self.path.parent().unwrap_or(&self.path));
+            bail!(
+                "the cluster {cluster} is already running (broker {id} is process {pid}); `{down}` stops it"
+            );
+        }
+        Ok(lost)
     }
 }
 

@@ -1,10 +1,12 @@
 //! The clusters that `klamm up` runs on this machine: their folders and processes.
 
+mod companion;
 mod folder;
 mod processes;
 
+pub use companion::Companion;
 pub use folder::Folder;
-pub use processes::running_brokers;
+pub use processes::{running_brokers, stop_brokers, stop_companions};
 
 use anyhow::Context;
 use clap::Args;

@@ -53,12 +53,18 @@ impl Broker {
         if !home.join("data/meta.properties").exists() {
             format(folder, id, &file).await?;
         }
+        Self::spawn(folder, id)
+    }
+
+    /// Starts the process with the configuration of its last start.
+    pub fn spawn(folder: &mut Folder, id: BrokerId) -> anyhow::Result<Self> {
+        let home = folder.path.join(format!("broker-{id}"));
         let log_file = home.join("broker.log");
         let log = std::fs::OpenOptions::new().create(true).append(true).open(&log_file)?;
         output::progress(format_args!("starting broker {id}, log in {}", log_file.display()));
         let child = program()
             .arg("--config")
-            .arg(&file)
+            .arg(home.join("broker.yaml"))
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -99,10 +105,7 @@ impl Broker {
     /// An error with the last line of the broker's log.
     pub fn unexpected_exit(&self, status: ExitStatus) -> anyhow::Error {
         let log = self.home.join("broker.log");
-        let text = std::fs::read(&log).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
-        let last = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("its log is empty");
-        anyhow!("broker {} has exited ({status}): {last} (log: {})", self.id, log.display())
+        anyhow!("broker {} has exited ({status}): {} (log: {})", self.id, last_line(&log), log.display())
     }
 
     pub fn send_terminate(&self) {
@@ -122,6 +125,12 @@ impl Broker {
         }
         Ok(())
     }
+}
+
+pub fn last_line(log: &Path) -> String {
+    let text = std::fs::read(log).unwrap_or_default();
+    let text = String::from_utf8_lossy(&text);
+    text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("its log is empty").to_owned()
 }
 
 async fn format(folder: &Folder, id: BrokerId, config: &Path) -> anyhow::Result<()> {

@@ -1,10 +1,13 @@
 //! All brokers of the cluster: start, supervision and stop.
 
-use super::{broker::Broker, ports::local_port, settings::Access};
-use crate::{local::Folder, output};
-use anyhow::anyhow;
+use super::{broker::Broker, settings::Access};
+use crate::{
+    local::{Folder, stop_brokers, stop_companions},
+    output,
+};
 use futures::future::{join_all, select_all, try_join_all};
 use klamm_plan::cluster::ValidatedCluster;
+use klamm_types::BrokerId;
 use std::{process::ExitStatus, time::Duration};
 
 /// A start can take long: a broker that was killed recovers its logs first.
@@ -16,20 +19,17 @@ const LIFETIME_MIN: Duration = Duration::from_secs(5);
 pub struct Brokers {
     folder: Folder,
     access: Access,
-    /// Client ports in the order of the brokers' ids.
-    ports: Vec<u16>,
     running: Vec<Broker>,
 }
 
 impl Brokers {
     pub fn new(folder: Folder, access: Access) -> Self {
-        Self { folder, access, ports: Vec::new(), running: Vec::new() }
+        Self { folder, access, running: Vec::new() }
     }
 
     pub async fn start(&mut self, cluster: &ValidatedCluster) -> anyhow::Result<()> {
-        let listener = cluster.listeners.first().ok_or_else(|| anyhow!("the Cluster has no listener"))?;
+        stop_companions(&self.folder)?; // of a run whose brokers were killed
         for (_, id) in cluster.brokers() {
-            self.ports.push(local_port(listener.port, id)?);
             self.running.push(Broker::start(&mut self.folder, cluster, id, &self.access).await?);
         }
         Ok(())
@@ -37,11 +37,6 @@ impl Brokers {
 
     pub async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
         try_join_all(self.running.iter_mut().map(|broker| broker.wait_until_ready(START_MAX))).await.map(drop)
-    }
-
-    /// The port of each broker for clients.
-    pub fn ports(&self) -> impl Iterator<Item = u16> {
-        self.ports.iter().copied()
     }
 
     /// Starts brokers again that have crashed while others run, as Kubernetes would. Returns once all brokers have been stopped.
@@ -81,10 +76,28 @@ impl Brokers {
         if !self.running.is_empty() {
             output::progress("\nstopping the cluster");
         }
+        let companions = stop_companions(&self.folder);
         self.running.iter().for_each(Broker::send_terminate);
         let ids: Vec<_> = self.running.iter().map(|broker| broker.id).collect();
         let stopped = join_all(self.running.into_iter().map(Broker::wait_until_stopped)).await;
         ids.into_iter().try_for_each(|id| self.folder.set_pid(id, None))?;
+        self.folder.reload()?;
+        stop_brokers(&self.folder).and(companions)?; // those that `revive` has started
         stopped.into_iter().collect()
     }
+}
+
+/// Starts the brokers that a running cluster has lost, and leaves them running.
+pub async fn revive(mut folder: Folder, lost: &[BrokerId]) -> anyhow::Result<()> {
+    folder.path = folder.path.canonicalize()?;
+    let mut brokers =
+        lost.iter().map(|id| Broker::spawn(&mut folder, *id)).collect::<anyhow::Result<Vec<_>>>()?;
+    for broker in &mut brokers {
+        broker.wait_until_ready(START_MAX).await?;
+        output::line(format_args!(
+            "broker {} has joined the running cluster, with its earlier settings",
+            broker.id
+        ))?;
+    }
+    Ok(())
 }

@@ -1,8 +1,8 @@
-//! The resources that `klamm up` takes: one Cluster, its Topics and its Schemas.
+//! The resources that `klamm up` takes: one Cluster, its Topics, Schemas and Connectors.
 
 use crate::resources;
 use anyhow::{Context, bail};
-use klamm_operator_api::{AuthenticationType, Cluster, ClusterSpec, GROUP, Pool, Schema, Topic};
+use klamm_operator_api::{AuthenticationType, Cluster, ClusterSpec, Connector, GROUP, Pool, Schema, Topic};
 use klamm_plan::tenancy::Tenancy;
 use klamm_types::decode_text;
 use std::{collections::BTreeSet, path::Path};
@@ -13,6 +13,7 @@ pub struct Manifest {
     pub cluster: Cluster,
     pub topics: Vec<Topic>,
     pub schemas: Vec<Schema>,
+    pub connectors: Vec<Connector>,
     /// The Cluster asks for TLS, passwords or permissions. Its spec no longer has these fields.
     pub is_secure: bool,
     /// The parts of the file that have another effect than on Kubernetes.
@@ -35,7 +36,7 @@ impl Manifest {
     /// Parses YAML documents. Resources that only Kubernetes can run are left out with a note.
     fn parse(text: &str) -> anyhow::Result<Self> {
         let (mut cluster, mut topics, mut notes) = (None, Vec::<Topic>::new(), BTreeSet::new());
-        let mut schemas = Vec::<Schema>::new();
+        let (mut schemas, mut connectors) = (Vec::<Schema>::new(), Vec::<Connector>::new());
         for resource in resources::parse(text)? {
             let (version, kind, name) = (resource.api_version(), resource.kind(), resource.name());
             let remark = match (version.split('/').next() == Some(GROUP), kind) {
@@ -52,8 +53,11 @@ impl Manifest {
                     schemas.push(resource.read()?);
                     continue;
                 }
-                (true, "User") => "`klamm users set` creates a user, and `kafka-acls` its permissions",
-                (true, "Connector") => "`klamm connect` runs a connector",
+                (true, "User") => "`klamm users set` creates a user, and `klamm acls add` its permissions",
+                (true, "Connector") => {
+                    connectors.push(resource.read()?);
+                    continue;
+                }
                 (true, _) | (false, "" | "Cluster" | "Topic") => {
                     bail!(
                         "{kind} {name} of {version}: `klamm up` takes one Cluster and its Topics of {GROUP}/v1alpha1"
@@ -73,9 +77,7 @@ impl Manifest {
             }
             (None, None) => bail!("the file has neither a Cluster nor a Topic"),
         };
-        if cluster.spec.connect.is_some() {
-            notes.insert("spec.connect has no effect here; `klamm connect` starts a worker".to_owned());
-        }
+        select_connectors(&cluster, &mut connectors, &mut notes)?;
         let is_secure = take_security(&mut cluster);
         if is_secure {
             notes.insert(
@@ -90,7 +92,7 @@ impl Manifest {
         if has_cluster {
             topics.iter().try_for_each(|topic| check_tenant(&cluster, topic))?;
         }
-        Ok(Self { cluster, topics, schemas, is_secure, notes })
+        Ok(Self { cluster, topics, schemas, connectors, is_secure, notes })
     }
 
     /// Adds a note for each Topic that asks for more replicas than there are `brokers`.
@@ -114,6 +116,39 @@ impl Manifest {
         }
         Ok(())
     }
+}
+
+/// Keeps the Connectors that a local worker can run.
+fn select_connectors(
+    cluster: &Cluster,
+    connectors: &mut Vec<Connector>,
+    notes: &mut BTreeSet<String>,
+) -> anyhow::Result<()> {
+    let own = cluster.metadata.name.as_deref().unwrap_or_default();
+    for connector in std::mem::take(connectors) {
+        let (name, of) =
+            (connector.metadata.name.as_deref().unwrap_or_default(), &connector.spec.cluster_ref.name);
+        if of != own {
+            bail!("Connector {name}: spec.clusterRef.name is {of}, but the Cluster is {own}");
+        }
+        super::connect::connector(&connector)?;
+        if connector.spec.secret_config.iter().flatten().next().is_some() {
+            notes.insert(format!("Connector {name} does not run here; spec.secretConfig needs Kubernetes"));
+        } else {
+            connectors.push(connector);
+        }
+    }
+    let note = match &cluster.spec.connect {
+        Some(_) if connectors.is_empty() => {
+            "spec.connect has no effect without a Connector; `klamm connect` starts a worker"
+        }
+        Some(pool) if pool.image.is_some() || pool.plugins.is_some() || pool.volumes.is_some() => {
+            "the image, plug-ins and volumes of spec.connect need Kubernetes; CLASSPATH adds jars to the local worker"
+        }
+        _ => return Ok(()),
+    };
+    notes.insert(note.to_owned());
+    Ok(())
 }
 
 /// A Topic that the operator would not admit is refused here too.
@@ -221,7 +256,7 @@ mod tests {
         };
         check("quickstart", false, 0);
         check("one-broker", false, 0);
-        check("connect", false, 2);
+        check("connect", false, 0);
         check("settings", false, 0);
         check("tenants", true, 3);
         check("autoscaling", false, 4);

@@ -2,46 +2,44 @@
 //!
 //! The operator's plan (`klamm-plan`) validates the resources and decides about settings and topics, as on Kubernetes.
 
+mod addresses;
 mod broker;
 mod brokers;
+mod connect;
 mod features;
 mod manifest;
 mod ports;
 mod ready;
 mod registry;
+pub mod sample;
 mod schemas;
 mod security;
 mod settings;
 mod topics;
 
 use crate::{
-    connection::client_settings,
     local::{DataFolder, Folder},
     output,
 };
+use addresses::Addresses;
 use anyhow::anyhow;
 use brokers::Brokers;
 use clap::Args;
-use klamm_auth::ClientSettings;
-use klamm_client::{Client, Settings};
+use klamm_client::{Client, Login, Settings};
 use klamm_plan::cluster::{Defaults, ValidatedCluster};
 use klamm_types::Str;
 use manifest::Manifest;
 use registry::Registry;
 use security::Security;
 use settings::Access;
-use std::{
-    net::IpAddr,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{path::PathBuf, time::Duration};
 use tokio::signal::unix::{SignalKind, signal};
 
 const BROKERS_MAX: u8 = 9;
 
 #[derive(Args)]
 pub struct Arguments {
-    /// YAML file with a Cluster, its Topics and its Schemas, as for `kubectl apply` [default: three brokers and the topic hello]
+    /// YAML file with a Cluster, its Topics, Schemas and Connectors, as for `kubectl apply` [default: three brokers and the topic hello]
     #[arg(long, short, value_name = "FILE")]
     file: Option<PathBuf>,
     /// Return as soon as the cluster is ready, and leave it running until `klamm down`
@@ -50,9 +48,11 @@ pub struct Arguments {
     /// Number of brokers, instead of the number in the file
     #[arg(long, env = "KLAMM_UP_BROKERS", value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=i64::from(BROKERS_MAX)))]
     brokers: Option<u8>,
-    /// IP address on which the brokers accept clients, which still connect to localhost
-    #[arg(long, env = "KLAMM_UP_LISTEN", value_name = "ADDRESS", default_value = "127.0.0.1")]
-    listen: IpAddr,
+    #[command(flatten)]
+    addresses: Addresses,
+    /// Add topics named sample-…, with a schema, consumer groups and records that keep arriving
+    #[arg(long, env = "KLAMM_UP_SAMPLE_DATA", value_parser = clap::builder::FalseyValueParser::new())]
+    sample_data: bool,
     /// Clients connect over TLS and authenticate; the settings for them are printed
     #[arg(long)]
     secure: bool,
@@ -61,6 +61,8 @@ pub struct Arguments {
     keep_features: bool,
     #[command(flatten)]
     registry: registry::Options,
+    #[command(flatten)]
+    connect: connect::Options,
     #[command(flatten)]
     data: DataFolder,
 }
@@ -79,9 +81,14 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     manifest.notes.iter().for_each(output::progress);
     let path = arguments.data.path.join(&cluster.names.cluster);
     if let Some(folder) = Folder::read(&path)? {
-        folder.check_stopped()?;
+        let lost = folder.lost_brokers()?;
+        if !lost.is_empty() {
+            return brokers::revive(folder, &lost).await;
+        }
     }
-    ports::check_free(&cluster, arguments.listen)?;
+    let addresses = &arguments.addresses;
+    ports::check_free(&cluster, addresses)?;
+    addresses.unreachable().iter().for_each(output::progress);
 
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let ids = cluster.brokers().map(|(_, id)| id).collect();
@@ -95,22 +102,23 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         );
     }
     let is_secure = wants_security || keeps_security;
-    let registry = Registry::new(&arguments.registry, &cluster, arguments.listen, is_secure);
+    let registry = Registry::new(&arguments.registry, &cluster, addresses, is_secure);
     let registry_url = registry.as_ref().map(Registry::url);
-    let security = is_secure.then(|| Security::open(&path, registry_url.as_deref())).transpose()?;
+    let security =
+        is_secure.then(|| Security::open(&path, &addresses.hosts(), registry_url.as_deref())).transpose()?;
     let client_settings = security.as_ref().map(|security| security.client_settings.clone());
     let mut brokers = Brokers::new(
-        folder,
-        Access { listen: arguments.listen, security: security.clone(), registry: registry.clone() },
+        folder.clone(),
+        Access { addresses: addresses.clone(), security: security.clone(), registry: registry.clone() },
     );
     let serving = async {
         brokers.start(&cluster).await?;
         brokers.wait_until_ready().await?;
-        let admin = admin_settings(&brokers, client_settings.as_deref())?;
+        let admin = admin_settings(&folder, Security::login_in(&path)?);
         if let Some(security) = &security {
             security.create_admin(&admin).await?;
         }
-        let mut client = Client::new(klamm_world::real::world(), admin);
+        let mut client = Client::new(klamm_world::real::world(), admin.clone());
         if !arguments.keep_features {
             features::raise(&mut client).await?;
         }
@@ -118,13 +126,17 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
             topics::reconcile(&mut client, topic).await?;
         }
         schemas::register(&mut client, &manifest.schemas).await?;
+        if arguments.sample_data {
+            sample::start(&folder, admin).await?;
+        }
+        let connect_url = connect::start(&arguments.connect, &manifest, &folder, security.as_ref()).await?;
         let message = ready::message(
             &manifest,
-            brokers.ports(),
+            &addresses.bootstrap(&cluster)?,
             arguments.detach,
             &path,
             client_settings.as_deref(),
-            registry_url.as_deref(),
+            &[("schema registry", registry_url.clone()), ("Connect worker", connect_url)],
         );
         output::write(message.as_bytes())?;
         if !arguments.detach {
@@ -159,13 +171,12 @@ fn validate(manifest: &Manifest) -> anyhow::Result<ValidatedCluster> {
     Ok(cluster)
 }
 
-fn admin_settings(brokers: &Brokers, client_file: Option<&Path>) -> anyhow::Result<Settings> {
-    let ClientSettings { tls, login } = client_file.map(client_settings).transpose()?.unwrap_or_default();
-    Ok(Settings {
-        bootstrap: brokers.ports().map(|port| ("127.0.0.1".to_owned(), port)).collect(),
-        tls,
+fn admin_settings(folder: &Folder, login: Option<Login>) -> Settings {
+    Settings {
+        bootstrap: folder.internal_addresses().collect(),
+        tls: None,
         login,
         client_id: Str::from_static("klamm-up"),
         timeout: Duration::from_secs(15),
-    })
+    }
 }

@@ -1,12 +1,13 @@
 //! Ports of the listeners for clients.
 
+use super::addresses::Addresses;
 use crate::local::{down_command, running_brokers};
 use anyhow::{Context, anyhow, bail};
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
 use std::{
     io::ErrorKind,
-    net::{IpAddr, SocketAddr, TcpListener},
+    net::{SocketAddr, TcpListener},
 };
 
 /// Distance between the ports of one broker and those of the next.
@@ -19,14 +20,16 @@ pub fn local_port(port: i32, id: BrokerId) -> anyhow::Result<u16> {
 }
 
 /// Fails if another program uses one of the ports.
-pub fn check_free(cluster: &ValidatedCluster, listen: IpAddr) -> anyhow::Result<()> {
+pub fn check_free(cluster: &ValidatedCluster, addresses: &Addresses) -> anyhow::Result<()> {
     for (_, id) in cluster.brokers() {
-        for listener in &cluster.listeners {
-            let address = SocketAddr::new(listen, local_port(listener.port, id)?);
+        for endpoint in addresses.endpoints(cluster, id)? {
+            let address = SocketAddr::new(addresses.listen, endpoint.port);
             match TcpListener::bind(address) {
                 Ok(_) => {}
                 Err(error) if error.kind() == ErrorKind::AddrInUse => bail!(port_in_use(address.port())),
-                Err(error) => return Err(error).with_context(|| format!("cannot listen on {address}")),
+                Err(error) => {
+                    return Err(error).with_context(|| format!("cannot listen on {address} (--listen)"));
+                }
             }
         }
     }

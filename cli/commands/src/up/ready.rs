@@ -3,27 +3,36 @@
 use super::manifest::Manifest;
 use std::path::Path;
 
-/// `settings` is the file with the security settings of clients.
+/// `hosts` has the addresses of the brokers for each advertised host, and `settings` is the file with the security
+/// settings of clients. `services` are the names and URLs of those that run.
 pub fn message(
     manifest: &Manifest,
-    ports: impl Iterator<Item = u16>,
+    hosts: &[Vec<String>],
     detached: bool,
     path: &Path,
     settings: Option<&Path>,
-    registry_url: Option<&str>,
+    services: &[(&str, Option<String>)],
 ) -> String {
-    let addresses: Vec<_> = ports.map(|port| format!("localhost:{port}")).collect();
+    let addresses = &hosts[0];
     let cluster = manifest.cluster.metadata.name.as_deref().unwrap_or_default();
     let topic = manifest.topics.first().map_or_else(|| "hello".to_owned(), klamm_plan::topic::kafka_name);
     let klamm = program();
     let stop = if detached { format!("`{klamm} down`") } else { "Ctrl-C".to_owned() };
+    let is_set = |variable| std::env::var_os(variable).is_some();
+    let has_other_default =
+        is_set("KLAMM_BOOTSTRAP") || is_set("KLAMM_PROFILE") || crate::profiles::current().is_some();
+    let is_default = addresses[0] == "localhost:9092" && !has_other_default;
+    let bootstrap = if is_default { String::new() } else { format!(" -b {}", addresses[0]) };
     let commands = match settings {
-        Some(settings) => secure_commands(&klamm, &addresses[0], &topic, settings),
-        None => commands(&klamm, &addresses[0], &topic),
+        Some(settings) => secure_commands(&klamm, &addresses[0], &bootstrap, &topic, settings),
+        None => commands(&klamm, &addresses[0], &bootstrap, &topic),
     };
-    let registry = registry_url.map(|url| format!("Its schema registry is at {url}\n")).unwrap_or_default();
+    let others = hosts[1..].iter().map(|addresses| format!("It is also at {}\n", addresses.join(",")));
+    let services =
+        services.iter().filter_map(|(name, url)| Some(format!("Its {name} is at {}\n", url.as_ref()?)));
+    let more: String = others.chain(services).collect();
     format!(
-        "\nThe cluster {cluster} is ready at {}\n{registry}\nTo try it in a second terminal:\n\n{commands}\n\
+        "\nThe cluster {cluster} is ready at {}\n{more}\nTo try it in a second terminal:\n\n{commands}\n\
          {stop} stops the cluster. Its data stays in {}\n",
         addresses.join(","),
         path.display()
@@ -31,8 +40,7 @@ pub fn message(
 }
 
 /// Commands that write and read a record. Each one ends by itself.
-fn commands(klamm: &str, address: &str, topic: &str) -> String {
-    let bootstrap = if address == "localhost:9092" { String::new() } else { format!(" -b {address}") };
+fn commands(klamm: &str, address: &str, bootstrap: &str, topic: &str) -> String {
     format!(
         "  date | {klamm} produce {topic}{bootstrap}
   {klamm} consume {topic} --from-beginning --max 1{bootstrap}
@@ -46,8 +54,7 @@ fn commands(klamm: &str, address: &str, topic: &str) -> String {
 }
 
 /// Like [`commands`], with the user admin.
-fn secure_commands(klamm: &str, address: &str, topic: &str, settings: &Path) -> String {
-    let bootstrap = if address == "localhost:9092" { String::new() } else { format!(" -b {address}") };
+fn secure_commands(klamm: &str, address: &str, bootstrap: &str, topic: &str, settings: &Path) -> String {
     let settings = settings.display();
     format!(
         "  export KLAMM_COMMAND_CONFIG={settings}
@@ -77,7 +84,9 @@ mod tests {
     #[test]
     fn readme_has_the_same_commands() {
         let readme = include_str!("../../../../README.md");
-        for command in commands("klamm", "localhost:9092", "hello").lines().filter(|line| !line.is_empty()) {
+        for command in
+            commands("klamm", "localhost:9092", "", "hello").lines().filter(|line| !line.is_empty())
+        {
             assert!(readme.contains(&format!("$ {}\n", command.trim())), "{command}");
         }
     }

@@ -1,6 +1,6 @@
 //! The schema registry of a local cluster.
 
-use super::ports::local_port;
+use super::{addresses::Addresses, ports::local_port};
 use crate::output;
 use clap::Args;
 use klamm_plan::cluster::ValidatedCluster;
@@ -30,10 +30,9 @@ pub struct Options {
 
 #[derive(Clone, Debug)]
 pub struct Registry {
-    /// The port of the first broker.
-    port: u16,
+    /// The address at the first broker.
+    url: String,
     ports: BTreeMap<BrokerId, u16>,
-    has_tls: bool,
     _claim: Option<Arc<UnixListener>>,
 }
 
@@ -46,14 +45,18 @@ fn claim(port: u16) -> io::Result<UnixListener> {
 impl Registry {
     /// Returns `None` if the registry is off. A taken port turns it off, because the other program may be a registry
     /// that uses `_schemas`.
-    pub fn new(options: &Options, cluster: &ValidatedCluster, listen: IpAddr, has_tls: bool) -> Option<Self> {
+    pub fn new(
+        options: &Options,
+        cluster: &ValidatedCluster,
+        addresses: &Addresses,
+        has_tls: bool,
+    ) -> Option<Self> {
         if options.no_registry {
             return None;
         }
-        let of_listeners = cluster.brokers().flat_map(|(_, id)| {
-            cluster.listeners.iter().filter_map(move |listener| local_port(listener.port, id).ok())
-        });
-        let of_listeners: Vec<u16> = of_listeners.collect();
+        let endpoints = cluster.brokers().flat_map(|(_, id)| addresses.endpoints(cluster, id)).flatten();
+        let (of_listeners, listen): (Vec<u16>, _) =
+            (endpoints.map(|one| one.port).collect(), addresses.listen);
         let is_free = |port: &u16| !of_listeners.contains(port) && TcpListener::bind((listen, *port)).is_ok();
         let claim = claim(options.registry_port);
         let port = options.registry_port;
@@ -66,11 +69,12 @@ impl Registry {
         // Each broker needs the registry, since any may lead its topic. Port 0 is one that the system chooses.
         let port_of = |index| local_port(port.into(), BrokerId(index)).ok().filter(is_free).unwrap_or(0);
         let ports = cluster.brokers().zip(0..).map(|((_, id), index)| (id, port_of(index))).collect();
-        Some(Self { port, ports, has_tls, _claim: claim.ok().map(Arc::new) })
+        let url = format!("{}://{}", if has_tls { "https" } else { "http" }, addresses.advertised(port));
+        Some(Self { url, ports, _claim: claim.ok().map(Arc::new) })
     }
 
     pub fn url(&self) -> String {
-        format!("{}://localhost:{}", if self.has_tls { "https" } else { "http" }, self.port)
+        self.url.clone()
     }
 
     /// The value of `klamm.registry.listener`.

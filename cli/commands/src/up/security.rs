@@ -1,6 +1,6 @@
 //! `klamm up --secure`: clients authenticate over TLS, and need permissions.
 
-use crate::{local::write_secret, users::random_password};
+use crate::{local::write_secret, output, users::random_password};
 use anyhow::Context;
 use klamm_client::{Client, Login, Mechanism, Settings};
 use klamm_security::scram;
@@ -20,6 +20,7 @@ const BROKER: &str = "broker";
 const ADMIN: &str = "admin";
 
 const ADMIN_PASSWORD_FILE: &str = "admin.password";
+const BROKER_PASSWORD_FILE: &str = "broker.password";
 
 /// The interval between two logins at a broker that does not know the admin yet.
 const LOGIN_INTERVAL: Duration = Duration::from_millis(20);
@@ -39,18 +40,30 @@ pub struct Security {
 
 impl Security {
     /// Reads the files in `folder`, or creates them.
-    pub fn open(folder: &Path, registry_url: Option<&str>) -> anyhow::Result<Self> {
+    pub fn open(folder: &Path, hosts: &[String], registry_url: Option<&str>) -> anyhow::Result<Self> {
         let certificate = folder.join("certificate.pem");
         let key_store = folder.join("key.pem");
-        if !(certificate.exists() && key_store.exists()) {
-            let names = ["localhost".to_owned(), "127.0.0.1".to_owned()];
+        let list = folder.join("certificate.names");
+        let known = std::fs::read_to_string(&list).unwrap_or_else(|_| "localhost 127.0.0.1".to_owned());
+        let mut names: Vec<String> = known.split_whitespace().map(str::to_owned).collect();
+        let missing: Vec<String> = hosts.iter().filter(|host| !names.contains(host)).cloned().collect();
+        let exists = certificate.exists() && key_store.exists();
+        if exists && !missing.is_empty() {
+            let (hosts, file) = (missing.join(", "), certificate.display());
+            output::progress(format_args!(
+                "a new certificate also names {hosts}; clients must trust the new {file}"
+            ));
+        }
+        if !exists || !missing.is_empty() {
+            names.extend(missing);
             let pair = KeyPair::generate()?;
-            let text = CertificateParams::new(names)?.self_signed(&pair)?.pem();
+            let text = CertificateParams::new(names.clone())?.self_signed(&pair)?.pem();
             write_secret(&certificate, &text)?;
             write_secret(&key_store, &(text + &pair.serialize_pem()))?;
+            write_secret(&list, &names.join(" "))?;
         }
         let this = Self {
-            broker_password: password(&folder.join("broker.password"))?,
+            broker_password: password(&folder.join(BROKER_PASSWORD_FILE))?,
             admin_password: password(&folder.join(ADMIN_PASSWORD_FILE))?,
             client_settings: folder.join("client.properties"),
             certificate,
@@ -66,16 +79,34 @@ impl Security {
         folder.join(ADMIN_PASSWORD_FILE).exists()
     }
 
+    /// The login at the listeners between the brokers, if the cluster in `folder` needs one.
+    pub fn login_in(folder: &Path) -> anyhow::Result<Option<Login>> {
+        let secret = Self::is_in(folder).then(|| password(&folder.join(BROKER_PASSWORD_FILE))).transpose()?;
+        Ok(secret.map(|secret| Login::password(Mechanism::Plain, BROKER, &secret)))
+    }
+
+    /// The settings of a Java client that connects as the admin to the listeners between the brokers.
+    pub fn internal_client(&self) -> [(&'static str, String); 3] {
+        let login = format!("{SCRAM} required username=\"{ADMIN}\" password=\"{}\";", self.admin_password);
+        [
+            ("security.protocol", Self::BROKERS.to_owned()),
+            ("sasl.mechanism", "SCRAM-SHA-512".to_owned()),
+            ("sasl.jaas.config", login),
+        ]
+    }
+
     /// Gives the admin a SCRAM credential, and waits until each broker accepts it. The printed settings use SCRAM, as
     /// `klamm users set` does, so that a copy with another name and password works too.
     pub async fn create_admin(&self, admin: &Settings) -> anyhow::Result<()> {
         let client = |settings: Settings| Client::new(klamm_world::real::world(), settings);
-        let login = Some(Login::password(Mechanism::Plain, ADMIN, &self.admin_password));
-        client(Settings { login, ..admin.clone() })
-            .set_password(ADMIN, scram::Mechanism::Sha512, &self.admin_password)
-            .await?;
+        client(admin.clone()).set_password(ADMIN, scram::Mechanism::Sha512, &self.admin_password).await?;
+        let login = Login::password(Mechanism::Scram(scram::Mechanism::Sha512), ADMIN, &self.admin_password);
         for broker in &admin.bootstrap {
-            let mut client = client(Settings { bootstrap: vec![broker.clone()], ..admin.clone() });
+            let mut client = client(Settings {
+                bootstrap: vec![broker.clone()],
+                login: Some(login.clone()),
+                ..admin.clone()
+            });
             let deadline = Instant::now() + admin.timeout;
             while let Err(error) = client.users().await {
                 if Instant::now() > deadline {

@@ -1,21 +1,21 @@
 //! Settings of a local broker: those that the operator would give it, with local addresses and folders and without TLS.
 
-use super::{ports::local_port, registry::Registry, security::Security};
+use super::{
+    addresses::{Addresses, Endpoint, address},
+    registry::Registry,
+    security::Security,
+};
 use crate::local::Folder;
 use anyhow::{anyhow, ensure};
 use klamm_operator_api::AuthenticationType;
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
-use std::{
-    collections::BTreeMap,
-    net::{IpAddr, SocketAddr},
-    path::Path,
-};
+use std::{collections::BTreeMap, net::SocketAddr, path::Path};
 
 /// The connections that the brokers accept from clients.
 #[derive(Clone, Debug)]
 pub struct Access {
-    pub listen: IpAddr,
+    pub addresses: Addresses,
     /// Set by `--secure`.
     pub security: Option<Security>,
     pub registry: Option<Registry>,
@@ -66,19 +66,23 @@ pub fn broker_settings(
     let mut settings = settings.cloned().ok_or_else(|| anyhow!("the Cluster has no broker {id}"))?;
     settings.retain(|key, _| !KUBERNETES_ONLY.contains(&key.as_str()));
 
+    // After a start, the broker that was ready first leads all partitions. Kafka's default would leave it so for five
+    // minutes.
+    settings.entry("leader.imbalance.check.interval.seconds".to_owned()).or_insert_with(|| "3".to_owned());
+
+    let (listen, endpoints) = (access.addresses.listen, access.addresses.endpoints(cluster, id)?);
     let (clients, brokers) = match &access.security {
         Some(security) => {
-            let names = cluster.listeners.iter().map(|listener| listener.name.as_str());
+            let names = endpoints.iter().map(|endpoint| endpoint.name.as_str());
             security.configure(&mut settings, names);
             (Security::CLIENTS, Security::BROKERS)
         }
         None => ("PLAINTEXT", "PLAINTEXT"),
     };
     let (mut listeners, mut advertised, mut protocols) = (vec![], vec![], vec![]);
-    for listener in &cluster.listeners {
-        let (name, port) = (listener.name.to_uppercase(), local_port(listener.port, id)?);
-        listeners.push(format!("{name}://{}", SocketAddr::new(access.listen, port)));
-        advertised.push(format!("{name}://localhost:{port}"));
+    for Endpoint { name, host, port } in &endpoints {
+        listeners.push(format!("{name}://{}", SocketAddr::new(listen, *port)));
+        advertised.push(format!("{name}://{}", address(host, *port)));
         protocols.push(format!("{name}:{clients}"));
     }
     let between_brokers = format!("BROKERS://127.0.0.1:{}", ports.brokers);
@@ -97,7 +101,7 @@ pub fn broker_settings(
     set("klamm.http.listener", format!("127.0.0.1:{}", ports.http));
     set("log.dirs", home.join("data").display().to_string());
     if let Some(registry) = &access.registry {
-        set("klamm.registry.listener", registry.address(access.listen, id));
+        set("klamm.registry.listener", registry.address(listen, id));
     }
     Ok(settings)
 }
