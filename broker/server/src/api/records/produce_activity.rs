@@ -14,7 +14,10 @@ pub(super) struct ProduceActivity(ClientActivity);
 
 impl ProduceActivity {
     pub fn start(call: &Call) -> Self {
-        Self(ClientActivity { connections: call.produces.begin().into(), ..ClientActivity::default() })
+        Self(ClientActivity {
+            connections: call.connection.produces.begin().into(),
+            ..ClientActivity::default()
+        })
     }
 
     /// `acks` is −1, 0 or 1.
@@ -35,7 +38,7 @@ impl ProduceActivity {
         }
         sum.uncompressed_bytes += bytes;
         let records = &batch.bytes()[HEADER_BYTES..];
-        if records.len() >= SAMPLE_BYTES_MIN && call.produces.is_sample_due(call.arrived) {
+        if records.len() >= SAMPLE_BYTES_MIN && call.connection.produces.is_sample_due(call.arrived) {
             let sample = &records[..records.len().min(SAMPLE_BYTES_MAX)];
             sum.sample_bytes += sample.len() as u64;
             sum.sample_lz4_bytes += compress(Compression::Lz4, sample).len() as u64;
