@@ -112,10 +112,13 @@ impl From<Invalid> for Problem {
     }
 }
 
+/// A text that begins with an address or a name keeps its case.
 fn sentence(text: &str) -> String {
-    let mut letters = text.trim_end_matches('.').chars();
-    let first = letters.next().into_iter().flat_map(char::to_uppercase);
-    first.chain(letters.take(2000)).chain(['.']).collect()
+    let is_word = text.split(' ').next().is_some_and(|first| first.chars().all(char::is_alphabetic));
+    let letters = text.trim_end_matches('.').chars().take(2000).enumerate();
+    let letters =
+        letters.map(|(at, letter)| if at == 0 && is_word { letter.to_ascii_uppercase() } else { letter });
+    letters.chain(['.']).collect()
 }
 
 impl Render for Problem {

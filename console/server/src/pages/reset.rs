@@ -33,9 +33,7 @@ pub async fn page(visit: Visit) -> Answer {
     let body = html! {
         (ui::heading(Some((&visit.name, &url::page("groups", &visit.name))), "Reset offsets", html! {}))
         @if !group.members.is_empty() {
-            p.notice.warn {
-                "The group has " (units::counted(group.members.len(), "member")) ". Stop them before a reset."
-            }
+            p.notice.warn { "The group has members. Stop them before a reset." }
         }
         form.bar {
             (ui::select("Topic", "topic", form.text("topic"), &topics))
