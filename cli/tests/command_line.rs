@@ -60,7 +60,7 @@ impl Home {
     fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_klamm"));
         command.args(arguments.split(' ')).current_dir(&self.path).env("KLAMM_BOOTSTRAP", &self.address);
-        command.env("XDG_CONFIG_HOME", self.path.join("config"));
+        command.env("XDG_CONFIG_HOME", self.path.join("config")).env("KLAMM_UP_NO_CONSOLE", "true");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }

@@ -103,7 +103,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         (folder / "cluster.yaml").write_text(MANIFEST.replace("PORT", str(port)))
-        up = [klamm, "up", "--detach", "--no-registry", "-f", "cluster.yaml"]
+        up = [klamm, "up", "--detach", "--no-registry", "--no-console", "-f", "cluster.yaml"]
         subprocess.run(up, cwd=folder, check=True, stdout=subprocess.DEVNULL)
         try:
             print("| | klamm, MB/s | kcat, MB/s | ratio | klamm, CPU-s/GB | kcat, CPU-s/GB |")

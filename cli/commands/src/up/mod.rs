@@ -6,6 +6,7 @@ mod addresses;
 mod broker;
 mod brokers;
 mod connect;
+mod console;
 mod features;
 mod manifest;
 mod ports;
@@ -63,6 +64,8 @@ pub struct Arguments {
     registry: registry::Options,
     #[command(flatten)]
     connect: connect::Options,
+    #[command(flatten)]
+    console: console::Options,
     #[command(flatten)]
     data: DataFolder,
 }
@@ -130,13 +133,25 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
             sample::start(&folder, admin).await?;
         }
         let connect_url = connect::start(&arguments.connect, &manifest, &folder, security.as_ref()).await?;
+        let hosts = addresses.bootstrap(&cluster)?;
+        let targets = console::Targets {
+            bootstrap: &hosts[0],
+            settings: client_settings.as_deref(),
+            registry: registry_url.as_deref(),
+            connect: connect_url.as_deref(),
+        };
+        let console_url = console::start(&arguments.console, &folder, addresses, targets).await?;
         let message = ready::message(
             &manifest,
-            &addresses.bootstrap(&cluster)?,
+            &hosts,
             arguments.detach,
             &path,
             client_settings.as_deref(),
-            &[("schema registry", registry_url.clone()), ("Connect worker", connect_url)],
+            &[
+                ("console", console_url),
+                ("schema registry", registry_url.clone()),
+                ("Connect worker", connect_url),
+            ],
         );
         output::write(message.as_bytes())?;
         if !arguments.detach {

@@ -39,7 +39,7 @@ impl Up {
     pub fn start(klamm: &Path, folder: &Path) -> Result<Up> {
         let (out, log) = (folder.join("up.out"), folder.join("up.log"));
         let mut command = Command::new(klamm);
-        command.args(["up", "-f", "cluster.yaml"]).current_dir(folder).stdin(Stdio::null());
+        command.args(["up", "-f", "cluster.yaml", "--no-console"]).current_dir(folder).stdin(Stdio::null());
         command.stdout(File::create(&out)?).stderr(File::create(&log)?);
         let mut up = Up { process: Process::spawn(&mut command)?, printed: Printed::default() };
         let deadline = Instant::now() + TIMEOUT;

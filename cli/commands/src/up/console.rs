@@ -1,0 +1,84 @@
+//! The console of a local cluster: `klamm console` in a process of its own, which also stays after `--detach`.
+
+use super::addresses::Addresses;
+use crate::{
+    console::READY,
+    local::{Companion, Folder},
+    output,
+};
+use clap::Args;
+use std::{
+    net::{SocketAddr, TcpListener},
+    path::Path,
+    time::{Duration, Instant},
+};
+
+/// The worker of `klamm connect`, which may start after the cluster.
+const DEFAULT_CONNECT: &str = "http://localhost:8083";
+
+const START_MAX: Duration = Duration::from_secs(60);
+const READINESS_INTERVAL: Duration = Duration::from_millis(5);
+
+#[derive(Args)]
+#[group(id = "console-options")]
+pub struct Options {
+    /// Port of the web console
+    #[arg(long, env = "KLAMM_UP_CONSOLE_PORT", value_name = "PORT", default_value_t = 3030)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
+    console_port: u16,
+    /// Start no web console
+    #[arg(long, env = "KLAMM_UP_NO_CONSOLE", value_parser = clap::builder::FalseyValueParser::new())]
+    no_console: bool,
+}
+
+/// The ways to the cluster.
+pub struct Targets<'a> {
+    pub bootstrap: &'a [String],
+    /// The file with the security settings of clients.
+    pub settings: Option<&'a Path>,
+    pub registry: Option<&'a str>,
+    pub connect: Option<&'a str>,
+}
+
+/// Starts the console and returns its URL. A console that cannot start is reported, and does not stop the cluster.
+pub async fn start(
+    options: &Options,
+    folder: &Folder,
+    addresses: &Addresses,
+    targets: Targets<'_>,
+) -> anyhow::Result<Option<String>> {
+    let (port, listen) = (options.console_port, SocketAddr::new(addresses.listen, options.console_port));
+    if options.no_console {
+        return Ok(None);
+    }
+    if TcpListener::bind(listen).is_err() {
+        output::progress(format_args!(
+            "port {port} is not free, so the cluster has no console; --console-port sets another port"
+        ));
+        return Ok(None);
+    }
+    let connect = targets.connect.map(str::to_owned).or_else(|| std::env::var("KLAMM_CONNECT").ok());
+    // Each option is given, because the variables and the profile of this shell may name another cluster.
+    let arguments = [
+        "console".to_owned(),
+        format!("--listen={listen}"),
+        format!("--allow-host={}", addresses.hosts().join(",")),
+        format!("--name={}", folder.path.file_name().unwrap_or_default().display()),
+        format!("--bootstrap={}", targets.bootstrap.join(",")),
+        format!("--command-config={}", targets.settings.unwrap_or(Path::new("/dev/null")).display()),
+        format!("--registry={}", targets.registry.unwrap_or_default()),
+        format!("--connect={}", connect.as_deref().unwrap_or(DEFAULT_CONNECT)),
+    ];
+    let (console, began) = (Companion::start(&folder.path, "console", arguments)?, Instant::now());
+    while !std::fs::read_to_string(&console.log)?.contains(READY) && began.elapsed() < START_MAX {
+        if !console.is_running() {
+            output::progress(format_args!(
+                "the cluster has no console: {}",
+                super::broker::last_line(&console.log)
+            ));
+            return Ok(None);
+        }
+        tokio::time::sleep(READINESS_INTERVAL).await;
+    }
+    Ok(Some(format!("http://{}", addresses.advertised(port))))
+}
