@@ -104,6 +104,9 @@ impl Installed {
             "kafkajs-checks" => {
                 install_npm(&self.cache.join("kafkajs"), &self.sources.join("kafkajs"), "KafkaJS from npm")
             }
+            "console-checks" => {
+                install_npm(&self.cache.join("console"), &self.sources.join("console"), "Playwright from npm")
+            }
             "go-group-checks" => self.build_go("go-groups").map(drop),
             "streams-checks" => self.install_streams(),
             "kafka-go-checks" => self.build_go("kafka-go").map(drop),
@@ -238,10 +241,12 @@ impl Installed {
             let source = format!("'{}'", self.sources.join(file).display());
             write_tool(bin, tool, &self.java_line(&archive, &self.jars(), &source))?;
         }
-        let (modules, script) =
-            (self.cache.join("kafkajs/node_modules"), self.sources.join("kafkajs/checks.js"));
-        let node = format!("NODE_PATH='{}' exec node '{}' \"$@\"", modules.display(), script.display());
-        write_tool(bin, "kafkajs-checks", &node)?;
+        for name in ["kafkajs", "console"] {
+            let (modules, script) =
+                (self.cache.join(name).join("node_modules"), self.sources.join(name).join("checks.js"));
+            let node = format!("NODE_PATH='{}' exec node '{}' \"$@\"", modules.display(), script.display());
+            write_tool(bin, &format!("{name}-checks"), &node)?;
+        }
         let kafka_go = self.cache.join("kafka-go/kafka-go");
         write_tool(bin, "kafka-go-checks", &format!("exec '{}' \"$@\"", kafka_go.display()))?;
         for (tool, path) in [

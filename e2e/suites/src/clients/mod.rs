@@ -123,6 +123,7 @@ fn suites(sources: &Path) -> Result<Vec<(String, Suite)>> {
     }
     suites.push(("token-checks".to_owned(), Suite::ProgramWithNodes));
     suites.push(("otlp-checks".to_owned(), Suite::ProgramWithNodes));
+    suites.push(("console-checks".to_owned(), Suite::ProgramWithNodes));
     suites.push(("dashboard-checks".to_owned(), Suite::ProgramWithNodes));
     suites.push(("exactly-once-checks".to_owned(), Suite::ProgramWithNodes));
     suites.extend(SECURED_PROGRAMS.map(|name| (name.to_owned(), Suite::Secured)));
