@@ -31,7 +31,7 @@ pub struct Args {
     out: PathBuf,
     /// Phases: start peak wide fixed recovery compaction tls java compressed cold scrub transactions
     /// second_member share, and with three brokers failover fixed3s fencings partitions3 transactions3 (default: all).
-    /// `registry`, alone, measures the schema registry
+    /// `registry` and `console`, each alone, measure the schema registry and the console
     phases: Vec<String>,
 }
 
@@ -39,6 +39,11 @@ pub fn run(args: &Args) -> Result<()> {
     let bench = shell::root().join("e2e/bench");
     if args.phases == ["registry"] {
         return registry(args);
+    }
+    if args.phases == ["console"] {
+        shell::run(shell::cargo().args(["build", "--release", "--bin", "klamm", "--bin", "klamm-broker"]))?;
+        let klamm = shell::program("release", "klamm");
+        return shell::run(shell::command("python3").arg(bench.join("console.py")).arg(klamm));
     }
     let installed = Installed::ensure(&shell::cache(), &shell::root().join("e2e/clients"))?;
     let librdkafka = installed.librdkafka()?;
