@@ -115,6 +115,13 @@ fn records_get_past_a_silent_leader_that_is_the_only_bootstrap_address() {
         home.run("cluster elect t", b"");
         home.details("leader")
     });
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let cluster = runtime.block_on(async { home.cluster(8) });
+    let library = async || {
+        cluster.metadata(None).await?;
+        cluster.client().topics().await
+    };
+    runtime.block_on(library()).unwrap();
     let mut consumer = home.command("consume t -f -n 2 --timeout 8").spawn().unwrap();
     let mut consumed = BufReader::new(consumer.stdout.take().unwrap()).lines();
     let mut producer = home.command("produce t --timeout 8").spawn().unwrap();
@@ -124,9 +131,11 @@ fn records_get_past_a_silent_leader_that_is_the_only_bootstrap_address() {
     home.signal(0, "STOP");
     input.write_all(b"after\n").unwrap();
     drop(input);
+    let topics = runtime.block_on(library());
     let (produced, last) = (producer.wait_with_output().unwrap(), consumed.next());
     let ended = consumer.wait_with_output().unwrap();
     home.signal(0, "KILL");
     assert!(produced.status.success() && ended.status.success(), "{produced:?} {ended:?}");
+    assert_eq!(topics.unwrap().len(), 2);
     assert_eq!(last.unwrap().unwrap(), "after");
 }

@@ -17,6 +17,13 @@ pub fn sorted(text: &str) -> Vec<&str> {
 }
 
 impl Home {
+    pub(super) fn cluster(&self, timeout_seconds: u64) -> Cluster {
+        let bootstrap = Settings::parse_bootstrap(&self.address).unwrap();
+        let timeout = Duration::from_secs(timeout_seconds);
+        let settings = Settings { bootstrap, tls: None, login: None, client_id: "test".into(), timeout };
+        Cluster::new(klamm_world::real::world(), settings)
+    }
+
     /// Returns what a terminal receives.
     fn on_terminal(&self, arguments: &str) -> String {
         let line = format!("'{}' {arguments} -b {}", env!("CARGO_BIN_EXE_klamm"), self.address);
@@ -106,10 +113,7 @@ fn a_lost_offset_is_told() {
 async fn an_offset_after_the_end_is_told() {
     let home = Home::start("past-end");
     home.succeed("produce lines", b"a\nb\n");
-    let bootstrap = Settings::parse_bootstrap(&home.address).unwrap();
-    let timeout = Duration::from_secs(120);
-    let settings = Settings { bootstrap, tls: None, login: None, client_id: "test".into(), timeout };
-    let cluster = Cluster::new(klamm_world::real::world(), settings);
+    let cluster = home.cluster(120);
     let (group, partitions) = ("g".into(), [("lines".into(), PartitionIndex(0))]);
     let mut changes = cluster.preview_reset(&group, Some(&partitions), ResetTo::End).await.unwrap();
     changes[0].target = Offset(500);

@@ -36,19 +36,30 @@ struct Shared {
     cache: Mutex<Cache>,
     /// By broker. `None` has those for requests that any broker answers.
     connections: Mutex<BTreeMap<Option<BrokerId>, Vec<Connection>>>,
-    clients: Mutex<Vec<(Mono, Client)>>,
+    clients: Mutex<Vec<IdleClient>>,
 }
 
-/// What the last Metadata responses said. An entry is removed when a request that relied on it fails.
+type Address = (String, u16);
+
+struct IdleClient {
+    since: Mono,
+    entry: Option<Address>,
+    client: Client,
+}
+
+/// The content of the last Metadata responses. A part is removed when a request that relied on it fails.
 #[derive(Default)]
 pub(crate) struct Cache {
-    pub addresses: BTreeMap<BrokerId, (String, u16)>,
+    pub addresses: BTreeMap<BrokerId, Address>,
+    /// The address at which any broker has answered last. New clients try it first.
+    entry: Option<Address>,
     pub topics: BTreeMap<Str, Arc<Topic>>,
 }
 
 /// A [`Client`] that returns to its [`Cluster`] when it is dropped.
 pub struct PooledClient {
     cluster: Cluster,
+    entry: Option<Address>,
     client: Client,
 }
 
@@ -62,14 +73,18 @@ impl Cluster {
 
     #[must_use]
     pub fn client(&self) -> PooledClient {
-        let (now, mut clients) = (self.now(), self.0.clients.lock());
-        clients.retain(|(since, _)| now.since(*since) < CLIENT_IDLE_MAX);
-        let client = clients.pop().map_or_else(|| self.new_client(), |(_, client)| client);
-        PooledClient { cluster: self.clone(), client }
+        let (now, entry) = (self.now(), self.cache().entry.clone());
+        let mut clients = self.0.clients.lock();
+        clients.retain(|idle| idle.entry == entry && now.since(idle.since) < CLIENT_IDLE_MAX);
+        let client = clients.pop().map_or_else(|| self.new_client(entry.clone()), |idle| idle.client);
+        PooledClient { cluster: self.clone(), entry, client }
     }
 
-    fn new_client(&self) -> Client {
-        Client::new(self.0.world.clone(), self.0.settings.clone())
+    fn new_client(&self, entry: Option<Address>) -> Client {
+        let mut settings = self.0.settings.clone();
+        settings.bootstrap.retain(|address| Some(address) != entry.as_ref());
+        settings.bootstrap.splice(..0, entry);
+        Client::new(self.0.world.clone(), settings)
     }
 
     /// Sends a request to any broker.
@@ -149,21 +164,21 @@ impl Cluster {
         let known: Vec<_> = self.cache().addresses.values().cloned().collect();
         let mut attempts = FuturesUnordered::new();
         for (rank, address) in (0..).zip(bootstrap.iter().cloned().chain(known)) {
-            attempts.push(self.open(address, HEAD_START * rank));
+            attempts.push(async move { (address.clone(), self.open(address, HEAD_START * rank).await) });
         }
         let mut last = refused("connect without an address".to_owned(), ErrorCode::BrokerNotAvailable, None);
-        while let Some(attempt) = attempts.next().await {
+        while let Some((address, attempt)) = attempts.next().await {
             match attempt {
                 Err(error) if error.is_retriable() => last = error,
                 // Another broker would refuse the same login.
-                outcome => return outcome,
+                outcome => return outcome.inspect(|_| self.cache().entry = Some(address)),
             }
         }
         let brokers: Vec<_> = bootstrap.iter().map(|(host, port)| format!("{host}:{port}")).collect();
         Err(ClientError::Unreachable { brokers: brokers.join(", "), error: Box::new(last) })
     }
 
-    async fn open(&self, (host, port): (String, u16), delay: Duration) -> Result<Connection> {
+    async fn open(&self, (host, port): Address, delay: Duration) -> Result<Connection> {
         if !delay.is_zero() {
             self.world().sleep(delay).await;
         }
@@ -240,10 +255,10 @@ impl DerefMut for PooledClient {
 impl Drop for PooledClient {
     fn drop(&mut self) {
         // A cancelled call has dropped its connection, so no response is outstanding.
-        let client = std::mem::replace(&mut self.client, self.cluster.new_client());
+        let client = std::mem::replace(&mut self.client, self.cluster.new_client(None));
         let mut clients = self.cluster.0.clients.lock();
         if clients.len() < IDLE_MAX {
-            clients.push((self.cluster.now(), client));
+            clients.push(IdleClient { since: self.cluster.now(), entry: self.entry.take(), client });
         }
     }
 }
