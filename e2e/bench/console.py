@@ -79,13 +79,14 @@ def measure(klamm: list[str], url: str, pid: str) -> list[tuple[str, str, str, b
     ms, slowest = max((page_ms(url + page), page) for page in PAGES)
     size, largest = max((len(get(url + page)), page) for page in PAGES)
     size += sum(len(get(f"{url}/assets/{name}")) for name in ("console.css", "console.js", "icon.svg"))
-    after_pages = memory_mib(pid, "VmRSS")
+    after_pages, own = memory_mib(pid, "VmRSS"), memory_mib(pid, "RssAnon")
     speeds = {size: search_mb_s(url, topic) for topic, size in {"small": 200, "large": 1024}.items()}
     peak = memory_mib(pid, "VmHWM")
     return [
         (f"slowest of {len(PAGES)} pages, median of {LOADS} loads", f"{ms:.1f} ms (`{slowest}`)", "100 ms", ms <= 100),
         ("largest page, with style and script", f"{size / 1000:.0f} KB (`{largest}`)", "100 KB", size <= 100_000),
-        ("memory after the pages", f"{after_pages:.1f} MiB", "30 MiB", after_pages <= 30),
+        ("memory after the pages", f"{after_pages:.1f} MiB, {own:.1f} MiB without the program's file", "30 MiB",
+         after_pages <= 30),
         ("memory at its peak, with the searches", f"{peak:.1f} MiB", "30 MiB", peak <= 30),
         *((f"search in 1 GB of records of {size} B", f"{speed:.0f} MB/s", "300 MB/s", speed >= 300)
           for size, speed in speeds.items()),
@@ -98,16 +99,16 @@ def main() -> None:
     spec = {"pools": [{"name": "brokers", "replicas": 3, "storage": {"size": "4Gi"}}],
             "listeners": [{"name": "clients", "port": port}]}
     with tempfile.TemporaryDirectory() as folder:
-        file = Path(folder, "cluster.yaml")
+        file, data = Path(folder, "cluster.yaml"), f"{folder}/data"
         file.write_text(json.dumps({"apiVersion": "klamm.dev/v1alpha1", "kind": "Cluster",
                                     "metadata": {"name": "bench"}, "spec": spec}))
-        options = ["--data", folder, "--registry-port", str(port + 1), "--console-port", str(port + 2)]
+        options = ["--data", data, "--registry-port", str(port + 1), "--console-port", str(port + 2)]
         try:
             subprocess.run([*klamm, "up", "--detach", "-f", file, *options], check=True, stdout=subprocess.DEVNULL)
-            pid = Path(folder, "bench/console.pid").read_text().split()[0]
+            pid = Path(data, "bench/console.pid").read_text().split()[0]
             rows = measure(klamm, f"http://localhost:{port + 2}", pid)
         finally:
-            subprocess.run([*klamm, "down", "--data", folder], check=True, stdout=subprocess.DEVNULL)
+            subprocess.run([*klamm, "down", "--data", data], check=True, stdout=subprocess.DEVNULL)
     print("| Console, with three brokers | Klamm | Aim | Met |\n|---|---|---|---|")
     for what, figure, aim, is_met in rows:
         print(f"| {what} | {figure} | {aim} | {'yes' if is_met else 'no'} |")
