@@ -221,6 +221,16 @@ class Cluster {
     await this.producer.send({ topic, messages })
   }
 
+  /**
+   * @param {string} topic
+   * @param {Buffer} input lines of JSON
+   */
+  async importRecords(topic, input) {
+    const running = promisify(execFile)('klamm', ['produce', topic, '--json'], { env: this.environment })
+    running.child.stdin?.end(input)
+    await running
+  }
+
   /** @param {number} id */
   stopBroker(id) {
     process.kill(JSON.parse(this.read('klamm-up.json')).brokers[id].pid, 'SIGTERM')

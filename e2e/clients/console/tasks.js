@@ -186,6 +186,8 @@ const tasks = {
     assert.equal((await browser.download('Download value')).content.toString('hex'), '0000000002ce4904426f084f736c6f')
     await browser.open('/topics/customers/records?search=4711')
     await browser.sees('1 match in 2 records', '"name":"Bo"')
+    await cluster.importRecords('customers', (await browser.download('Export JSON')).content)
+    await browser.finds('/topics/customers/records', /0 2 – Avro 2 {"id":4711/)
   },
 
   async 'see the members and the lag of a group, and reset it'(browser, cluster) {
