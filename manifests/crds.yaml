@@ -487,6 +487,254 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                 type: object
+              console:
+                description: >-
+                  Web console on port 3030 of the Service `<cluster>-console`; `{}` turns it on.
+                  A change restarts no broker.
+                nullable: true
+                properties:
+                  hosts:
+                    description: |-
+                      Host names under which an Ingress or a Gateway publishes the console. With them, all namespaces can reach its
+                      port. Default: none, and only the Cluster's namespace can.
+                    items:
+                      maxLength: 253
+                      type: string
+                    maxItems: 16
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-type: set
+                  listener:
+                    description: "Name of the listener that the console uses. Default: one with passwords, or else one without authentication."
+                    maxLength: 11
+                    nullable: true
+                    type: string
+                  readOnly:
+                    description: "Refuses all changes, whatever the user may do. Default: false."
+                    nullable: true
+                    type: boolean
+                  resources:
+                    description: "CPU and memory of the pod. Default: requests of 10m and 32Mi, and a memory limit of 256Mi."
+                    nullable: true
+                    properties:
+                      claims:
+                        description: Claims of devices, as in a pod.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: >-
+                                Name must match the name of one entry in pod.spec.resourceClaims of the Pod
+                                where this field is used. It makes that resource available inside a container.
+                              type: string
+                            request:
+                              description: >-
+                                Request is the name chosen for a request in the referenced claim. If empty,
+                                everything from the claim is made available, otherwise only the result of this
+                                request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        nullable: true
+                        type: array
+                      limits:
+                        additionalProperties:
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: "Maximum amounts by name, for example memory: 2Gi."
+                        maxProperties: 64
+                        nullable: true
+                        type: object
+                      requests:
+                        additionalProperties:
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: "Reserved amounts by name, for example cpu: 500m, which is the same as cpu: 0.5."
+                        maxProperties: 64
+                        nullable: true
+                        type: object
+                    type: object
+                  template:
+                    description: Labels, annotations and scheduling of the pod.
+                    nullable: true
+                    properties:
+                      metadata:
+                        description: Metadata of the pods.
+                        nullable: true
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations of the pods.
+                            nullable: true
+                            type: object
+                          labels:
+                            additionalProperties:
+                              type: string
+                            description: >-
+                              Labels of the pods, except those that begin with klamm.dev/ and
+                              app.kubernetes.io/.
+                            nullable: true
+                            type: object
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        description: >-
+                          Scheduling and further content of the pods. A value of null removes the
+                          operator's own value.
+                        nullable: true
+                        properties:
+                          affinity:
+                            description: Rules for the selection of a node.
+                            nullable: true
+                            properties:
+                              nodeAffinity:
+                                description: Rules for the labels of the node.
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              podAffinity:
+                                description: Rules for pods that must run nearby.
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              podAntiAffinity:
+                                description: Rules for pods that must not run nearby.
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          containers:
+                            description: >-
+                              Further containers. One named broker or worker adds env, envFrom, volumeMounts
+                              and securityContext to the operator's.
+                            items:
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          imagePullSecrets:
+                            description: Secrets with which the nodes pull the images.
+                            items:
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the Secret.
+                                  nullable: true
+                                  type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          initContainers:
+                            description: Containers that run first.
+                            items:
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          nodeSelector:
+                            additionalProperties:
+                              type: string
+                            description: Labels that a node must have.
+                            nullable: true
+                            type: object
+                          preemptionPolicy:
+                            description: "Whether the pods may replace others: PreemptLowerPriority or Never."
+                            nullable: true
+                            type: string
+                          priorityClassName:
+                            description: PriorityClass of the pods.
+                            nullable: true
+                            type: string
+                          runtimeClassName:
+                            description: RuntimeClass of the pods.
+                            nullable: true
+                            type: string
+                          schedulerName:
+                            description: Scheduler of the pods.
+                            nullable: true
+                            type: string
+                          securityContext:
+                            description: >-
+                              Security context of the pods. An empty one leaves the user and group ids to the
+                              platform, as OpenShift demands.
+                            nullable: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                          tolerations:
+                            description: Taints of nodes that the pods tolerate.
+                            items:
+                              nullable: true
+                              properties:
+                                effect:
+                                  description: "Effect of the taint: NoSchedule, PreferNoSchedule or NoExecute. Default: all effects."
+                                  nullable: true
+                                  type: string
+                                key:
+                                  description: "Key of the taint. Default: all keys."
+                                  nullable: true
+                                  type: string
+                                operator:
+                                  description: "Comparison with the taint's value: Equal (default) or Exists."
+                                  nullable: true
+                                  type: string
+                                tolerationSeconds:
+                                  description: "Time for which a running pod tolerates a NoExecute taint. Default: for ever."
+                                  nullable: true
+                                  type: integer
+                                value:
+                                  description: Value of the taint.
+                                  nullable: true
+                                  type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          topologySpreadConstraints:
+                            description: >-
+                              Rules that spread the pods over nodes and zones. They replace the operator's
+                              own rules.
+                            items:
+                              nullable: true
+                              properties:
+                                labelSelector:
+                                  description: Labels of the counted pods.
+                                  nullable: true
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                maxSkew:
+                                  description: Largest difference between the numbers of pods.
+                                  nullable: true
+                                  type: integer
+                                topologyKey:
+                                  description: Label of nodes, for example topology.kubernetes.io/zone.
+                                  nullable: true
+                                  type: string
+                                whenUnsatisfiable:
+                                  description: "Handling of a pod that violates the rule: DoNotSchedule or ScheduleAnyway."
+                                  nullable: true
+                                  type: string
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                          volumes:
+                            description: Further volumes.
+                            items:
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            type: array
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                type: object
+                x-kubernetes-map-type: atomic
               image:
                 description: "Container image of the brokers. Default: klamm-broker with the tag `version`, from the operator's registry."
                 maxLength: 512
@@ -1131,6 +1379,7 @@ spec:
                     nullable: true
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
               rollout:
                 description: Policy for restarting brokers after a change.
                 nullable: true
@@ -1482,6 +1731,69 @@ spec:
                     type: string
                 required:
                 - readyReplicas
+                - url
+                type: object
+              console:
+                description: Address and state of the web console of `spec.console`.
+                nullable: true
+                properties:
+                  conditions:
+                    description: "Conditions of the console: Ready, Reconciling and Stalled."
+                    items:
+                      description: >-
+                        Condition contains details for one aspect of the current state of this API
+                        Resource.
+                      properties:
+                        lastTransitionTime:
+                          description: >-
+                            lastTransitionTime is the last time the condition transitioned from one status
+                            to another. This should be when the underlying condition changed.  If that is not
+                            known, then using the time when the API field changed is acceptable.
+                          format: date-time
+                          type: string
+                        message:
+                          description: >-
+                            message is a human readable message indicating details about the transition.
+                            This may be an empty string.
+                          type: string
+                        observedGeneration:
+                          description: >-
+                            observedGeneration represents the .metadata.generation that the condition was
+                            set based upon. For instance, if .metadata.generation is currently 12, but the
+                            .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                            respect to the current state of the instance.
+                          format: int64
+                          type: integer
+                        reason:
+                          description: >-
+                            reason contains a programmatic identifier indicating the reason for the
+                            condition's last transition. Producers of specific condition types may define expected
+                            values and meanings for this field, and whether the values are considered a
+                            guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                          type: string
+                        status:
+                          description: status of the condition, one of True, False, Unknown.
+                          type: string
+                        type:
+                          description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                          type: string
+                      required:
+                      - lastTransitionTime
+                      - message
+                      - reason
+                      - status
+                      - type
+                      type: object
+                    maxItems: 32
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - type
+                    x-kubernetes-list-type: map
+                  url:
+                    description: Address of the console, inside Kubernetes.
+                    type: string
+                required:
                 - url
                 type: object
               lastRollout:

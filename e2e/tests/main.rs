@@ -8,6 +8,7 @@ mod broker_killed_and_node_lost;
 mod brokers_on_different_nodes;
 mod cert_manager;
 mod connector_life_cycle;
+mod console;
 mod debezium;
 mod deletion_follows_on_delete;
 mod drain_of_two_brokers;

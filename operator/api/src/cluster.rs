@@ -127,7 +127,13 @@ pub struct ClusterSpec {
     /// Schema registry on port 8081 of the brokers; `{}` turns it on. A change restarts the brokers. Removing the field
     /// keeps the schemas.
     #[serde(skip_serializing_if = "Option::is_none")]
+    // Server-side apply turns a granular map into null when it removes the last field, so `{}` would turn this off.
+    #[x_kube(merge_strategy = MapMerge::Atomic)]
     pub registry: Option<crate::Registry>,
+    /// Web console on port 3030 of the Service `<cluster>-console`; `{}` turns it on. A change restarts no broker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[x_kube(merge_strategy = MapMerge::Atomic)]
+    pub console: Option<crate::Console>,
     /// Export of telemetry, in addition to the /metrics endpoint of each broker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metrics: Option<Metrics>,

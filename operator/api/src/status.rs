@@ -57,6 +57,9 @@ pub struct ClusterStatus {
     /// Address of the schema registry of `spec.registry`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub registry: Option<crate::RegistryStatus>,
+    /// Address and state of the web console of `spec.console`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console: Option<crate::ConsoleStatus>,
 }
 
 /// Values for the columns of `kubectl get`, which cannot compute them.

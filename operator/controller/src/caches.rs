@@ -37,8 +37,9 @@ pub(crate) struct Caches {
 }
 
 /// The kinds in [`Caches::objects`].
-pub(crate) const APPLIED: [Kind; 7] = [
+pub(crate) const APPLIED: [Kind; 8] = [
     Kind::ConfigMap,
+    Kind::Deployment,
     Kind::NetworkPolicy,
     Kind::PodDisruptionBudget,
     Kind::PodMonitor,
@@ -62,7 +63,8 @@ impl Default for Caches {
             contents: Mutex::default(),
             objects: APPLIED
                 .map(|kind| {
-                    let is_optional = matches!(kind, Kind::PodMonitor | Kind::TlsRoute);
+                    // An older role of the operator does not cover Deployments.
+                    let is_optional = matches!(kind, Kind::Deployment | Kind::PodMonitor | Kind::TlsRoute);
                     (kind, Cache::new(api_resource(kind), is_optional).with_trim(trim_map))
                 })
                 .into(),

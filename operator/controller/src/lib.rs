@@ -9,6 +9,7 @@ mod cache;
 mod caches;
 mod certificates;
 mod connect;
+mod console;
 mod context;
 mod control;
 mod error;

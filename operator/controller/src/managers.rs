@@ -17,6 +17,8 @@ pub(crate) const TOPIC: &str = "klamm-operator/topic";
 pub(crate) const USER: &str = "klamm-operator/user";
 /// Field manager of `status.connect`, and of the Topics, the User and the Secret of Connect's workers.
 pub(crate) const CONNECT: &str = "klamm-operator/connect";
+/// Field manager of `status.console`.
+pub(crate) const CONSOLE: &str = "klamm-operator/console";
 /// Field manager of the subjects that are deleted with their Schemas.
 pub(crate) const SCHEMA: &str = "klamm-operator/schema";
 pub(crate) const AUTOSCALING: &str = "klamm-operator/autoscaling";

@@ -189,7 +189,7 @@ fn part_changed<K: ResourceExt>(queues: &Queues) -> impl Fn(&K) + use<K> {
             return;
         };
         let _ = clusters.unbounded_send(ObjectRef::new(name).within(&namespace));
-        connect.add_pool(&namespace, name);
+        connect.part_changed(&namespace, name);
     }
 }
 

@@ -9,6 +9,7 @@ pub mod cluster;
 mod conditions;
 pub mod connect;
 pub mod connector;
+pub mod console;
 mod edits;
 mod kafka_settings;
 mod labels;

@@ -38,6 +38,8 @@ pub struct Targets<'a> {
     pub settings: Option<&'a Path>,
     pub registry: Option<&'a str>,
     pub connect: Option<&'a str>,
+    /// `spec.console.readOnly` of the Cluster.
+    pub is_read_only: bool,
 }
 
 /// Starts the console and returns its URL. A console that cannot start is reported, and does not stop the cluster.
@@ -69,6 +71,7 @@ pub async fn start(
         format!("--registry={}", targets.registry.unwrap_or_default()),
         format!("--connect={}", connect.as_deref().unwrap_or(DEFAULT_CONNECT)),
     ];
+    let arguments = arguments.into_iter().chain(targets.is_read_only.then(|| "--read-only".to_owned()));
     let (console, began) = (Companion::start(&folder.path, "console", arguments)?, Instant::now());
     while !std::fs::read_to_string(&console.log)?.contains(READY) && began.elapsed() < START_MAX {
         if !console.is_running() {

@@ -261,6 +261,7 @@ mod tests {
         check("tenants", true, 3);
         check("autoscaling", false, 4);
         check("secure", true, 3);
+        check("console", true, 2);
     }
 
     #[test]

@@ -139,6 +139,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
             settings: client_settings.as_deref(),
             registry: registry_url.as_deref(),
             connect: connect_url.as_deref(),
+            is_read_only: manifest
+                .cluster
+                .spec
+                .console
+                .as_ref()
+                .is_some_and(|one| one.read_only == Some(true)),
         };
         let console_url = console::start(&arguments.console, &folder, addresses, targets).await?;
         let message = ready::message(

@@ -65,7 +65,8 @@ pub(crate) async fn status(
     status: &ClusterStatus,
     has_succeeded: bool,
 ) -> Result<(), Error> {
-    let mut status = ClusterStatus { connect: None, ..status.clone() }; // it has its own field manager
+    // Connect and the console have their own field managers.
+    let mut status = ClusterStatus { connect: None, console: None, ..status.clone() };
     if !has_succeeded {
         status.balance = cluster.status.as_ref().and_then(|previous| previous.balance.clone());
     }

@@ -1,7 +1,7 @@
 //! Reconciles the pools of Connect workers and their Connectors.
 
 pub(crate) mod connector;
-mod objects;
+pub(crate) mod objects;
 pub(crate) mod pool;
 mod responses;
 pub(crate) mod rest;
@@ -18,7 +18,7 @@ use kube::ResourceExt;
 use std::{sync::Arc, time::Duration};
 
 /// Requeue time while another operator reconciles the Cluster.
-const NOT_IN_CHARGE: Duration = Duration::from_secs(15);
+pub(crate) const NOT_IN_CHARGE: Duration = Duration::from_secs(15);
 
 pub(crate) fn cluster_of(connector: &Connector) -> Names {
     Names {

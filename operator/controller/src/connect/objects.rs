@@ -1,4 +1,4 @@
-//! Reads, applies and deletes the Kubernetes objects of a pool.
+//! Reads, applies and deletes the Kubernetes objects of a pool, and of the console.
 
 use crate::{
     apply::object,
@@ -6,12 +6,7 @@ use crate::{
     error::{During, Error, is_absent, is_conflict},
     managers, observe,
 };
-use klamm_plan::{
-    Kind, Resource,
-    cluster::Names,
-    connect::{ObservedObject, PoolNames},
-    fingerprint,
-};
+use klamm_plan::{Kind, Resource, cluster::Names, connect::ObservedObject, fingerprint};
 use kube::{
     Api,
     api::{DeleteParams, Patch, Preconditions},
@@ -20,20 +15,21 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
 use std::{collections::BTreeMap, fmt::Debug, sync::Arc};
 
-/// Without `has_pool`, only the caches are read: a Cluster without workers causes no request.
-pub(super) async fn read(
+/// Without `is_wanted`, only the caches are read: a Cluster without workers or console causes no request.
+pub(crate) async fn read(
     context: &Context,
-    names: &PoolNames,
-    has_pool: bool,
+    names: &Names,
+    keys: Vec<(Kind, String)>,
+    is_wanted: bool,
 ) -> Result<BTreeMap<(Kind, String), ObservedObject>, Error> {
-    let (caches, namespace) = (&context.caches, &names.0.namespace);
+    let (caches, namespace) = (&context.caches, &names.namespace);
     let mut all = BTreeMap::new();
-    for (kind, name) in names.objects() {
+    for (kind, name) in keys {
         let object = match kind {
             Kind::Topic => caches.topics.get(namespace, &name).map(describe),
             Kind::User => caches.users.get(namespace, &name).map(describe),
             Kind::Secret => observe::secrets::watched(context, namespace, &name).await?.map(describe),
-            _ if has_pool => observe::objects::find(context, &names.0, kind, &name).await?.map(describe),
+            _ if is_wanted => observe::objects::find(context, names, kind, &name).await?.map(describe),
             _ => caches.objects(kind).and_then(|cache| cache.get(namespace, &name)).map(describe),
         };
         if let Some(object) = object {
@@ -75,7 +71,7 @@ where
 }
 
 /// Deletes the object with this uid, if it still exists.
-pub(super) async fn delete<K: Clone + Debug + DeserializeOwned>(
+pub(crate) async fn delete<K: Clone + Debug + DeserializeOwned>(
     api: Api<K>,
     name: &str,
     uid: &str,

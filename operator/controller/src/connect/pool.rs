@@ -64,7 +64,7 @@ async fn read(context: &Context, names: &PoolNames, cluster: &Cluster) -> Result
         cluster: cluster.clone(),
         defaults: context.defaults.clone(),
         now: Time(Timestamp::now()),
-        objects: objects::read(context, names, cluster.spec.connect.is_some()).await?,
+        objects: objects::read(context, &names.0, names.objects(), cluster.spec.connect.is_some()).await?,
         warning: workers::warning(context, names, &workers).await,
         secrets: read_secrets(context, names, &connectors).await?,
         connectors: is_complete.then_some(connectors),

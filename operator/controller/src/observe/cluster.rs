@@ -119,15 +119,20 @@ pub(crate) fn recorded_operator(context: &Context, names: &Names) -> Option<Stri
     objects::annotation(&config, OPERATOR_ANNOTATION)
 }
 
-/// Returns the tenants of the accepted spec, because a refused edit must admit nobody.
-pub(crate) fn tenancy(context: &Context, cluster: &Cluster) -> Tenancy {
+/// Returns the spec that the Cluster's objects store, without a request.
+pub(crate) fn accepted(context: &Context, cluster: &Cluster) -> Option<Accepted> {
     let (names, uid) = (names(cluster), cluster.uid().unwrap_or_default());
     let maps = context.caches.objects(Kind::ConfigMap);
     let config = maps.and_then(|maps| maps.get(&names.namespace, &names.config()));
     let config = config.filter(|map| ownership(&map.metadata, &names, &uid) != Ownership::Foreign);
     let of_sets = || stateful_sets::of(context, &names, &uid).iter().find_map(|set| accepted_spec(set));
+    config.as_deref().and_then(accepted_spec).or_else(of_sets)
+}
+
+/// Returns the tenants of the accepted spec, because a refused edit must admit nobody.
+pub(crate) fn tenancy(context: &Context, cluster: &Cluster) -> Tenancy {
     let first = || Some(effective_spec(cluster, None, &context.defaults)?.accepted);
-    let accepted = config.as_deref().and_then(accepted_spec).or_else(of_sets).or_else(first);
+    let accepted = accepted(context, cluster).or_else(first);
     accepted.map(|accepted| Tenancy::new(&accepted.spec)).unwrap_or_default()
 }
 

@@ -1,10 +1,11 @@
-//! Triggers the reconciliations of Connect pools and Connectors.
+//! Triggers the reconciliations of Connect pools, Connectors and consoles.
 
 use super::{DEBOUNCE, in_own_task, until_stopped};
 use crate::{
     cache::Cache,
     caches::Caches,
     connect::{cluster_of, connector, connectors_of, pool},
+    console,
     context::Context,
     error::Error,
     reconcile,
@@ -35,27 +36,35 @@ use tokio::sync::watch;
 #[derive(Clone)]
 pub(super) struct Queues {
     pools: UnboundedSender<ObjectRef<Cluster>>,
+    consoles: UnboundedSender<ObjectRef<Cluster>>,
     connectors: UnboundedSender<ObjectRef<Connector>>,
 }
 
 /// Returns the queues, and the future that works through them until the shutdown.
 pub(super) fn controllers(context: &Arc<Context>, stopping: watch::Receiver<bool>) -> (Queues, impl Future) {
     let ((pools, changed_pools), (connectors, changed_connectors)) = (unbounded(), unbounded());
-    let caches = &context.caches;
-    let both = futures::future::join(
+    let ((consoles, changed_consoles), caches) = (unbounded(), &context.caches);
+    let all = futures::future::join3(
+        run(context, console::KIND, &caches.clusters, changed_consoles, stopping.clone(), console::reconcile),
         run(context, pool::KIND, &caches.clusters, changed_pools, stopping.clone(), pool::reconcile),
         run(context, "Connector", &caches.connectors, changed_connectors, stopping, connector::reconcile),
     );
-    (Queues { pools, connectors }, both)
+    (Queues { pools, consoles, connectors }, all)
 }
 
 impl Queues {
-    pub(super) fn add_pool(&self, namespace: &str, cluster: &str) {
+    /// An object of the Cluster has changed.
+    pub(super) fn part_changed(&self, namespace: &str, cluster: &str) {
+        self.add_pool(namespace, cluster);
+        let _ = self.consoles.unbounded_send(ObjectRef::new(cluster).within(namespace));
+    }
+
+    fn add_pool(&self, namespace: &str, cluster: &str) {
         let _ = self.pools.unbounded_send(ObjectRef::new(cluster).within(namespace)); // fails only during the shutdown
     }
 
     pub(super) fn cluster_changed(&self, caches: &Caches, names: &Names) {
-        self.add_pool(&names.namespace, &names.cluster);
+        self.part_changed(&names.namespace, &names.cluster);
         connectors_of(caches, names).iter().for_each(|connector| self.add_connector(connector));
     }
 

@@ -13,7 +13,10 @@ const ADDRESS: &str = "klamm.registry.listener";
 const SECURITY: &str = "klamm.registry.security.listener";
 
 /// The listener whose security the registry uses.
-fn listener<'a>(spec: &ClusterSpec, listeners: &'a [ValidatedListener]) -> Option<&'a ValidatedListener> {
+pub(crate) fn listener<'a>(
+    spec: &ClusterSpec,
+    listeners: &'a [ValidatedListener],
+) -> Option<&'a ValidatedListener> {
     let name = &spec.registry.as_ref()?.listener;
     listeners.iter().find(|one| name.as_ref().is_none_or(|name| *name == one.name))
 }
@@ -64,7 +67,7 @@ pub(crate) fn service_port(cluster: &ValidatedCluster) -> Option<Value> {
     )
 }
 
-pub(super) fn status(cluster: &ValidatedCluster) -> Option<RegistryStatus> {
+pub(crate) fn status(cluster: &ValidatedCluster) -> Option<RegistryStatus> {
     let listener = listener(&cluster.accepted.spec, &cluster.listeners)?;
     let host = cluster.names.host(&cluster.names.bootstrap());
     Some(RegistryStatus {

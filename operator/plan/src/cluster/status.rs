@@ -89,6 +89,7 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         rollout: progress.rollout.clone(),
         last_rollout: progress.last_rollout.clone().or(previous.last_rollout),
         connect: previous.connect,
+        console: previous.console,
         registry: valid.map_or(previous.registry, super::registry::status),
     };
     (observed.cluster.status.as_ref() != Some(&status)).then_some(status)

@@ -4,7 +4,7 @@ use super::{
     Authority, CanaryState, Names, OptionalSettings, balance, broker_config, live_settings, otlp_config,
     security_config, version::Version,
 };
-use crate::{Reason, Refusal, kafka_settings};
+use crate::{Reason, Refusal, console::ValidatedConsole, kafka_settings};
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use klamm_operator_api::{Cluster, ClusterSpec, OnDelete, Pool, RolloutStrategy, Storage, annotation};
 use klamm_types::BrokerId;
@@ -47,7 +47,7 @@ pub struct ValidatedCluster {
     pub pools: Vec<ValidatedPool>,
     /// Listeners for Kafka clients.
     pub listeners: Vec<ValidatedListener>,
-
+    pub console: Option<ValidatedConsole>,
     /// Value of `spec.rollout.pause`.
     pub rollout_paused: bool,
     pub strategy: Option<RolloutStrategy>,
@@ -170,6 +170,7 @@ impl ValidatedCluster {
         Ok(Self {
             image: image.unwrap_or_else(|| format!("{}/klamm-broker:{version}", defaults.registry)),
             pools,
+            console: ValidatedConsole::new(spec, &listeners)?,
             uid: cluster.metadata.uid.clone().unwrap_or_default(),
             rollout_paused: rollout.pause.unwrap_or_default(),
             strategy: rollout.strategy.or(rollout.soak.as_ref().map(|_| RolloutStrategy::Canary)),

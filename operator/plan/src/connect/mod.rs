@@ -1,7 +1,7 @@
 //! The plan of a Cluster's pool of Connect workers. It only reads the status of the brokers, so an error here never affects them.
 
 pub(crate) mod files;
-mod names;
+pub(crate) mod names;
 mod objects;
 mod observed;
 pub(crate) mod permissions;

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub const REST_PORT: u16 = 8083;
 /// `Dockerfile.connect` has the same port.
 pub(super) const METRICS_PORT: u16 = 9404;
-pub(super) const COMPONENT_LABEL: &str = "app.kubernetes.io/component";
+pub(crate) const COMPONENT_LABEL: &str = "app.kubernetes.io/component";
 pub(super) const SECRETS_FOLDER: &str = "/run/klamm/secrets";
 pub(super) const USER_FOLDER: &str = "/run/klamm/user";
 pub(super) const PLUGINS_FOLDER: &str = "/plugins";
@@ -33,6 +33,11 @@ impl PoolNames {
     #[must_use]
     pub fn secrets(&self) -> String {
         format!("{}-secrets", self.pool())
+    }
+
+    /// Address of the workers' REST API.
+    pub(crate) fn url(&self) -> String {
+        format!("http://{}:{REST_PORT}", self.0.host(&self.pool()))
     }
 
     pub(super) fn topics(&self) -> [String; 3] {

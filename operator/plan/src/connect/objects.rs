@@ -6,7 +6,7 @@ use super::{
     permissions, pod_template, secrets, settings,
     validated::ValidatedPool,
 };
-use crate::{Kind, Refusal, Resource, hash};
+use crate::{Kind, Refusal, Resource, console, hash};
 use serde_json::{Value, json};
 
 /// Partitions of the topics for settings, offsets and states. Connect requires one for the settings.
@@ -78,19 +78,24 @@ pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Se
     ]
 }
 
-/// The REST API has no authentication, so only the workers and the operator may reach it.
+/// The REST API has no authentication, so only the workers, the operator and the console may reach it.
 fn network_policy(pool: &ValidatedPool<'_>, observed: &Observed) -> Value {
     let workers = json!({ "matchLabels": pool.names.selector() });
     let operator = json!({
         "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": observed.defaults.namespace } },
         "podSelector": { "matchLabels": { "app.kubernetes.io/name": "klamm-operator" } },
     });
+    // The status shows that the operator has accepted the console.
+    let console = observed.cluster.status.as_ref().and_then(|status| status.console.as_ref());
+    let console =
+        console.map(|_| json!({ "podSelector": { "matchLabels": console::selector(&pool.names.0) } }));
+    let peers = Vec::from_iter([json!({ "podSelector": workers }), operator].into_iter().chain(console));
     json!({
         "podSelector": workers,
         "policyTypes": ["Ingress"],
         "ingress": [
             { "ports": [{ "port": METRICS_PORT, "protocol": "TCP" }] },
-            { "ports": [{ "port": REST_PORT, "protocol": "TCP" }], "from": [{ "podSelector": workers }, operator] },
+            { "ports": [{ "port": REST_PORT, "protocol": "TCP" }], "from": peers },
         ],
     })
 }

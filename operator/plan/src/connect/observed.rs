@@ -39,6 +39,20 @@ pub struct ObservedObject {
     pub edited: bool,
 }
 
+impl ObservedObject {
+    /// Returns true if the object needs no apply.
+    pub(crate) fn matches(&self, resource: &Resource) -> bool {
+        let matches = |field: &str| contains(&self.content[field], &resource.manifest[field]);
+        let is_unchanged = match resource.kind {
+            // Kubernetes adds no defaults to these kinds.
+            Kind::Topic | Kind::User => matches("spec"),
+            Kind::Secret => matches("data"),
+            _ => !self.edited,
+        };
+        is_unchanged && contains(&json!(self.metadata), &resource.manifest["metadata"])
+    }
+}
+
 /// The pod of a worker.
 #[derive(Clone, Debug, Default)]
 pub struct Worker {
@@ -70,15 +84,7 @@ impl Observed {
 
     /// Returns true if the object needs no apply.
     pub(super) fn has(&self, resource: &Resource) -> bool {
-        let Some(object) = self.object(resource.kind, &resource.name) else { return false };
-        let matches = |field: &str| contains(&object.content[field], &resource.manifest[field]);
-        let is_unchanged = match resource.kind {
-            // Kubernetes adds no defaults to these kinds.
-            Kind::Topic | Kind::User => matches("spec"),
-            Kind::Secret => matches("data"),
-            _ => !object.edited,
-        };
-        is_unchanged && contains(&json!(object.metadata), &resource.manifest["metadata"])
+        self.object(resource.kind, &resource.name).is_some_and(|object| object.matches(resource))
     }
 
     /// Returns the revision that the pods must have, once Kubernetes has computed it.

@@ -1,6 +1,6 @@
 //! `status.connect` of a Cluster.
 
-use super::{Observed, Plan, PoolNames, REST_PORT, validated::ValidatedPool};
+use super::{Observed, Plan, PoolNames, validated::ValidatedPool};
 use crate::{ConditionState, Conditions, Kind, Reason, Refusal};
 use klamm_operator_api::{Condition, ConnectStatus};
 
@@ -49,7 +49,7 @@ pub(super) fn build(observed: &Observed, phase: &Phase) -> ConnectStatus {
     ConnectStatus {
         conditions: Some(phase.add_to(conditions).into_vec()),
         ready_replicas: observed.workers.iter().map(|worker| i32::from(worker.address.is_some())).sum(),
-        url: format!("http://{}:{REST_PORT}", names.0.host(&names.pool())),
+        url: names.url(),
     }
 }
 

@@ -11,6 +11,7 @@ mod certificates;
 mod changes;
 mod connect;
 mod connector;
+mod console;
 mod damage;
 mod disks;
 mod disruption;

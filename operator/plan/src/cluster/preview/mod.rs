@@ -7,7 +7,7 @@ use super::{
     live_settings, problem::list, removal, serve, size_bytes, validated::broker_ids,
 };
 use crate::{
-    Refusal,
+    Refusal, console,
     resources::{config_hash, template_hash},
 };
 use klamm_balance::Goal;
@@ -52,7 +52,8 @@ pub fn preview(
         .map(|one| effect("refuse", one.message, 0))
         .collect();
     let Some((current, accepted)) = current else {
-        return Ok(after.pools.iter().filter_map(|pool| additions(pool, None)).collect());
+        let brokers = after.pools.iter().filter_map(|pool| additions(pool, None));
+        return Ok(brokers.chain(console_change(None, &after)).collect());
     };
     let before = ValidatedCluster::new(current, &accepted.spec, Some(accepted), defaults)?;
     let status = current.status.as_ref().and_then(|status| status.brokers.as_deref()).unwrap_or_default();
@@ -69,6 +70,7 @@ pub fn preview(
         defaults,
     )?;
     effects.extend(revocations(&before, &after));
+    effects.extend(console_change(Some(&before), &after));
     let live = live_settings::changed(accepted, &after.accepted);
     if !live.is_empty() {
         effects.push(effect("configure", format!("all brokers, without a restart: {}", live.join(", ")), 0));
@@ -116,6 +118,12 @@ pub fn preview(
     effects
         .extend(is_paused.then(|| effect("warn", "the change waits for the end of the pause".to_owned(), 0)));
     Ok(effects)
+}
+
+fn console_change(before: Option<&ValidatedCluster>, after: &ValidatedCluster) -> Option<Effect> {
+    let before = before.and_then(|before| before.console.as_ref());
+    console::describe_change(before, after.console.as_ref())
+        .map(|(action, detail)| effect(action, detail, START_SECONDS))
 }
 
 fn revocations(before: &ValidatedCluster, after: &ValidatedCluster) -> Vec<Effect> {

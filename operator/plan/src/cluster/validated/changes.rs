@@ -8,7 +8,7 @@ use klamm_operator_api::{ClusterSpec, Pool};
 use serde_json::{Map, Value, json};
 
 /// Maps that only change as a whole.
-const ATOMIC: &[&str] = &["authorization", "registry", "resources", "template"];
+const ATOMIC: &[&str] = &["authorization", "console", "registry", "resources", "template"];
 
 /// A spec, and an error for each change that it does not contain.
 pub(super) struct Merged {
@@ -66,7 +66,9 @@ impl Change {
             ["pools", _, "storage", "size" | "maxSize" | "class"] => true,
             ["pools", _, "storage", "onDelete"] => value != "Delete",
             ["pools", _, "storage", "replaceOnDrainAfter"] => value == "Never",
-            ["listeners"] => is_subset(value, &previous["listeners"]),
+            // Without its listener, the console could fall back to one without logins.
+            ["listeners"] => is_subset(value, &previous["listeners"]) && previous["console"].is_null(),
+            ["console"] => value.is_null() || is_read_only_form(value, &previous["console"]),
             ["tenants"] => value.is_null() || is_subset(value, &previous["tenants"]),
             ["authorization"] => is_stricter(value, &previous["authorization"]),
             _ => false,
@@ -76,6 +78,12 @@ impl Change {
 
 fn has_same_content(template: &Value, other: &Value) -> bool {
     super::template::CONTENT.iter().all(|field| template["spec"][field] == other["spec"][field])
+}
+
+fn is_read_only_form(new: &Value, old: &Value) -> bool {
+    let mut read_only = old.clone();
+    read_only["readOnly"] = json!(true);
+    !old.is_null() && *new == read_only
 }
 
 /// An absent list stands for a default, which is no subset.

@@ -1,0 +1,99 @@
+//! A valid `spec.console`, with defaults.
+
+use super::COMPONENT;
+use crate::{
+    Reason, Refusal,
+    cluster::{ValidatedListener, check_resources, check_template},
+    labels::is_domain,
+};
+use klamm_operator_api::{AuthenticationType, ClusterSpec, Console};
+use serde_json::{Value, json};
+
+const FIELD: &str = "spec.console";
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ValidatedConsole {
+    pub(super) listener: ValidatedListener,
+    pub(super) is_read_only: bool,
+    pub(super) hosts: Vec<String>,
+    pub(super) resources: Value,
+    pub(super) template: Value,
+}
+
+impl ValidatedConsole {
+    /// Returns `None` if the spec has no console.
+    pub(crate) fn new(spec: &ClusterSpec, listeners: &[ValidatedListener]) -> Result<Option<Self>, Refusal> {
+        let Some(console) = &spec.console else { return Ok(None) };
+        if listeners.iter().any(|one| one.name == COMPONENT && one.is_external()) {
+            return Err(invalid(format!("{FIELD} needs the name of the external listener {COMPONENT}")));
+        }
+        let hosts = console.hosts.clone().unwrap_or_default();
+        if let Some(host) = hosts.iter().find(|host| !is_domain(host)) {
+            let example = "an example is kafka.example.com";
+            return Err(invalid(format!(
+                "{FIELD}.hosts: {host:?} is not a host name in lower case; {example}"
+            )));
+        }
+        let resources = match &console.resources {
+            None => {
+                json!({ "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "memory": "256Mi" } })
+            }
+            given => json!(check_resources(FIELD, given.as_ref())?),
+        };
+        Ok(Some(Self {
+            listener: listener(spec, console, listeners)?.clone(),
+            is_read_only: console.read_only.unwrap_or_default(),
+            template: check_template(FIELD, console.template.as_ref().map(|template| &template.0))?,
+            hosts,
+            resources,
+        }))
+    }
+}
+
+pub(super) fn has_passwords(listener: &ValidatedListener) -> bool {
+    use AuthenticationType::{Plain, ScramSha256, ScramSha512};
+    matches!(listener.authentication, Plain | ScramSha256 | ScramSha512)
+}
+
+/// With a certificate or a token of its own, the console would give its rights to every visitor.
+pub(super) fn is_usable(listener: &ValidatedListener) -> bool {
+    has_passwords(listener) || listener.authentication == AuthenticationType::None
+}
+
+fn listener<'a>(
+    spec: &ClusterSpec,
+    console: &Console,
+    all: &'a [ValidatedListener],
+) -> Result<&'a ValidatedListener, Refusal> {
+    const NEEDED: &str = "the authentication scram-sha-512, scram-sha-256 or plain";
+    if let Some(name) = &console.listener {
+        return match all.iter().find(|one| one.name == *name) {
+            Some(listener) if is_usable(listener) => Ok(listener),
+            Some(_) => Err(invalid(format!("{FIELD}.listener: {name} needs {NEEDED}, or none"))),
+            None => Err(invalid(format!("{FIELD}.listener: the Cluster has no listener {name}"))),
+        };
+    }
+    let has_acls = spec.authorization.as_ref().is_some_and(|acls| acls.enabled == Some(true));
+    let usable = all.iter().filter(|one| if has_acls { has_passwords(one) } else { is_usable(one) });
+    let best = usable.min_by_key(|one| (!has_passwords(one), one.is_external(), !one.tls));
+    best.ok_or_else(|| {
+        invalid(format!("{FIELD}: people log in with passwords, so add a listener with {NEEDED}"))
+    })
+}
+
+fn invalid(message: String) -> Refusal {
+    Refusal::new(Reason::InvalidSpec, message)
+}
+
+/// Returns the action and the detail for `klamm plan`.
+pub(crate) fn describe_change(
+    before: Option<&ValidatedConsole>,
+    after: Option<&ValidatedConsole>,
+) -> Option<(&'static str, String)> {
+    let Some(after) = after else { return before.map(|_| ("remove", "the console".to_owned())) };
+    let login = if has_passwords(&after.listener) { "with logins" } else { "without logins" };
+    let mode = if after.is_read_only { ", read-only" } else { "" };
+    let reach = if after.hosts.is_empty() { "this namespace" } else { "all namespaces" };
+    let detail = format!("the console for {reach}, {login} on the listener {}{mode}", after.listener.name);
+    (before != Some(after)).then_some((if before.is_some() { "configure" } else { "add" }, detail))
+}
