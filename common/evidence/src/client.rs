@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What the connections with one user and `client.id` have done in the last minutes. The sizes are those of batches as
-/// they arrived.
+/// The requests of the last minutes with one user and `client.id`. The sizes are those of batches as they arrived.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClientActivity {

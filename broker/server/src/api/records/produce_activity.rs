@@ -1,4 +1,4 @@
-//! What a produce request shows about the settings of its producer.
+//! Counts the batches of a produce request as evidence of its producer's settings.
 
 use crate::api::call::Call;
 use klamm_evidence::ClientActivity;
