@@ -76,6 +76,10 @@ fn prepare(run: &Run, built: &Path) -> Result<()> {
 fn command(run: &Run, built: &Path, test: &str) -> Command {
     let mut command = run.shell(TEST_SECONDS, "exec \"$RUNNER\" -p1 -a 2>&1");
     command.current_dir(run.folder.join("tests"));
+    let test = test.strip_suffix("/far").map_or(test, |test| {
+        command.env("TEST_SOCKEM", "delay=5");
+        test
+    });
     let (test, protocol) = test.split_once('/').unwrap_or((test, "classic"));
     command.env("TEST_CONSUMER_GROUP_PROTOCOL", protocol);
     command.env("RUNNER", built.join("tests/test-runner")).env("TESTS", test);
