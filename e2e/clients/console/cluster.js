@@ -129,16 +129,17 @@ class Cluster {
 
   /**
    * @param {number} consolePort
+   * @param {string[]} more options
    * @returns {Promise<string>} the output
    */
-  up(consolePort) {
+  up(consolePort, ...more) {
     const spec = {
       pools: [{ name: 'brokers', replicas: this.brokers, storage: { size: '1Gi' } }],
       listeners: [{ name: 'clients', port: this.port }],
       config: { 'group.initial.rebalance.delay.ms': 0 },
     }
     const resource = { apiVersion: 'klamm.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'shop' }, spec }
-    const options = ['--registry-port', `${this.port + 1}`, '--console-port', `${consolePort}`]
+    const options = ['--registry-port', `${this.port + 1}`, '--console-port', `${consolePort}`, ...more]
     if (this.kind === 'secured') options.push('--secure')
     return this.klamm('up', '--detach', '--file', this.write('cluster.yaml', resource), ...options)
   }

@@ -284,6 +284,14 @@ const ofSecuredCluster = {
     await browser.open('/')
     await browser.sees(/Topics 10,00\d/, /checks? passed/)
   },
+
+  async 'the console of klamm up needs no route to the advertised host'(browser, cluster) {
+    await cluster.klamm('down', '--delete-data')
+    await cluster.up(cluster.port + 2, '--advertise', 'kafka.invalid')
+    await browser.logIn('admin', cluster.read('admin.password').trim())
+    await browser.sees('Healthy')
+    await browser.finds('/schemas', 'No schemas')
+  },
 }
 
 module.exports = { ofPlainCluster, ofSecuredCluster }

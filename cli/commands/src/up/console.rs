@@ -1,15 +1,15 @@
 //! The console of a local cluster: `klamm console` in a process of its own, which also stays after `--detach`.
 
-use super::addresses::Addresses;
+use super::{addresses::Addresses, security::Security};
 use crate::{
     console::READY,
-    local::{Companion, Folder},
+    local::{Companion, Folder, write_secret},
     output,
 };
 use clap::Args;
 use std::{
-    net::{SocketAddr, TcpListener},
-    path::Path,
+    net::{Ipv4Addr, SocketAddr, TcpListener},
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -60,15 +60,16 @@ pub async fn start(
         return Ok(None);
     }
     let connect = targets.connect.map(str::to_owned).or_else(|| std::env::var("KLAMM_CONNECT").ok());
+    let Route { bootstrap, settings, registry } = route(folder, addresses, &targets)?;
     // Each option is given, because the variables and the profile of this shell may name another cluster.
     let arguments = [
         "console".to_owned(),
         format!("--listen={listen}"),
         format!("--allow-host={}", addresses.hosts().join(",")),
         format!("--name={}", folder.path.file_name().unwrap_or_default().display()),
-        format!("--bootstrap={}", targets.bootstrap.join(",")),
-        format!("--command-config={}", targets.settings.unwrap_or(Path::new("/dev/null")).display()),
-        format!("--registry={}", targets.registry.unwrap_or_default()),
+        format!("--bootstrap={}", bootstrap.join(",")),
+        format!("--command-config={}", settings.display()),
+        format!("--registry={registry}"),
         format!("--connect={}", connect.as_deref().unwrap_or(DEFAULT_CONNECT)),
     ];
     let arguments = arguments.into_iter().chain(targets.is_read_only.then(|| "--read-only".to_owned()));
@@ -84,4 +85,43 @@ pub async fn start(
         tokio::time::sleep(READINESS_INTERVAL).await;
     }
     Ok(Some(format!("http://{}", addresses.advertised(port))))
+}
+
+struct Route {
+    bootstrap: Vec<String>,
+    settings: PathBuf,
+    /// Empty if the registry is off.
+    registry: String,
+}
+
+/// An advertised name may lead here only from elsewhere, as behind NAT or a container's published ports. The console
+/// then uses the listeners between the brokers, which know the same users, and the registry on localhost.
+fn route(folder: &Folder, addresses: &Addresses, targets: &Targets<'_>) -> anyhow::Result<Route> {
+    let mut route = Route {
+        bootstrap: targets.bootstrap.to_vec(),
+        settings: targets.settings.unwrap_or(Path::new("/dev/null")).to_owned(),
+        registry: targets.registry.unwrap_or_default().to_owned(),
+    };
+    let is_on_localhost = addresses.listen.is_unspecified() || addresses.listen == Ipv4Addr::LOCALHOST;
+    if !is_on_localhost || addresses.hosts()[0] == "localhost" {
+        return Ok(route);
+    }
+    route.bootstrap = folder.internal_addresses().map(|(host, port)| format!("{host}:{port}")).collect();
+    if let Some(((scheme, _), (_, port))) =
+        route.registry.split_once(':').zip(route.registry.rsplit_once(':'))
+    {
+        route.registry = format!("{scheme}://localhost:{port}");
+    }
+    if let Some(file) = targets.settings {
+        let of_clients = std::fs::read_to_string(file)?;
+        let is_kept =
+            |line: &&str| line.starts_with("ssl.truststore.") || line.starts_with("sasl.mechanism=");
+        let kept: Vec<&str> = of_clients.lines().filter(is_kept).collect();
+        route.settings = folder.path.join("console.properties");
+        write_secret(
+            &route.settings,
+            &format!("security.protocol={}\n{}\n", Security::BROKERS, kept.join("\n")),
+        )?;
+    }
+    Ok(route)
 }
