@@ -14,7 +14,10 @@ pub struct Tool {
     version: &'static str,
 }
 
+pub const ACTIONLINT: Tool = Tool { program: "actionlint", package: "actionlint", version: "1.7.12" };
+pub const BUILDX: Tool = Tool { program: "docker-buildx", package: "docker-buildx", version: "0.34.1" };
 pub const CARGO_DENY: Tool = Tool { program: "cargo-deny", package: "cargo-deny", version: "0.19.0" };
+pub const COMPOSE: Tool = Tool { program: "docker-compose", package: "docker-compose", version: "2.40.1" };
 pub const HELM: Tool = Tool { program: "helm", package: "kubernetes-helm", version: "4.2.0" };
 pub const MDBOOK: Tool = Tool { program: "mdbook", package: "mdbook", version: "0.5.2" };
 pub const MYPY: Tool = Tool { program: "mypy", package: "mypy", version: "2.3.0" };

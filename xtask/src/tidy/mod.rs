@@ -29,6 +29,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("generated files", crate::generate::stale),
     ("licences", licences),
     ("Python, shell and Go", lints::check),
+    ("workflows", workflows),
     ("manual as a site", site),
     ("formatting", formatting),
     ("file sizes", sizes::check),
@@ -69,6 +70,13 @@ fn complaints_of(checker: &mut Command) -> Result<Vec<String>> {
 fn licences() -> Result<Vec<String>> {
     let arguments = ["--log-level=error", "--locked", "check", "licenses", "bans", "sources"];
     complaints_of(pinned::CARGO_DENY.command()?.args(arguments))
+}
+
+fn workflows() -> Result<Vec<String>> {
+    let shellcheck = pinned::SHELLCHECK.command()?;
+    let mut actionlint = pinned::ACTIONLINT.command()?;
+    actionlint.args(["-oneline", "-pyflakes=", "-shellcheck"]).arg(shellcheck.get_program());
+    complaints_of(actionlint.args(files(&[".github/workflows/*"])?))
 }
 
 fn site() -> Result<Vec<String>> {

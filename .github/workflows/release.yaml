@@ -1,0 +1,91 @@
+# A tag such as v0.1.0 publishes the images and the chart in the container registry of the repository's owner, and the
+# archives and manifests as a release.
+name: Release
+
+on:
+  push: {tags: ["v*"]}
+
+permissions: {contents: read}
+
+jobs:
+  names:
+    runs-on: ubuntu-24.04
+    outputs:
+      version: ${{ steps.names.outputs.version }}
+      registry: ${{ steps.names.outputs.registry }}
+    steps:
+    - uses: actions/checkout@v4
+      with: {persist-credentials: false}
+    - id: names
+      name: Check that the tag is the version of the programs and of the chart
+      run: |
+        version=${GITHUB_REF_NAME#v}
+        grep -xF "version = \"$version\"" Cargo.toml
+        grep -xF "version: $version" charts/klamm/Chart.yaml
+        grep -xF "appVersion: $version" charts/klamm/Chart.yaml
+        printf '%s\n' "version=$version" "registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_OUTPUT"
+
+  test:
+    needs: names
+    uses: ./.github/workflows/test.yaml
+
+  build:
+    needs: [names, test]
+    strategy:
+      matrix:
+        include:
+        - {architecture: amd64, runner: ubuntu-24.04}
+        - {architecture: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    permissions: {contents: read, packages: write}
+    env:
+      VERSION: ${{ needs.names.outputs.version }}
+      REGISTRY: ${{ needs.names.outputs.registry }}
+      ARCHITECTURE: ${{ matrix.architecture }}
+    steps:
+    - uses: actions/checkout@v4
+      with: {persist-credentials: false}
+    - run: cargo xtask package --check
+    - uses: actions/upload-artifact@v4
+      with: {name: "archive-${{ matrix.architecture }}", path: dist/*.tar.gz, if-no-files-found: error}
+    - name: Build and push the images
+      env: {TOKEN: "${{ github.token }}"}
+      run: |
+        docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        for name in broker broker-gssapi connect operator; do
+          image=$REGISTRY/klamm-$name:$VERSION-$ARCHITECTURE
+          docker build --file "Dockerfile.$name" --tag "$image" --build-arg VERSION --build-arg "REVISION=$GITHUB_SHA" \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
+          docker push "$image"
+        done
+
+  publish:
+    needs: [names, build]
+    runs-on: ubuntu-24.04
+    permissions: {contents: write, packages: write}
+    env:
+      VERSION: ${{ needs.names.outputs.version }}
+      REGISTRY: ${{ needs.names.outputs.registry }}
+      GH_TOKEN: ${{ github.token }}
+    steps:
+    - uses: actions/checkout@v4
+      with: {persist-credentials: false}
+    - uses: actions/download-artifact@v4
+      with: {pattern: archive-*, path: release, merge-multiple: true}
+    - name: Join the images of both architectures
+      run: |
+        docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+        for name in broker broker-gssapi connect operator; do
+          image=$REGISTRY/klamm-$name:$VERSION
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+        done
+    - name: Publish the chart and the manifests with this registry
+      run: |
+        placeholder=$(sed -n 's/^  registry: //p' charts/klamm/values.yaml)
+        sed -i -e "s|$placeholder|$REGISTRY|" -e '/^ *# Placeholder:/d' charts/klamm/values.yaml manifests/*.yaml
+        cp manifests/{install,crds,operator,uninstall}.yaml release
+        helm package charts/klamm --destination release
+        helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+        helm push "release/klamm-$VERSION.tgz" "oci://$REGISTRY/charts"
+        (cd release && sha256sum -- * >../SHA256SUMS)
+        gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/* SHA256SUMS
