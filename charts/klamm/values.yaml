@@ -15,6 +15,7 @@ crds: true
 
 image:
   # Where the images of the operator and of the brokers come from.
+  # Placeholder: nothing is published there. Set your own registry, or load the images under this name into the nodes.
   registry: ghcr.io/klamm
   # IfNotPresent, Always or Never.
   pullPolicy: IfNotPresent

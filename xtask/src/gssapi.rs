@@ -13,6 +13,8 @@ const PROGRAMS: [&str; 2] = ["klamm-broker", "klamm"];
 pub enum Args {
     /// Test the programs with a KDC on loopback
     Test,
+    /// Put the files of the image into dist/
+    Files,
     /// Build the image klamm-broker-gssapi with the libraries of this machine, which must have Debian's package manager
     Image {
         /// Name and tag of the image
@@ -30,6 +32,7 @@ pub enum Args {
 pub fn run(args: &Args) -> Result<()> {
     match args {
         Args::Test => test(&build(true)?),
+        Args::Files => fill_dist(&build(false)?),
         Args::Image { reference, builder, debug } => {
             fill_dist(&build(*debug)?)?;
             let arch = format!("--build-arg=TARGETARCH={}", images::architecture());
@@ -39,7 +42,7 @@ pub fn run(args: &Args) -> Result<()> {
                 &arch,
                 version,
                 "-f",
-                "Dockerfile.broker-gssapi",
+                &images::write_last_stage("broker-gssapi")?,
                 "-t",
                 reference,
                 ".",

@@ -1,8 +1,10 @@
-//! `cargo xtask images`: static programs in `dist/<arch>/`, images that contain only them, and the image of Kafka Connect.
+//! `cargo xtask images`: the files of the images in `dist/`, and the images.
 //!
-//! The Dockerfiles copy from `dist/` and compile nothing. They work with Docker and buildah, and need no base image.
+//! The first stage of each Dockerfile runs this command with `--files`. Without that option, it fills `dist/` on this
+//! machine and builds only the last stage, which works with any Docker or buildah and needs no base image.
 
-mod connect;
+mod broker;
+pub mod connect;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,6 +20,9 @@ pub struct Args {
     /// Build only the programs in dist/, not the images
     #[arg(long)]
     programs: bool,
+    /// Put all files of the images into dist/, but build no image
+    #[arg(long, conflicts_with = "programs")]
+    files: bool,
     /// Tag of the images
     #[arg(long, default_value = env!("CARGO_PKG_VERSION"))]
     tag: String,
@@ -51,8 +56,13 @@ pub fn run(args: &Args) -> Result<()> {
     }
     for image in images {
         let reference = format!("{}/klamm-{}:{}", args.registry, image.name, args.tag);
-        if image.name == "connect" {
-            connect::fill_dist()?;
+        match image.name {
+            "broker" => broker::fill_dist()?,
+            "connect" => connect::fill_dist()?,
+            _ => {}
+        }
+        if args.files {
+            continue;
         }
         let size = build_image(image, &reference, args.archives.as_deref())?;
         let mib = size as f64 / f64::from(1 << 20);
@@ -100,12 +110,8 @@ fn build_programs(images: &[&Image]) -> Result<PathBuf> {
         cargo.args(["--bin", program]);
     }
     shell::run(&mut cargo)?;
-    let dist = shell::root().join("dist");
-    let programs = dist.join(architecture());
-    // Dockerfile.broker copies the empty data folder: an image without a shell has no mkdir
-    for folder in [&programs, &dist.join("folders/data")] {
-        std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    }
+    let programs = shell::root().join("dist").join(architecture());
+    std::fs::create_dir_all(&programs).with_context(|| format!("cannot create {}", programs.display()))?;
     for program in images.iter().flat_map(|i| i.programs) {
         let built = target.join(target_triple()).join("release").join(program);
         strip_into(&built, &programs.join(program))?;
@@ -130,9 +136,32 @@ fn static_flags() -> &'static str {
     }
 }
 
+/// Writes a Dockerfile that only copies from `dist/`, and returns its path from the root.
+pub fn write_last_stage(image: &str) -> Result<String> {
+    let text = std::fs::read_to_string(shell::root().join(format!("Dockerfile.{image}")))?;
+    let file = format!("dist/Dockerfile.{image}");
+    std::fs::write(shell::root().join(&file), last_stage(&text)).with_context(|| file.clone())?;
+    Ok(file)
+}
+
+fn last_stage(dockerfile: &str) -> String {
+    dockerfile[dockerfile.rfind("FROM scratch").unwrap_or(0)..].replace("--from=files /dist", "dist")
+}
+
+/// Copies the shared libraries of a program to the same paths below `root`.
+fn copy_libraries(program: &Path, root: &Path) -> Result<()> {
+    let linked = shell::command("ldd").arg(program).output().context("ldd could not be started")?;
+    for library in
+        String::from_utf8_lossy(&linked.stdout).split_whitespace().filter(|word| word.starts_with('/'))
+    {
+        shell::run(shell::command("cp").args(["--dereference", "--parents", library]).arg(root))?;
+    }
+    Ok(())
+}
+
 /// Builds one image and returns its size in bytes.
 fn build_image(image: &Image, reference: &str, archives: Option<&Path>) -> Result<u64> {
-    let file = format!("Dockerfile.{}", image.name);
+    let file = write_last_stage(image.name)?;
     let arch = format!("TARGETARCH={}", architecture());
     let version = concat!("VERSION=", env!("CARGO_PKG_VERSION"));
     let revision = format!("REVISION={}", revision());
@@ -170,13 +199,7 @@ pub fn from_programs(source: &Path, programs: &Path, registry: &str, tag: &str) 
         }
         for program in *names {
             strip_into(&programs.join(program), &dist.join(program))?;
-            // ldd fails for a static program.
-            let linked = shell::read(shell::command("ldd").arg(dist.join(program))).unwrap_or_default();
-            for library in linked.split_whitespace().filter(|word| word.starts_with('/')) {
-                shell::run(
-                    shell::command("cp").args(["--dereference", "--parents", library]).arg(&libraries),
-                )?;
-            }
+            copy_libraries(&dist.join(program), &libraries)?;
         }
         let file = std::fs::read_to_string(source.join(format!("Dockerfile.{name}")))?;
         std::fs::write(context.join("Dockerfile"), file + "COPY libraries /\n")?;
@@ -275,4 +298,24 @@ fn parse_size(size: &str) -> Option<u64> {
         _ => return None,
     };
     Some((number.parse::<f64>().ok()? * factor) as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dockerfiles_compile_with_the_toolchain_and_end_with_a_stage_that_only_copies() {
+        let read = |file: &str| std::fs::read_to_string(shell::root().join(file)).unwrap();
+        let toolchain = read("rust-toolchain.toml");
+        let version = toolchain.split('"').nth(1).unwrap();
+        for image in ["broker", "broker-gssapi", "connect", "operator"] {
+            let text = read(&format!("Dockerfile.{image}"));
+            assert!(text.contains(&format!("/rust:{version}-bookworm AS source")), "{image}");
+            let last = last_stage(&text);
+            assert!(!last.contains("--from") && !last.contains("RUN ") && last.contains(" dist/"), "{last}");
+            // A default would replace the value of the builder, also on arm64.
+            assert!(!text.contains("ARG TARGETARCH="), "{image}");
+        }
+    }
 }

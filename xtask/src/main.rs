@@ -25,6 +25,8 @@ enum Command {
     Compare(suites::Args),
     /// Compare the protocol with Kafka's own definitions and classes (needs Maven and Java)
     CompareProtocol(suites::Args),
+    /// Test the Dockerfiles, compose.yaml, Testcontainers and the installation into kind on a Docker engine
+    Docker(e2e::docker::Args),
     /// Run the end-to-end tests on Kubernetes
     E2e(e2e::Args),
     /// Inject faults into three real broker processes under load (needs root)
@@ -55,6 +57,7 @@ fn main() -> anyhow::Result<()> {
         Command::Clients(args) => suites::run("clients", &args.options),
         Command::Compare(args) => suites::run("compare", &args.options),
         Command::CompareProtocol(args) => suites::run("compare-protocol", &args.options),
+        Command::Docker(args) => e2e::docker::run(&args),
         Command::E2e(args) => e2e::run(&args),
         Command::Faults(args) => faults::run(&args),
         Command::Gen(args) => generate::run(&args),

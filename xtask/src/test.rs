@@ -19,7 +19,7 @@ pub struct Args {
     /// Parts to leave out
     #[arg(long, value_name = "PART")]
     without: Vec<Part>,
-    /// Also run the long tests: limits of files and requests, more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, Argo CD, KEDA, cargo install
+    /// Also run the long tests: limits of files and requests, more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, Docker, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, Argo CD, KEDA, cargo install
     #[arg(long)]
     long: bool,
 }
@@ -122,7 +122,7 @@ impl Part {
                 long.env_remove("KUBECONFIG");
                 let mut ipv6 = xtask(&["e2e", "--on", "ipv6", "--as-built", e2e::IPV6])?;
                 ipv6.env_remove("KUBECONFIG");
-                vec![xtask(&["faults", "--seeded-bugs"])?, kind, long, ipv6]
+                vec![xtask(&["faults", "--seeded-bugs"])?, kind, long, ipv6, xtask(&["docker"])?]
             }
             _ => Vec::new(),
         })

@@ -354,12 +354,7 @@ pub(crate) fn install_python(folder: &Path, requirements: &Path) -> Result<()> {
 }
 
 /// Rebuilds `folder` unless its stamp equals these inputs. A lock keeps parallel runs apart.
-pub(crate) fn once(
-    folder: &Path,
-    inputs: &[PathBuf],
-    what: &str,
-    make: impl FnOnce() -> Result<()>,
-) -> Result<()> {
+pub fn once(folder: &Path, inputs: &[PathBuf], what: &str, make: impl FnOnce() -> Result<()>) -> Result<()> {
     let mut stamp = String::new();
     for input in inputs {
         stamp += &fs::read_to_string(input).with_context(|| format!("cannot read {}", input.display()))?;

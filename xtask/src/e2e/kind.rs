@@ -13,7 +13,7 @@ use crate::shell;
 /// Builds the node image. The script's content is part of the image's name.
 const NODE_IMAGE: &str = "e2e/kind/node-image.sh";
 /// The network namespace of e2e/kind/engine.sh.
-const OWN_NETWORK: &str = "--net=/run/netns/klamm-kind";
+pub const OWN_NETWORK: &str = "--net=/run/netns/klamm-kind";
 /// The address that kubeadm gives to the cluster's DNS.
 const DNS: &str = "10.96.0.10";
 
@@ -88,12 +88,7 @@ impl Kind {
                 shell::run(&mut self.of_engine_with_kind(&["delete", "cluster", "--name", left]))?;
             }
         }
-        let kube = shell::read(Command::new(harness).arg("program"))?;
-        let mut hasher = DefaultHasher::new();
-        (kube.trim(), std::fs::read(shell::root().join(NODE_IMAGE))?).hash(&mut hasher);
-        let image = format!("klamm/kind-node:{:016x}", hasher.finish());
-        shell::run(shell::command(NODE_IMAGE).arg(&self.folder).arg(kube.trim()).arg(&image))?;
-        Ok(image)
+        node_image(&self.folder, harness)
     }
 
     /// Writes a script that gives a program the network and the DNS of a pod: it enters the control plane's network namespace.
@@ -146,6 +141,16 @@ impl Kind {
         command.env("DOCKER_HOST", format!("unix://{}/docker.sock", self.folder.display()));
         command
     }
+}
+
+/// Builds the node image in our own engine, unless it exists, and returns its name.
+pub fn node_image(folder: &Path, harness: &Path) -> Result<String> {
+    let kube = shell::read(Command::new(harness).arg("program"))?;
+    let mut hasher = DefaultHasher::new();
+    (kube.trim(), std::fs::read(shell::root().join(NODE_IMAGE))?).hash(&mut hasher);
+    let image = format!("klamm/kind-node:{:016x}", hasher.finish());
+    shell::run(shell::command(NODE_IMAGE).arg(folder).arg(kube.trim()).arg(&image))?;
+    Ok(image)
 }
 
 /// Returns true if this machine has a Docker engine.

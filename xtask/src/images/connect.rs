@@ -1,7 +1,7 @@
 //! The files of `Dockerfile.connect`: the jars of `klamm connect`, and a Java runtime from this machine's JDK.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -44,16 +44,22 @@ pub fn fill_dist() -> Result<()> {
 fn copy_jars(folder: &Path) -> Result<()> {
     let sources = shell::root().join(SOURCES);
     fs::create_dir_all(folder.join("libs"))?;
+    fs::create_dir_all(folder.join("plugins"))?; // compose.yaml names it
     fs::copy(sources.join("jmx.yaml"), folder.join("jmx.yaml"))?;
-    let list = fs::read_to_string(sources.join("jars.txt"))?;
-    let jars: Option<Vec<_>> = list.lines().map(|line| line.rsplit_once(' ')?.0.split_once(' ')).collect();
-    let Some(jars) = jars else { bail!("each line of jars.txt needs a path, a SHA-256 and a size") };
-    for ((path, _), file) in jars.iter().zip(maven::files(&jars)?) {
-        let name = path.rsplit('/').next().unwrap_or(path);
+    for (name, file) in download_jars()? {
         let copy = if name.contains("javaagent") { "metrics.jar".to_owned() } else { format!("libs/{name}") };
         fs::copy(file, folder.join(copy))?;
     }
     Ok(())
+}
+
+/// Returns the name of each jar, and its file in the cache.
+pub fn download_jars() -> Result<Vec<(String, PathBuf)>> {
+    let list = fs::read_to_string(shell::root().join(SOURCES).join("jars.txt"))?;
+    let jars: Option<Vec<_>> = list.lines().map(|line| line.rsplit_once(' ')?.0.split_once(' ')).collect();
+    let Some(jars) = jars else { bail!("each line of jars.txt needs a path, a SHA-256 and a size") };
+    let names = jars.iter().map(|(path, _)| path.rsplit('/').next().unwrap_or(path).to_owned());
+    Ok(names.zip(maven::files(&jars)?).collect())
 }
 
 fn link_runtime(root: &Path) -> Result<()> {
@@ -70,6 +76,13 @@ fn link_runtime(root: &Path) -> Result<()> {
     fs::create_dir_all(root.join("etc"))?;
     fs::write(root.join("etc/passwd"), "connect:x:65532:65532::/tmp:/nonexistent\n")?;
     fs::write(root.join("etc/nsswitch.conf"), "passwd: files\nhosts: files dns\n")?;
+    // The operator mounts its own settings over this folder.
+    fs::create_dir_all(root.join("etc/klamm"))?;
+    fs::copy(
+        shell::root().join(SOURCES).join("log4j2.properties"),
+        root.join("etc/klamm/log4j2.properties"),
+    )?;
+    super::broker::create_folder(&root.join("tmp"), 0o1777)?; // codecs unpack their libraries there
     copy_libraries(&java, root)
 }
 

@@ -1,0 +1,90 @@
+//! `cargo xtask docker`: prepares an engine and the tools for `e2e/docker/checks.py`.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::{go, kind, kubectl};
+use crate::{images, installed, pinned, shell};
+
+const FOLDER: &str = "e2e/docker";
+const ENGINE: &str = "e2e/kind/engine.sh";
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// Run only checks whose name begins with one of these: compose, replaces, testcontainers, deploy
+    checks: Vec<String>,
+    /// Folder with klamm, klamm-broker, klamm-operator and local-kubernetes, instead of a debug build
+    #[arg(long, value_name = "FOLDER")]
+    programs: Option<PathBuf>,
+}
+
+pub fn run(args: &Args) -> Result<()> {
+    let programs = args.programs.as_deref().map_or_else(build, |folder| Ok(folder.canonicalize()?))?;
+    if kind::engine() {
+        return check(args, &programs, shell::command("env"), None);
+    }
+    let folder = shell::cache().join("kind");
+    shell::run(shell::command(ENGINE).arg("start").arg(&folder))?;
+    let mut enter = shell::command("nsenter");
+    enter.arg(kind::OWN_NETWORK).env("DOCKER_HOST", format!("unix://{}/docker.sock", folder.display()));
+    let outcome = check(args, &programs, enter, Some(&folder));
+    outcome.and(shell::run(shell::command(ENGINE).arg("stop").arg(&folder)))
+}
+
+fn build() -> Result<PathBuf> {
+    shell::build(&["--bin=klamm", "--bin=klamm-broker", "--bin=klamm-operator", "--bin=local-kubernetes"])?;
+    Ok(shell::target().join("debug"))
+}
+
+/// `checks` is a command that enters the network of the engine. Our own engine, in the folder `own`, reaches no
+/// registry, so all downloads happen here, and stand-ins replace the base images.
+fn check(args: &Args, programs: &Path, mut checks: Command, own: Option<&Path>) -> Result<()> {
+    let is_selected = |word: &str| {
+        args.checks.is_empty() || args.checks.iter().any(|one| one.starts_with(word) || word.starts_with(one))
+    };
+    let (mut path, harness) = (vec![programs.to_owned()], programs.join("local-kubernetes"));
+    let mut last = None;
+    if is_selected("deploy") {
+        path.extend(go::tool("sigs.k8s.io/kind")?);
+        last = kubectl::folder(&harness)?;
+        if let Some(folder) = own {
+            checks.env("NODE_IMAGE", kind::node_image(folder, &harness)?);
+        }
+    }
+    if is_selected("testcontainers") {
+        checks.env("TESTCONTAINERS", install_testcontainers()?);
+    }
+    if let Some(folder) = own {
+        checks.env("BUILDX", pinned::BUILDX.command()?.get_program());
+        let xtask = std::env::current_exe()?;
+        images::connect::download_jars()?;
+        let mut stand_in = shell::command(format!("{FOLDER}/rust-image.sh"));
+        shell::run(stand_in.arg(folder).arg(programs).arg(xtask).arg(shell::cache().join("maven")))?;
+    }
+    let path = std::env::split_paths(&shell::path_with(path)?).chain(last).collect::<Vec<_>>();
+    checks.env("PATH", std::env::join_paths(path)?).env("COMPOSE", pinned::COMPOSE.command()?.get_program());
+    shell::run(checks.args(["python3", "-B", &format!("{FOLDER}/checks.py")]).args(&args.checks))
+}
+
+/// Installs the Kafka modules of Testcontainers for Python, Node and Java into one folder.
+fn install_testcontainers() -> Result<PathBuf> {
+    let (folder, pom) = (shell::cache().join("testcontainers"), shell::root().join(FOLDER).join("pom.xml"));
+    installed::once(&folder, std::slice::from_ref(&pom), "Testcontainers", || {
+        shell::run(Command::new("python3").args(["-m", "venv"]).arg(folder.join("python")))?;
+        shell::fetch(Command::new(folder.join("python/bin/pip")).args([
+            "install",
+            "-q",
+            "testcontainers==4.15.0",
+            "packaging",
+        ]))?;
+        let npm = ["install", "--silent", "--ignore-scripts", "@testcontainers/kafka@11.7.1", "--prefix"];
+        shell::fetch(Command::new("npm").args(npm).arg(&folder))?;
+        let output = format!("-DoutputDirectory={}/jars", folder.display());
+        shell::fetch(
+            Command::new("mvn").args(["-q", "-B", "dependency:copy-dependencies", &output, "-f"]).arg(&pom),
+        )
+    })?;
+    Ok(folder)
+}
