@@ -110,6 +110,7 @@ fn detached_cluster_runs_until_down() {
     assert!(error.contains("is in use") && error.contains(&down), "{error}");
     assert!(home.succeed("down --data elsewhere", b"").contains(&down));
 
+    assert!(home.succeed("down --data .", b"").contains(&down), "files beside the clusters are skipped");
     assert!(home.succeed("down", b"").contains("stopped"));
     assert!(home.succeed("down", b"").contains("no cluster is running"));
     home.succeed("up --detach -f cluster.yaml", b"");

@@ -8,6 +8,7 @@ use klamm_world::{World, real::unused_port};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    io::ErrorKind,
     path::{Path, PathBuf},
 };
 
@@ -90,7 +91,9 @@ impl Folder {
         let file = path.join(STATE_FILE);
         let text = match std::fs::read_to_string(&file) {
             Ok(text) => text,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                return Ok(None);
+            }
             Err(error) => return Err(error).with_context(|| file.display().to_string()),
         };
         let state = serde_json::from_str(&text).with_context(|| file.display().to_string())?;
