@@ -5,6 +5,10 @@ use crate::{Simulation, Violation};
 use klamm_protocol::ErrorCode;
 use klamm_records::{BatchBuilder, Compression, Producer};
 use klamm_types::{Mutant, Offset, ProducerEpoch, ProducerId, Sequence};
+use std::time::Duration;
+
+/// The default of `log.retention.check.interval.ms`.
+const RETENTION_CHECK: Duration = Duration::from_secs(300);
 
 async fn send(setup: &Setup, node: &Node, producer: i64, sequence: i32) -> ErrorCode {
     let mut batch = BatchBuilder::new(Offset(0), Compression::None).producer(Producer {
@@ -70,6 +74,25 @@ async fn leader_hands_over(simulation: Simulation) -> Result<(), Violation> {
             );
         }
     }
+}
+
+/// The leader's clock jumps past `producer.id.expiration.ms`, and a retention check follows.
+async fn clock_jumps(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let leader = setup.create_topic("delete").await;
+    assert_eq!(send(&setup, leader, 1, 0).await, ErrorCode::None);
+    leader.host.jump_clock(2 * 24 * 3_600_000);
+    simulation.sleep(RETENTION_CHECK + SETTLE).await;
+    // a leader that has forgotten the producer takes any sequence number in the end
+    for _ in 0..3 {
+        send(&setup, leader, 1, 50).await;
+    }
+    require(!has_record(leader, &value(1, 50)), "a jump of the clock has expired a producer")
+}
+
+#[test]
+fn a_jump_of_the_clock_expires_no_producer() {
+    check(clock_jumps, Mutant::ExpireProducersByWallClock);
 }
 
 #[test]
