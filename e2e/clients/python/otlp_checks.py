@@ -95,6 +95,8 @@ def add_checks(name, collector, config):
 
     @check(f"{name}: the metrics equal those of /metrics")
     def _():
+        for late in "klamm_disk_free_bytes", "klamm_disk_sync_duration_seconds":  # absent until their first sample
+            eventually(f"{late} is measured", lambda late=late: late in broker.metrics())
         text, now = broker.metrics(), time.time_ns()
         rounds = lambda: {point.time_unix_nano for metric in collector.items["metrics"] for point in metric.gauge.data_points}
         eventually("later metrics arrive", lambda: sum(at > now for at in rounds()) >= 2)
