@@ -1,0 +1,13 @@
+//! What a connector or a converter of the native worker implements. The worker knows them only through these traits,
+//! and they know the worker only through [`Context`].
+
+mod converter;
+mod plugin;
+mod sink;
+mod source;
+
+pub use async_trait::async_trait;
+pub use converter::Converter;
+pub use plugin::{About, Context, Direction, Error, Plugin, Reply, Result, Task};
+pub use sink::{Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
+pub use source::{Position, SourceOffsets, SourceRecord, SourceTask};

@@ -1,0 +1,102 @@
+//! A class of connectors.
+
+use crate::{SinkTask, SourceOffsets, SourceTask};
+use async_trait::async_trait;
+use klamm_connect_core::{DataError, Key, Problem, Properties, Settings};
+use klamm_sdk::Cluster;
+use std::{sync::Arc, time::Duration};
+
+/// The texts appear in logs and in the status, so they contain no secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// The worker waits, and repeats the call with the same arguments, without a limit. It shows the cause meanwhile.
+    #[error("{0}")]
+    Retriable(String),
+    /// The task has lost its state. The worker waits, drops it and starts another, which continues at the offsets.
+    #[error("{0}")]
+    Restart(String),
+    /// One record is bad.
+    #[error(transparent)]
+    Data(#[from] DataError),
+    /// The task fails until somebody restarts it.
+    #[error("{0}")]
+    Fatal(String),
+}
+
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    Source,
+    Sink,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct About {
+    /// The values of `connector.class` that select it. Lists show the first. The worker also accepts the last part of
+    /// each, with and without `Connector`.
+    pub classes: &'static [&'static str],
+    pub direction: Direction,
+    /// Without the settings that all connectors have.
+    pub keys: &'static [Key],
+    /// Settings with these prefixes need no definition.
+    pub prefixes: &'static [&'static str],
+    /// It works on the bytes of records. The worker takes `ByteArrayConverter` for keys, values and headers unless the
+    /// connector itself names another.
+    pub takes_bytes: bool,
+    /// A sink that reads only committed records, whatever the worker's settings say.
+    pub reads_committed: bool,
+}
+
+/// What the worker gives to a connector and to its tasks.
+#[derive(Clone)]
+pub struct Context {
+    pub connector: String,
+    /// The worker's cluster, with the connector's login.
+    pub cluster: Cluster,
+    pub offsets: Arc<dyn SourceOffsets>,
+}
+
+pub enum Task {
+    Source(Box<dyn SourceTask>),
+    Sink(Box<dyn SinkTask>),
+}
+
+/// An answer of the worker's REST API.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reply {
+    pub status: u16,
+    pub body: serde_json::Value,
+}
+
+/// All settings arrive with the values of their `config.providers`.
+#[async_trait]
+pub trait Plugin: Send + Sync {
+    fn about(&self) -> &About;
+
+    /// Reports what is wrong between the settings. The caller has checked types, missing and unknown settings, and
+    /// calls this also if it found problems, so that users see all at once.
+    fn check(&self, settings: &Settings) -> Vec<Problem>;
+
+    /// Reports what the other system says about the settings: a wrong password, a missing table. It changes nothing
+    /// there. It too runs in spite of other problems, and leaves out what it cannot try.
+    async fn probe(&self, settings: &Settings) -> Vec<Problem>;
+
+    /// Divides the work among at most `most` tasks. Each element has what a task gets in addition to the connector's
+    /// settings. It is stored in a topic, so it contains no secret.
+    async fn tasks(&self, _settings: &Settings, _context: &Context, most: usize) -> Result<Vec<Properties>> {
+        Ok(vec![Properties::new(); most])
+    }
+
+    /// The interval at which the worker calls [`Plugin::tasks`] again. It restarts the tasks if the result differs.
+    fn refresh_interval(&self, _settings: &Settings) -> Option<Duration> {
+        None
+    }
+
+    async fn start(&self, settings: &Settings, context: &Context) -> Result<Task>;
+
+    /// Answers a GET or HEAD for a path that Connect's API does not have. `connectors` are all of this class.
+    async fn get(&self, _path: &[&str], _connectors: &[(Settings, Context)]) -> Option<Reply> {
+        None
+    }
+}

@@ -1,0 +1,64 @@
+//! A task that writes records to another system.
+
+use crate::Result;
+use async_trait::async_trait;
+use klamm_connect_core::{DataError, Record};
+use std::{collections::BTreeMap, sync::Arc};
+
+pub type TopicPartition = (Arc<str>, i32);
+
+/// For each partition the offset of the next record.
+pub type Offsets = BTreeMap<TopicPartition, i64>;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SinkRecord {
+    /// After the transformations.
+    pub record: Record,
+    pub origin: Origin,
+}
+
+/// Where a record was read. Transformations do not change it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Origin {
+    pub partition: TopicPartition,
+    pub offset: i64,
+}
+
+/// A record that the other system does not take. The worker fails the task, or with `errors.tolerance=all` sends it to
+/// the dead-letter topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rejected {
+    /// Its position in the argument of [`SinkTask::put`].
+    pub index: usize,
+    pub reason: DataError,
+}
+
+/// The worker runs each call to its end, unless it drops the task.
+#[async_trait]
+pub trait SinkTask: Send {
+    /// The task gets these partitions. It returns offsets for those whose position the other system has. The rest
+    /// start at the offsets of the group `connect-<name>`.
+    async fn open(&mut self, _partitions: &[TopicPartition]) -> Result<Offsets> {
+        Ok(Offsets::new())
+    }
+
+    /// The records of each partition arrive in order. While none arrive, the worker calls it each second with none.
+    async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>>;
+
+    /// Returns the offsets that the worker may commit. `consumed` is the position after the last call of `put`, and
+    /// includes records that were filtered or tolerated. The default fits a task whose `put` stores the records.
+    async fn committable(&mut self, consumed: &Offsets) -> Result<Offsets> {
+        Ok(consumed.clone())
+    }
+
+    /// The worker commits after a `put` for which this is true, and otherwise each `offset.flush.interval.ms`.
+    fn wants_commit(&self) -> bool {
+        false
+    }
+
+    /// The task loses these partitions, also before it stops. It stores or drops what it holds of them. The worker calls
+    /// `committable` for them once more.
+    async fn close(&mut self, _partitions: &[TopicPartition]) -> Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,35 @@
+//! A task that reads records from another system.
+
+use crate::Result;
+use async_trait::async_trait;
+use klamm_connect_core::Record;
+use std::sync::Arc;
+
+/// A source partition, or an offset in it. The worker stores both as JSON, as Kafka's does.
+pub type Position = serde_json::Map<String, serde_json::Value>;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SourceRecord {
+    pub record: Record,
+    pub partition: Arc<Position>,
+    /// Where a new task continues after this record. `None` leaves the stored offset as it is.
+    pub offset: Option<Position>,
+}
+
+/// The stored offsets of one connector.
+#[async_trait]
+pub trait SourceOffsets: Send + Sync {
+    async fn get(&self, partition: &Position) -> Result<Option<Position>>;
+}
+
+#[async_trait]
+pub trait SourceTask: Send {
+    /// Waits for records, or returns none after a while. The worker cancels this call only when it drops the task.
+    async fn poll(&mut self) -> Result<Vec<SourceRecord>>;
+
+    /// The brokers have acknowledged the records of one poll. `offsets` has the offset of each in its topic, or `None` if
+    /// it was filtered or tolerated. Polls are reported in their order.
+    async fn written(&mut self, _offsets: &[Option<i64>]) -> Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,1 @@
+//! Records of Connect as Arrow columns and Parquet files.

@@ -1,0 +1,1 @@
+//! The transformations and predicates of the native worker.

@@ -1,0 +1,1 @@
+//! The native Connect worker: REST API, standalone and distributed mode.
