@@ -1,0 +1,74 @@
+"""Installs the servers and readers of other projects into the cache folder, each when it is first needed."""
+
+import fcntl
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+CACHE = Path(os.environ.get("KLAMM_CACHE") or Path.home() / ".cache/klamm")
+
+CONDA = {
+    "seaweedfs": ["seaweedfs=4.18"],
+    "mysql": ["mysql-server=9.6"],
+    "postgresql": ["postgresql=18.6"],
+    "opensearch": ["opensearch=3.5"],
+}
+PYTHON = {
+    "bigquery": ["bqemulator==1.4.0", "numpy", "duckdb==1.5.5"]
+    + [f"duckdb-extension-{name}==1.5.5" for name in ("spatial", "avro")],
+    "spark": ["pyspark==4.1.4"],
+}
+
+
+def once(name, stamp, make):
+    """Returns a folder that `make` has filled. A lock keeps parallel runs apart."""
+    folder = CACHE / "counterparts" / name
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{folder}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        mark = folder / "made-from"
+        if not mark.exists() or mark.read_text() != repr(stamp):
+            shutil.rmtree(folder, ignore_errors=True)
+            make(folder)
+            mark.write_text(repr(stamp))
+    return folder
+
+
+def fetch(*command):
+    """A download gets three attempts."""
+    for _ in range(3):
+        result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if result.returncode == 0:
+            return
+    raise RuntimeError(f"{command[0]} failed:\n{result.stdout}")
+
+
+def conda(name):
+    create = "micromamba create --quiet --yes --override-channels --channel conda-forge --prefix".split()
+    return once(name, CONDA[name], lambda folder: fetch(*create, folder, *CONDA[name]))
+
+
+def venv(name):
+    def make(folder):
+        subprocess.run([sys.executable, "-m", "venv", folder], check=True)
+        fetch(folder / "bin/python", "-m", "pip", "install", "-q", "--no-compile", *PYTHON[name])
+
+    return once(name, PYTHON[name], make)
+
+
+def maven(name, *coordinates, transitive=True):
+    """Returns a folder with the files of GROUP:ARTIFACT:VERSION[:TYPE[:CLASSIFIER]], and those that they need."""
+
+    def make(folder):
+        folder.mkdir()
+        tags = ["groupId", "artifactId", "version", "type", "classifier"]
+        parts = (zip(tags, artifact.split(":"), strict=False) for artifact in coordinates)
+        needed = "".join("<dependency>" + "".join(f"<{t}>{v}</{t}>" for t, v in p) + "</dependency>" for p in parts)
+        own = "<modelVersion>4.0.0</modelVersion><groupId>t</groupId><artifactId>t</artifactId><version>1</version>"
+        (folder / "pom.xml").write_text(f"<project>{own}<dependencies>{needed}</dependencies></project>")
+        options = [f"-DoutputDirectory={folder}", f"-DexcludeTransitive={str(not transitive).lower()}"]
+        fetch("mvn", "-q", "-B", "-f", folder / "pom.xml", "dependency:copy-dependencies", *options)
+
+    return once(name, (coordinates, transitive), make)

@@ -1,0 +1,104 @@
+"""Processes of a test, their ports, and waiting."""
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import time
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+PROGRAMS = Path(os.environ["KLAMM_PROGRAMS"])
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+RUNNING = []
+
+
+def ports(count):
+    """Unused ports of loopback, which no other test gets."""
+    return [int(port) for port in subprocess.check_output([PROGRAMS / "launch-broker", "ports", str(count)]).split()]
+
+
+def eventually(what, condition, seconds=120):
+    """Returns the first true result. A failed assertion or connection counts as false. The limit only ends a hang."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            if last := condition():
+                return last
+        except (AssertionError, OSError) as error:
+            last = error
+        assert time.monotonic() < deadline, f"not after {seconds} s: {what}; last: {str(last)[:2000]}"
+        time.sleep(0.1)
+
+
+def http(method, url, body=None, headers=None):
+    """Returns the status and the body, as JSON if it is that."""
+    data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+    request = urllib.request.Request(url, data, {"Content-Type": "application/json"} | (headers or {}), method=method)
+    try:
+        response = DIRECT.open(request, timeout=120)
+    except urllib.error.HTTPError as refused:
+        response = refused
+    with response:
+        text = response.read().decode(errors="replace")
+    try:
+        return response.status, json.loads(text)
+    except ValueError:
+        return response.status, text
+
+
+class Process:
+    """A program that can be started again. It ends with the test's process, also if that is killed."""
+
+    def __init__(self, command, log, env=None, cwd=None):
+        self.command, self.log, self.env, self.cwd, self.child = command, Path(log), env or {}, cwd, None
+
+    def start(self):
+        assert not self.is_running()
+        env = os.environ | {name: str(value) for name, value in self.env.items()}
+        command = ["setpriv", "--pdeathsig=KILL", *map(str, self.command)]
+        with open(self.log, "ab") as log:
+            options = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, "start_new_session": True}
+            self.child = subprocess.Popen(command, env=env, cwd=self.cwd, **options)
+        RUNNING.append(self)
+        return self
+
+    def is_running(self):
+        return self.child is not None and self.child.poll() is None
+
+    def output(self):
+        return self.log.read_text(errors="replace")
+
+    def wait_until(self, what, condition, seconds=300):
+        def while_it_runs():
+            if not self.is_running():
+                raise RuntimeError(f"the program has ended before {what}:\n{self.output()[-3000:]}")
+            return condition()
+
+        return eventually(what, while_it_runs, seconds)
+
+    def wait_for_port(self, port):
+        self.wait_until(f"port {port} is open", lambda: socket.create_connection(("127.0.0.1", port)).close() is None)
+
+    def signal(self, number):
+        if self.is_running():
+            os.killpg(self.child.pid, number)
+
+    def stop(self):
+        """Stops it cleanly, and returns its exit code."""
+        self.child.terminate()
+        return self.child.wait(120)
+
+    def kill(self):
+        self.signal(signal.SIGKILL)
+        if self.child:
+            self.child.wait()
+
+    def cpu_seconds(self):
+        fields = Path(f"/proc/{self.child.pid}/stat").read_text().rsplit(")", 1)[1].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def resident_mib(self, field="VmRSS"):
+        return int(Path(f"/proc/{self.child.pid}/status").read_text().split(f"{field}:")[1].split()[0]) / 1024
