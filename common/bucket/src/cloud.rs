@@ -1,0 +1,209 @@
+//! S3, Google Cloud Storage and Azure Blob Storage.
+
+use crate::{Options, check_folder, check_key, errors, http_client};
+use bytes::Bytes;
+use futures::TryStreamExt;
+use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
+use object_store::{
+    ClientOptions, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, RetryConfig, UpdateVersion,
+    aws::{AmazonS3Builder, AmazonS3ConfigKey},
+    azure::MicrosoftAzureBuilder,
+    client::{HttpClient, HttpConnector},
+    gcp::GoogleCloudStorageBuilder,
+    path::Path,
+};
+use std::{ops::Range, time::Duration};
+
+/// Ends a call on a dead connection whose caller has no deadline. It also limits the time of one upload.
+const SILENCE_MAX: Duration = Duration::from_secs(900);
+
+#[derive(Clone, Copy)]
+pub enum Service {
+    S3,
+    Google,
+    Azure,
+}
+
+pub struct Cloud {
+    store: Box<dyn ObjectStore>,
+    /// Empty, or with a slash at the end.
+    prefix: String,
+    url: String,
+    options: Options,
+}
+
+#[derive(Debug)]
+struct Connector(reqwest::Client);
+
+impl HttpConnector for Connector {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.0.clone()))
+    }
+}
+
+impl Cloud {
+    /// `place` is the URL after its scheme.
+    pub fn new(service: Service, place: &str, options: &Options) -> Result<Self, String> {
+        if place.contains(['@', '?']) {
+            return Err(
+                "the URL of a bucket has no credentials and no options: give them as variables".to_owned()
+            );
+        }
+        let place = place.trim_end_matches('/');
+        let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
+        if bucket.is_empty() || !bucket.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)) {
+            return Err(
+                "the URL names no bucket: its name has only letters, digits, '-', '_' and '.'".to_owned()
+            );
+        }
+        check_folder(prefix).map_err(|error| error.to_string())?;
+        let (scheme, store) = build(service, bucket, options)?;
+        let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
+        Ok(Self { store, prefix, url: format!("{scheme}://{place}"), options: options.clone() })
+    }
+
+    fn path(&self, key: &str) -> Result<Path, ObjectError> {
+        Path::parse(format!("{}{key}", self.prefix)).map_err(|error| ObjectError::Refused(error.to_string()))
+    }
+
+    fn object(&self, key: &str) -> Result<Path, ObjectError> {
+        check_key(key)?;
+        self.path(key)
+    }
+
+    fn failed(&self, error: &object_store::Error) -> ObjectError {
+        match errors::classify(&self.url, error) {
+            ObjectError::Unavailable(cause) => ObjectError::Unavailable(self.options.hide_in(cause)),
+            other => other,
+        }
+    }
+
+    async fn read(&self, key: &str, range: Option<Range<u64>>) -> Result<Object, ObjectError> {
+        let path = self.object(key)?;
+        let object = |meta: ObjectMeta, bytes| Object {
+            bytes,
+            size: meta.size,
+            version: ObjectVersion { tag: meta.e_tag, generation: meta.version },
+        };
+        if !range.as_ref().is_some_and(Range::is_empty) {
+            let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
+            match self.store.get_opts(&path, options).await {
+                Ok(found) => {
+                    let meta = found.meta.clone();
+                    return Ok(object(meta, found.bytes().await.map_err(|error| self.failed(&error))?));
+                }
+                Err(error) if errors::is_past_the_end(&error) => {}
+                Err(error) => return Err(self.failed(&error)),
+            }
+        }
+        Ok(object(self.store.head(&path).await.map_err(|error| self.failed(&error))?, Bytes::new()))
+    }
+}
+
+fn build(
+    service: Service,
+    bucket: &str,
+    options: &Options,
+) -> Result<(&'static str, Box<dyn ObjectStore>), String> {
+    for name in ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT", "AZURE_STORAGE_ENDPOINT"] {
+        let is_valid =
+            |text| reqwest::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
+        if options.get(name).is_some_and(|text| !is_valid(text) || text.contains(char::is_whitespace)) {
+            return Err(format!("{name} must be a URL that begins with http:// or https://"));
+        }
+    }
+    let mut client = http_client().read_timeout(SILENCE_MAX);
+    if let Some(pem) = options.get("CA.CRT") {
+        let authorities = reqwest::Certificate::from_pem_bundle(pem.as_bytes());
+        client = client.tls_certs_merge(authorities.map_err(|_| "ca.crt has no certificate in PEM")?);
+    }
+    let http = Connector(client.build().map_err(|error| format!("cannot set up TLS: {error}"))?);
+    // A repeated conditional write would conflict with its own first attempt.
+    let once = RetryConfig { max_retries: 0, ..RetryConfig::default() };
+    let failed =
+        |error: object_store::Error| options.hide_in(format!("cannot use the bucket {bucket}: {error}"));
+    macro_rules! configured {
+        ($builder:expr, $prefix:literal) => {{
+            let builder = options.known($prefix).fold($builder, |b, (key, value)| b.with_config(key, value));
+            Box::new(builder.with_retry(once).with_http_connector(http).build().map_err(failed)?)
+        }};
+    }
+    Ok(match service {
+        Service::S3 => {
+            // Google's and other stores with the API of S3 lack the request for several objects.
+            let builder = AmazonS3Builder::new().with_config(AmazonS3ConfigKey::DisableBulkDelete, "true");
+            ("s3", configured!(builder.with_bucket_name(bucket), "AWS_"))
+        }
+        Service::Google => {
+            ("gs", configured!(GoogleCloudStorageBuilder::new().with_bucket_name(bucket), "GOOGLE_"))
+        }
+        Service::Azure => {
+            ("az", configured!(MicrosoftAzureBuilder::new().with_container_name(bucket), "AZURE_"))
+        }
+    })
+}
+
+impl Objects for Cloud {
+    fn get<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> ObjectFuture<'a, Object> {
+        Box::pin(self.read(key, range))
+    }
+
+    fn put<'a>(&'a self, key: &'a str, parts: Vec<Bytes>, when: When) -> ObjectFuture<'a, ObjectVersion> {
+        Box::pin(async move {
+            let mode = match when {
+                When::Always => PutMode::Overwrite,
+                When::Absent => PutMode::Create,
+                When::Unchanged(old) => {
+                    PutMode::Update(UpdateVersion { e_tag: old.tag, version: old.generation })
+                }
+            };
+            let put = self.store.put_opts(&self.object(key)?, parts.into_iter().collect(), mode.into()).await;
+            match put.map_err(|error| self.failed(&error)) {
+                Ok(put) => Ok(ObjectVersion { tag: put.e_tag, generation: put.version }),
+                Err(ObjectError::NotFound) => {
+                    Err(ObjectError::Refused(format!("{}: the bucket does not exist (404)", self.url)))
+                }
+                Err(error) => Err(error),
+            }
+        })
+    }
+
+    fn list<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<ListedObject>> {
+        Box::pin(async move {
+            let listed =
+                self.store.list(Some(&self.path(check_folder(folder)?)?)).map_ok(|meta| ListedObject {
+                    key: meta.location.as_ref().strip_prefix(&self.prefix).unwrap_or_default().to_owned(),
+                    size: meta.size,
+                    modified_ms: meta.last_modified.timestamp_millis(),
+                });
+            let mut objects: Vec<_> = listed.try_collect().await.map_err(|error| self.failed(&error))?;
+            objects.retain(|object| !object.key.is_empty());
+            objects.sort_by(|a, b| a.key.cmp(&b.key));
+            Ok(objects)
+        })
+    }
+
+    fn folders<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<String>> {
+        Box::pin(async move {
+            let listed = self.store.list_with_delimiter(Some(&self.path(check_folder(folder)?)?)).await;
+            let prefixes = listed.map_err(|error| self.failed(&error))?.common_prefixes;
+            let mut names: Vec<String> =
+                prefixes.iter().filter_map(Path::filename).map(str::to_owned).collect();
+            names.sort();
+            Ok(names)
+        })
+    }
+
+    fn delete<'a>(&'a self, key: &'a str) -> ObjectFuture<'a, ()> {
+        Box::pin(async move {
+            match self.store.delete(&self.object(key)?).await.map_err(|error| self.failed(&error)) {
+                Err(ObjectError::NotFound) => Ok(()),
+                outcome => outcome,
+            }
+        })
+    }
+
+    fn url(&self) -> &str {
+        &self.url
+    }
+}

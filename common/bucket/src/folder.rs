@@ -1,0 +1,226 @@
+//! A folder as a store, which several processes can share. The local store of object_store cannot replace an object on
+//! a condition.
+
+use crate::{check_folder, check_key};
+use bytes::Bytes;
+use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
+use std::{
+    fs::{self, DirEntry, File, Metadata},
+    io::{self, ErrorKind, Write},
+    ops::Range,
+    os::unix::fs::{FileExt, MetadataExt},
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+/// The folder of files that are being written, and of the lock.
+const PARTIAL: &str = ".klamm-partial";
+const LOCK: &str = "lock";
+/// A partial file of this age belongs to a process that has ended.
+const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
+
+pub struct Folder {
+    root: PathBuf,
+    url: String,
+}
+
+impl Folder {
+    pub fn new(path: &str) -> Result<Self, String> {
+        if ["s3:", "gs:", "az:"].iter().any(|scheme| path.starts_with(scheme)) {
+            return Err("the URL of a bucket has two slashes after the colon".to_owned());
+        }
+        let root = std::path::absolute(path).map_err(|error| format!("the bucket is no folder: {error}"))?;
+        let root: PathBuf = root.components().collect();
+        Ok(Self { url: format!("file://{}", root.display()), root })
+    }
+
+    /// `place` is the URL after `file://`.
+    pub fn of_url(place: &str) -> Result<Self, String> {
+        match place.strip_prefix("localhost").unwrap_or(place) {
+            path if path.starts_with('/') => {
+                Self::new(&percent_encoding::percent_decode_str(path).decode_utf8_lossy())
+            }
+            _ => Err("the URL of a folder has three slashes: file:///folder".to_owned()),
+        }
+    }
+
+    fn run<T: Send + 'static>(
+        &self,
+        name: Result<&str, ObjectError>,
+        work: impl FnOnce(&Path, &Path) -> io::Result<T> + Send + 'static,
+    ) -> ObjectFuture<'_, T> {
+        let (root, path) = (self.root.clone(), name.map(|name| self.root.join(name)));
+        Box::pin(async move {
+            let path = path?;
+            let done = tokio::task::spawn_blocking(move || work(&root, &path)).await;
+            done.unwrap_or_else(|error| Err(io::Error::other(error))).map_err(|error| match error.kind() {
+                ErrorKind::NotFound => ObjectError::NotFound,
+                ErrorKind::AlreadyExists if error.raw_os_error().is_none() => ObjectError::Conflict,
+                ErrorKind::PermissionDenied
+                | ErrorKind::ReadOnlyFilesystem
+                | ErrorKind::AlreadyExists
+                | ErrorKind::NotADirectory
+                | ErrorKind::InvalidFilename => ObjectError::Refused(format!("{}: {error}", self.url)),
+                _ => ObjectError::Unavailable(format!("{}: {error}", self.url)),
+            })
+        })
+    }
+}
+
+fn version(metadata: &Metadata) -> ObjectVersion {
+    let tag = format!("{}.{}-{}", metadata.mtime(), metadata.mtime_nsec(), metadata.len());
+    ObjectVersion { tag: Some(tag), generation: None }
+}
+
+fn present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+fn entries(folder: &Path) -> io::Result<Vec<DirEntry>> {
+    let all = present(fs::read_dir(folder))?.into_iter().flatten();
+    all.filter(|entry| !entry.as_ref().is_ok_and(|entry| entry.file_name() == PARTIAL)).collect()
+}
+
+fn read(path: &Path, range: Option<Range<u64>>) -> io::Result<Object> {
+    let file = File::open(path)?;
+    let metadata = file.metadata()?;
+    if metadata.is_dir() {
+        return Err(ErrorKind::NotFound.into());
+    }
+    let (size, Range { start, end }) = (metadata.len(), range.unwrap_or(0..u64::MAX));
+    let mut bytes = vec![0; end.min(size).saturating_sub(start) as usize];
+    file.read_exact_at(&mut bytes, start)?;
+    Ok(Object { bytes: bytes.into(), size, version: version(&metadata) })
+}
+
+/// Creates a folder and those above it, so that they survive a loss of power.
+fn create_folder(folder: &Path) -> io::Result<()> {
+    let Some(parent) = folder.parent().filter(|_| !folder.is_dir()) else { return Ok(()) };
+    create_folder(parent)?;
+    match fs::create_dir(folder) {
+        Err(error) if !folder.is_dir() => Err(error),
+        _ => File::open(parent)?.sync_all(),
+    }
+}
+
+/// Orders the changes of names. A process that ends releases it.
+fn lock(root: &Path) -> io::Result<File> {
+    create_folder(&root.join(PARTIAL))?;
+    let file = File::options().create(true).append(true).open(root.join(PARTIAL).join(LOCK))?;
+    file.lock()?;
+    Ok(file)
+}
+
+fn write(root: &Path, path: &Path, parts: &[Bytes], when: &When) -> io::Result<ObjectVersion> {
+    create_folder(&root.join(PARTIAL))?;
+    for entry in entries(&root.join(PARTIAL))?.iter().filter(|entry| entry.file_name() != LOCK) {
+        let age = entry.metadata().and_then(|old| old.modified()).ok().and_then(|time| time.elapsed().ok());
+        if age.is_some_and(|age| age > ABANDONED_AFTER) {
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+    let partial = root.join(PARTIAL).join(uuid::Uuid::new_v4().to_string());
+    let outcome = File::create_new(&partial).and_then(|mut file| {
+        parts.iter().try_for_each(|part| file.write_all(part))?;
+        file.sync_data()?;
+        publish(root, &file, &partial, path, when)
+    });
+    if outcome.is_err() {
+        let _ = fs::remove_file(partial);
+    }
+    outcome
+}
+
+fn publish(root: &Path, file: &File, partial: &Path, path: &Path, when: &When) -> io::Result<ObjectVersion> {
+    let lock = lock(root)?;
+    let old = present(fs::metadata(path))?;
+    let holds = match when {
+        When::Always => true,
+        When::Absent => old.is_none(),
+        When::Unchanged(expected) => old.as_ref().is_some_and(|old| version(old) == *expected),
+    };
+    if !holds {
+        return Err(ErrorKind::AlreadyExists.into());
+    }
+    // The time is the version, so it must grow also if the clock stands or the file system rounds it.
+    file.set_modified(SystemTime::now())?;
+    if let Some(before) = old.map(|old| old.modified()).transpose()? {
+        for step in [Duration::from_micros(1), Duration::from_secs(2)] {
+            if file.metadata()?.modified()? <= before {
+                file.set_modified(before + step)?;
+            }
+        }
+    }
+    let parent = path.parent().unwrap_or(root);
+    create_folder(parent)?;
+    fs::rename(partial, path)?;
+    let parent = File::open(parent)?;
+    drop(lock);
+    parent.sync_all()?;
+    Ok(version(&file.metadata()?))
+}
+
+fn remove(root: &Path, path: &Path) -> io::Result<()> {
+    if path.try_exists()? {
+        let _lock = lock(root)?;
+        present(fs::remove_file(path))?;
+        // A bucket has no empty folders.
+        let _ = path.ancestors().skip(1).take_while(|folder| *folder != root).try_for_each(fs::remove_dir);
+    }
+    Ok(())
+}
+
+fn collect(root: &Path, folder: &Path, objects: &mut Vec<ListedObject>) -> io::Result<()> {
+    for path in entries(folder)?.iter().map(DirEntry::path) {
+        match present(fs::metadata(&path))? {
+            Some(metadata) if metadata.is_dir() => collect(root, &path, objects)?,
+            Some(metadata) => objects.push(ListedObject {
+                key: path.strip_prefix(root).unwrap_or(&path).to_string_lossy().into_owned(),
+                size: metadata.len(),
+                modified_ms: metadata.mtime() * 1000 + metadata.mtime_nsec() / 1_000_000,
+            }),
+            None => {}
+        }
+    }
+    Ok(())
+}
+
+impl Objects for Folder {
+    fn get<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> ObjectFuture<'a, Object> {
+        self.run(check_key(key).map(|()| key), |_, path| read(path, range))
+    }
+
+    fn put<'a>(&'a self, key: &'a str, parts: Vec<Bytes>, when: When) -> ObjectFuture<'a, ObjectVersion> {
+        self.run(check_key(key).map(|()| key), move |root, path| write(root, path, &parts, &when))
+    }
+
+    fn list<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<ListedObject>> {
+        self.run(check_folder(folder), |root, path| {
+            let mut objects = Vec::new();
+            collect(root, path, &mut objects)?;
+            objects.sort_by(|a, b| a.key.cmp(&b.key));
+            Ok(objects)
+        })
+    }
+
+    fn folders<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<String>> {
+        self.run(check_folder(folder), |_, path| {
+            let folders = entries(path)?.into_iter().filter(|entry| entry.path().is_dir());
+            let mut names: Vec<String> =
+                folders.map(|entry| entry.file_name().to_string_lossy().into()).collect();
+            names.sort();
+            Ok(names)
+        })
+    }
+
+    fn delete<'a>(&'a self, key: &'a str) -> ObjectFuture<'a, ()> {
+        self.run(check_key(key).map(|()| key), remove)
+    }
+
+    fn url(&self) -> &str {
+        &self.url
+    }
+}

@@ -1,0 +1,84 @@
+//! Credentials and addresses of a store.
+
+use std::{collections::BTreeMap, fmt, fs, path::Path};
+
+const PREFIXES: [&str; 3] = ["AWS_", "GOOGLE_", "AZURE_"];
+
+/// Values by the names of the stores' usual variables, such as `AWS_ACCESS_KEY_ID`.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Options(BTreeMap<String, String>);
+
+impl Options {
+    #[must_use]
+    pub fn from_environment() -> Self {
+        let text =
+            std::env::vars_os().filter_map(|(n, v)| Some((n.into_string().ok()?, v.into_string().ok()?)));
+        let of_stores = text.filter(|(name, _)| PREFIXES.iter().any(|prefix| name.starts_with(prefix)));
+        of_stores.fold(Self::default(), |options, (name, value)| options.with(name, value))
+    }
+
+    /// Adds the files of a folder, such as a mounted Secret. The name of a file is that of a variable.
+    pub fn with_folder(mut self, folder: impl AsRef<Path>) -> Result<Self, String> {
+        let failed = |path: &Path, error| format!("cannot read {}: {error}", path.display());
+        let folder = folder.as_ref();
+        for entry in fs::read_dir(folder).map_err(|error| failed(folder, error))? {
+            let entry = entry.map_err(|error| failed(folder, error))?;
+            let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
+            if !name.starts_with('.') && path.is_file() {
+                self = self.with(name, fs::read_to_string(&path).map_err(|error| failed(&path, error))?);
+            }
+        }
+        Ok(self)
+    }
+
+    /// An empty value changes nothing. A BOM and white space around the value are dropped.
+    #[must_use]
+    pub fn with(mut self, name: impl AsRef<str>, value: impl AsRef<str>) -> Self {
+        let value = value.as_ref().trim_start_matches('\u{feff}').trim();
+        if !value.is_empty() {
+            self.0.insert(name.as_ref().to_ascii_uppercase().replace('-', "_"), value.to_owned());
+        }
+        self
+    }
+
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
+
+    /// The options of one store that object_store knows.
+    pub(crate) fn known<K: std::str::FromStr>(&self, prefix: &str) -> impl Iterator<Item = (K, &str)> {
+        let own = self.0.iter().filter(move |(name, _)| name.starts_with(prefix));
+        own.filter_map(|(name, value)| Some((name.to_ascii_lowercase().parse().ok()?, value.as_str())))
+    }
+
+    /// Removes the secrets from a message of another library.
+    pub(crate) fn hide_in(&self, text: String) -> String {
+        let is_secret = |name: &str| ["KEY", "SECRET", "TOKEN"].iter().any(|word| name.contains(word));
+        let secrets = self.0.iter().filter(|(name, value)| is_secret(name) && value.len() >= 8);
+        secrets.fold(text, |text, (_, secret)| text.replace(secret, "[hidden]"))
+    }
+}
+
+impl fmt::Debug for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_that_an_editor_has_saved_is_read() {
+        let folder = std::env::temp_dir().join(format!("klamm-options-{}", std::process::id()));
+        fs::create_dir_all(folder.join("..data")).unwrap();
+        fs::write(folder.join("aws-secret-access-key"), "\u{feff}hunter2hunter2\r\n").unwrap();
+        let options = Options::default().with("AWS_SECRET_ACCESS_KEY", "old").with_folder(&folder).unwrap();
+        fs::remove_dir_all(folder).unwrap();
+        assert_eq!(options.get("AWS_SECRET_ACCESS_KEY"), Some("hunter2hunter2"));
+        assert_eq!(format!("{options:?}"), r#"{"AWS_SECRET_ACCESS_KEY"}"#);
+        assert_eq!(options.hide_in("bad hunter2hunter2".to_owned()), "bad [hidden]");
+    }
+}

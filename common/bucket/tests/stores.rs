@@ -1,0 +1,78 @@
+//! A folder, and the answers of S3's documentation from a server on loopback. `e2e/bucket` has a real server.
+#![allow(clippy::unwrap_used)]
+
+use bytes::Bytes;
+use klamm_bucket::{Options, open};
+use klamm_world::{ObjectError, When};
+use std::io::{BufRead, BufReader, Write};
+
+fn parts(text: &str) -> Vec<Bytes> {
+    vec![Bytes::copy_from_slice(text.as_bytes())]
+}
+
+#[tokio::test]
+async fn a_folder_behaves_like_a_bucket() {
+    let root = std::env::temp_dir().join(format!("klamm-folder-{}", std::process::id()));
+    let store = open(root.to_str().unwrap(), &Options::default()).unwrap();
+    assert_eq!(store.get("a/b", None).await.unwrap_err(), ObjectError::NotFound);
+    assert!(store.list("").await.unwrap().is_empty() && store.delete("a/b").await.is_ok() && !root.exists());
+    let first = store.put("a/b", parts("first"), When::Absent).await.unwrap();
+    assert_eq!(store.put("a/b", parts("other"), When::Absent).await, Err(ObjectError::Conflict));
+    assert_eq!(store.get("a/b", Some(3..99)).await.unwrap().bytes, "st");
+    assert_eq!(store.get("a/b", Some(7..99)).await.unwrap().bytes, "");
+    store.put("a/b", parts("first"), When::Unchanged(first.clone())).await.unwrap();
+    assert_eq!(store.put("a/b", parts("late"), When::Unchanged(first)).await, Err(ObjectError::Conflict));
+    assert!(matches!(store.put("../b", parts("out"), When::Always).await, Err(ObjectError::Refused(_))));
+
+    store.put("count", parts("0"), When::Always).await.unwrap();
+    let add = async || loop {
+        let old = store.get("count", None).await.unwrap();
+        let next = str::from_utf8(&old.bytes).unwrap().parse::<u32>().unwrap() + 1;
+        if store.put("count", parts(&next.to_string()), When::Unchanged(old.version)).await.is_ok() {
+            break;
+        }
+    };
+    futures::future::join_all((0..12).map(|_| add())).await;
+    assert_eq!(store.get("count", None).await.unwrap().bytes, "12");
+
+    let keys: Vec<String> = store.list("").await.unwrap().into_iter().map(|object| object.key).collect();
+    assert_eq!(keys, ["a/b", "count"]);
+    assert_eq!(store.folders("").await.unwrap(), ["a"]);
+    store.delete("a/b").await.unwrap();
+    assert!(store.folders("").await.unwrap().is_empty());
+    std::fs::remove_dir_all(root).unwrap();
+}
+
+async fn put_with_answer(status: u16, code: &'static str) -> ObjectError {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let options = Options::default()
+        .with("AWS_ENDPOINT_URL", format!("http://{}", listener.local_addr().unwrap()))
+        .with("AWS_ACCESS_KEY_ID", "test")
+        .with("AWS_SECRET_ACCESS_KEY", "test");
+    std::thread::spawn(move || {
+        let mut stream = listener.accept().unwrap().0;
+        BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
+        let body =
+            format!("<Error><Code>{code}</Code><CanonicalRequest>token:hunter2</CanonicalRequest></Error>");
+        write!(stream, "HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+    });
+    open("s3://acme/p", &options).unwrap().put("a", Vec::new(), When::Absent).await.unwrap_err()
+}
+
+#[tokio::test]
+async fn answers_of_s3_are_explained_without_their_body() {
+    for (status, code, expected) in [
+        (412, "PreconditionFailed", "Conflict"),
+        (409, "ConditionalRequestConflict", "Unavailable(\"s3://acme/p: the store is busy"),
+        (503, "SlowDown", "Unavailable(\"s3://acme/p: the store is busy"),
+        (400, "RequestTimeout", "Unavailable(\"s3://acme/p: the store is busy"),
+        (404, "NoSuchBucket", "Refused(\"s3://acme/p: the bucket does not exist"),
+        (403, "SignatureDoesNotMatch", "Refused(\"s3://acme/p: the store does not accept the key"),
+        (403, "AccessDenied", "Refused(\"s3://acme/p: the key is wrong or lacks"),
+        (501, "NotImplemented", "Refused(\"s3://acme/p: the store lacks a feature"),
+        (301, "PermanentRedirect", "Refused(\"s3://acme/p: AWS_REGION"),
+    ] {
+        let error = format!("{:?}", put_with_answer(status, code).await);
+        assert!(error.starts_with(expected) && !error.contains("hunter2"), "{code}: {error}");
+    }
+}
