@@ -87,6 +87,25 @@ async fn check_records(client: &mut Client, written: &[Vec<u8>]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stop_during_the_first_flush_of_a_move_is_clean() {
+    let path = std::env::temp_dir().join(format!("klamm-log-move-stop-{}", std::process::id()));
+    let _ = std::fs::remove_dir_all(&path);
+    let directories = ["a", "b"].map(|name| path.join(name).display().to_string());
+    let (running, mut client) = start_broker(&directories, "1").await;
+    let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 1, config: Default::default() };
+    client.create_topic(&topic).await.expect("the name is unused");
+    let mut written = Vec::new();
+    for _ in 0..30 {
+        produce(&mut client, &mut written, 500_000).await;
+    }
+    let source = places(&mut client).await.remove(0).0;
+    let target = directories.iter().find(|one| **one != source).expect("there are two");
+    assert_eq!(ask_for_move(&mut client, TOPIC, target).await, 0);
+    assert!(running.stop().await);
+    let _ = std::fs::remove_dir_all(&path);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_log_moves_under_load_and_stays_after_a_restart() {
     let path = std::env::temp_dir().join(format!("klamm-log-moves-{}", std::process::id()));
     let _ = std::fs::remove_dir_all(&path);

@@ -28,7 +28,7 @@ pub(super) fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     broker.node.world.spawn.spawn("log moves", Box::pin(task));
 }
 
-async fn move_all(broker: &Broker) {
+async fn move_all(broker: &Arc<Broker>) {
     loop {
         let (id, wanted) = broker.log_moves.next().await;
         let (partition, directory) = (&wanted.name, wanted.target.display());
@@ -45,7 +45,7 @@ async fn move_all(broker: &Broker) {
 
 /// Returns false if the log is there already, or if the move is not wanted any more.
 async fn move_log(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     id: TopicIdPartition,
     wanted: &LogMove,
     target: &Arc<Device>,
@@ -73,7 +73,7 @@ fn stopping() -> io::Error {
 }
 
 struct Mover<'a> {
-    broker: &'a Broker,
+    broker: &'a Arc<Broker>,
     id: TopicIdPartition,
     wanted: &'a LogMove,
     target: &'a Device,

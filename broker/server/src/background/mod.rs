@@ -187,9 +187,17 @@ async fn flush_beyond_target(broker: Arc<Broker>) {
     }
 }
 
-pub(crate) async fn flush_log(broker: &Broker, shard: usize, id: TopicIdPartition) {
-    let _round = broker.shards.flush_rounds.read().await;
-    flush(broker, vec![(shard, id)]).await;
+pub(crate) async fn flush_log(broker: &Arc<Broker>, shard: usize, id: TopicIdPartition) {
+    // A shutdown cancels the callers. A flush that began and never ends would keep the log from its last flush, so it
+    // has a task of its own.
+    let (shared, (done, has_ended)) = (Arc::clone(broker), tokio::sync::oneshot::channel());
+    let task = async move {
+        let _round = shared.shards.flush_rounds.read().await;
+        flush(&shared, vec![(shard, id)]).await;
+        let _ = done.send(());
+    };
+    broker.node.world.spawn.spawn("flush of a log", Box::pin(task));
+    let _ = has_ended.await;
 }
 
 /// Flushes logs to their ends, and moves their recovery points there.

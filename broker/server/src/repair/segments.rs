@@ -78,7 +78,11 @@ async fn check_suspect(broker: &Broker, id: TopicIdPartition) -> Option<()> {
 }
 
 /// Tries each damaged segment once.
-async fn repair_log(broker: &Broker, id: TopicIdPartition, reported: &mut Vec<Range<Offset>>) -> Option<()> {
+async fn repair_log(
+    broker: &Arc<Broker>,
+    id: TopicIdPartition,
+    reported: &mut Vec<Range<Offset>>,
+) -> Option<()> {
     let prepared = ask(broker, id, move |shard| {
         shard.with_log(id, |log, now| {
             log.damage().next()?;
