@@ -44,8 +44,17 @@ impl Home {
         };
         let pid = std::fs::read_dir("/proc").unwrap().flatten().find(is_broker).unwrap().file_name();
         assert!(
-            Command::new("sh").args(["-c", "kill -s $0 $1", signal]).arg(pid).status().unwrap().success()
+            Command::new("sh").args(["-c", "kill -s $0 $1", signal]).arg(&pid).status().unwrap().success()
         );
+        // The other threads go on answering until one has had the processor and has taken the signal.
+        if signal == "STOP" {
+            eventually(&json!(true), || {
+                let threads = std::fs::read_dir(format!("/proc/{}/task", pid.display())).unwrap().flatten();
+                let mut states =
+                    threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
+                json!(states.all(|state| state.contains(") T ")))
+            });
+        }
     }
 }
 
