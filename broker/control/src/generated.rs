@@ -45,6 +45,24 @@ pub struct Identity {
     /// Set while the broker serves clients.
     #[prost(message, optional, tag = "22")]
     pub damage: ::core::option::Option<Damage>,
+    /// Set if the broker has a bucket, or restores a backup.
+    #[prost(message, optional, tag = "23")]
+    pub bucket: ::core::option::Option<Bucket>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Bucket {
+    /// Absent before the first backup, and with the backup off.
+    #[prost(uint64, optional, tag = "1")]
+    pub backup_age_millis: ::core::option::Option<u64>,
+    /// This broker's share of the backup.
+    #[prost(uint64, tag = "2")]
+    pub backup_bytes: u64,
+    /// The cause for which the backup, tiered storage or the restore fails. Empty while they work.
+    #[prost(string, tag = "3")]
+    pub error: ::prost::alloc::string::String,
+    /// True while the cluster needs the source of its restore.
+    #[prost(bool, tag = "4")]
+    pub is_restoring: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Damage {

@@ -75,6 +75,7 @@ impl ControlService {
         certificates.extend(serving.into_iter().flat_map(|broker| broker.certificates.in_use()));
         Ok(Identity {
             certificates,
+            bucket: None,
             metadata: self.status.broker().map(|broker| operations::metadata_state(broker)),
             damage: serving.map(|broker| operations::damage(broker)),
             disruption: serving.and_then(|broker| operations::disruption(broker)),
