@@ -2,12 +2,20 @@
 //!
 //! This crate does no I/O and reads no clock.
 
+pub mod common;
+pub mod dates;
+pub mod file;
+pub mod java;
+pub mod literal;
 mod record;
 mod schema;
 mod settings;
+mod spelling;
 mod value;
+mod worker_file;
 
 pub use record::{Header, Record};
 pub use schema::{Field, Kind, Logical, Schema, SchemaRef};
 pub use settings::{Fallback, Key, Problem, Properties, Settings, Severity, Type};
+pub use spelling::{nearest, resolve_class, unknown_settings};
 pub use value::{Data, DataError, Struct, Value};

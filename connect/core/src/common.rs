@@ -1,0 +1,120 @@
+//! The settings that all connectors have.
+
+use crate::{Key, Type};
+
+pub const NAME: Key =
+    Key::required("name", Type::String, "It names the connector, and is unique in its worker.");
+pub const CLASS: Key = Key::required("connector.class", Type::Class, "It selects the kind of connector.");
+pub const TASKS_MAX: Key =
+    Key::new("tasks.max", Type::Int(1, i32::MAX as i64), "1", "The greatest number of tasks.");
+pub const TASKS_MAX_ENFORCE: Key =
+    Key::new("tasks.max.enforce", Type::Boolean, "true", "It has no effect: the limit always holds.");
+pub const KEY_CONVERTER: Key =
+    Key::optional("key.converter", Type::Class, "The converter of keys, instead of the worker's.");
+pub const VALUE_CONVERTER: Key =
+    Key::optional("value.converter", Type::Class, "The converter of values, instead of the worker's.");
+pub const HEADER_CONVERTER: Key =
+    Key::optional("header.converter", Type::Class, "The converter of headers, instead of the worker's.");
+pub const RELOAD: Key =
+    Key::new("config.action.reload", Type::Choice(&["none", "restart"]), "restart", "It has no effect.");
+pub const TRANSFORMS: Key =
+    Key::new("transforms", Type::List, "", "The names of the transformations, in their order.");
+pub const PREDICATES: Key =
+    Key::new("predicates", Type::List, "", "The names of the predicates that transformations use.");
+pub const TOLERANCE: Key = Key::new(
+    "errors.tolerance",
+    Type::Choice(&["none", "all"]),
+    "none",
+    "With `all`, a bad record is skipped.",
+);
+pub const RETRY_TIMEOUT: Key = Key::new(
+    "errors.retry.timeout",
+    Type::Long(-1, i64::MAX),
+    "0",
+    "How long a failed step is repeated, in milliseconds.",
+);
+pub const RETRY_DELAY_MAX: Key = Key::new(
+    "errors.retry.delay.max.ms",
+    Type::Long(-1, i64::MAX),
+    "60000",
+    "The longest pause between two attempts.",
+);
+pub const LOG_ENABLE: Key = Key::new("errors.log.enable", Type::Boolean, "false", "Logs each bad record.");
+pub const LOG_MESSAGES: Key = Key::new(
+    "errors.log.include.messages",
+    Type::Boolean,
+    "false",
+    "Adds where the bad record is to the log.",
+);
+pub const ALL: &[Key] = &[
+    NAME,
+    CLASS,
+    TASKS_MAX,
+    TASKS_MAX_ENFORCE,
+    KEY_CONVERTER,
+    VALUE_CONVERTER,
+    HEADER_CONVERTER,
+    RELOAD,
+    TRANSFORMS,
+    PREDICATES,
+    TOLERANCE,
+    RETRY_TIMEOUT,
+    RETRY_DELAY_MAX,
+    LOG_ENABLE,
+    LOG_MESSAGES,
+];
+
+pub const TOPICS: Key = Key::new("topics", Type::List, "", "The topics to read.");
+pub const TOPICS_REGEX: Key = Key::new("topics.regex", Type::String, "", "A pattern of the topics to read.");
+pub const DEAD_LETTER_TOPIC: Key =
+    Key::new("errors.deadletterqueue.topic.name", Type::String, "", "The topic for bad records.");
+pub const DEAD_LETTER_REPLICAS: Key = Key::new(
+    "errors.deadletterqueue.topic.replication.factor",
+    Type::Int(-1, 32767),
+    "3",
+    "The replication factor of that topic, if the worker creates it.",
+);
+pub const DEAD_LETTER_HEADERS: Key = Key::new(
+    "errors.deadletterqueue.context.headers.enable",
+    Type::Boolean,
+    "false",
+    "Adds the origin and the reason to each bad record as headers.",
+);
+pub const SINK: &[Key] =
+    &[TOPICS, TOPICS_REGEX, DEAD_LETTER_TOPIC, DEAD_LETTER_REPLICAS, DEAD_LETTER_HEADERS];
+
+pub const TOPIC_GROUPS: Key =
+    Key::new("topic.creation.groups", Type::List, "", "The names of the groups of settings for new topics.");
+pub const EXACTLY_ONCE: Key = Key::new(
+    "exactly.once.support",
+    Type::Choice(&["requested", "required"]),
+    "requested",
+    "Whether the connector may run without transactions.",
+);
+pub const BOUNDARY: Key = Key::new(
+    "transaction.boundary",
+    Type::Choice(&["poll", "interval", "connector"]),
+    "poll",
+    "Where a transaction ends.",
+);
+pub const BOUNDARY_INTERVAL: Key = Key::optional(
+    "transaction.boundary.interval.ms",
+    Type::Long(-1, i64::MAX),
+    "The length of a transaction.",
+);
+pub const OFFSETS_TOPIC: Key =
+    Key::optional("offsets.storage.topic", Type::String, "A topic for the offsets, instead of the worker's.");
+pub const SOURCE: &[Key] = &[TOPIC_GROUPS, EXACTLY_ONCE, BOUNDARY, BOUNDARY_INTERVAL, OFFSETS_TOPIC];
+
+/// The beginnings of the settings that a connector passes on.
+pub const PREFIXES: &[&str] = &[
+    "key.converter.",
+    "value.converter.",
+    "header.converter.",
+    "transforms.",
+    "predicates.",
+    "producer.override.",
+    "consumer.override.",
+    "admin.override.",
+    "topic.creation.",
+];

@@ -1,0 +1,87 @@
+//! The check of a worker's settings that holds for the native worker and for Java's.
+
+use crate::{Key, Problem, Settings, Severity, Type, unknown_settings};
+
+const BOTH: &[Key] = &[
+    Key::required("key.converter", Type::Class, "Try org.apache.kafka.connect.storage.StringConverter."),
+    Key::required("value.converter", Type::Class, "Try org.apache.kafka.connect.json.JsonConverter."),
+    Key::optional("bootstrap.servers", Type::List, ""),
+    Key::optional("listeners", Type::List, ""),
+    Key::optional("group.id", Type::String, ""),
+    Key::optional("header.converter", Type::Class, ""),
+    Key::optional("plugin.path", Type::List, ""),
+    Key::optional("offset.flush.interval.ms", Type::Long(0, i64::MAX), ""),
+];
+const STANDALONE: &[Key] = &[Key::required(
+    "offset.storage.file.filename",
+    Type::String,
+    "It names the file for the positions of sources.",
+)];
+const DISTRIBUTED: &[Key] = &[
+    Key::required("config.storage.topic", Type::String, "With group.id, a topic has the connectors."),
+    Key::required(
+        "offset.storage.topic",
+        Type::String,
+        "With group.id, a topic has the positions of sources.",
+    ),
+    Key::required("status.storage.topic", Type::String, "With group.id, a topic has the states of tasks."),
+];
+
+/// Reports missing and misspelled settings, and completes `listeners`.
+pub fn check_worker(settings: &mut Settings) -> Vec<Problem> {
+    if settings.0.contains_key("connector.class") {
+        return vec![Problem::error(
+            "connector.class",
+            "is a setting of a connector; name the file of the worker first",
+        )];
+    }
+    let of_mode = if settings.0.contains_key("group.id") { DISTRIBUTED } else { STANDALONE };
+    let mut problems = [settings.check(BOTH), settings.check(of_mode)].concat();
+    problems.retain(|problem| !settings.0.get(&problem.key).is_some_and(|value| value.contains("${")));
+    // A worker passes all other settings on to its clients.
+    let unknown = unknown_settings(settings, &[BOTH, of_mode], &[]);
+    problems.extend(unknown.into_iter().filter(|problem| problem.severity == Severity::Error));
+    if let Some(listeners) = settings.0.get_mut("listeners").filter(|text| !text.contains("${")) {
+        let given: Vec<&str> = listeners.split(',').map(str::trim).filter(|one| !one.is_empty()).collect();
+        match given.iter().map(|one| complete(one)).collect::<Option<Vec<_>>>() {
+            Some(whole) if whole == given => {}
+            Some(whole) => {
+                *listeners = whole.join(",");
+                problems.push(Problem::warning("listeners", format!("lacks http://; the worker takes {listeners}")));
+            }
+            None => problems.push(Problem::error(
+                "listeners",
+                "is the address of the worker's REST API, such as http://localhost:8083; brokers go into bootstrap.servers",
+            )),
+        }
+    }
+    problems
+}
+
+fn complete(listener: &str) -> Option<String> {
+    if listener.parse::<u16>().is_ok() {
+        return Some(format!("http://localhost:{listener}"));
+    }
+    let (scheme, address) = listener.split_once("://").unwrap_or(("http", listener));
+    address.rsplit_once(':')?.1.trim_end_matches('/').parse::<u16>().ok()?;
+    let is_http = ["http", "https"].contains(&scheme.to_lowercase().as_str()) && !address.contains('@');
+    is_http.then(|| format!("{scheme}://{address}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listener_gets_its_scheme_and_the_rest_is_reported() {
+        let mut settings =
+            Settings::from([("listeners", "localhost:8084"), ("key.converer", "A"), ("acks", "1")]);
+        let keys: Vec<_> = check_worker(&mut settings).into_iter().map(|problem| problem.key).collect();
+        assert_eq!(
+            keys,
+            ["key.converter", "value.converter", "offset.storage.file.filename", "key.converer", "listeners"]
+        );
+        assert_eq!(settings.0["listeners"], "http://localhost:8084");
+        assert_eq!(complete("PLAINTEXT://:9092"), None);
+    }
+}
