@@ -1,1 +1,68 @@
-//! The transformations and predicates of the native worker.
+//! The transformations and predicates of Apache Kafka's distribution.
+//!
+//! This crate does no I/O and reads no clock.
+
+mod cast;
+mod chain;
+mod extract;
+mod fields;
+mod flatten;
+mod headers;
+mod insert;
+mod mask;
+mod parts;
+mod pattern;
+mod predicates;
+mod replace;
+mod routers;
+mod timestamps;
+
+pub use chain::{Chain, Failure, missing_classes};
+pub use predicates::PREDICATES;
+
+use klamm_connect_core::{DataError, Key, Problem, Record, Settings};
+
+/// Changes a record, and says whether it stays. The number is the offset of a sink's record.
+type Step = Box<dyn FnMut(&mut Record, Option<i64>) -> Result<bool, DataError> + Send>;
+type Built = Result<Step, Problem>;
+
+pub struct Class {
+    pub name: &'static str,
+    pub keys: &'static [Key],
+    build: fn(&Settings, parts::Side) -> Built,
+}
+
+/// A class with `sides` exists once for keys and once for values.
+macro_rules! classes {
+    (sides: [$($two:literal => $of_two:path, $build_two:path;)*] whole: [$($one:literal => $keys:expr, $build:expr;)*]) => {
+        &[$(
+            Class { name: concat!("org.apache.kafka.connect.transforms.", $two, "$Key"), keys: $of_two, build: $build_two },
+            Class { name: concat!("org.apache.kafka.connect.transforms.", $two, "$Value"), keys: $of_two, build: $build_two },
+        )* $(
+            Class { name: concat!("org.apache.kafka.connect.transforms.", $one), keys: $keys, build: $build },
+        )*]
+    };
+}
+
+pub const TRANSFORMATIONS: &[Class] = classes! {
+    sides: [
+        "Cast" => cast::KEYS, cast::build;
+        "ExtractField" => extract::EXTRACT, extract::extract;
+        "Flatten" => flatten::KEYS, flatten::build;
+        "HeaderFrom" => headers::FROM, headers::from;
+        "HoistField" => insert::HOIST, insert::hoist;
+        "InsertField" => insert::INSERT, insert::insert;
+        "MaskField" => mask::KEYS, mask::build;
+        "ReplaceField" => replace::REPLACE, replace::replace;
+        "SetSchemaMetadata" => replace::METADATA, replace::metadata;
+        "TimestampConverter" => timestamps::KEYS, timestamps::build;
+    ]
+    whole: [
+        "DropHeaders" => headers::DROP, headers::drop;
+        "Filter" => &[], |_, _| Ok(Box::new(|_, _| Ok(false)));
+        "InsertHeader" => headers::INSERT, headers::insert;
+        "RegexRouter" => routers::REGEX, routers::regex;
+        "TimestampRouter" => routers::TIMESTAMP, routers::timestamp;
+        "ValueToKey" => extract::TO_KEY, extract::to_key;
+    ]
+};

@@ -88,6 +88,14 @@ impl Schema {
         }
     }
 
+    /// The file of a Protobuf schema. Its pool has the imports.
+    pub fn descriptor(&self) -> Option<&prost_reflect::FileDescriptor> {
+        match &self.0.model {
+            Model::Protobuf(model) => Some(&model.file),
+            _ => None,
+        }
+    }
+
     /// The full name of the Avro type or of the first Protobuf message, or the title of a JSON schema.
     pub fn record_name(&self) -> Option<String> {
         match &self.0.model {

@@ -20,7 +20,7 @@ pub use record::{check, from_json, to_json};
 
 #[derive(Debug)]
 pub struct Model {
-    file: FileDescriptor,
+    pub file: FileDescriptor,
 }
 
 impl Model {

@@ -1,0 +1,106 @@
+//! All that can be said about the settings of a connector without asking another system.
+
+use crate::{HeaderConverter, converter, find};
+use klamm_connect_api::{About, Direction};
+use klamm_connect_core::{Key, Problem, Settings, Severity, common, unknown_settings};
+use klamm_connect_transforms::Chain;
+
+const CONVERTERS: [Key; 3] = [common::KEY_CONVERTER, common::VALUE_CONVERTER, common::HEADER_CONVERTER];
+
+/// The caller adds what `Plugin::check` and `Plugin::probe` report.
+#[must_use]
+pub fn check_connector(about: &About, settings: &Settings) -> Vec<Problem> {
+    let is_sink = about.direction == Direction::Sink;
+    let keys = [common::ALL, if is_sink { common::SINK } else { common::SOURCE }, about.keys];
+    let mut problems: Vec<_> = keys.iter().flat_map(|keys| settings.check(keys)).collect();
+    problems.extend(unknown_settings(settings, &keys, &[common::PREFIXES, about.prefixes].concat()));
+    problems.extend(is_sink.then(|| check_topics(settings)).flatten());
+    problems.extend(check_converters(settings));
+    problems.extend(Chain::check(settings));
+    problems
+}
+
+fn check_topics(settings: &Settings) -> Option<Problem> {
+    let topics = settings.list(&common::TOPICS);
+    let (key, message) = match (topics.is_empty(), settings.text(&common::TOPICS_REGEX).is_empty()) {
+        (true, true) => (common::TOPICS, "is missing. A sink needs topics or topics.regex."),
+        (false, false) => (common::TOPICS_REGEX, "cannot be used together with topics"),
+        _ if topics.contains(&settings.text(&common::DEAD_LETTER_TOPIC)) => {
+            (common::DEAD_LETTER_TOPIC, "is a topic that the connector reads")
+        }
+        _ => return None,
+    };
+    Some(Problem::error(key.name, message))
+}
+
+/// Checks the converters that the settings of a worker or of a connector name.
+#[must_use]
+pub fn check_converters(settings: &Settings) -> Vec<Problem> {
+    let mut all = Vec::new();
+    for key in CONVERTERS {
+        let prefix = format!("{}.", key.name);
+        let own = settings.below(&prefix);
+        let Some(class) = settings.get(&key) else {
+            let message = format!("has no effect, because this file does not have {} itself", key.name);
+            all.extend(own.0.keys().map(|name| Problem::warning([&*prefix, name].concat(), &message)));
+            continue;
+        };
+        let mut problems = match key.name {
+            "header.converter" => HeaderConverter::new(class, &own).err(),
+            _ => converter(class, &own, false).err(),
+        }
+        .unwrap_or_default();
+        // Most files have settings of other converters, such as schemas.enable with StringConverter.
+        let unknown = find(class).map(|class| unknown_settings(&own, &[class.keys], &[])).unwrap_or_default();
+        problems.extend(unknown.into_iter().filter(|problem| problem.severity == Severity::Error));
+        let full = |name: &str| if name.is_empty() { key.name.to_owned() } else { [&prefix, name].concat() };
+        all.extend(problems.into_iter().map(|problem| Problem { key: full(&problem.key), ..problem }));
+    }
+    all
+}
+
+/// The converters, transformations and predicates in the settings that the native worker lacks.
+#[must_use]
+pub fn missing_classes(settings: &Settings) -> Vec<String> {
+    let named = CONVERTERS.iter().filter_map(|key| settings.get(key));
+    let missing = named.filter(|class| find(class).is_none()).map(str::to_owned);
+    missing.chain(klamm_connect_transforms::missing_classes(settings)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_connect_core::Type;
+
+    #[test]
+    fn all_problems_are_reported_at_once() {
+        const KEYS: &[Key] = &[
+            Key::required("mode", Type::String, ""),
+            Key::optional("connection.password", Type::Password, ""),
+        ];
+        let about = About {
+            classes: &[],
+            direction: Direction::Sink,
+            keys: KEYS,
+            prefixes: &[],
+            takes_bytes: false,
+            reads_committed: false,
+        };
+        let settings = Settings::from([
+            ("name", "a"),
+            ("connector.class", "A"),
+            ("connection.passsword", "hunter2"),
+            ("key.converter", "org.apache.kafka.connect.json.StringConverter"),
+            ("value.converter", "JsonConverter"),
+            ("value.converter.schema.enable", "false"),
+            ("transforms", "a,b"),
+            ("transforms.a.type", "org.apache.kafka.connect.transforms.Cast"),
+            ("transforms.b.type", "org.apache.kafka.connect.transforms.HoistField$Value"),
+        ]);
+        let problems = check_connector(&about, &settings);
+        let keys: Vec<_> = problems.iter().map(|problem| problem.key.as_str()).collect();
+        let expected = "mode connection.passsword topics key.converter value.converter.schema.enable transforms.a.type transforms.b.field";
+        assert_eq!(keys.join(" "), expected);
+        assert!(!format!("{problems:?}").contains("hunter2"));
+    }
+}

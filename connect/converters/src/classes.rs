@@ -1,0 +1,124 @@
+//! The classes of converters.
+
+use crate::{
+    json::{self, JsonConverter},
+    plain::{self, Plain},
+};
+use async_trait::async_trait;
+use bytes::Bytes;
+use klamm_connect_api::{Converter, Result};
+use klamm_connect_core::{Data, DataError, Key, Kind, Problem, Settings, nearest, resolve_class};
+
+pub struct Class {
+    pub names: &'static [&'static str],
+    pub keys: &'static [Key],
+    build: Build,
+}
+
+enum Build {
+    Plain(fn() -> Kind),
+    Guessing,
+    Json,
+}
+
+/// A converter that needs no registry.
+pub(crate) trait Local: Send {
+    fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError>;
+    fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError>;
+}
+
+const fn plain(names: &'static [&'static str], kind: fn() -> Kind) -> Class {
+    Class { names, keys: &[], build: Build::Plain(kind) }
+}
+
+const ALL: &[Class] = &[
+    Class {
+        names: &["org.apache.kafka.connect.storage.SimpleHeaderConverter"],
+        keys: &[],
+        build: Build::Guessing,
+    },
+    Class {
+        keys: plain::KEYS,
+        ..plain(&["org.apache.kafka.connect.storage.StringConverter"], || Kind::String)
+    },
+    plain(&["org.apache.kafka.connect.converters.ByteArrayConverter"], || Kind::Bytes),
+    plain(&["org.apache.kafka.connect.converters.BooleanConverter"], || Kind::Boolean),
+    plain(&["org.apache.kafka.connect.converters.ShortConverter"], || Kind::Int16),
+    plain(&["org.apache.kafka.connect.converters.IntegerConverter"], || Kind::Int32),
+    plain(&["org.apache.kafka.connect.converters.LongConverter"], || Kind::Int64),
+    plain(&["org.apache.kafka.connect.converters.FloatConverter"], || Kind::Float32),
+    plain(&["org.apache.kafka.connect.converters.DoubleConverter"], || Kind::Float64),
+    Class { names: &["org.apache.kafka.connect.json.JsonConverter"], keys: json::KEYS, build: Build::Json },
+];
+pub const CONVERTERS: &[Class] = ALL.split_at(1).1;
+pub const HEADER_CONVERTERS: &[Class] = ALL.split_at(10).0;
+
+#[must_use]
+pub fn find(class: &str) -> Option<&'static Class> {
+    ALL.iter().find(|one| resolve_class(class, one.names, "Converter"))
+}
+
+/// A problem with the class has an empty key.
+fn checked(
+    name: &str,
+    classes: &'static [Class],
+    settings: &Settings,
+) -> Result<&'static Class, Vec<Problem>> {
+    let Some(class) = classes.iter().find(|one| resolve_class(name, one.names, "Converter")) else {
+        let names = || classes.iter().flat_map(|class| class.names).copied();
+        let same_end = names().find(|one| one.rsplit('.').next() == name.trim().rsplit('.').next());
+        let message = match same_end.or_else(|| nearest(name, names())) {
+            Some(meant) => format!("is unknown; did you mean {meant}?"),
+            None => format!("only Java's worker can have the class {name} here"),
+        };
+        return Err(vec![Problem::error("", message)]);
+    };
+    let problems = settings.check(class.keys);
+    if problems.is_empty() { Ok(class) } else { Err(problems) }
+}
+
+fn local(class: &Class, settings: &Settings) -> Result<HeaderConverter, Vec<Problem>> {
+    Ok(HeaderConverter(match class.build {
+        Build::Plain(kind) => Box::new(Plain::new(kind(), settings)),
+        Build::Json => Box::new(JsonConverter::new(settings).map_err(|problem| vec![problem])?),
+        _ => Box::new(plain::Guessing),
+    }))
+}
+
+/// `settings` are those below `key.converter.` or `value.converter.`.
+pub fn converter(
+    class: &str,
+    settings: &Settings,
+    _is_key: bool,
+) -> Result<Box<dyn Converter>, Vec<Problem>> {
+    let class = checked(class, CONVERTERS, settings)?;
+    Ok(Box::new(local(class, settings)?))
+}
+
+pub struct HeaderConverter(Box<dyn Local>);
+
+impl HeaderConverter {
+    pub fn new(class: &str, settings: &Settings) -> Result<Self, Vec<Problem>> {
+        local(checked(class, HEADER_CONVERTERS, settings)?, settings)
+    }
+
+    pub fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError> {
+        self.0.encode(data)
+    }
+
+    pub fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError> {
+        self.0.decode(bytes)
+    }
+}
+
+/// Each converter of headers also converts keys and values.
+#[async_trait]
+impl Converter for HeaderConverter {
+    async fn encode(&mut self, _topic: &str, data: &Data) -> Result<Option<Bytes>> {
+        Ok(self.0.encode(data)?)
+    }
+
+    async fn decode(&mut self, _topic: &str, bytes: Option<&Bytes>) -> Result<Data> {
+        Ok(self.0.decode(bytes)?)
+    }
+}

@@ -1,0 +1,151 @@
+//! The transformations of one connector, each with its predicate.
+
+use crate::{Class, PREDICATES, Step, TRANSFORMATIONS, parts::Side};
+use klamm_connect_core::{
+    DataError, Key, Problem, Record, Settings, Severity, Type, common, nearest, resolve_class,
+    unknown_settings,
+};
+
+const TYPE: Key = Key::required("type", Type::Class, "It names the class.");
+const PREDICATE: Key = Key::optional("predicate", Type::String, "");
+const NEGATE: Key = Key::new("negate", Type::Boolean, "false", "");
+
+pub struct Chain {
+    links: Vec<Link>,
+    warnings: Vec<Problem>,
+}
+
+struct Link {
+    class: &'static str,
+    step: Step,
+    /// The predicate, and the answer with which the step runs.
+    condition: Option<(Step, bool)>,
+}
+
+#[derive(Debug)]
+pub struct Failure {
+    pub class: &'static str,
+    pub error: DataError,
+}
+
+impl Chain {
+    pub fn new(connector: &Settings) -> Result<Self, Vec<Problem>> {
+        let (mut links, mut problems) = (Vec::new(), Vec::new());
+        let predicates = connector.list(&common::PREDICATES);
+        for name in &predicates {
+            build(connector, &format!("predicates.{name}."), PREDICATES, &mut problems);
+        }
+        for name in connector.list(&common::TRANSFORMS) {
+            let prefix = format!("transforms.{name}.");
+            let own = connector.below(&prefix);
+            let condition = own.get(&PREDICATE).filter(|name| !name.is_empty()).and_then(|name| {
+                if !predicates.contains(&name) {
+                    problems
+                        .push(Problem::error(format!("{prefix}predicate"), "is not listed in predicates"));
+                }
+                let (_, test) =
+                    build(connector, &format!("predicates.{name}."), PREDICATES, &mut Vec::new())?;
+                Some((test, !own.flag(&NEGATE)))
+            });
+            let built = build(connector, &prefix, TRANSFORMATIONS, &mut problems);
+            links.extend(built.map(|(class, step)| Link { class, step, condition }));
+        }
+        problems.extend(
+            [common::TRANSFORMS, common::PREDICATES].iter().flat_map(|list| unlisted(connector, list)),
+        );
+        if problems.iter().any(|problem| problem.severity == Severity::Error) {
+            return Err(problems);
+        }
+        Ok(Self { links, warnings: problems })
+    }
+
+    #[must_use]
+    pub fn check(connector: &Settings) -> Vec<Problem> {
+        Self::new(connector).map_or_else(|problems| problems, |chain| chain.warnings)
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.links.is_empty()
+    }
+
+    /// Only the record of a sink has an offset. Returns nothing for a record that is filtered out.
+    pub fn apply(&mut self, mut record: Record, offset: Option<i64>) -> Result<Option<Record>, Failure> {
+        for Link { class, step, condition } in &mut self.links {
+            let failure = |error| Failure { class, error };
+            if let Some((test, wanted)) = condition
+                && test(&mut record, offset).map_err(failure)? != *wanted
+            {
+                continue;
+            }
+            if !step(&mut record, offset).map_err(failure)? {
+                return Ok(None);
+            }
+        }
+        Ok(Some(record))
+    }
+}
+
+fn find(classes: &'static [Class], name: &str) -> Option<&'static Class> {
+    classes.iter().find(|class| resolve_class(name, &[class.name], ""))
+}
+
+fn build(
+    connector: &Settings,
+    prefix: &str,
+    classes: &'static [Class],
+    all: &mut Vec<Problem>,
+) -> Option<(&'static str, Step)> {
+    let own = connector.below(prefix);
+    let mut problems = own.check(&[TYPE, NEGATE]);
+    let class = find(classes, own.text(&TYPE));
+    let mut step = None;
+    if let Some(class) = class {
+        problems.extend(own.check(class.keys));
+        if problems.is_empty() {
+            let side = if class.name.ends_with("$Key") { Side::Key } else { Side::Value };
+            step = (class.build)(&own, side).map_err(|problem| problems.push(problem)).ok();
+        }
+        problems.extend(unknown_settings(
+            &own,
+            &[class.keys, &[TYPE, PREDICATE, NEGATE]],
+            &["plugin.version"],
+        ));
+    } else if let Some(name) = own.get(&TYPE) {
+        let names = || classes.iter().map(|class| class.name);
+        let message = match nearest(&format!("{name}$Value"), names()).or_else(|| nearest(name, names())) {
+            Some(meant) => format!("is unknown; did you mean {meant}?"),
+            None => format!("only Java's worker can have the class {name}"),
+        };
+        problems.push(Problem::error("type", message));
+    }
+    all.extend(
+        problems.into_iter().map(|problem| Problem { key: [prefix, &problem.key].concat(), ..problem }),
+    );
+    Some((class?.name, step?))
+}
+
+/// Kafka ignores the settings of a transformation whose name is not in the list.
+fn unlisted(connector: &Settings, list: &Key) -> Vec<Problem> {
+    let below = connector.below(&format!("{}.", list.name));
+    let names = below.0.keys().filter_map(|key| key.strip_suffix(".type").filter(|name| !name.contains('.')));
+    let problem = |name| {
+        Problem::warning(
+            format!("{}.{name}.type", list.name),
+            format!("has no effect, because {} does not list {name}", list.name),
+        )
+    };
+    names.filter(|name| !connector.list(list).contains(name)).map(problem).collect()
+}
+
+/// The transformations and predicates of a connector that this crate lacks.
+#[must_use]
+pub fn missing_classes(connector: &Settings) -> Vec<String> {
+    let lists = [(common::TRANSFORMS, TRANSFORMATIONS), (common::PREDICATES, PREDICATES)];
+    let missing = |(list, classes): (Key, &'static [Class])| {
+        let named = connector.list(&list).into_iter();
+        let named = named.filter_map(move |name| connector.0.get(&format!("{}.{name}.type", list.name)));
+        named.filter(move |class| find(classes, class).is_none()).map(|class| class.trim().to_owned())
+    };
+    lists.into_iter().flat_map(missing).collect()
+}
