@@ -1,1 +1,9 @@
-//! Records of Connect as Arrow columns and Parquet files.
+//! Connect's schemas and values as Arrow's schemas and record batches.
+
+mod column;
+mod rows;
+mod scalar;
+mod types;
+
+pub use rows::Rows;
+pub use types::{data_type, fields};
