@@ -1,0 +1,138 @@
+//! JDBC URLs. They may contain a password, so no message repeats one.
+
+use super::{Dialect, PASSWORD, TIME_ZONE, URL, USER};
+use crate::time::Zone;
+use klamm_connect_core::{Problem, Settings};
+use percent_encoding::percent_decode_str;
+use std::collections::BTreeMap;
+
+#[derive(Clone)]
+pub struct Address {
+    pub dialect: Dialect,
+    /// They are tried in this order.
+    pub hosts: Vec<(String, u16)>,
+    pub database: Option<String>,
+    pub user: Option<String>,
+    pub password: Option<String>,
+    /// `None` if neither the settings nor the URL name one.
+    pub zone: Option<Zone>,
+    /// The names are in lower case.
+    parameters: BTreeMap<String, String>,
+}
+
+impl Address {
+    pub fn of(settings: &Settings) -> Result<Self, Problem> {
+        let mut address = Self::parse(settings.text(&URL)).map_err(|why| Problem::error(URL.name, why))?;
+        // The drivers also take their parameters from settings such as `connection.sslmode`.
+        for (name, value) in settings.below("connection.").0 {
+            address.parameters.entry(name.to_lowercase()).or_insert_with(|| value.trim().to_owned());
+        }
+        let given = |value: Option<&str>| value.filter(|value| !value.is_empty()).map(str::to_owned);
+        address.user = given(settings.get(&USER)).or(given(address.parameter("user"))).or(address.user);
+        address.password =
+            given(settings.get(&PASSWORD)).or(given(address.parameter("password"))).or(address.password);
+        let in_url = address.parameter("connectionTimeZone").or(address.parameter("serverTimezone"));
+        let in_url = given(in_url.filter(|name| !["LOCAL", "SERVER"].contains(name)));
+        let zone = given(settings.get(&TIME_ZONE)).map(|name| (TIME_ZONE.name, name));
+        if let Some((key, name)) = zone.or(in_url.map(|name| (URL.name, name))) {
+            let unknown = format!("{name:?} is no time zone. Examples are UTC, Europe/Berlin and +02:00.");
+            address.zone = Some(Zone::named(&name).ok_or(Problem::error(key, unknown))?);
+        }
+        address.check_options().map_err(|why| Problem::error(URL.name, why))?;
+        Ok(address)
+    }
+
+    pub fn parameter(&self, name: &str) -> Option<&str> {
+        self.parameters.get(&name.to_lowercase()).map(String::as_str)
+    }
+
+    pub fn flag(&self, name: &str) -> Option<bool> {
+        self.parameter(name).map(|value| ["", "true", "yes", "1"].contains(&value.to_lowercase().as_str()))
+    }
+
+    fn parse(url: &str) -> Result<Self, String> {
+        let (scheme, rest) = match url.split_once("://") {
+            Some((scheme, rest)) => (scheme.to_lowercase(), rest.to_owned()),
+            None => match url.strip_prefix("jdbc:postgresql:") {
+                Some(database) => ("jdbc:postgresql".to_owned(), format!("localhost/{database}")),
+                None => Default::default(),
+            },
+        };
+        let (dialect, port) = match scheme.as_str() {
+            "jdbc:mysql" | "jdbc:mariadb" | "jdbc:mariadb:sequential" => (Dialect::MySql, 3306),
+            "jdbc:postgresql" => (Dialect::Postgres, 5432),
+            _ => {
+                return Err("must begin with jdbc:mysql://, jdbc:mariadb:// or jdbc:postgresql://. Other \
+                            databases need the Java connector and their driver."
+                    .to_owned());
+            }
+        };
+        let (rest, query) = rest.split_once('?').unwrap_or((&rest, ""));
+        let (authority, database) = rest.split_once('/').unwrap_or((rest, ""));
+        let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+        let (user, password) = login.split_once(':').unwrap_or((login, ""));
+        let present = |text: &str| (!text.is_empty()).then(|| decode(text));
+        let parameter = |pair: &str| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            (name.trim_start_matches("amp;").trim().to_lowercase(), decode(value))
+        };
+        let hosts: Option<_> = hosts.split(',').map(|host| parse_host(host.trim(), port)).collect();
+        Ok(Self {
+            dialect,
+            hosts: hosts.ok_or("must have host or host:port between // and /")?,
+            database: present(database),
+            user: present(user),
+            password: present(password),
+            zone: None,
+            parameters: query.split('&').filter(|pair| !pair.is_empty()).map(parameter).collect(),
+        })
+    }
+}
+
+fn decode(text: &str) -> String {
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
+}
+
+fn parse_host(text: &str, default_port: u16) -> Option<(String, u16)> {
+    let (host, port) = match text.rsplit_once(':') {
+        Some((host, port)) if !text.ends_with(']') => (host, port.parse().ok()?),
+        _ => (text, default_port),
+    };
+    let host = if host.is_empty() { "localhost" } else { host };
+    url::Host::parse(host).ok()?;
+    Some((host.trim_matches(['[', ']']).to_owned(), port))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(url: &str) -> Result<Address, Problem> {
+        Address::of(&Settings::from([("connection.url", url)]))
+    }
+
+    #[test]
+    fn urls_of_the_drivers_are_read() {
+        let address =
+            parse("jdbc:mysql://a,[::1]:7/my%20shop?user=u&amp;password=p%26+&useSSL=false").unwrap();
+        assert_eq!(address.hosts, [("a".to_owned(), 3306), ("::1".to_owned(), 7)]);
+        assert_eq!(address.database.as_deref(), Some("my shop"));
+        assert_eq!((address.user.as_deref(), address.password.as_deref()), (Some("u"), Some("p&+")));
+        assert_eq!(address.flag("usessl"), Some(false));
+        assert_eq!(parse("jdbc:postgresql:shop").unwrap().hosts, [("localhost".to_owned(), 5432)]);
+    }
+
+    #[test]
+    fn bad_urls_are_not_repeated() {
+        for (url, cause) in [
+            ("jdbc:oracle:thin:u/secret@db", "must begin with"),
+            ("jdbc:mysql://u:secret/x@db/shop", "host:port"),
+            ("jdbc:mysql://db/shop?password=secret&sslMode=maybe", "sslMode"),
+            ("jdbc:mysql://db/shop?trustCertificateKeyStoreUrl=file:secret", "PEM"),
+            ("jdbc:mysql://db/shop?serverTimezone=Mars", "no time zone"),
+        ] {
+            let message = parse(url).err().unwrap().message;
+            assert!(message.contains(cause) && !message.contains("secret"), "{message}");
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! What the source and the sink need of a database.
+
+mod address;
+mod catalog;
+mod connection;
+mod failure;
+mod options;
+mod types;
+
+pub use address::Address;
+pub use catalog::{Column, TableName, find_column, list_names};
+pub use connection::{Connection, Database, Parameter, Row, Statement};
+pub use failure::{Cause, Failure};
+pub use types::SqlType;
+
+use klamm_connect_core::{Key, Type};
+
+pub const URL: Key = Key::required(
+    "connection.url",
+    Type::String,
+    "The database, such as jdbc:mysql://localhost:3306/shop or jdbc:postgresql://localhost:5432/shop.",
+);
+pub const USER: Key = Key::optional("connection.user", Type::String, "The user, unless the URL names one.");
+pub const PASSWORD: Key = Key::optional("connection.password", Type::Password, "The user's password.");
+pub const TIME_ZONE: Key = Key::optional(
+    "db.timezone",
+    Type::String,
+    "The zone of timestamps that have none. The default is the URL's `serverTimezone`, or UTC.",
+);
+pub const ATTEMPTS: Key =
+    Key::optional("connection.attempts", Type::Int(1, i32::MAX as i64), "No effect: attempts have no limit.");
+pub const DIALECT: Key =
+    Key::optional("dialect.name", Type::String, "No effect: the URL selects the dialect.");
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dialect {
+    /// Also MariaDB.
+    MySql,
+    Postgres,
+}
+
+impl Dialect {
+    /// Both databases give no other character a meaning in a quoted name, in any `sql_mode`.
+    pub fn quote(self, name: &str) -> String {
+        match self {
+            Self::MySql => format!("`{}`", name.replace('`', "``")),
+            Self::Postgres => format!("\"{}\"", name.replace('"', "\"\"")),
+        }
+    }
+
+    /// PostgreSQL would cut a long name, and so could write two fields to one column.
+    pub fn check_name(self, name: &str) -> Result<(), String> {
+        let (length, most, unit) = match self {
+            Self::MySql => (name.chars().count(), 64, "characters"),
+            Self::Postgres => (name.len(), 63, "bytes"),
+        };
+        if (1..=most).contains(&length) && !name.contains('\0') {
+            return Ok(());
+        }
+        Err(format!("{name:?} cannot be a name in the database, which allows 1 to {most} {unit} and no NUL"))
+    }
+}

@@ -1,0 +1,78 @@
+//! The settings of the sink.
+
+use crate::database::{ATTEMPTS, DIALECT, PASSWORD, TIME_ZONE, URL, USER};
+use klamm_connect_core::{Key, Type};
+
+const COUNT: Type = Type::Int(0, i32::MAX as i64);
+
+pub const INSERT_MODE: Key = Key::new(
+    "insert.mode",
+    Type::Choice(&["insert", "upsert", "update"]),
+    "insert",
+    "The statement for a record. With upsert, a record that arrives twice does no harm.",
+);
+pub const PK_MODE: Key = Key::new(
+    "pk.mode",
+    Type::Choice(&["none", "kafka", "record_key", "record_value"]),
+    "none",
+    "The source of the primary key. kafka means topic, partition and offset.",
+);
+pub const PK_FIELDS: Key = Key::optional(
+    "pk.fields",
+    Type::List,
+    "The fields of the primary key; the default is all. For kafka, and for a key that is no struct, the columns.",
+);
+pub const FIELDS: Key =
+    Key::optional("fields.whitelist", Type::List, "The fields of the value to write. The default is all.");
+pub const DELETE: Key = Key::new(
+    "delete.enabled",
+    Type::Boolean,
+    "false",
+    "A record without a value deletes its row. It needs pk.mode=record_key.",
+);
+pub const TABLE: Key =
+    Key::new("table.name.format", Type::String, "${topic}", "The table, as `table` or `schema.table`.");
+pub const CREATE: Key = Key::new("auto.create", Type::Boolean, "false", "Creates a missing table.");
+pub const EVOLVE: Key =
+    Key::new("auto.evolve", Type::Boolean, "false", "Adds missing columns. They allow NULL.");
+pub const BATCH: Key = Key::new("batch.size", COUNT, "3000", "The most rows in one statement.");
+pub const QUOTE: Key = Key::new(
+    "quote.sql.identifiers",
+    Type::Choice(&["always", "never"]),
+    "always",
+    "With never, names in PostgreSQL are in lower case. They are quoted in either case.",
+);
+pub const DEFAULTS: Key = Key::new(
+    "replace.null.with.default",
+    Type::Boolean,
+    "true",
+    "Writes the default of a field's schema instead of null.",
+);
+
+pub const ALL: &[Key] = &[
+    URL,
+    USER,
+    PASSWORD,
+    INSERT_MODE,
+    PK_MODE,
+    PK_FIELDS,
+    FIELDS,
+    DELETE,
+    TABLE,
+    CREATE,
+    EVOLVE,
+    BATCH,
+    QUOTE,
+    DEFAULTS,
+    TIME_ZONE,
+    ATTEMPTS,
+    DIALECT,
+    Key::optional("table.types", Type::List, "No effect: any table or view is written."),
+    Key::optional("max.retries", COUNT, "No effect: attempts have no limit."),
+    Key::optional("retry.backoff.ms", COUNT, "No effect: the worker chooses the pause."),
+    Key::optional(
+        "connection.backoff.ms",
+        Type::Long(0, i64::MAX),
+        "No effect: the worker chooses the pause.",
+    ),
+];

@@ -1,0 +1,123 @@
+//! Which parts of a record become columns.
+
+use super::keys;
+use crate::database::list_names;
+use klamm_connect_api::SinkRecord;
+use klamm_connect_core::{Data, Kind, Schema, SchemaRef, Settings, Value};
+use std::borrow::Cow;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Topic,
+    Partition,
+    Offset,
+    Key,
+    KeyField(usize),
+    ValueField(usize),
+}
+
+#[derive(Clone, Debug)]
+pub struct Part {
+    pub name: String,
+    pub schema: SchemaRef,
+    pub is_key: bool,
+    place: Place,
+}
+
+impl Part {
+    pub fn value<'a>(&self, record: &'a SinkRecord) -> Cow<'a, Value> {
+        let field = |data: &'a Data, index: usize| match &data.value {
+            Value::Struct(fields) => fields.values.get(index).map(Cow::Borrowed).unwrap_or_default(),
+            _ => Cow::default(),
+        };
+        match self.place {
+            Place::Topic => Cow::Owned(Value::String(record.origin.partition.0.to_string())),
+            Place::Partition => Cow::Owned(Value::Int32(record.origin.partition.1)),
+            Place::Offset => Cow::Owned(Value::Int64(record.origin.offset)),
+            Place::Key => Cow::Borrowed(&record.record.key.value),
+            Place::KeyField(index) => field(&record.record.key, index),
+            Place::ValueField(index) => field(&record.record.value, index),
+        }
+    }
+}
+
+/// The parts of the key come first. A record without a value has only those.
+pub fn parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, String> {
+    let value = &record.record.value;
+    if value.value.is_null() {
+        if !settings.flag(&keys::DELETE) {
+            return Err(
+                "the record has no value. Set delete.enabled=true and pk.mode=record_key to delete its \
+                        row, or drop it with the transformation Filter and the predicate RecordIsTombstone."
+                    .to_owned(),
+            );
+        }
+        return key_parts(settings, record);
+    }
+    let Some(Kind::Struct(fields)) = value.schema.as_ref().map(|schema| &schema.kind) else {
+        return Err(no_struct("value", value));
+    };
+    let mut parts = key_parts(settings, record)?;
+    let wanted = settings.list(&keys::FIELDS);
+    for (index, field) in fields.iter().enumerate() {
+        let is_wanted = wanted.is_empty() || wanted.contains(&field.name.as_str());
+        if is_wanted && !parts.iter().any(|part| part.name == field.name) {
+            let (name, schema) = (field.name.clone(), field.schema.clone());
+            parts.push(Part { name, schema, is_key: false, place: Place::ValueField(index) });
+        }
+    }
+    if parts.is_empty() {
+        let names = list_names(fields.iter().map(|field| &field.name));
+        return Err(format!("no field of the value is to be written. Its fields: {names}"));
+    }
+    Ok(parts)
+}
+
+fn key_parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, String> {
+    let names = settings.list(&keys::PK_FIELDS);
+    let part = |name: &str, schema, place| Part { name: name.to_owned(), schema, is_key: true, place };
+    let (what, data, place): (_, _, fn(usize) -> Place) = match settings.choice(&keys::PK_MODE) {
+        "record_key" => ("key", &record.record.key, Place::KeyField),
+        "record_value" => ("value", &record.record.value, Place::ValueField),
+        "kafka" => {
+            let default = ["__connect_topic", "__connect_partition", "__connect_offset"];
+            let [topic, partition, offset] = names.try_into().unwrap_or(default);
+            return Ok(vec![
+                part(topic, Schema::of(Kind::String).shared(), Place::Topic),
+                part(partition, Schema::of(Kind::Int32).shared(), Place::Partition),
+                part(offset, Schema::of(Kind::Int64).shared(), Place::Offset),
+            ]);
+        }
+        _ => return Ok(Vec::new()),
+    };
+    if data.value.is_null() {
+        return Err("the record has no key, which pk.mode=record_key needs".to_owned());
+    }
+    let schema = data.schema.as_ref().ok_or_else(|| no_struct(what, data))?;
+    let fields = schema.fields();
+    if fields.is_empty() {
+        let [name] = names[..] else {
+            return Err(format!("the {what} has no fields, so pk.fields must name one column for it"));
+        };
+        return Ok(vec![part(name, schema.clone(), Place::Key)]);
+    }
+    let names =
+        if names.is_empty() { fields.iter().map(|field| field.name.as_str()).collect() } else { names };
+    let find = |name: &str| match schema.position(name) {
+        Some(index) => Ok(part(name, fields[index].schema.clone(), place(index))),
+        None => {
+            let existing = list_names(fields.iter().map(|field| &field.name));
+            Err(format!("the {what} has no field {name}, which pk.fields names. Its fields: {existing}"))
+        }
+    };
+    names.into_iter().map(find).collect()
+}
+
+fn no_struct(what: &str, data: &Data) -> String {
+    let fault = if data.schema.is_some() { "is no struct" } else { "has no schema" };
+    format!(
+        "the {what} {fault}, so its columns and their types are unknown. Write the topic with Avro, Protobuf or JSON \
+         Schema, or as JSON of the form {{\"schema\": …, \"payload\": …}}, and set {what}.converter to match \
+         (for JsonConverter also {what}.converter.schemas.enable=true)."
+    )
+}

@@ -1,0 +1,91 @@
+//! Writes records to tables.
+
+mod cell;
+mod definition;
+mod keys;
+mod layout;
+mod plan;
+mod statement;
+mod task;
+
+use crate::database::{Address, Database, Failure, URL, list_names};
+use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
+use klamm_connect_core::{Key, Problem, Settings};
+
+pub struct Sink;
+
+const ABOUT: About = About {
+    classes: &["io.confluent.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.JdbcSinkConnector"],
+    direction: Direction::Sink,
+    keys: keys::ALL,
+    prefixes: &["connection.ssl"],
+    takes_bytes: false,
+    reads_committed: false,
+};
+
+#[async_trait]
+impl Plugin for Sink {
+    fn about(&self) -> &About {
+        &ABOUT
+    }
+
+    fn check(&self, settings: &Settings) -> Vec<Problem> {
+        let mut problems = Vec::from_iter(settings.get(&URL).and_then(|_| Address::of(settings).err()));
+        let mut refuse = |key: &Key, why: &str| problems.push(Problem::error(key.name, why));
+        let (pk_mode, insert_mode) = (settings.choice(&keys::PK_MODE), settings.choice(&keys::INSERT_MODE));
+        if pk_mode == "none" && insert_mode != "insert" {
+            refuse(&keys::PK_MODE, &format!("must be record_key, record_value or kafka for {insert_mode}"));
+        }
+        if settings.flag(&keys::DELETE) && pk_mode != "record_key" {
+            refuse(
+                &keys::DELETE,
+                "needs pk.mode=record_key, because a record without a value has only its key",
+            );
+        }
+        if pk_mode == "kafka" && ![0, 3].contains(&settings.list(&keys::PK_FIELDS).len()) {
+            refuse(
+                &keys::PK_FIELDS,
+                "must name three columns for pk.mode=kafka: topic, partition and offset",
+            );
+        }
+        if settings.text(&keys::TABLE).is_empty() {
+            refuse(&keys::TABLE, "is empty");
+        }
+        problems
+    }
+
+    async fn probe(&self, settings: &Settings) -> Vec<Problem> {
+        let Ok(address) = Address::of(settings) else { return Vec::new() };
+        let mut database = Database::new(address);
+        let problems = probe(settings, &mut database).await;
+        database.close().await;
+        problems.unwrap_or_else(|failure| vec![failure.problem()])
+    }
+
+    async fn start(&self, settings: &Settings, _: &Context) -> Result<Task> {
+        let address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
+        Ok(Task::Sink(Box::new(task::Task::new(settings.clone(), address))))
+    }
+}
+
+async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<Problem>, Failure> {
+    let connection = database.connection().await?;
+    let given = |name: &str| settings.0.get(name).map_or("", |value| value.trim());
+    // A transformation may change the topic.
+    let is_unknown = settings.text(&keys::TABLE).contains("${topic}") && !given("transforms").is_empty();
+    let mut problems = Vec::new();
+    if settings.flag(&keys::CREATE) || is_unknown {
+        return Ok(problems);
+    }
+    for topic in given("topics").split(',').map(str::trim).filter(|topic| !topic.is_empty()) {
+        let (table, columns) = plan::find_table(settings, connection, topic).await?;
+        if columns.is_empty() {
+            let tables = connection.tables(&table.schema).await?;
+            let existing = list_names(tables.iter().map(|(table, _)| &table.name));
+            let why = format!("{}. The user can see these: {existing}", plan::missing_table(&table));
+            problems.push(Problem::error(keys::TABLE.name, why));
+        }
+    }
+    problems.dedup();
+    Ok(problems)
+}

@@ -1,0 +1,162 @@
+//! The statements that write many rows at once.
+
+use crate::database::{Column, Dialect, Parameter, Statement, TableName};
+use std::collections::HashSet;
+
+/// MySQL counts the parameters of a statement in 16 bits.
+const MOST_PARAMETERS: usize = 65_535;
+/// Below the smallest default of `max_allowed_packet`.
+const MOST_BYTES: usize = 2 << 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    Insert,
+    Upsert,
+    Update,
+    Delete,
+}
+
+pub struct Target {
+    pub dialect: Dialect,
+    pub table: TableName,
+    pub action: Action,
+    /// Empty if there is nothing to write to.
+    pub columns: Vec<Column>,
+    /// So many of the first columns are the key.
+    pub keys: usize,
+}
+
+/// The parameters of one record, with its position in the batch.
+pub struct Row {
+    pub index: usize,
+    pub cells: Vec<Parameter>,
+}
+
+impl Row {
+    /// An upper limit of its bytes in a request.
+    pub fn size(&self) -> usize {
+        let size = |cell: &Parameter| match cell {
+            Parameter::Text(text) => text.len() + 12,
+            Parameter::Bytes(bytes) => bytes.len() + 12,
+            Parameter::Decimal(_) => 100,
+            _ => 12,
+        };
+        self.cells.iter().map(size).sum()
+    }
+}
+
+impl Target {
+    /// How many of the first rows one statement takes.
+    pub fn capacity(&self, rows: &[Row], most: usize) -> usize {
+        let mut bytes = 0;
+        let fits = |row: &&Row| {
+            bytes += row.size();
+            bytes <= MOST_BYTES
+        };
+        let count = rows.iter().take(most).take_while(fits).count().max(1);
+        match (self.dialect, self.action) {
+            (Dialect::Postgres, _) => count,
+            (Dialect::MySql, Action::Update) => 1,
+            // Each number of rows is another prepared statement.
+            (Dialect::MySql, _) => 1 << count.min(MOST_PARAMETERS / self.columns.len().max(1)).max(1).ilog2(),
+        }
+    }
+
+    /// `None` if the rows change nothing.
+    pub fn statement(&self, rows: &[Row]) -> Option<Statement> {
+        if self.columns.is_empty() || (self.action == Action::Update && self.keys == self.columns.len()) {
+            return None;
+        }
+        Some(match self.dialect {
+            Dialect::MySql => self.mysql(rows),
+            Dialect::Postgres => self.postgres(rows),
+        })
+    }
+
+    fn mysql(&self, rows: &[Row]) -> Statement {
+        let (table, names) = (self.table.quoted(self.dialect), self.names());
+        let (key, others) = names.split_at(self.keys);
+        let tuples = || vec![format!("({})", vec!["?"; names.len()].join(",")); rows.len()].join(",");
+        let insert = || format!("INSERT INTO {table} ({}) VALUES {}", names.join(", "), tuples());
+        let is_row = || join(key, " AND ", |name| format!("{name} = ?"));
+        let mut parameters: Vec<Parameter> = rows.iter().flat_map(|row| row.cells.iter().cloned()).collect();
+        let sql = match self.action {
+            Action::Insert => insert(),
+            Action::Upsert => {
+                let changed = if others.is_empty() { key } else { others };
+                let assignments = join(changed, ", ", |name| format!("{name} = VALUES({name})"));
+                format!("{} ON DUPLICATE KEY UPDATE {assignments}", insert())
+            }
+            Action::Update => {
+                parameters.rotate_left(self.keys);
+                format!(
+                    "UPDATE {table} SET {} WHERE {}",
+                    join(others, ", ", |name| format!("{name} = ?")),
+                    is_row()
+                )
+            }
+            Action::Delete => {
+                format!("DELETE FROM {table} WHERE {}", vec![is_row(); rows.len()].join(" OR "))
+            }
+        };
+        Statement { sql, parameters }
+    }
+
+    /// Each column is one array, so one prepared statement serves any number of rows.
+    fn postgres(&self, rows: &[Row]) -> Statement {
+        let (table, names) = (self.table.quoted(self.dialect), self.names());
+        let numbers: Vec<usize> = (0..names.len()).collect();
+        let (key, others) = numbers.split_at(self.keys);
+        let arrays = join(&numbers, ", ", |number| format!("unnest(${}::text[])", number + 1));
+        let input =
+            format!("ROWS FROM ({arrays}) r({})", join(&numbers, ", ", |number| format!("c{number}")));
+        let value = |number: &usize| format!("r.c{number}::{}", self.columns[*number].cast);
+        let (list, values) = (names.join(", "), join(&numbers, ", ", value));
+        let insert = format!("INSERT INTO {table} AS t ({list}) SELECT {values} FROM {input}");
+        let is_row = join(key, " AND ", |number| format!("t.{} = {}", names[*number], value(number)));
+        let conflict = format!("ON CONFLICT ({})", names[..self.keys].join(", "));
+        let sql = match self.action {
+            Action::Insert => insert,
+            Action::Upsert if others.is_empty() => format!("{insert} {conflict} DO NOTHING"),
+            Action::Upsert => {
+                let assignments = join(&names[self.keys..], ", ", |name| format!("{name} = EXCLUDED.{name}"));
+                format!("{insert} {conflict} DO UPDATE SET {assignments}")
+            }
+            Action::Update => {
+                let assignments =
+                    join(others, ", ", |number| format!("{} = {}", names[*number], value(number)));
+                format!("UPDATE {table} t SET {assignments} FROM {input} WHERE {is_row}")
+            }
+            Action::Delete => format!("DELETE FROM {table} t USING {input} WHERE {is_row}"),
+        };
+        let rows = self.last_of_each_key(rows);
+        let column =
+            |number: &usize| rows.iter().map(|row| text(&row.cells[*number]).map(str::to_owned)).collect();
+        Statement { sql, parameters: numbers.iter().map(|number| Parameter::Texts(column(number))).collect() }
+    }
+
+    /// A statement of PostgreSQL can change a row only once.
+    fn last_of_each_key<'a>(&self, rows: &'a [Row]) -> Vec<&'a Row> {
+        if matches!(self.action, Action::Insert | Action::Delete) {
+            return rows.iter().collect();
+        }
+        let mut seen = HashSet::with_capacity(rows.len());
+        let is_last =
+            |row: &&'a Row| seen.insert(row.cells[..self.keys].iter().map(text).collect::<Vec<_>>());
+        let mut last: Vec<&Row> = rows.iter().rev().filter(is_last).collect();
+        last.reverse();
+        last
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.columns.iter().map(|column| self.dialect.quote(&column.name)).collect()
+    }
+}
+
+fn text(cell: &Parameter) -> Option<&str> {
+    if let Parameter::Text(text) = cell { Some(text) } else { None }
+}
+
+fn join<T>(items: &[T], separator: &str, sql: impl Fn(&T) -> String) -> String {
+    items.iter().map(sql).collect::<Vec<_>>().join(separator)
+}

@@ -1,0 +1,116 @@
+//! What is wrong with the settings of a source.
+
+use super::{
+    cursor::Mode,
+    keys,
+    scan::Scan,
+    tables::{self, Found, Input},
+};
+use crate::database::{Address, Cause, Database, Failure, URL, list_names};
+use klamm_connect_core::{Key, Problem, Settings};
+use std::collections::BTreeMap;
+
+pub fn check(settings: &Settings) -> Vec<Problem> {
+    let mut problems = Vec::from_iter(settings.get(&URL).and_then(|_| Address::of(settings).err()));
+    let mut refuse = |key: &Key, why: &str| problems.push(Problem::error(key.name, why));
+    let has = |key: &Key| !settings.text(key).is_empty();
+    let mode = Mode::of(settings);
+    if mode.has_time() && !has(&keys::TIMESTAMP) && !has(&keys::TIMESTAMP_BY_TABLE) {
+        refuse(
+            &keys::TIMESTAMP,
+            "is missing. This mode needs the column with the time of a row's last change.",
+        );
+    }
+    if has(&keys::QUERY) {
+        for key in
+            [keys::WHITELIST, keys::BLACKLIST, keys::INCLUDE, keys::EXCLUDE].iter().filter(|key| has(key))
+        {
+            refuse(key, "cannot be combined with query");
+        }
+        if !has(&keys::PREFIX) {
+            refuse(&keys::PREFIX, "is missing. With query it is the name of the topic.");
+        }
+    }
+    if !settings.text(&keys::PREFIX).chars().all(tables::is_legal_in_topic) {
+        refuse(&keys::PREFIX, "may contain only letters, digits, '.', '_' and '-'");
+    }
+    for key in [keys::INCLUDE, keys::EXCLUDE] {
+        for why in settings.list(&key).into_iter().filter_map(|pattern| tables::whole_match(pattern).err()) {
+            refuse(&key, &why);
+        }
+    }
+    for key in [keys::INCREMENTING_BY_TABLE, keys::TIMESTAMP_BY_TABLE] {
+        for entry in settings.list(&key) {
+            if entry.rsplit_once(':').is_none_or(|(pattern, _)| tables::whole_match(pattern).is_err()) {
+                refuse(&key, &format!("{entry:?} is not a regular expression, a colon and a column"));
+            }
+        }
+    }
+    if mode == Mode::Incrementing || (mode.has_time() && settings.number(&keys::DELAY) == 0) {
+        let why = "a row is skipped if its transaction commits after a later row was read. With concurrent writers, \
+                   use timestamp+incrementing, and a timestamp.delay.interval.ms above the longest transaction.";
+        problems.push(Problem::warning(keys::MODE.name, why));
+    }
+    problems
+}
+
+pub async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<Problem>, Failure> {
+    let address = database.address.clone();
+    database.connection().await?;
+    let (mut problems, inputs) = match tables::query(settings) {
+        Some(query) => (Vec::new(), vec![Input::Query(query.to_owned())]),
+        None => {
+            let found = tables::find(settings, database).await?;
+            (
+                missing_tables(settings, &address, &found),
+                found.selected.into_iter().map(Input::Table).collect(),
+            )
+        }
+    };
+    let mut topics = BTreeMap::new();
+    for input in &inputs {
+        let topic = input.topic(settings);
+        if let Some(other) = topics.insert(topic.clone(), input) {
+            problems.push(Problem::warning(
+                keys::PREFIX.name,
+                format!("{other} and {input} share the topic {topic}"),
+            ));
+        }
+        match input.columns(database.connection().await?).await {
+            Ok(columns) => {
+                problems.extend(Scan::new(settings, &address, input, columns).err().unwrap_or_default())
+            }
+            Err(failure) if failure.cause != Cause::Outage && matches!(input, Input::Query(_)) => {
+                problems.push(Problem::error(keys::QUERY.name, failure.message));
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    if settings.text(&keys::TIMESTAMP).is_empty() && settings.text(&keys::TIMESTAMP_BY_TABLE).is_empty() {
+        // `check` has said it once for all tables.
+        problems.retain(|problem| problem.key != keys::TIMESTAMP.name);
+    }
+    Ok(problems)
+}
+
+fn missing_tables(settings: &Settings, address: &Address, found: &Found) -> Vec<Problem> {
+    let existing = list_names(found.visible.iter().map(|(table, _)| &table.name));
+    let mut problems = Vec::new();
+    for wanted in settings.list(&keys::WHITELIST) {
+        let is_meant = |table| tables::names(table, address).iter().any(|name| name == wanted);
+        let types = settings.list(&keys::TABLE_TYPES);
+        let why = match found.visible.iter().find(|(table, _)| is_meant(table)) {
+            None => format!("the table {wanted} does not exist. The user can see these: {existing}"),
+            Some((_, kind)) if types.iter().any(|listed| listed.eq_ignore_ascii_case(kind)) => continue,
+            Some(_) if found.selected.iter().any(is_meant) => continue,
+            Some((_, kind)) => format!("{wanted} is a {kind}. Add {kind} to table.types."),
+        };
+        problems.push(Problem::error(keys::WHITELIST.name, why));
+    }
+    if problems.is_empty() && found.selected.is_empty() {
+        let key = if settings.text(&keys::INCLUDE).is_empty() { URL } else { keys::INCLUDE };
+        let why = format!("no table is selected yet. The user can see these: {existing}");
+        problems.push(Problem::warning(key.name, why));
+    }
+    problems
+}

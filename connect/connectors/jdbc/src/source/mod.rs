@@ -1,0 +1,69 @@
+//! Polls tables, or a query, for rows.
+
+mod check;
+mod cursor;
+mod fields;
+mod keys;
+mod order;
+mod scan;
+mod tables;
+mod task;
+
+use crate::database::{Address, Database};
+use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
+use klamm_connect_core::{Problem, Properties, Settings};
+use std::time::Duration;
+use tables::Input;
+
+pub struct Source;
+
+const ABOUT: About = About {
+    classes: &["io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector"],
+    direction: Direction::Source,
+    keys: keys::ALL,
+    prefixes: &["connection.ssl"],
+    takes_bytes: false,
+    reads_committed: false,
+};
+
+#[async_trait]
+impl Plugin for Source {
+    fn about(&self) -> &About {
+        &ABOUT
+    }
+
+    fn check(&self, settings: &Settings) -> Vec<Problem> {
+        check::check(settings)
+    }
+
+    async fn probe(&self, settings: &Settings) -> Vec<Problem> {
+        let Ok(address) = Address::of(settings) else { return Vec::new() };
+        let mut database = Database::new(address);
+        let problems = check::probe(settings, &mut database).await;
+        database.close().await;
+        problems.unwrap_or_else(|failure| vec![failure.problem()])
+    }
+
+    async fn tasks(&self, settings: &Settings, _: &Context, most: usize) -> Result<Vec<Properties>> {
+        if tables::query(settings).is_some() {
+            return Ok(vec![Properties::new()]);
+        }
+        let mut database = open(settings)?;
+        let found = tables::find(settings, &mut database).await;
+        database.close().await;
+        Ok(tables::divide(&found?.selected, most))
+    }
+
+    fn refresh_interval(&self, settings: &Settings) -> Option<Duration> {
+        tables::query(settings).is_none().then(|| settings.millis(&keys::TABLE_POLL))
+    }
+
+    async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
+        let inputs = Input::of_task(settings).map_err(Error::Fatal)?;
+        Ok(Task::Source(Box::new(task::start(settings, open(settings)?, inputs, &*context.offsets).await?)))
+    }
+}
+
+fn open(settings: &Settings) -> Result<Database> {
+    Address::of(settings).map(Database::new).map_err(|problem| Error::Fatal(problem.to_string()))
+}

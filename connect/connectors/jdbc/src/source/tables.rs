@@ -1,0 +1,128 @@
+//! Which tables a connector reads, and which of its tasks reads each.
+
+use super::keys;
+use crate::database::{Address, Column, Connection, Database, Dialect, Failure, TableName};
+use klamm_connect_api::Position;
+use klamm_connect_core::{Key, Properties, Settings};
+use regex::Regex;
+
+/// The setting in which a task gets its tables, as JSON.
+const ASSIGNED: &str = "klamm.tables";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Input {
+    Table(TableName),
+    Query(String),
+}
+
+impl Input {
+    pub fn of_task(settings: &Settings) -> Result<Vec<Self>, String> {
+        if let Some(query) = query(settings) {
+            return Ok(vec![Self::Query(query.to_owned())]);
+        }
+        let json = settings.0.get(ASSIGNED).map_or("", String::as_str);
+        let pairs: Vec<(String, String)> = serde_json::from_str(json)
+            .map_err(|error| format!("{ASSIGNED} is no list of tables: {error}"))?;
+        Ok(pairs.into_iter().map(|(schema, name)| Self::Table(TableName { schema, name })).collect())
+    }
+
+    pub fn topic(&self, settings: &Settings) -> String {
+        let name = if let Self::Table(table) = self { table.name.as_str() } else { "" };
+        let legal = name.chars().map(|letter| if is_legal_in_topic(letter) { letter } else { '_' });
+        settings.text(&keys::PREFIX).chars().chain(legal).collect()
+    }
+
+    /// Offsets are stored under the first. The Java connector may have used another, depending on its version and
+    /// that of its driver.
+    pub fn partitions(&self, address: &Address) -> Vec<Position> {
+        let position = |pairs: &[(&str, &str)]| -> Position {
+            pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).into())).collect()
+        };
+        let Self::Table(table) = self else { return vec![position(&[("query", "query")])] };
+        let qualified = names(table, address).into_iter().skip(1);
+        let current = qualified.map(|name| position(&[("protocol", "1"), ("table", &name)]));
+        current.chain([position(&[("table", &table.name)])]).collect()
+    }
+
+    pub async fn columns(&self, connection: &mut Connection) -> Result<Vec<Column>, Failure> {
+        match self {
+            Self::Table(table) => connection.columns(table).await,
+            Self::Query(query) => connection.result_columns(query).await,
+        }
+    }
+}
+
+impl std::fmt::Display for Input {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Table(table) => write!(f, "the table {table}"),
+            Self::Query(_) => f.write_str("the query"),
+        }
+    }
+}
+
+pub fn is_legal_in_topic(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || "._-".contains(letter)
+}
+
+pub fn query(settings: &Settings) -> Option<&str> {
+    Some(settings.text(&keys::QUERY).trim_end_matches([';', ' ', '\n'])).filter(|query| !query.is_empty())
+}
+
+/// The names by which settings can mean a table, the shortest first.
+pub fn names(table: &TableName, address: &Address) -> Vec<String> {
+    let database = address.database.as_ref().filter(|_| address.dialect == Dialect::Postgres);
+    let longest = database.map(|database| format!("{database}.{table}"));
+    [table.name.clone(), table.to_string()].into_iter().chain(longest).collect()
+}
+
+pub fn whole_match(pattern: &str) -> Result<Regex, String> {
+    Regex::new(&format!("^(?:{pattern})$")).map_err(|_| format!("{pattern:?} is no regular expression"))
+}
+
+pub struct Found {
+    pub selected: Vec<TableName>,
+    /// With their types, whatever the lists of tables say.
+    pub visible: Vec<(TableName, String)>,
+}
+
+pub async fn find(settings: &Settings, database: &mut Database) -> Result<Found, Failure> {
+    let address = database.address.clone();
+    let pattern =
+        settings.text(if address.dialect == Dialect::MySql { &keys::CATALOG } else { &keys::SCHEMA });
+    let mut visible =
+        database.connection().await?.tables(if pattern.is_empty() { "%" } else { pattern }).await?;
+    let whitelist = settings.list(&keys::WHITELIST);
+    if let (Dialect::MySql, "", Some(current)) = (address.dialect, pattern, &address.database) {
+        let is_named = |table: &TableName| whitelist.contains(&table.to_string().as_str());
+        visible.retain(|(table, _)| table.schema.eq_ignore_ascii_case(current) || is_named(table));
+    }
+    let included = patterns(settings, &keys::WHITELIST, &keys::INCLUDE)?;
+    let excluded = patterns(settings, &keys::BLACKLIST, &keys::EXCLUDE)?;
+    let types = settings.list(&keys::TABLE_TYPES);
+    let is_selected = |(table, kind): &&(TableName, String)| {
+        let names = names(table, &address);
+        let is_in = |list: &[Regex]| list.iter().any(|regex| names.iter().any(|name| regex.is_match(name)));
+        types.iter().any(|wanted| wanted.eq_ignore_ascii_case(kind))
+            && (included.is_empty() || is_in(&included))
+            && !is_in(&excluded)
+    };
+    let selected = visible.iter().filter(is_selected).map(|(table, _)| table.clone()).collect();
+    Ok(Found { selected, visible })
+}
+
+fn patterns(settings: &Settings, literal: &Key, regular: &Key) -> Result<Vec<Regex>, Failure> {
+    let literal = settings.list(literal).into_iter().map(|name| whole_match(&regex::escape(name)));
+    let all: Result<_, _> = literal.chain(settings.list(regular).into_iter().map(whole_match)).collect();
+    all.map_err(Failure::other)
+}
+
+pub fn divide(tables: &[TableName], most: usize) -> Vec<Properties> {
+    let count = tables.len().min(most).max(1);
+    let task = |index: usize| {
+        let own = tables.iter().skip(index).step_by(count);
+        let json: serde_json::Value = own.map(|table| vec![table.schema.as_str(), &table.name]).collect();
+        Properties::from([(ASSIGNED.to_owned(), json.to_string())])
+    };
+    (0..count).map(task).collect()
+}

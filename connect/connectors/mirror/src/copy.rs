@@ -1,0 +1,162 @@
+//! The task that copies records.
+
+use crate::{
+    clusters::{self, Clusters, failed},
+    formats::{Pair, data, position},
+    keys,
+    syncs::Writer,
+};
+use klamm_client::Position as Start;
+use klamm_connect_api::{Context, Error, Position, Result, SourceRecord, SourceTask, async_trait};
+use klamm_connect_core::{Header, Properties, Record, Settings};
+use klamm_protocol::ErrorCode;
+use klamm_sdk::{Fetched, PartitionKey, Reader, ReaderSettings};
+use klamm_types::{Offset, PartitionIndex};
+use serde_json::json;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+
+/// As `topic-0,topic-1`.
+const ASSIGNED: &str = "task.assigned.partitions";
+
+pub fn divide(partitions: &[PartitionKey], most: usize) -> Vec<Properties> {
+    let count = partitions.len().min(most).max(1);
+    let task = |index: usize| {
+        let own =
+            partitions.iter().skip(index).step_by(count).map(|(topic, index)| format!("{topic}-{index}"));
+        Properties::from([(ASSIGNED.to_owned(), own.collect::<Vec<_>>().join(","))])
+    };
+    (0..count).map(task).collect()
+}
+
+fn assigned(settings: &Settings) -> Vec<PartitionKey> {
+    let parse = |text: &str| {
+        let (topic, index) = text.rsplit_once('-')?;
+        Some((topic.into(), PartitionIndex(index.parse().ok()?)))
+    };
+    settings.0.get(ASSIGNED).into_iter().flat_map(|list| list.split(',')).filter_map(parse).collect()
+}
+
+struct Route {
+    remote: Arc<str>,
+    position: Arc<Position>,
+}
+
+pub struct Task {
+    reader: Reader,
+    routes: BTreeMap<PartitionKey, Route>,
+    syncs: Option<Writer>,
+    /// The source's offsets of each poll that is not yet written.
+    unwritten: VecDeque<(PartitionKey, Vec<i64>)>,
+}
+
+impl Task {
+    pub async fn start(settings: &Settings, context: &Context) -> Result<Self> {
+        let Clusters { source, syncs, names, .. } = Clusters::open(settings, context).await?;
+        let client = clusters::source_client(settings);
+        let has = |name: &str, value: &str| {
+            client.get(name).is_some_and(|own| own.trim().eq_ignore_ascii_case(value))
+        };
+        let reading = ReaderSettings {
+            read_committed: has("isolation.level", "read_committed"),
+            partition_bytes: 1 << 20,
+            rewind_past_end: true,
+            ..ReaderSettings::default()
+        };
+        let (mut reader, mut routes, mut new) = (Reader::new(&source, reading), BTreeMap::new(), Vec::new());
+        for key in assigned(settings) {
+            let position = position(json!({"cluster": names.source, "partition": key.1.0, "topic": &*key.0}));
+            // The stored offset is that of the last record that was copied.
+            match context.offsets.get(&position).await?.and_then(|stored| stored.get("offset")?.as_i64()) {
+                Some(last @ 0..) => reader.assign(key.clone(), Offset(last.saturating_add(1)), None),
+                _ if has("auto.offset.reset", "latest") => new.push(key.clone()),
+                _ => reader.assign(key.clone(), Offset(0), None),
+            }
+            routes.insert(
+                key.clone(),
+                Route { remote: (*names.remote(&key.0)).into(), position: Arc::new(position) },
+            );
+        }
+        if !new.is_empty() {
+            for (key, end) in source.offsets(&new, Start::End).await.map_err(failed)? {
+                reader.assign(key, end, None);
+            }
+        }
+        let syncs = settings
+            .flag(&keys::SYNCS)
+            .then(|| Writer::new(syncs, names.syncs(), settings.number(&keys::LAG)));
+        Ok(Self { reader, routes, syncs, unwritten: VecDeque::new() })
+    }
+
+    fn records(&mut self, fetched: &Fetched) -> Result<Vec<SourceRecord>> {
+        let (topic, index) = &fetched.partition;
+        if let Some(lost) = fetched.lost.as_ref().filter(|lost| lost.start.0 > 0) {
+            let (wanted, next) = (lost.start.0, lost.end.0);
+            tracing::warn!(%topic, partition = index.0, wanted, next, "the source no longer has the next offset");
+        }
+        let Some(route) = self.routes.get(&fetched.partition) else { return Ok(Vec::new()) };
+        let (mut records, mut offsets) = (Vec::new(), Vec::new());
+        for record in fetched.records() {
+            // The reader has moved on, so a repeated poll would skip these records.
+            let record = record.map_err(|error| Error::Fatal(error.to_string()))?;
+            let headers = record.headers.into_iter().map(|header| Header {
+                name: String::from_utf8_lossy(&header.key).into_owned(),
+                data: data(header.value),
+            });
+            let copy = Record {
+                topic: route.remote.clone(),
+                partition: Some(index.0),
+                timestamp: Some(record.timestamp.0).filter(|millis| *millis >= 0),
+                key: data(record.key),
+                value: data(record.value),
+                headers: headers.collect(),
+            };
+            let offset = Some(position(json!({"offset": record.offset.0})));
+            records.push(SourceRecord { record: copy, partition: route.position.clone(), offset });
+            offsets.push(record.offset.0);
+        }
+        if !offsets.is_empty() {
+            self.unwritten.push_back((fetched.partition.clone(), offsets));
+        }
+        Ok(records)
+    }
+}
+
+#[async_trait]
+impl SourceTask for Task {
+    async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
+        if let Some(syncs) = &mut self.syncs
+            && let Err(error) = syncs.write_if_due().await
+        {
+            tracing::warn!(%error, "cannot write offset syncs, so the offsets of groups stay behind");
+        }
+        if self.routes.is_empty() {
+            tokio::time::sleep(ReaderSettings::default().wait).await;
+        }
+        match self.reader.next().await {
+            Ok(Some(fetched)) => self.records(&fetched),
+            Ok(None) => Ok(Vec::new()),
+            // A deleted topic must not hold up the others until the next search for topics.
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(Vec::new()),
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    async fn written(&mut self, offsets: &[Option<i64>]) -> Result<()> {
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let poll = self.unwritten.pop_front().filter(|(_, upstream)| upstream.len() == offsets.len());
+        let (partition, upstream) =
+            poll.ok_or(Error::Restart("the written records match no poll".to_owned()))?;
+        if let Some(syncs) = &mut self.syncs {
+            let pair = |(upstream, downstream): (i64, &Option<i64>)| {
+                Some(Pair { upstream, downstream: (*downstream)? })
+            };
+            syncs.add(partition, upstream.into_iter().zip(offsets).filter_map(pair));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,139 @@
+//! The connectors as the worker sees them.
+
+use crate::{
+    checkpoint,
+    clusters::{self, Clusters},
+    copy, heartbeat, keys,
+    names::{self, Names},
+    topics,
+};
+use klamm_connect_api::{About, Context, Direction, Plugin, Result, Task, async_trait};
+use klamm_connect_core::{Key, Problem, Properties, Settings};
+use std::time::Duration;
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Mirror {
+    Source,
+    Checkpoint,
+    Heartbeat,
+}
+
+const fn about(classes: &'static [&'static str]) -> About {
+    let prefixes = &["source.", "target.", "consumer.", "producer.", "admin.", "metric."];
+    About {
+        classes,
+        direction: Direction::Source,
+        keys: keys::ALL,
+        prefixes,
+        takes_bytes: true,
+        reads_committed: false,
+    }
+}
+
+static SOURCE: About = about(&["org.apache.kafka.connect.mirror.MirrorSourceConnector"]);
+static CHECKPOINT: About = about(&["org.apache.kafka.connect.mirror.MirrorCheckpointConnector"]);
+static HEARTBEAT: About = about(&["org.apache.kafka.connect.mirror.MirrorHeartbeatConnector"]);
+
+/// `None` if the work is turned off, which a negative interval does too.
+pub fn interval(settings: &Settings, enabled: &Key, seconds: &Key) -> Option<Duration> {
+    let seconds = u64::try_from(settings.number(seconds)).ok().filter(|_| settings.flag(enabled))?;
+    Some(Duration::from_secs(seconds.max(1)))
+}
+
+#[async_trait]
+impl Plugin for Mirror {
+    fn about(&self) -> &About {
+        match self {
+            Self::Source => &SOURCE,
+            Self::Checkpoint => &CHECKPOINT,
+            Self::Heartbeat => &HEARTBEAT,
+        }
+    }
+
+    fn check(&self, settings: &Settings) -> Vec<Problem> {
+        let lists =
+            [keys::TOPICS, keys::TOPICS_EXCLUDE, keys::GROUPS, keys::GROUPS_EXCLUDE, keys::CONFIGS_EXCLUDE];
+        let mut problems: Vec<_> =
+            lists.iter().filter_map(|key| names::patterns(settings, key).err()).collect();
+        if *self != Self::Heartbeat && settings.text(&keys::SOURCE_SERVERS).is_empty() {
+            problems
+                .push(Problem::error(keys::SOURCE_SERVERS.name, "is missing. It names the cluster to read."));
+        }
+        if *self == Self::Source && settings.flag(&keys::ACLS) {
+            problems
+                .push(Problem::warning(keys::ACLS.name, "ACLs are not copied. Create them in the target."));
+        }
+        if *self == Self::Checkpoint && !settings.flag(&keys::SYNCS) {
+            problems.push(Problem::error(
+                keys::SYNCS.name,
+                "must be true, because checkpoints need offset syncs",
+            ));
+        }
+        problems
+    }
+
+    async fn probe(&self, settings: &Settings) -> Vec<Problem> {
+        if *self == Self::Heartbeat || settings.text(&keys::SOURCE_SERVERS).is_empty() {
+            return Vec::new();
+        }
+        let source = match clusters::source(settings) {
+            Ok(source) => source,
+            Err(problem) => return vec![problem],
+        };
+        let key = keys::SOURCE_SERVERS.name;
+        let topics = match tokio::time::timeout(PROBE_TIMEOUT, source.metadata(None)).await {
+            Ok(Ok(metadata)) => metadata.topics,
+            Ok(Err(error)) if !error.is_retriable() => return vec![Problem::error(key, error.to_string())],
+            Ok(Err(error)) => {
+                return vec![Problem::warning(key, format!("{error}. The connector keeps trying."))];
+            }
+            Err(_) => return vec![Problem::warning(key, "no broker answers. The connector keeps trying.")],
+        };
+        if Names::of(settings).is_ok_and(|names| !topics.iter().any(|topic| names.is_copied(&topic.name))) {
+            let some: Vec<&str> =
+                topics.iter().filter(|topic| !topic.internal).map(|t| &*t.name).take(30).collect();
+            let why = format!("matches no topic yet. The source has: {}", some.join(", "));
+            return vec![Problem::warning(keys::TOPICS.name, why)];
+        }
+        Vec::new()
+    }
+
+    async fn tasks(&self, settings: &Settings, context: &Context, most: usize) -> Result<Vec<Properties>> {
+        let one_if = |is_on: bool| Ok(Vec::from_iter(is_on.then(Properties::new)));
+        match self {
+            Self::Heartbeat => {
+                one_if(interval(settings, &keys::HEARTBEATS, &keys::HEARTBEATS_INTERVAL).is_some())
+            }
+            _ if !settings.flag(&keys::ENABLED) => Ok(Vec::new()),
+            Self::Checkpoint => one_if(
+                interval(settings, &keys::CHECKPOINTS, &keys::CHECKPOINTS_INTERVAL).is_some()
+                    || settings.flag(&keys::COMMITS),
+            ),
+            Self::Source => {
+                let clusters = Clusters::open(settings, context).await?;
+                if settings.flag(&keys::SYNCS) {
+                    let topic = clusters.names.syncs();
+                    topics::create_internal(&clusters.syncs, &topic, settings, &keys::SYNCS_REPLICATION)
+                        .await?;
+                }
+                Ok(copy::divide(&topics::prepare(settings, &clusters).await?, most))
+            }
+        }
+    }
+
+    fn refresh_interval(&self, settings: &Settings) -> Option<Duration> {
+        let partitions = interval(settings, &keys::REFRESH, &keys::REFRESH_INTERVAL);
+        let configs = interval(settings, &keys::CONFIGS, &keys::CONFIGS_INTERVAL);
+        partitions.into_iter().chain(configs).min().filter(|_| *self == Self::Source)
+    }
+
+    async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
+        Ok(Task::Source(match self {
+            Self::Source => Box::new(copy::Task::start(settings, context).await?),
+            Self::Checkpoint => Box::new(checkpoint::Task::start(settings, context).await?),
+            Self::Heartbeat => Box::new(heartbeat::Task::start(settings, context).await?),
+        }))
+    }
+}

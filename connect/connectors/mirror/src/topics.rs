@@ -1,0 +1,104 @@
+//! Creates the topics of the target, and keeps their partitions and settings up to date.
+
+use crate::{
+    clusters::{Clusters, failed, fatal},
+    keys, names,
+};
+use klamm_client::NewTopic;
+use klamm_connect_api::{Error, Result};
+use klamm_connect_core::{Key, Properties, Settings};
+use klamm_protocol::ErrorCode;
+use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource, PartitionKey, Topic};
+use klamm_types::Str;
+use std::collections::BTreeMap;
+
+/// Returns the partitions to copy. Each has its counterpart then, so no record meets a topic with the default
+/// retention, which could delete it.
+pub async fn prepare(settings: &Settings, clusters: &Clusters) -> Result<Vec<PartitionKey>> {
+    let Clusters { source, target, names, .. } = clusters;
+    let mut topics = source.metadata(None).await.map_err(failed)?.topics;
+    topics.retain(|topic| !topic.internal && names.is_copied(&topic.name));
+    let originals: Vec<Str> = topics.iter().map(|topic| topic.name.clone()).collect();
+    let remotes: Vec<Str> = originals.iter().map(|name| names.remote(name)).collect();
+    let existing = target.metadata(Some(&remotes)).await.map_err(failed)?.topics;
+    let existing: BTreeMap<Str, usize> =
+        existing.into_iter().map(|one| (one.name, one.partitions.len())).collect();
+    let wanted = source.topic_configs(&originals, None).await.map_err(failed)?;
+    let current = target.topic_configs(&remotes, None).await.map_err(failed)?;
+    let copies_settings = settings.flag(&keys::CONFIGS) && settings.number(&keys::CONFIGS_INTERVAL) >= 0;
+    let excluded = names::patterns(settings, &keys::CONFIGS_EXCLUDE).map_err(fatal)?;
+    let with_defaults = settings.choice(&keys::DEFAULTS) == "source";
+
+    for (topic, remote) in topics.iter().zip(&remotes) {
+        let is_copied = |entry: &&ConfigEntry| {
+            (with_defaults || entry.source == ConfigSource::Topic) && !excluded.is_match(&entry.name)
+        };
+        let config = wanted.get(&topic.name).map(|entries| values(entries.iter().filter(is_copied)));
+        let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+        let Some(count) = existing.get(remote) else {
+            let hidden = format!("cannot read the settings of {}, which needs DescribeConfigs", topic.name);
+            let config = config.ok_or(Error::Retriable(hidden))?;
+            create(target, remote, partitions, settings, &keys::REPLICATION, config).await?;
+            continue;
+        };
+        if *count < topic.partitions.len() {
+            target.client().grow_topic(remote, partitions).await.map_err(failed)?;
+        }
+        if let (true, Some(config), Some(current)) = (copies_settings, config, current.get(remote)) {
+            update(target, remote, config, &values(current.iter())).await;
+        }
+    }
+    Ok(topics.iter().flat_map(Topic::keys).collect())
+}
+
+fn values<'a>(entries: impl Iterator<Item = &'a ConfigEntry>) -> Properties {
+    entries.filter_map(|entry| Some((entry.name.to_string(), entry.value.as_ref()?.to_string()))).collect()
+}
+
+/// A setting that the target refuses does not stop the records.
+async fn update(target: &Cluster, topic: &Str, wanted: Properties, current: &Properties) {
+    let differing = wanted.into_iter().filter(|(name, value)| current.get(name) != Some(value));
+    let changes: BTreeMap<_, _> = differing.map(|(name, value)| (name, Some(value))).collect();
+    if !changes.is_empty()
+        && let Err(error) = target.alter_configs(&ConfigResource::Topic(topic.clone()), &changes).await
+    {
+        tracing::warn!(%topic, %error, "cannot copy the settings of a topic");
+    }
+}
+
+pub async fn create_internal(
+    cluster: &Cluster,
+    name: &Str,
+    settings: &Settings,
+    replicas: &Key,
+) -> Result<()> {
+    if !cluster.metadata(Some(std::slice::from_ref(name))).await.map_err(failed)?.topics.is_empty() {
+        return Ok(());
+    }
+    let config = Properties::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
+    create(cluster, name, 1, settings, replicas, config).await
+}
+
+async fn create(
+    cluster: &Cluster,
+    name: &Str,
+    partitions: i32,
+    settings: &Settings,
+    replicas: &Key,
+    config: Properties,
+) -> Result<()> {
+    let count = i16::try_from(settings.number(replicas)).unwrap_or(-1);
+    let topic = NewTopic { name: name.clone(), partitions, replicas: count, config };
+    let Err(error) = cluster.client().create_topic(&topic).await else { return Ok(()) };
+    match error.code() {
+        Some(ErrorCode::TopicAlreadyExists) => Ok(()),
+        // Brokers may be down.
+        Some(ErrorCode::InvalidReplicationFactor) => {
+            Err(Error::Retriable(format!("{error}. {} is {count}.", replicas.name)))
+        }
+        Some(ErrorCode::InvalidConfig) => {
+            Err(Error::Fatal(format!("{error}. {} can leave a setting out.", keys::CONFIGS_EXCLUDE.name)))
+        }
+        _ => Err(failed(error)),
+    }
+}
