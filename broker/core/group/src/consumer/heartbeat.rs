@@ -54,6 +54,13 @@ impl ConsumerHeartbeat {
         check_id("group id", &request.group_id)?;
         request.instance_id.iter().try_for_each(|id| check_id("instance id", id))?;
         request.rack_id.iter().try_for_each(|id| check_id("rack id", id))?;
+        // Kafka answers INVALID_REQUEST, which ends a consumer. This error makes it join with all fields (ADR 39).
+        if epoch == JOIN && request.topic_partitions.is_none() {
+            return Err(Refused::new(
+                ErrorCode::FencedMemberEpoch,
+                "a member that joins must send all fields",
+            ));
+        }
         let subscribes = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
         let problem = match epoch {
             JOIN if request.rebalance_timeout_ms == -1 => {

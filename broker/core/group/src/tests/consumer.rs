@@ -97,7 +97,7 @@ fn invalid_heartbeats_are_refused_and_leave_no_group() {
     };
     check(|request| request.member_id = "".into(), ErrorCode::InvalidRequest);
     check(|request| request.member_id = "a".repeat(40_000).into(), ErrorCode::InvalidRequest);
-    check(|request| request.topic_partitions = None, ErrorCode::InvalidRequest);
+    check(|request| request.topic_partitions = None, ErrorCode::FencedMemberEpoch);
     check(|request| request.member_epoch = -2, ErrorCode::InvalidRequest);
     check(|request| request.member_epoch = 1, ErrorCode::GroupIdNotFound);
     check(|request| request.server_assignor = Some("sticky".into()), ErrorCode::UnsupportedAssignor);
