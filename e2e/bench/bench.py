@@ -17,13 +17,15 @@ import disk_phases
 import floor
 import java_phases
 import phases
+import scale_phases
 from cluster import IDS, Cluster
 from machine import BASELINE, Broker, congestion_control, launcher
 from tls_phase import tls
 
 BROKERS = ["Kafka", "Klamm"]
-CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS
+CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS | {"many_partitions": scale_phases.many_partitions}
 PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | coordinator_phases.ONE_BROKER | CLUSTER_PHASES
+PHASES |= {"many_connections": scale_phases.many_connections}
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
 # Aims for Klamm, by row. The median of several runs counts.
 AIMS = {

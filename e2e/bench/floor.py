@@ -4,6 +4,7 @@ import os
 import re
 import socket
 import statistics
+import subprocess
 import tempfile
 import time
 
@@ -13,18 +14,27 @@ WRITE, SEND = "socket to page cache, CPU-s/GB", "page cache to socket, CPU-s/GB"
 PIECE_BYTES = 1 << 20
 PIECES = 1000
 ROUNDS = 3
-# Rows with a floor, and how often the brokers write and send each record. The fixed loads have one consumer.
+# Replicas, bytes of a batch and batches per second of the fixed loads. `hops.c` moves the same batches.
+HOPS = {
+    "batches of 20 KiB through 1 replica, CPU-s/GB": (1, 20 << 10, 1000),
+    "batches of 1.25 KiB through 1 replica, CPU-s/GB": (1, 1280, 16000),
+    "batches of 20 KiB through 3 replicas, CPU-s/GB": (3, 20 << 10, 1000),
+}
+FIXED1S, FIXED1, FIXED3S = HOPS
+HOPS_SECONDS = 3
+# Rows with a floor, and how often it has each step.
 COPIES = [
     (r"(TLS: )?produce .*CPU-s/GB", {WRITE: 1}),
     (r"(TLS: )?consume .*CPU-s/GB", {SEND: 1}),
-    (r"fixed1s?, .*CPU-s/GB", {WRITE: 1, SEND: 1}),
-    (r"fixed3s, .*CPU-s/GB", {WRITE: 3, SEND: 3}),
+    (r"fixed1s, .*CPU-s/GB", {FIXED1S: 1}),
+    (r"fixed1, .*CPU-s/GB", {FIXED1: 1}),
+    (r"fixed3s, .*CPU-s/GB", {FIXED3S: 1}),
 ]
 
 
 def of(row, results):
     """Returns the floor for a row of the table, as a list with one value or none."""
-    if row in (WRITE, SEND):
+    if row in (WRITE, SEND, *HOPS):
         return results[row][COLUMN]
     copies = next((copies for pattern, copies in COPIES if re.match(pattern, row)), None)
     if not copies or any(step not in results for step in copies):
@@ -34,8 +44,15 @@ def of(row, results):
 
 def measure(folder):
     """Returns {row: CPU-s/GB}. The best round counts, because the first use of a page of memory is slow in a virtual machine."""
-    rounds = [round_trip(folder) for _ in range(ROUNDS)]
-    return {row: min(one[row] for one in rounds) for row in (WRITE, SEND)}
+    program = f"{folder}/hops"
+    subprocess.run(["gcc", "-O2", "-Wall", "-o", program, f"{os.path.dirname(__file__)}/hops.c"], check=True)
+    rounds = [round_trip(folder) | hops(program, folder) for _ in range(ROUNDS)]
+    return {row: min(one[row] for one in rounds) for row in rounds[0]}
+
+
+def hops(program: str, folder: str) -> dict[str, float]:
+    commands = {row: [program, folder, *map(str, load), str(HOPS_SECONDS)] for row, load in HOPS.items()}
+    return {row: float(subprocess.check_output(command)) for row, command in commands.items()}
 
 
 def round_trip(folder):

@@ -31,10 +31,12 @@ class Scale:
     kills: int           # number of faults of each kind in `failover`
     saturated_s: int     # duration of `fencings`
     json_records: int    # number of records of each load in `java` and `compressed`
+    many_partitions: int
+    many_connections: int
 
 
-FULL = Scale(10, 12_000_000, 4_000_000, 60, 15, 40, 10, 10, 300, 10, 600, 10_000_000)
-QUICK = Scale(5, 2_000_000, 600_000, 15, 5, 10, 1, 1, 10, 2, 120, 2_000_000)
+FULL = Scale(10, 12_000_000, 4_000_000, 60, 15, 40, 10, 10, 300, 10, 600, 10_000_000, 100_000, 20_000)
+QUICK = Scale(5, 2_000_000, 600_000, 15, 5, 10, 1, 1, 10, 2, 120, 2_000_000, 10_000, 5_000)
 
 
 def start(broker, scale):

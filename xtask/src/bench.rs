@@ -30,7 +30,8 @@ pub struct Args {
     #[arg(long, default_value = "target/bench.jsonl")]
     out: PathBuf,
     /// Phases: start peak wide fixed recovery compaction tls java compressed cold scrub transactions
-    /// second_member share, and with three brokers failover fixed3s fencings partitions3 transactions3 (default: all).
+    /// second_member share many_connections, and with three brokers failover fixed3s fencings partitions3 transactions3
+    /// many_partitions (default: all).
     /// `registry` and `console`, each alone, measure the schema registry and the console
     phases: Vec<String>,
 }

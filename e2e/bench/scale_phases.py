@@ -1,0 +1,76 @@
+"""The phases `many_partitions` and `many_connections`. Each measures at a tenth of its size and at the whole, so that
+the table shows whether the cost grows faster than the job."""
+
+import resource
+import signal
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack
+
+from cluster import Cluster
+from machine import Broker, Meter
+from phases import Scale
+from wire import Client, one_record_batch
+
+Rows = Iterator[tuple[str, float]]
+
+TOPIC_PARTITIONS = 1000
+# Files that the broker and this program need beside the connections.
+SPARE_FILES = 1000
+
+
+def many_partitions(cluster: Cluster, scale: Scale) -> Rows:
+    for count in (scale.many_partitions // 10, scale.many_partitions):
+        row, topics = f"{count:,} partitions in topics of 1,000", [f"t{n}" for n in range(count // TOPIC_PARTITIONS)]
+        cluster.fresh()
+        began = time.monotonic()
+        for topic in topics:
+            cluster.create(topic, TOPIC_PARTITIONS)
+        yield f"{row}: creation until all are writable, s", writable_after(began, cluster, topics)
+        yield f"{row}: CPU idle, all three, % of a core", idle_cpu(cluster, scale)
+        yield f"{row}: memory of the largest broker, MiB", max(node.memory_mib() for node in cluster.nodes.values())
+        victim = next(node for node in cluster.nodes if node != cluster.controller())
+        began = time.monotonic()
+        cluster.nodes[victim].stop(signal.SIGKILL)
+        yield f"{row}: SIGKILL until all are writable, s", writable_after(began, cluster, topics, victim)
+        began = time.monotonic()
+        cluster.nodes[victim].start()
+        for topic in topics:
+            cluster.wait_in_sync(topic, TOPIC_PARTITIONS)
+        yield f"{row}: restart until all replicas are in sync, s", time.monotonic() - began
+        yield f"{row}: shutdown of all brokers, s", cluster.stop()
+
+
+def writable_after(began: float, cluster: Cluster, topics: list[str], without: int | None = None) -> float:
+    batch = one_record_batch()
+    for topic in topics:
+        cluster.wait_served(topic, range(TOPIC_PARTITIONS), batch, without)
+    return time.monotonic() - began
+
+
+def idle_cpu(brokers: Broker | Cluster, scale: Scale) -> float:
+    time.sleep(scale.idle_s)
+    meter = Meter(brokers)
+    time.sleep(scale.idle_s)
+    usage = meter.stop()
+    return 100 * usage["broker_s"] / usage["wall_s"]
+
+
+def many_connections(broker: Broker, scale: Scale) -> Rows:
+    """Each connection has sent one request. The limit of open files can lower their number."""
+    _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+    most = min(scale.many_connections, files - SPARE_FILES)
+    for count in (most // 10, most):
+        row = f"{count:,} connections"
+        broker.fresh(f"max.connections={count + 10}")
+        with ExitStack() as stack:
+            meter, clients = Meter(broker), []
+            for _ in range(count):
+                clients.append(stack.enter_context(Client(broker.port, 30)))
+                assert clients[-1].api_versions() == 0
+            yield f"{row}: broker CPU time for each new one, µs", 1e6 * meter.stop()["broker_s"] / count
+            yield f"{row}: CPU idle, % of a core", idle_cpu(broker, scale)
+            yield f"{row}: memory, MiB", broker.memory_mib()
+            assert all(client.api_versions() == 0 for client in clients), "the connections are still open"
+        broker.stop()
