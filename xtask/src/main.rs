@@ -1,6 +1,7 @@
 //! `cargo xtask COMMAND`: one module per command, each with its `Args` and `run`.
 
 mod bench;
+mod counterparts;
 mod e2e;
 mod faults;
 mod generate;
@@ -25,6 +26,10 @@ enum Command {
     Compare(suites::Args),
     /// Compare the protocol with Kafka's own definitions and classes (needs Maven and Java)
     CompareProtocol(suites::Args),
+    /// Test connectors and tables with real databases, stores and readers
+    Connectors(counterparts::Args),
+    /// Test tiered storage, backup and restore with a real store
+    Bucket(counterparts::Args),
     /// Test the Dockerfiles, compose.yaml, Testcontainers and the installation into kind on a Docker engine
     Docker(e2e::docker::Args),
     /// Run the end-to-end tests on Kubernetes
@@ -57,6 +62,8 @@ fn main() -> anyhow::Result<()> {
         Command::Clients(args) => suites::run("clients", &args.options),
         Command::Compare(args) => suites::run("compare", &args.options),
         Command::CompareProtocol(args) => suites::run("compare-protocol", &args.options),
+        Command::Connectors(args) => counterparts::run("e2e/connect", &args),
+        Command::Bucket(args) => counterparts::run("e2e/bucket", &args),
         Command::Docker(args) => e2e::docker::run(&args),
         Command::E2e(args) => e2e::run(&args),
         Command::Faults(args) => faults::run(&args),

@@ -36,13 +36,22 @@ enum Part {
     Simulation,
     /// Kafka clients and tools: kcat, Python, Java, Kafka's command-line tools
     Clients,
+    /// Connectors, tables and the bucket, with real databases and stores
+    Counterparts,
     /// Faults on real broker processes; the operator on a local Kubernetes
     E2e,
 }
 
 impl Part {
-    const ALL: [Part; 6] =
-        [Part::Tidy, Part::Unit, Part::Differential, Part::Simulation, Part::Clients, Part::E2e];
+    const ALL: [Part; 7] = [
+        Part::Tidy,
+        Part::Unit,
+        Part::Differential,
+        Part::Simulation,
+        Part::Clients,
+        Part::Counterparts,
+        Part::E2e,
+    ];
 
     fn name(self) -> String {
         format!("{self:?}").to_lowercase()
@@ -88,6 +97,7 @@ impl Part {
                 vec![cargo("test --profile=sim -p klamm-sim -p klamm-quorum --features=klamm-sim/broker")]
             }
             Part::Clients => vec![keep_temporary_files_in_memory(xtask(&["clients"])?)],
+            Part::Counterparts => vec![xtask(&["connectors"])?, xtask(&["bucket"])?],
             Part::E2e => vec![xtask(&["faults"])?, xtask(&["e2e"])?],
         })
     }
@@ -114,6 +124,9 @@ impl Part {
                     keep_temporary_files_in_memory(xtask(&["gssapi", "test"])?),
                     xtask(&["package", "--check-install"])?,
                 ]
+            }
+            Part::Counterparts => {
+                vec![xtask(&["connectors", "--only-long"])?, xtask(&["bucket", "--only-long"])?]
             }
             Part::E2e => {
                 let mut kind = xtask(&["e2e", "--on", "kind", "--as-built"])?;

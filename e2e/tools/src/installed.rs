@@ -345,7 +345,7 @@ pub(crate) fn install_npm(folder: &Path, sources: &Path, what: &str) -> Result<(
     })
 }
 
-pub(crate) fn install_python(folder: &Path, requirements: &Path) -> Result<()> {
+pub fn install_python(folder: &Path, requirements: &Path) -> Result<()> {
     once(folder, &[requirements.to_owned()], "Python clients from PyPI", || {
         shell::run(Command::new("python3").args(["-m", "venv"]).arg(folder))?;
         let pip = ["-m", "pip", "install", "-q", "--disable-pip-version-check", "-r"];
