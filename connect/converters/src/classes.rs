@@ -1,5 +1,6 @@
 //! The classes of converters.
 
+use crate::registry::{self, RegistryConverter};
 use crate::{
     json::{self, JsonConverter},
     plain::{self, Plain},
@@ -8,6 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use klamm_connect_api::{Converter, Result};
 use klamm_connect_core::{Data, DataError, Key, Kind, Problem, Settings, nearest, resolve_class};
+use klamm_registry_formats::Format;
 
 pub struct Class {
     pub names: &'static [&'static str],
@@ -19,6 +21,7 @@ enum Build {
     Plain(fn() -> Kind),
     Guessing,
     Json,
+    Registry(Format),
 }
 
 /// A converter that needs no registry.
@@ -31,6 +34,11 @@ const fn plain(names: &'static [&'static str], kind: fn() -> Kind) -> Class {
     Class { names, keys: &[], build: Build::Plain(kind) }
 }
 
+const fn registered(names: &'static [&'static str], format: Format) -> Class {
+    Class { names, keys: registry::KEYS, build: Build::Registry(format) }
+}
+
+/// The first converts only headers, and the last three do not convert them.
 const ALL: &[Class] = &[
     Class {
         names: &["org.apache.kafka.connect.storage.SimpleHeaderConverter"],
@@ -49,9 +57,12 @@ const ALL: &[Class] = &[
     plain(&["org.apache.kafka.connect.converters.FloatConverter"], || Kind::Float32),
     plain(&["org.apache.kafka.connect.converters.DoubleConverter"], || Kind::Float64),
     Class { names: &["org.apache.kafka.connect.json.JsonConverter"], keys: json::KEYS, build: Build::Json },
+    registered(&["io.confluent.connect.avro.AvroConverter"], Format::Avro),
+    registered(&["io.confluent.connect.protobuf.ProtobufConverter"], Format::Protobuf),
+    registered(&["io.confluent.connect.json.JsonSchemaConverter"], Format::Json),
 ];
 pub const CONVERTERS: &[Class] = ALL.split_at(1).1;
-pub const HEADER_CONVERTERS: &[Class] = ALL.split_at(10).0;
+pub const HEADER_CONVERTERS: &[Class] = ALL.split_at(ALL.len() - 3).0;
 
 #[must_use]
 pub fn find(class: &str) -> Option<&'static Class> {
@@ -86,13 +97,12 @@ fn local(class: &Class, settings: &Settings) -> Result<HeaderConverter, Vec<Prob
 }
 
 /// `settings` are those below `key.converter.` or `value.converter.`.
-pub fn converter(
-    class: &str,
-    settings: &Settings,
-    _is_key: bool,
-) -> Result<Box<dyn Converter>, Vec<Problem>> {
+pub fn converter(class: &str, settings: &Settings, is_key: bool) -> Result<Box<dyn Converter>, Vec<Problem>> {
     let class = checked(class, CONVERTERS, settings)?;
-    Ok(Box::new(local(class, settings)?))
+    match class.build {
+        Build::Registry(format) => Ok(Box::new(RegistryConverter::new(format, settings, is_key)?)),
+        _ => Ok(Box::new(local(class, settings)?)),
+    }
 }
 
 pub struct HeaderConverter(Box<dyn Local>);

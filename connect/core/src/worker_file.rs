@@ -35,12 +35,21 @@ pub fn check_worker(settings: &mut Settings) -> Vec<Problem> {
             "is a setting of a connector; name the file of the worker first",
         )];
     }
+    let mut problems = settings.check(BOTH);
+    // Kafka's standalone worker ignores group.id, and many of its files have one.
+    let is_standalone = settings.given(&STANDALONE[0]).is_some()
+        && DISTRIBUTED.iter().any(|key| settings.given(key).is_none());
+    if is_standalone && settings.0.remove("group.id").is_some() {
+        let message = "has no effect; a distributed worker also needs the three settings *.storage.topic";
+        problems.push(Problem::warning("group.id", message));
+    }
     let of_mode = if settings.0.contains_key("group.id") { DISTRIBUTED } else { STANDALONE };
-    let mut problems = [settings.check(BOTH), settings.check(of_mode)].concat();
+    problems.extend(settings.check(of_mode));
     problems.retain(|problem| !settings.0.get(&problem.key).is_some_and(|value| value.contains("${")));
     // A worker passes all other settings on to its clients.
     let unknown = unknown_settings(settings, &[BOTH, of_mode], &[]);
-    problems.extend(unknown.into_iter().filter(|problem| problem.severity == Severity::Error));
+    let misspelled = unknown.into_iter().filter(|problem| problem.severity == Severity::Error);
+    problems.extend(misspelled.map(|problem| Problem { severity: Severity::Warning, ..problem }));
     if let Some(listeners) = settings.0.get_mut("listeners").filter(|text| !text.contains("${")) {
         let given: Vec<&str> = listeners.split(',').map(str::trim).filter(|one| !one.is_empty()).collect();
         match given.iter().map(|one| complete(one)).collect::<Option<Vec<_>>>() {
