@@ -22,7 +22,7 @@ pub use brokers::{LogDir, Quorum, QuorumReplica};
 pub use cluster::{Cluster, PooledClient};
 pub use configs::{ConfigEntry, ConfigResource, ConfigSource};
 pub use groups::GroupLag;
-pub use member::GroupMember;
+pub use member::{GroupMember, GroupProtocol};
 pub use metadata::{Broker, Metadata, Partition, Topic};
 pub use offsets::Watermarks;
 pub use producer::{Acks, NewRecord, Producer, ProducerSettings, TopicHandle};

@@ -8,19 +8,27 @@ use klamm_client::{
 use klamm_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, ErrorCode, HeartbeatRequest, JoinGroupRequest,
     LeaveGroupRequest, SyncGroupRequest, consumer_protocol_assignment::TopicPartition,
-    join_group_request::JoinGroupRequestProtocol, join_group_response::JoinGroupResponseMember,
-    leave_group_request::MemberIdentity, sync_group_request::SyncGroupRequestAssignment,
+    join_group_request::JoinGroupRequestProtocol, leave_group_request::MemberIdentity,
+    sync_group_request::SyncGroupRequestAssignment,
 };
-use klamm_types::{BrokerId, Offset, PartitionIndex, Str};
+use klamm_types::{BrokerId, Bytes, Offset, PartitionIndex, Str};
 use std::{collections::BTreeMap, time::Duration};
 
-const SESSION_TIMEOUT_MS: i32 = 45_000;
+const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 /// A rebalance waits this long for Kafka's consumers (`max.poll.interval.ms`).
 const REBALANCE_MAX: Duration = Duration::from_secs(300);
-const PROTOCOL_TYPE: &str = "consumer";
-const ASSIGNOR: &str = "range";
+const CONSUMER: GroupProtocol = GroupProtocol { kind: "consumer", name: "range" };
+
+/// All members of a group have the same.
+#[derive(Clone, Copy, Debug)]
+pub struct GroupProtocol {
+    pub kind: &'static str,
+    pub name: &'static str,
+}
 
 /// The caller must send heartbeats, and join again after an error for which [`GroupMember::must_join`] is true.
+/// A clone can send the heartbeats until the next join.
+#[derive(Clone)]
 pub struct GroupMember {
     cluster: Cluster,
     group: Str,
@@ -28,6 +36,9 @@ pub struct GroupMember {
     id: Str,
     generation: i32,
     coordinator: BrokerId,
+    instance: Option<Str>,
+    session_timeout: Duration,
+    rebalance_timeout: Duration,
 }
 
 impl GroupMember {
@@ -40,7 +51,31 @@ impl GroupMember {
             id: Str::default(),
             generation: -1,
             coordinator: BrokerId(-1),
+            instance: None,
+            session_timeout: SESSION_TIMEOUT,
+            rebalance_timeout: SESSION_TIMEOUT,
         }
+    }
+
+    #[must_use]
+    pub fn with_timeouts(self, session_timeout: Duration, rebalance_timeout: Duration) -> Self {
+        Self { session_timeout, rebalance_timeout, ..self }
+    }
+
+    /// Makes it a static member (`group.instance.id`).
+    #[must_use]
+    pub fn with_instance(self, instance: Str) -> Self {
+        Self { instance: Some(instance), ..self }
+    }
+
+    /// Takes effect with the next join.
+    pub fn subscribe(&mut self, topics: Vec<Str>) {
+        self.topics = topics;
+    }
+
+    #[must_use]
+    pub fn generation(&self) -> i32 {
+        self.generation
     }
 
     #[must_use]
@@ -69,42 +104,77 @@ impl GroupMember {
     }
 
     async fn rebalance(&mut self) -> Result<Vec<PartitionKey>> {
-        self.coordinator = self.cluster.coordinator(&self.group).await?;
         let metadata =
             encode(&ConsumerProtocolSubscription { topics: self.topics.clone(), ..Default::default() })?;
-        let request = JoinGroupRequest {
-            group_id: self.group.clone(),
-            session_timeout_ms: SESSION_TIMEOUT_MS,
-            rebalance_timeout_ms: SESSION_TIMEOUT_MS,
-            member_id: self.id.clone(),
-            protocol_type: PROTOCOL_TYPE.into(),
-            protocols: vec![JoinGroupRequestProtocol { name: ASSIGNOR.into(), metadata }],
-            ..Default::default()
-        };
-        let response =
-            self.cluster.exchange(Some(self.coordinator), &request, i16::MAX, REBALANCE_MAX).await?;
-        if !response.member_id.is_empty() {
-            self.id = response.member_id;
-        }
-        self.check(response.error_code, "join")?;
-        self.generation = response.generation_id;
-        let request = SyncGroupRequest {
-            group_id: self.group.clone(),
-            generation_id: self.generation,
-            member_id: self.id.clone(),
-            protocol_type: Some(PROTOCOL_TYPE.into()),
-            protocol_name: Some(ASSIGNOR.into()),
-            assignments: assign(&self.cluster, &response.members).await?,
-            ..Default::default()
-        };
-        let response =
-            self.cluster.exchange(Some(self.coordinator), &request, i16::MAX, REBALANCE_MAX).await?;
-        self.check(response.error_code, "join")?;
-        let topics = decode::<ConsumerProtocolAssignment>(&response.assignment)?.assigned_partitions;
+        let members = self.join_group(CONSUMER, metadata).await?;
+        let assignment = self.sync_group(CONSUMER, assign(&self.cluster, &members).await?).await?;
+        let topics = decode::<ConsumerProtocolAssignment>(&assignment)?.assigned_partitions;
         let keys = |TopicPartition { topic, partitions }| {
             partitions.into_iter().map(move |index| (topic.clone(), PartitionIndex(index)))
         };
         Ok(topics.into_iter().flat_map(keys).collect())
+    }
+
+    /// The first half of a rebalance. The leader gets the id and the metadata of each member, and the others nothing.
+    pub async fn join_group(
+        &mut self,
+        protocol: GroupProtocol,
+        metadata: Bytes,
+    ) -> Result<Vec<(Str, Bytes)>> {
+        self.find_coordinator().await?;
+        let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
+        let request = JoinGroupRequest {
+            group_id: self.group.clone(),
+            session_timeout_ms: millis(self.session_timeout),
+            rebalance_timeout_ms: millis(self.rebalance_timeout),
+            member_id: self.id.clone(),
+            group_instance_id: self.instance.clone(),
+            protocol_type: protocol.kind.into(),
+            protocols: vec![JoinGroupRequestProtocol { name: protocol.name.into(), metadata }],
+            ..Default::default()
+        };
+        let wait = REBALANCE_MAX.max(self.rebalance_timeout);
+        let response = self.cluster.exchange(Some(self.coordinator), &request, i16::MAX, wait).await?;
+        if response.error_code == ErrorCode::UnknownMemberId.code() {
+            self.id = Str::default();
+        } else if !response.member_id.is_empty() {
+            self.id = response.member_id;
+        }
+        self.check(response.error_code, "join")?;
+        self.generation = response.generation_id;
+        Ok(response.members.into_iter().map(|member| (member.member_id, member.metadata)).collect())
+    }
+
+    /// The second half. The leader passes the assignment of each member, and each member gets its own.
+    pub async fn sync_group(&self, protocol: GroupProtocol, assignments: Vec<(Str, Bytes)>) -> Result<Bytes> {
+        let element = |(member_id, assignment)| SyncGroupRequestAssignment { member_id, assignment };
+        let request = SyncGroupRequest {
+            group_id: self.group.clone(),
+            generation_id: self.generation,
+            member_id: self.id.clone(),
+            group_instance_id: self.instance.clone(),
+            protocol_type: Some(protocol.kind.into()),
+            protocol_name: Some(protocol.name.into()),
+            assignments: assignments.into_iter().map(element).collect(),
+        };
+        let response =
+            self.cluster.exchange(Some(self.coordinator), &request, i16::MAX, REBALANCE_MAX).await?;
+        self.check(response.error_code, "join").map(|()| response.assignment)
+    }
+
+    /// Call it after a retriable error of a heartbeat or a commit.
+    pub async fn find_coordinator(&mut self) -> Result<()> {
+        self.coordinator = self.cluster.coordinator(&self.group).await?;
+        Ok(())
+    }
+
+    /// Removes an earlier member with the same instance id, so that the group does not wait for its session to end.
+    pub async fn evict_predecessor(&mut self) -> Result<()> {
+        self.find_coordinator().await?;
+        match (Self { id: Str::default(), ..self.clone() }).leave().await {
+            Err(error) if error.is_retriable() => Err(error),
+            _ => Ok(()), // there was none, or the join will report the same error
+        }
     }
 
     pub async fn heartbeat(&self) -> Result<()> {
@@ -112,7 +182,7 @@ impl GroupMember {
             group_id: self.group.clone(),
             generation_id: self.generation,
             member_id: self.id.clone(),
-            ..Default::default()
+            group_instance_id: self.instance.clone(),
         };
         self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "stay in")
     }
@@ -122,7 +192,11 @@ impl GroupMember {
     }
 
     pub async fn leave(self) -> Result<()> {
-        let members = vec![MemberIdentity { member_id: self.id.clone(), ..Default::default() }];
+        let members = vec![MemberIdentity {
+            member_id: self.id.clone(),
+            group_instance_id: self.instance.clone(),
+            ..Default::default()
+        }];
         let request = LeaveGroupRequest { group_id: self.group.clone(), members, ..Default::default() };
         self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "leave")
     }
@@ -133,13 +207,10 @@ impl GroupMember {
 }
 
 /// Divides each topic among its subscribers. Only the leader of the group gets `members`.
-async fn assign(
-    cluster: &Cluster,
-    members: &[JoinGroupResponseMember],
-) -> Result<Vec<SyncGroupRequestAssignment>> {
+async fn assign(cluster: &Cluster, members: &[(Str, Bytes)]) -> Result<Vec<(Str, Bytes)>> {
     let mut subscribers: BTreeMap<Str, Vec<usize>> = BTreeMap::new();
-    for (slot, member) in members.iter().enumerate() {
-        for topic in decode::<ConsumerProtocolSubscription>(&member.metadata)?.topics {
+    for (slot, (_, metadata)) in members.iter().enumerate() {
+        for topic in decode::<ConsumerProtocolSubscription>(metadata)?.topics {
             subscribers.entry(topic).or_default().push(slot);
         }
     }
@@ -154,10 +225,5 @@ async fn assign(
             assignments[*slot].assigned_partitions.push(TopicPartition { topic: topic.clone(), partitions });
         }
     }
-    let pairs = members.iter().zip(&assignments);
-    pairs
-        .map(|(member, one)| {
-            Ok(SyncGroupRequestAssignment { member_id: member.member_id.clone(), assignment: encode(one)? })
-        })
-        .collect()
+    members.iter().zip(&assignments).map(|((id, _), one)| Ok((id.clone(), encode(one)?))).collect()
 }

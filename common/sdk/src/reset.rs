@@ -84,12 +84,17 @@ impl Cluster {
     /// Creates a consumer group if none exists. Fails with `NON_EMPTY_GROUP` while the group has members.
     pub async fn reset_offsets(&self, group: &Str, changes: &[OffsetChange]) -> Result<()> {
         let offsets: Offsets = changes.iter().map(|one| (one.partition.clone(), one.target)).collect();
+        self.set_group_offsets(group, &offsets).await
+    }
+
+    /// Like [`Cluster::reset_offsets`], for offsets that need not be in their partitions.
+    pub async fn set_group_offsets(&self, group: &Str, offsets: &Offsets) -> Result<()> {
         let (is_shared, deadline) = (self.is_share_group(group).await?, self.deadline());
         loop {
             let coordinator = self.coordinator(group).await?;
             let outcome = match is_shared {
-                true => self.alter_share_offsets(coordinator, group, &offsets).await,
-                false => self.commit(coordinator, group, (&Str::default(), -1), &offsets).await,
+                true => self.alter_share_offsets(coordinator, group, offsets).await,
+                false => self.commit(coordinator, group, (&Str::default(), -1), offsets).await,
             };
             match outcome {
                 // A group with members accepts commits only from them.
@@ -164,10 +169,16 @@ impl Cluster {
             return results
                 .try_for_each(|one| check_error_code(one.error_code, one.error_message.as_ref(), what));
         }
-        let found = self.topic(topic).await?.partitions;
+        self.delete_group_offsets(group, &self.topic(topic).await?.keys()).await
+    }
+
+    /// Deletes offsets of a consumer group.
+    pub async fn delete_group_offsets(&self, group: &Str, partitions: &[PartitionKey]) -> Result<()> {
+        let what = || format!("delete offsets of group {group}");
+        let (coordinator, group_id) = (self.coordinator(group).await?, group.clone());
         let partitions =
-            found.iter().map(|one| OffsetDeleteRequestPartition { partition_index: one.index.0 }).collect();
-        let topics = vec![OffsetDeleteRequestTopic { name: topic.clone(), partitions }];
+            partitions.iter().map(|key| (&key.0, OffsetDeleteRequestPartition { partition_index: key.1.0 }));
+        let topics = by_topic(partitions, |name, partitions| OffsetDeleteRequestTopic { name, partitions });
         let response = self.ask_broker(coordinator, &OffsetDeleteRequest { group_id, topics }).await?;
         check_error_code(response.error_code, None, what)?;
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);

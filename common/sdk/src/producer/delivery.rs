@@ -48,6 +48,9 @@ pub(super) struct Delivery {
     pub failed: Option<RangeInclusive<u64>>,
     pub acknowledged: u64,
     pub last_base_offset: Offset,
+    /// The number and the offset of each acknowledged record, if the caller wants them.
+    pub offsets: Option<Vec<(u64, Offset)>>,
+    pub retries_forever: bool,
 }
 
 impl Delivery {
@@ -66,6 +69,8 @@ impl Delivery {
             failed: None,
             acknowledged: 0,
             last_base_offset: Offset::NONE,
+            offsets: None,
+            retries_forever: false,
         }
     }
 
@@ -230,6 +235,9 @@ impl Delivery {
 
     fn acknowledge(&mut self, index: usize, base_offset: Offset) {
         let route = &mut self.routes[index];
+        if let Some(offsets) = self.offsets.as_mut().filter(|_| base_offset != Offset::NONE) {
+            offsets.extend(route.queue.first_batch().iter().copied().zip((base_offset.0..).map(Offset)));
+        }
         let (records, bytes) = route.queue.acknowledge();
         route.failing_since = None;
         if !route.queue.has_sealed() {
@@ -257,9 +265,10 @@ impl Delivery {
         for &index in indexes {
             let route = &mut self.routes[index];
             let failing = now.since(*route.failing_since.get_or_insert(now));
-            (route.leader, route.retry_at) = (None, now.plus(RETRY_AFTER.max(failing / 10)));
+            let pause = RETRY_AFTER.max(failing.min(self.cluster.timeout()) / 10);
+            (route.leader, route.retry_at) = (None, now.plus(pause));
             self.cluster.forget(&route.queue.key.0);
-            if !error.is_retriable() || failing >= self.cluster.timeout() {
+            if !error.is_retriable() || (failing >= self.cluster.timeout() && !self.retries_forever) {
                 ended.get_or_insert(index);
             }
         }

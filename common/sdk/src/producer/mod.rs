@@ -100,6 +100,25 @@ impl Producer {
         }
     }
 
+    /// Retries a batch beyond the timeout. A new producer could not know whether the broker has written it.
+    #[must_use]
+    pub fn retrying_forever(mut self) -> Self {
+        self.delivery.retries_forever = true;
+        self
+    }
+
+    /// Keeps the offsets of acknowledged records for [`Producer::take_offsets`].
+    #[must_use]
+    pub fn keeping_offsets(mut self) -> Self {
+        self.delivery.offsets = Some(Vec::new());
+        self
+    }
+
+    /// The number and the offset of the records that were acknowledged since the last call.
+    pub fn take_offsets(&mut self) -> Vec<(u64, Offset)> {
+        self.delivery.offsets.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
     /// Looks up the partitions of a topic, once.
     pub async fn topic(&mut self, name: &Str) -> Result<TopicHandle> {
         if let Some(handle) = self.handles.get(name) {

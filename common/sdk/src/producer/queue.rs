@@ -120,6 +120,11 @@ impl Queue {
         self.sealed.pop_front().map_or((0, 0), |sealed| (sealed.numbers.len(), sealed.bytes))
     }
 
+    /// The numbers of the records of the first batch.
+    pub fn first_batch(&self) -> &[u64] {
+        self.sealed.front().map_or(&[], |sealed| &sealed.numbers)
+    }
+
     /// The numbers of the first and the last record of the first batch.
     pub fn first_numbers(&self) -> Option<RangeInclusive<u64>> {
         let numbers = &self.sealed.front()?.numbers;

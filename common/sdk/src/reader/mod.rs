@@ -129,6 +129,12 @@ impl Reader {
         self.ready.is_empty() && self.cursors.values().all(|cursor| cursor.is_at_end)
     }
 
+    /// The last attempt to read a partition has failed.
+    #[must_use]
+    pub fn is_failing(&self) -> bool {
+        self.cursors.values().any(|cursor| cursor.failing_since.is_some())
+    }
+
     /// Returns records of one partition. Returns `None` when finished, and if a response or the time `wait` brought
     /// none. Fails if a partition cannot be read for the timeout. A call that is cancelled loses no record.
     pub async fn next(&mut self) -> Result<Option<Fetched>> {
