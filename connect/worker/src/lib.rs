@@ -1,1 +1,28 @@
-//! The native Connect worker: REST API, standalone and distributed mode.
+//! The native worker of Kafka Connect (docs/internals/connect.md). It knows connectors only as [`Plugin`]s.
+//!
+//! The REST API writes to the log of configurations. The supervisor compares that log and this worker's share of the
+//! jobs with what runs, and starts and stops jobs. A standalone worker keeps the log in memory and takes all jobs.
+//!
+//! [`Plugin`]: klamm_connect_api::Plugin
+
+mod check;
+mod connector;
+mod files;
+mod group;
+mod heartbeat;
+mod job;
+mod loggers;
+mod metrics;
+mod rest;
+mod serve;
+mod settings;
+mod status;
+mod store;
+mod supervisor;
+mod task;
+mod worker;
+
+pub use files::{Checked, Refusal};
+pub use loggers::Loggers;
+pub use serve::serve;
+pub use worker::Plugins;

@@ -15,9 +15,18 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("broker/", &["common/", "broker/", "registry/"]),
     ("operator/", &["common/", "operator/", "broker/core/", "broker/control/", "registry/"]),
     ("console/", &["common/", "console/", "registry/client/", "registry/formats/"]),
+    ("connect/", &["common/", "connect/", "registry/client/", "registry/formats/"]),
     (
         "cli/commands/",
-        &["common/", "broker/core/", "operator/api/", "operator/plan/", "registry/", "console/"],
+        &[
+            "common/",
+            "broker/core/",
+            "operator/api/",
+            "operator/plan/",
+            "registry/",
+            "console/",
+            "connect/core/",
+        ],
     ),
 ];
 
@@ -29,6 +38,9 @@ const PURE: &[&str] = &[
     "registry/formats/",
     "registry/core/",
     "console/core/",
+    "connect/core/",
+    "connect/state/",
+    "connect/transforms/",
 ];
 
 /// The state machines, which never import each other.
@@ -166,7 +178,7 @@ mod tests {
         check("broker/server/", "operator/api/", Some("broker/ imports only common/, broker/, registry/"));
         let operator = "operator/ imports only common/, operator/, broker/core/, broker/control/, registry/";
         check("operator/controller/", "broker/controller/", Some(operator));
-        let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, registry/, console/";
+        let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, registry/, console/, connect/core/";
         check("cli/commands/", "broker/server/", Some(commands));
     }
 

@@ -1,0 +1,68 @@
+//! The heartbeats of a group member. They have a task of their own, because the member can be busy for long.
+
+use klamm_protocol::ErrorCode;
+use klamm_sdk::GroupMember;
+use std::time::Duration;
+use tokio::{
+    sync::watch,
+    task::JoinHandle,
+    time::{Instant, sleep, timeout},
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    Member,
+    MustJoin,
+    /// The group has removed the member, and others can have its work.
+    Removed,
+}
+
+/// The heartbeats of one generation. They end when it is dropped.
+pub struct Heartbeat {
+    pub standing: watch::Receiver<Standing>,
+    task: JoinHandle<()>,
+}
+
+impl Heartbeat {
+    /// `confirm` gets the time at which a heartbeat was sent that has renewed the session.
+    pub fn start(
+        mut member: GroupMember,
+        interval: Duration,
+        session: Duration,
+        confirm: impl Fn(Instant) + Send + 'static,
+    ) -> Self {
+        let (sender, standing) = watch::channel(Standing::Member);
+        let task = tokio::spawn(async move {
+            let (interval, patience) = (interval.min(session / 3), session / 2);
+            let mut pause = interval;
+            loop {
+                sleep(std::mem::replace(&mut pause, interval)).await;
+                let sent = Instant::now();
+                match timeout(patience, member.heartbeat()).await {
+                    Ok(Ok(())) => confirm(sent),
+                    Ok(Err(error)) if !error.is_retriable() => {
+                        if error.code() == Some(ErrorCode::RebalanceInProgress) {
+                            confirm(sent);
+                        }
+                        let is_removed = matches!(
+                            error.code(),
+                            Some(ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId)
+                        );
+                        sender.send_replace(if is_removed { Standing::Removed } else { Standing::MustJoin });
+                    }
+                    _ => {
+                        let _ = timeout(patience, member.find_coordinator()).await; // the next heartbeat tells
+                        pause = interval / 10;
+                    }
+                }
+            }
+        });
+        Self { standing, task }
+    }
+}
+
+impl Drop for Heartbeat {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}

@@ -1,0 +1,120 @@
+//! The metrics of this worker's tasks, under the names that Kafka's have behind Prometheus' JMX exporter.
+
+use crate::worker::Worker;
+use klamm_connect_api::Direction;
+use klamm_connect_state::{Job, State};
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+const RATE_WINDOW: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub struct Metrics(Mutex<BTreeMap<Job, Arc<Mutex<TaskMetrics>>>>);
+
+#[derive(Default)]
+pub struct TaskMetrics {
+    pub direction: Option<Direction>,
+    pub read: u64,
+    written: u64,
+    /// The two last times at which a window began, with `written` then.
+    windows: Option<[(Instant, u64); 2]>,
+    /// The lag of a sink, or the records of a source that are not acknowledged.
+    pub pending: u64,
+    pub failures: u64,
+    pub skipped: u64,
+    pub dead_letters: u64,
+    pub retries: u64,
+}
+
+impl TaskMetrics {
+    pub fn count_written(&mut self, records: usize) {
+        let now = (Instant::now(), self.written);
+        let [_, last] = *self.windows.get_or_insert([now; 2]);
+        if last.0.elapsed() >= RATE_WINDOW {
+            self.windows = Some([last, now]);
+        }
+        self.written += records as u64;
+    }
+
+    fn rate(&mut self) -> f64 {
+        self.count_written(0);
+        self.windows.map_or(0.0, |[(since, before), _]| {
+            (self.written - before) as f64 / since.elapsed().as_secs_f64().max(1.0)
+        })
+    }
+}
+
+impl Metrics {
+    pub fn of(&self, job: &Job) -> Arc<Mutex<TaskMetrics>> {
+        self.0.lock().entry(job.clone()).or_default().clone()
+    }
+
+    pub fn remove(&self, job: &Job) {
+        self.0.lock().remove(job);
+    }
+}
+
+/// A name without `kafka_connect_`, the tasks that have the metric, its text and its value.
+type Family = (&'static str, Option<Direction>, &'static str, fn(&mut TaskMetrics) -> f64);
+
+const SOURCE: Option<Direction> = Some(Direction::Source);
+const SINK: Option<Direction> = Some(Direction::Sink);
+
+const FAMILIES: &[Family] = &[
+    ("source_task_source_record_poll_total", SOURCE, "Records that the source gave", |task| task.read as f64),
+    ("source_task_source_record_write_total", SOURCE, "Acknowledged records", |task| task.written as f64),
+    ("source_task_source_record_write_rate", SOURCE, "Acknowledged records per second", TaskMetrics::rate),
+    ("source_task_source_record_active_count", SOURCE, "Unacknowledged records", |task| task.pending as f64),
+    ("sink_task_sink_record_read_total", SINK, "Records that were consumed", |task| task.read as f64),
+    ("sink_task_sink_record_send_total", SINK, "Records that the sink took", |task| task.written as f64),
+    ("sink_task_sink_record_send_rate", SINK, "Records that the sink took per second", TaskMetrics::rate),
+    ("sink_task_lag", SINK, "Records that the sink has not got, at the last fetch", |task| {
+        task.pending as f64
+    }),
+    ("task_error_total_record_failures", None, "Bad records", |task| task.failures as f64),
+    ("task_error_total_records_skipped", None, "Bad records that were tolerated", |task| task.skipped as f64),
+    ("task_error_total_retries", None, "Calls that were repeated", |task| task.retries as f64),
+    ("task_error_deadletterqueue_produce_requests", SINK, "Dead letters", |task| task.dead_letters as f64),
+];
+
+/// Returns the text of OpenMetrics.
+pub fn render(worker: &Worker) -> String {
+    let (tasks, mut text) = (worker.metrics.0.lock().clone(), String::new());
+    for (name, direction, help, value) in FAMILIES {
+        let (family, kind) =
+            name.strip_suffix("_total").map_or((*name, "gauge"), |family| (family, "counter"));
+        text += &header(family, kind, help);
+        for (job, task) in &tasks {
+            let mut task = task.lock();
+            if direction.is_none() || *direction == task.direction {
+                text += &format!("kafka_connect_{name}{{{}}} {}\n", labels(job), value(&mut task));
+            }
+        }
+    }
+    text += &header("connector_task_status", "gauge", "1 for the state of the task");
+    for (job, status) in worker.reports.borrow().jobs.iter().filter(|(job, _)| job.task.is_some()) {
+        for (state, name) in
+            [(State::Running, "running"), (State::Paused, "paused"), (State::Failed, "failed")]
+        {
+            let value = u8::from(status.state == state);
+            text += &format!(
+                "kafka_connect_connector_task_status{{{},status=\"{name}\"}} {value}\n",
+                labels(job)
+            );
+        }
+    }
+    text + "# EOF\n"
+}
+
+fn header(family: &str, kind: &str, help: &str) -> String {
+    format!("# HELP kafka_connect_{family} {help}.\n# TYPE kafka_connect_{family} {kind}\n")
+}
+
+fn labels(job: &Job) -> String {
+    let connector = job.connector.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    format!("connector=\"{connector}\",task=\"{}\"", job.task.unwrap_or_default())
+}

@@ -1,0 +1,165 @@
+//! The settings of the worker.
+
+pub mod clients;
+mod providers;
+
+pub use providers::Providers;
+
+use klamm_connect_core::{Key, Problem, Settings, Type};
+use std::time::Duration;
+
+const MILLIS: Type = Type::Long(1, i32::MAX as i64);
+
+pub const GROUP: Key = Key::optional("group.id", Type::String, "The group of a distributed worker.");
+pub const OFFSET_FILE: Key =
+    Key::optional("offset.storage.file.filename", Type::String, "The offsets of sources.");
+pub const COMMIT_INTERVAL: Key =
+    Key::new("offset.flush.interval.ms", Type::Long(0, i64::MAX), "60000", "Between commits of a sink.");
+pub const SESSION_TIMEOUT: Key =
+    Key::new("session.timeout.ms", MILLIS, "10000", "Until a silent worker loses its jobs.");
+pub const HEARTBEAT_INTERVAL: Key = Key::new("heartbeat.interval.ms", MILLIS, "3000", "Between heartbeats.");
+pub const REBALANCE_TIMEOUT: Key =
+    Key::new("rebalance.timeout.ms", MILLIS, "60000", "For all workers to join.");
+pub const TOPIC_CREATION: Key =
+    Key::new("topic.creation.enable", Type::Boolean, "true", "Sources may create topics.");
+pub const TOPIC_TRACKING: Key =
+    Key::new("topic.tracking.enable", Type::Boolean, "true", "Record the topics in use.");
+pub const TOPIC_RESET: Key =
+    Key::new("topic.tracking.allow.reset", Type::Boolean, "true", "Requests may reset them.");
+pub const LISTENERS: Key = Key::optional("listeners", Type::List, "The addresses of the REST API.");
+pub const METRICS_LISTENER: Key =
+    Key::optional("klamm.metrics.listener", Type::String, "An address with only /metrics.");
+const ADVERTISED_HOST: Key =
+    Key::optional("rest.advertised.host.name", Type::String, "The host in the worker's id.");
+const ADVERTISED_PORT: Key =
+    Key::optional("rest.advertised.port", Type::Int(0, 65535), "The port in the worker's id.");
+const GRACE: Key = Key::new(
+    "task.shutdown.graceful.timeout.ms",
+    Type::Long(0, i32::MAX as i64),
+    "10000",
+    "For a task to stop.",
+);
+
+const KEYS: &[Key] = &[
+    COMMIT_INTERVAL,
+    SESSION_TIMEOUT,
+    HEARTBEAT_INTERVAL,
+    REBALANCE_TIMEOUT,
+    TOPIC_CREATION,
+    TOPIC_TRACKING,
+    TOPIC_RESET,
+    ADVERTISED_PORT,
+    GRACE,
+    clients::POLICY,
+];
+
+/// The prefixes of the settings of the internal topics.
+pub const CONFIG_STORAGE: &str = "config.storage.";
+pub const OFFSET_STORAGE: &str = "offset.storage.";
+pub const STATUS_STORAGE: &str = "status.storage.";
+
+/// An empty host stands for all interfaces.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Address {
+    pub host: String,
+    pub port: u16,
+}
+
+impl Address {
+    fn parse(text: &str) -> Option<Self> {
+        let text = text.to_lowercase();
+        let (host, port) =
+            text.strip_prefix("http://").unwrap_or(&text).trim_end_matches('/').rsplit_once(':')?;
+        let host = host.trim_matches(['[', ']']).to_owned();
+        Some(Self { host, port: port.parse().ok()? }).filter(|address| !address.host.contains('/'))
+    }
+}
+
+/// The settings with the values of the providers.
+pub struct WorkerSettings {
+    pub values: Settings,
+    pub providers: Providers,
+}
+
+impl WorkerSettings {
+    pub fn group(&self) -> Option<&str> {
+        self.values.get(&GROUP).filter(|group| !group.is_empty())
+    }
+
+    pub fn text(&self, name: &str) -> Option<&str> {
+        self.values.0.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
+    }
+
+    /// The time for a job to stop. It is at most a session timeout, because after that another worker can have the job.
+    pub fn grace(&self) -> Duration {
+        let most = self.group().map_or(Duration::MAX, |_| self.values.millis(&SESSION_TIMEOUT));
+        self.values.millis(&GRACE).min(most)
+    }
+
+    /// Kafka's default is all interfaces. Ours is not, because the API has no login and gives access to files.
+    pub fn listeners(&self) -> Vec<Address> {
+        match &self.values.list(&LISTENERS)[..] {
+            [] => vec![Address { host: "127.0.0.1".to_owned(), port: 8083 }],
+            listeners => listeners.iter().filter_map(|one| Address::parse(one)).collect(),
+        }
+    }
+
+    pub fn metrics_listener(&self) -> Option<Address> {
+        Address::parse(self.values.get(&METRICS_LISTENER)?)
+    }
+
+    /// `bound` is the address of the first listener.
+    pub fn id(&self, bound: &Address) -> String {
+        let machine = || {
+            std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_else(|_| "localhost".to_owned())
+        };
+        let own = Some(bound.host.as_str()).filter(|host| !["", "0.0.0.0", "::"].contains(host));
+        let host = self.text(ADVERTISED_HOST.name).or(own).map_or_else(machine, str::to_owned);
+        let port = self.values.get(&ADVERTISED_PORT).map_or_else(|| bound.port.to_string(), str::to_owned);
+        match host.trim().trim_matches(['[', ']']) {
+            host if host.contains(':') => format!("[{host}]:{port}"),
+            host => format!("{host}:{port}"),
+        }
+    }
+
+    /// Settings that only Kafka's worker can honour. To ignore them would take a guarantee away.
+    pub fn java_only(&self) -> Vec<Problem> {
+        let given = ["rest.extension.classes", "admin.listeners"]
+            .into_iter()
+            .filter(|name| self.text(name).is_some());
+        let with = [("listeners", "https://"), ("exactly.once.source.support", "enabled")];
+        let with = with
+            .into_iter()
+            .filter(|(name, part)| self.text(name).is_some_and(|value| value.to_lowercase().contains(part)));
+        let problems = given.map(|name| Problem::error(name, "needs Kafka's Java worker"));
+        let problems = problems.chain(
+            with.map(|(name, part)| Problem::error(name, format!("{part} needs Kafka's Java worker"))),
+        );
+        problems.chain(self.providers.java_only()).chain(clients::java_only(&self.values)).collect()
+    }
+
+    pub fn check(&self) -> Vec<Problem> {
+        let mut problems = self.values.check(KEYS);
+        for key in [&LISTENERS, &METRICS_LISTENER] {
+            if self.values.list(key).iter().any(|one| Address::parse(one).is_none()) {
+                problems.push(Problem::error(key.name, "must be an address such as http://localhost:8083"));
+            }
+        }
+        let required = match self.group() {
+            Some(_) => [CONFIG_STORAGE, OFFSET_STORAGE, STATUS_STORAGE]
+                .map(|prefix| format!("{prefix}topic"))
+                .to_vec(),
+            None => vec![OFFSET_FILE.name.to_owned()],
+        };
+        for (index, name) in required.iter().enumerate() {
+            if self.text(name).is_none() {
+                problems.push(Problem::error(name, "is missing"));
+            } else if let Some(other) =
+                required[..index].iter().find(|other| self.text(other) == self.text(name))
+            {
+                problems.push(Problem::error(name, format!("must differ from {other}")));
+            }
+        }
+        problems
+    }
+}

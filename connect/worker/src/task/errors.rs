@@ -1,0 +1,152 @@
+//! What happens to a bad record: `errors.tolerance`, the log and the dead-letter topic.
+
+use super::{output::Output, pipeline::Encoded};
+use crate::{
+    job::{Run, retry},
+    settings::clients,
+    store::{create_topic, default_replicas},
+};
+use bytes::Bytes;
+use klamm_client::NewTopic;
+use klamm_connect_api::{Error, Result, TopicPartition};
+use klamm_connect_core::{DataError, Settings, common};
+use std::sync::Arc;
+
+/// Programs that read dead letters expect a class of Java.
+const EXCEPTION: &str = "org.apache.kafka.connect.errors.DataException";
+
+#[derive(Clone, Copy, Debug)]
+pub enum Stage {
+    Transformation,
+    KeyConverter,
+    ValueConverter,
+    HeaderConverter,
+    Produce,
+    Put,
+}
+
+impl Stage {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Transformation => "TRANSFORMATION",
+            Self::KeyConverter => "KEY_CONVERTER",
+            Self::ValueConverter => "VALUE_CONVERTER",
+            Self::HeaderConverter => "HEADER_CONVERTER",
+            Self::Produce => "KAFKA_PRODUCE",
+            Self::Put => "TASK_PUT",
+        }
+    }
+}
+
+pub struct Fault {
+    pub stage: Stage,
+    pub class: String,
+    pub error: DataError,
+}
+
+pub struct Tolerance {
+    is_tolerant: bool,
+    logs: bool,
+}
+
+impl Tolerance {
+    pub fn of(settings: &Settings) -> Self {
+        Self {
+            is_tolerant: settings.text(&common::TOLERANCE).eq_ignore_ascii_case("all"),
+            logs: settings.flag(&common::LOG_ENABLE),
+        }
+    }
+
+    /// Fails unless the task may skip the record. `place` says which record it is.
+    pub fn admit(&self, run: &Run, place: &str, Fault { stage, class, error }: &Fault) -> Result<()> {
+        let metrics = run.worker.metrics.of(&run.job);
+        let mut metrics = metrics.lock();
+        metrics.failures += 1;
+        if !self.is_tolerant {
+            return Err(Error::Fatal(format!(
+                "{error} ({class} at {place}; errors.tolerance=all skips such records)"
+            )));
+        }
+        metrics.skipped += 1;
+        // Records must not vanish without any word, so the first one is always logged.
+        if self.logs || metrics.skipped == 1 {
+            tracing::warn!(place, stage = stage.name(), class, %error, "a bad record is skipped");
+        }
+        Ok(())
+    }
+}
+
+pub struct DeadLetters {
+    topic: Arc<str>,
+    has_context: bool,
+    output: Output,
+}
+
+impl DeadLetters {
+    /// Creates the topic if it is missing.
+    pub async fn open(run: &Run, settings: &Settings) -> Result<Option<Self>> {
+        let topic = settings.text(&common::DEAD_LETTER_TOPIC);
+        if topic.is_empty() {
+            return Ok(None);
+        }
+        let user = run.job.to_string();
+        let admin = run.worker.connect(settings, clients::ADMIN, &user)?;
+        let replicas = match settings.given(&common::DEAD_LETTER_REPLICAS) {
+            Some(_) => settings.number(&common::DEAD_LETTER_REPLICAS) as i16,
+            None => retry!(run, default_replicas(&admin))?,
+        };
+        let definition = NewTopic { name: topic.into(), partitions: 1, replicas, config: Default::default() };
+        retry!(run, create_topic(&admin, definition.clone()))?;
+        let output = Output::new(
+            &run.worker.connect(settings, clients::PRODUCER, &user)?,
+            &run.worker.client_settings(settings, clients::PRODUCER),
+        );
+        Ok(Some(Self {
+            topic: topic.into(),
+            has_context: settings.flag(&common::DEAD_LETTER_HEADERS),
+            output,
+        }))
+    }
+
+    pub async fn push(
+        &mut self,
+        run: &Run,
+        origin: &TopicPartition,
+        raw: &klamm_records::Record,
+        fault: &Fault,
+    ) -> Result<()> {
+        let own = raw
+            .headers
+            .iter()
+            .map(|header| (String::from_utf8_lossy(&header.key).into_owned(), header.value.clone()));
+        let context = [
+            ("topic", origin.0.to_string()),
+            ("partition", origin.1.to_string()),
+            ("offset", raw.offset.0.to_string()),
+            ("connector.name", run.job.connector.clone()),
+            ("task.id", run.job.task.unwrap_or_default().to_string()),
+            ("stage", fault.stage.name().to_owned()),
+            ("class.name", fault.class.clone()),
+            ("exception.class.name", EXCEPTION.to_owned()),
+            ("exception.message", fault.error.to_string()),
+            ("exception.stacktrace", format!("{EXCEPTION}: {}\n", fault.error)),
+        ];
+        let context =
+            context.map(|(name, value)| (format!("__connect.errors.{name}"), Some(Bytes::from(value))));
+        let letter = Encoded {
+            topic: self.topic.clone(),
+            partition: None,
+            timestamp: Some(raw.timestamp.0).filter(|time| *time >= 0),
+            key: raw.key.clone(),
+            value: raw.value.clone(),
+            headers: own.chain(context.into_iter().filter(|_| self.has_context)).collect(),
+        };
+        run.worker.metrics.of(&run.job).lock().dead_letters += 1;
+        self.output.push(run, &letter, 0).await
+    }
+
+    /// No offset may pass a record before this has returned.
+    pub async fn flush(&mut self, run: &Run) -> Result<()> {
+        self.output.flush(run).await.map(drop)
+    }
+}

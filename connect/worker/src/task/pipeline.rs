@@ -1,0 +1,151 @@
+//! The converters and transformations of one task.
+
+use super::errors::{Fault, Stage};
+use crate::job::{Run, retry};
+use bytes::Bytes;
+use klamm_connect_api::{Converter, Error, Result, TopicPartition};
+use klamm_connect_converters::{HeaderConverter, converter};
+use klamm_connect_core::{Header, Problem, Record, Settings};
+use klamm_connect_transforms::Chain;
+use std::sync::Arc;
+
+const BYTES: &str = "org.apache.kafka.connect.converters.ByteArrayConverter";
+const SIMPLE_HEADERS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
+
+/// A record for the producer.
+pub struct Encoded {
+    pub topic: Arc<str>,
+    pub partition: Option<i32>,
+    pub timestamp: Option<i64>,
+    pub key: Option<Bytes>,
+    pub value: Option<Bytes>,
+    pub headers: Vec<(String, Option<Bytes>)>,
+}
+
+pub enum Outcome<T> {
+    Passed(T),
+    Filtered,
+    Bad(Fault),
+}
+
+/// A converter with the name of its class.
+struct Named<T>(T, String);
+
+pub struct Pipeline {
+    key: Named<Box<dyn Converter>>,
+    value: Named<Box<dyn Converter>>,
+    headers: Named<HeaderConverter>,
+    chain: Chain,
+}
+
+/// As in Kafka, a connector that names a converter gets none of the worker's settings for it.
+fn build<T>(
+    setting: &str,
+    [worker, connector]: [&Settings; 2],
+    takes_bytes: bool,
+    new: impl Fn(&str, &Settings) -> Result<T, Vec<Problem>>,
+) -> Result<Named<T>, Vec<Problem>> {
+    let named = |settings: &Settings| {
+        let class = settings.0.get(setting).map(|class| class.trim()).filter(|class| !class.is_empty())?;
+        Some((class.to_owned(), settings.below(&format!("{setting}."))))
+    };
+    let plain = |class: &str| (class.to_owned(), Settings::default());
+    let found = named(connector).or_else(|| takes_bytes.then(|| plain(BYTES))).or_else(|| named(worker));
+    let found = found.or_else(|| (setting == "header.converter").then(|| plain(SIMPLE_HEADERS)));
+    let (class, settings) = found.ok_or_else(|| vec![Problem::error(setting, "is missing")])?;
+    let place = |one: Problem| Problem {
+        key: format!("{setting}.{}", one.key).trim_end_matches('.').to_owned(),
+        ..one
+    };
+    Ok(Named(
+        new(&class, &settings).map_err(|problems| problems.into_iter().map(place).collect::<Vec<_>>())?,
+        class,
+    ))
+}
+
+/// Returns from the function if the converter finds the record bad.
+macro_rules! converted {
+    ($outcome:expr, $stage:ident, $converter:expr) => {
+        match $outcome.map_err(Error::from) {
+            Err(Error::Data(error)) => {
+                return Ok(Outcome::Bad(Fault { stage: Stage::$stage, class: $converter.1.clone(), error }));
+            }
+            other => other?,
+        }
+    };
+}
+
+impl Pipeline {
+    pub fn new(worker: &Settings, connector: &Settings, takes_bytes: bool) -> Result<Self, Vec<Problem>> {
+        let both = [worker, connector];
+        let key =
+            build("key.converter", both, takes_bytes, |class, settings| converter(class, settings, true));
+        let value =
+            build("value.converter", both, takes_bytes, |class, settings| converter(class, settings, false));
+        match (
+            key,
+            value,
+            build("header.converter", both, takes_bytes, HeaderConverter::new),
+            Chain::new(connector),
+        ) {
+            (Ok(key), Ok(value), Ok(headers), Ok(chain)) => Ok(Self { key, value, headers, chain }),
+            (key, value, headers, chain) => Err([key.err(), value.err(), headers.err(), chain.err()]
+                .into_iter()
+                .flatten()
+                .flatten()
+                .collect()),
+        }
+    }
+
+    fn transform(&mut self, record: Record, offset: Option<i64>) -> Outcome<Record> {
+        match self.chain.apply(record, offset) {
+            Ok(record) => record.map_or(Outcome::Filtered, Outcome::Passed),
+            Err(failure) => Outcome::Bad(Fault {
+                stage: Stage::Transformation,
+                class: failure.class.to_owned(),
+                error: failure.error,
+            }),
+        }
+    }
+
+    pub(super) async fn encode(&mut self, run: &Run, record: Record) -> Result<Outcome<Encoded>> {
+        let Record { topic, partition, timestamp, key, value, headers: plain } =
+            match self.transform(record, None) {
+                Outcome::Passed(record) => record,
+                Outcome::Filtered => return Ok(Outcome::Filtered),
+                Outcome::Bad(fault) => return Ok(Outcome::Bad(fault)),
+            };
+        let mut headers = Vec::with_capacity(plain.len());
+        for Header { name, data } in plain {
+            headers.push((name, converted!(self.headers.0.encode(&data), HeaderConverter, self.headers)));
+        }
+        let key = converted!(retry!(run, self.key.0.encode(&topic, &key)), KeyConverter, self.key);
+        let value = converted!(retry!(run, self.value.0.encode(&topic, &value)), ValueConverter, self.value);
+        Ok(Outcome::Passed(Encoded { topic, partition, timestamp, key, value, headers }))
+    }
+
+    pub(super) async fn decode(
+        &mut self,
+        run: &Run,
+        (topic, partition): &TopicPartition,
+        raw: &klamm_records::Record,
+    ) -> Result<Outcome<Record>> {
+        let key = converted!(retry!(run, self.key.0.decode(topic, raw.key.as_ref())), KeyConverter, self.key);
+        let value = converted!(
+            retry!(run, self.value.0.decode(topic, raw.value.as_ref())),
+            ValueConverter,
+            self.value
+        );
+        let mut headers = Vec::with_capacity(raw.headers.len());
+        for header in &raw.headers {
+            let data =
+                converted!(self.headers.0.decode(header.value.as_ref()), HeaderConverter, self.headers);
+            headers.push(Header { name: String::from_utf8_lossy(&header.key).into_owned(), data });
+        }
+        let (partition, timestamp) = (Some(*partition), Some(raw.timestamp.0).filter(|time| *time >= 0));
+        Ok(self.transform(
+            Record { topic: topic.clone(), partition, timestamp, key, value, headers },
+            Some(raw.offset.0),
+        ))
+    }
+}

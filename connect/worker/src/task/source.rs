@@ -1,0 +1,166 @@
+//! Runs a source task.
+//!
+//! The records of one poll are acknowledged before its offsets are stored, so a kill loses none. The offsets are stored
+//! before the records of the next poll are sent, so a kill repeats at most one poll. A stop takes effect between polls.
+
+use super::{
+    TopicRules,
+    errors::{Fault, Stage, Tolerance},
+    output::Output,
+    pipeline::{Encoded, Outcome, Pipeline},
+};
+use crate::{
+    job::{Run, retry},
+    settings::{TOPIC_CREATION, clients},
+    status::track_topic,
+    store::create_topic,
+    worker::{Resolved, fatal},
+};
+use klamm_connect_api::{Error, Position, Result, SourceRecord, SourceTask};
+use klamm_connect_core::{DataError, Record};
+use klamm_sdk::Cluster;
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
+
+/// The last offset of each source partition.
+type Progress = HashMap<Arc<Position>, Option<Position>>;
+
+struct Source<'a> {
+    run: &'a Run,
+    pipeline: Pipeline,
+    output: Output,
+    tolerance: Tolerance,
+    record_bytes_max: usize,
+    rules: TopicRules,
+    admin: Cluster,
+    known_topics: BTreeSet<Arc<str>>,
+}
+
+/// What has become of a poll.
+#[derive(Default)]
+struct Sent {
+    progress: Progress,
+    offsets: Vec<Option<i64>>,
+    /// It has ended the poll early. `progress` covers the records before it.
+    error: Option<Error>,
+}
+
+pub async fn run(
+    run: &Run,
+    resolved: &Resolved,
+    mut task: Box<dyn SourceTask>,
+    pipeline: Pipeline,
+) -> Result<()> {
+    let Resolved { settings, context, .. } = resolved;
+    let client = run.worker.client_settings(settings, clients::PRODUCER);
+    let mut source = Source {
+        run,
+        pipeline,
+        output: Output::new(&context.cluster, &client),
+        tolerance: Tolerance::of(settings),
+        record_bytes_max: client.number(&clients::RECORD_BYTES) as usize,
+        rules: TopicRules::of(settings).map_err(|problem| fatal(vec![problem]))?,
+        admin: run.worker.connect(settings, clients::ADMIN, &run.job.to_string())?,
+        known_topics: BTreeSet::new(),
+    };
+    let mut last = Sent::default();
+    loop {
+        let Sent { progress, offsets, error } = last;
+        let progress = Vec::from_iter(progress);
+        let store = async { retry!(run, run.worker.offsets.put(&run.job.connector, &progress)) };
+        let poll = async {
+            error.map_or(Ok(()), Err)?;
+            if !offsets.is_empty() {
+                retry!(run, task.written(&offsets))?;
+            }
+            run.stop.run_until_cancelled(async { retry!(run, task.poll()) }).await.transpose()
+        };
+        let (stored, polled) = tokio::join!(store, poll);
+        stored?;
+        let Some(records) = polled?.filter(|_| !run.stop.is_cancelled()) else { return Ok(()) };
+        last = source.send(records).await?;
+        // A source that always has records must not keep the thread.
+        tokio::task::yield_now().await;
+    }
+}
+
+impl Source<'_> {
+    async fn send(&mut self, records: Vec<SourceRecord>) -> Result<Sent> {
+        let metrics = self.run.worker.metrics.of(&self.run.job);
+        metrics.lock().read += records.len() as u64;
+        metrics.lock().pending = records.len() as u64;
+        let mut sent = Sent { offsets: vec![None; records.len()], ..Sent::default() };
+        let (mut topics, mut records) = (BTreeSet::new(), records.into_iter().zip(0..));
+        let mut latest: Option<(Arc<Position>, Option<Position>)> = None;
+        while let (None, Some((SourceRecord { record, partition, offset }, number))) =
+            (&sent.error, records.next())
+        {
+            match self.push(record, number, &partition, offset.as_ref()).await {
+                Ok(topic) => topics.extend(topic),
+                Err(error) => sent.error = Some(error),
+            }
+            // Most records have the partition of the one before, and need no hash.
+            if sent.error.is_none() && offset.is_some() {
+                let before = latest.replace((partition.clone(), offset));
+                sent.progress.extend(before.filter(|(other, _)| !Arc::ptr_eq(other, &partition)));
+            }
+        }
+        sent.progress.extend(latest);
+        let written = self.output.flush(self.run).await?;
+        written.iter().for_each(|(number, offset)| sent.offsets[*number as usize] = Some(offset.0));
+        topics.iter().for_each(|topic| track_topic(&self.run.worker, &self.run.job, topic));
+        let mut metrics = metrics.lock();
+        metrics.count_written(written.len());
+        metrics.pending = 0;
+        Ok(sent)
+    }
+
+    /// Returns the topic, unless the record is left out.
+    async fn push(
+        &mut self,
+        record: Record,
+        number: u64,
+        partition: &Position,
+        offset: Option<&Position>,
+    ) -> Result<Option<Arc<str>>> {
+        let fault = match self.pipeline.encode(self.run, record).await? {
+            Outcome::Passed(record) if size(&record) <= self.record_bytes_max => {
+                self.create_topic(&record.topic).await?;
+                return self.output.push(self.run, &record, number).await.map(|()| Some(record.topic));
+            }
+            Outcome::Passed(record) => {
+                let error = DataError(format!(
+                    "the record has {} bytes, more than producer.override.max.request.size",
+                    size(&record)
+                ));
+                Fault { stage: Stage::Produce, class: "the producer".to_owned(), error }
+            }
+            Outcome::Filtered => return Ok(None),
+            Outcome::Bad(fault) => fault,
+        };
+        self.tolerance
+            .admit(self.run, &serde_json::json!([partition, offset]).to_string(), &fault)
+            .map(|()| None)
+    }
+
+    async fn create_topic(&mut self, topic: &Arc<str>) -> Result<()> {
+        if !self.known_topics.contains(topic) {
+            if let Some(definition) =
+                self.rules.definition(topic).filter(|_| self.run.worker.settings.values.flag(&TOPIC_CREATION))
+            {
+                retry!(self.run, create_topic(&self.admin, definition.clone()))?;
+            }
+            self.known_topics.insert(topic.clone());
+        }
+        Ok(())
+    }
+}
+
+fn size(record: &Encoded) -> usize {
+    let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
+    length(&record.key)
+        + length(&record.value)
+        + record.headers.iter().map(|(name, value)| name.len() + length(value)).sum::<usize>()
+}

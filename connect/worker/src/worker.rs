@@ -1,0 +1,150 @@
+//! The state that the parts of a worker share.
+
+use crate::{
+    Loggers,
+    metrics::Metrics,
+    settings::{CONFIG_STORAGE, OFFSET_FILE, OFFSET_STORAGE, STATUS_STORAGE, WorkerSettings, clients},
+    status::Reports,
+    store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
+};
+use klamm_connect_api::{Context, Direction, Error, Plugin, Result};
+use klamm_connect_core::{Problem, Properties, Settings, common, nearest, resolve_class};
+use klamm_connect_state::{Configs, Statuses};
+use klamm_sdk::Cluster;
+use std::sync::{Arc, OnceLock};
+use tokio::sync::{Mutex, watch};
+
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The classes of connectors.
+#[derive(Clone)]
+pub struct Plugins(pub Vec<Arc<dyn Plugin>>);
+
+impl Plugins {
+    pub(crate) fn find(&self, class: &str) -> Option<&Arc<dyn Plugin>> {
+        self.0.iter().find(|plugin| resolve_class(class.trim(), plugin.about().classes, "Connector"))
+    }
+
+    /// The class of which `class` is a misspelling. Another package means another class.
+    pub(crate) fn meant(&self, class: &str) -> Option<&'static str> {
+        let classes = || self.0.iter().flat_map(|plugin| plugin.about().classes).copied();
+        let package = |class: &str| class.rsplit_once('.').map(|(package, _)| package.to_lowercase());
+        nearest(class, classes().filter(|known| package(known) == package(class)))
+            .filter(|known| known.len().abs_diff(class.len()) <= 1)
+    }
+
+    /// Programs look for the first words of the message, which are Kafka's.
+    pub(crate) fn of(&self, config: &Properties) -> Result<&Arc<dyn Plugin>, Problem> {
+        let key = common::CLASS.name;
+        let class = config.get(key).ok_or_else(|| Problem::error(key, "is missing"))?;
+        self.find(class).ok_or_else(|| {
+            let known: Vec<_> = self.0.iter().map(|plugin| plugin.about().classes[0]).collect();
+            let message =
+                format!("Failed to find any class that implements Connector and which name matches {class}");
+            let hint = self.meant(class).map(|meant| format!("did you mean {meant}?"));
+            let hint = hint.unwrap_or_else(|| format!("the native worker has {}", known.join(", ")));
+            Problem::error(key, format!("{message}; {hint}"))
+        })
+    }
+}
+
+pub struct Worker {
+    pub id: String,
+    pub settings: WorkerSettings,
+    pub plugins: Plugins,
+    pub cluster: Cluster,
+    pub cluster_id: OnceLock<String>,
+    pub configs: Store<Configs>,
+    pub statuses: Store<Statuses>,
+    pub offsets: Arc<OffsetStore>,
+    pub reports: watch::Sender<Reports>,
+    pub metrics: Metrics,
+    pub loggers: Loggers,
+    pub health: watch::Sender<Health>,
+    /// A request holds it from its look at `configs` to its write.
+    pub editing: Mutex<()>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Health {
+    Starting,
+    Healthy,
+    /// A distributed worker has not reached its group for a session timeout.
+    Isolated,
+}
+
+/// A connector or a task, with the values of the providers.
+pub struct Resolved {
+    pub plugin: Arc<dyn Plugin>,
+    pub settings: Settings,
+    pub context: Context,
+}
+
+impl Worker {
+    pub fn new(
+        id: String,
+        settings: WorkerSettings,
+        plugins: Plugins,
+        loggers: Loggers,
+    ) -> Result<Self, String> {
+        let cluster = clients::connect(&settings.values, &format!("connect-{id}"))?;
+        let topic = |prefix| InternalTopic::of(&settings, prefix, &cluster);
+        Ok(Self {
+            configs: Store::new(topic(CONFIG_STORAGE)),
+            statuses: Store::new(topic(STATUS_STORAGE)),
+            offsets: Arc::new(OffsetStore::new(topic(OFFSET_STORAGE), settings.values.text(&OFFSET_FILE))),
+            cluster_id: OnceLock::new(),
+            reports: watch::Sender::default(),
+            metrics: Metrics::default(),
+            health: watch::Sender::new(Health::Starting),
+            editing: Mutex::default(),
+            id,
+            settings,
+            plugins,
+            cluster,
+            loggers,
+        })
+    }
+
+    /// `user` names the connector or the task in the ids of its clients.
+    pub fn resolve(&self, connector: &str, user: &str, config: &Properties) -> Result<Resolved> {
+        let (settings, problems) = self.settings.providers.resolve(config);
+        if !problems.is_empty() {
+            return Err(fatal(problems));
+        }
+        let plugin = self.plugins.of(&settings.0).map_err(|problem| fatal(vec![problem]))?.clone();
+        let client =
+            if plugin.about().direction == Direction::Sink { clients::CONSUMER } else { clients::PRODUCER };
+        let offsets =
+            Arc::new(ConnectorOffsets { store: self.offsets.clone(), connector: connector.to_owned() });
+        let context = Context {
+            connector: connector.to_owned(),
+            cluster: self.connect(&settings, client, user)?,
+            offsets,
+        };
+        Ok(Resolved { plugin, settings, context })
+    }
+
+    pub fn client_settings(&self, connector: &Settings, client: &str) -> Settings {
+        clients::of(&self.settings.values, connector, client)
+    }
+
+    pub fn connect(&self, connector: &Settings, client: &str, user: &str) -> Result<Cluster> {
+        clients::connect(&self.client_settings(connector, client), &format!("connector-{client}-{user}"))
+            .map_err(Error::Fatal)
+    }
+
+    /// The consumer group of a sink.
+    pub fn group_of(&self, name: &str, connector: &Settings) -> klamm_types::Str {
+        let group = self.client_settings(connector, clients::CONSUMER).0.remove("group.id");
+        group.unwrap_or_else(|| format!("connect-{name}")).trim().into()
+    }
+}
+
+pub fn fatal(problems: Vec<Problem>) -> Error {
+    Error::Fatal(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("; "))
+}
+
+pub fn now_ms() -> i64 {
+    std::time::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64)
+}
