@@ -48,8 +48,9 @@ const IMAGES: &[Image] = &[
 
 pub fn run(args: &Args) -> Result<()> {
     let images = select(&args.names)?;
-    if images.iter().any(|image| !image.programs.is_empty()) {
-        build_programs(&images)?;
+    let programs: Vec<&str> = images.iter().flat_map(|image| image.programs).copied().collect();
+    if !programs.is_empty() {
+        build_programs(&programs)?;
     }
     if args.programs {
         return Ok(());
@@ -92,13 +93,8 @@ pub fn target_triple() -> String {
     format!("{}-unknown-linux-gnu", std::env::consts::ARCH)
 }
 
-/// Builds all static programs and returns their folder. One build for all of them compiles each dependency once.
-pub fn build_all_programs() -> Result<PathBuf> {
-    build_programs(&IMAGES.iter().collect::<Vec<_>>())
-}
-
-/// Builds programs that link statically, so that they run without any other file.
-fn build_programs(images: &[&Image]) -> Result<PathBuf> {
+/// Builds programs that link statically, so that they run without any other file, and returns their folder.
+pub fn build_programs(names: &[&str]) -> Result<PathBuf> {
     let target = std::env::var_os("KLAMM_IMAGES_TARGET_DIR")
         .map_or_else(|| shell::cache().join("target-images"), PathBuf::from);
     let mut cargo = shell::cargo();
@@ -106,13 +102,16 @@ fn build_programs(images: &[&Image]) -> Result<PathBuf> {
         .args(["build", "--release", "--target", &target_triple()])
         .env("CARGO_TARGET_DIR", &target)
         .env("RUSTFLAGS", static_flags());
-    for program in images.iter().flat_map(|i| i.programs) {
+    if !names.contains(&"klamm-worker") {
+        cargo.arg("--no-default-features");
+    }
+    for program in names {
         cargo.args(["--bin", program]);
     }
     shell::run(&mut cargo)?;
     let programs = shell::root().join("dist").join(architecture());
     std::fs::create_dir_all(&programs).with_context(|| format!("cannot create {}", programs.display()))?;
-    for program in images.iter().flat_map(|i| i.programs) {
+    for program in names {
         let built = target.join(target_triple()).join("release").join(program);
         strip_into(&built, &programs.join(program))?;
     }

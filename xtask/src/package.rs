@@ -9,6 +9,8 @@ use anyhow::{Context, Result};
 
 use crate::{images, shell, suites};
 
+const PROGRAMS: [&str; 3] = ["klamm", "klamm-broker", "klamm-worker"];
+
 /// Shells, and the file names under which they look for completions.
 const COMPLETIONS: &[(&str, &str)] = &[("bash", "klamm.bash"), ("zsh", "_klamm"), ("fish", "klamm.fish")];
 
@@ -33,7 +35,7 @@ pub fn run(args: &Args) -> Result<()> {
 
 /// Returns the path of the archive, `dist/klamm-<version>-linux-<arch>.tar.gz`.
 fn build() -> Result<PathBuf> {
-    let programs = images::build_all_programs()?;
+    let programs = images::build_programs(&PROGRAMS)?;
     let name = format!("klamm-{}-linux-{}", env!("CARGO_PKG_VERSION"), images::architecture());
     let dist = shell::root().join("dist");
     let folder = dist.join(&name);
@@ -51,7 +53,7 @@ fn build() -> Result<PathBuf> {
 
 fn fill(folder: &Path, programs: &Path) -> Result<()> {
     fs::create_dir_all(folder.join("completions"))?;
-    for program in ["klamm", "klamm-broker"] {
+    for program in PROGRAMS {
         fs::copy(programs.join(program), folder.join(program))?;
     }
     std::os::unix::fs::symlink("klamm", folder.join("kubectl-klamm"))?; // kubectl finds plug-ins by this name

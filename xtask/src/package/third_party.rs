@@ -1,4 +1,4 @@
-//! The licences of all crates in the programs `klamm` and `klamm-broker`.
+//! The licences of all crates in the programs of the archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -49,7 +49,7 @@ pub fn licences() -> Result<String> {
             }
         }
     }
-    let mut all = format!("The programs klamm and klamm-broker contain these works:\n\n{list}");
+    let mut all = format!("The programs of this archive contain these works:\n\n{list}");
     for (text, crates) in texts {
         let line = "=".repeat(80);
         write!(all, "\n{line}\n{}\n{line}\n\n{}\n", crates.join(", "), text.trim_end())?;
