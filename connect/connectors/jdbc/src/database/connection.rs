@@ -71,7 +71,7 @@ impl Statement {
     }
 }
 
-/// Our statements select only text and bytes, so one decoder serves both databases.
+/// Our statements select text wherever it is exact, so one decoder serves both databases.
 pub enum Row {
     MySql(MySqlRow),
     Postgres(PgRow),

@@ -58,8 +58,8 @@ impl Mapping {
         match (self.dialect, column.kind) {
             (_, SqlType::Bytes) => name,
             (Dialect::MySql, SqlType::Bits(_)) => format!("CAST(CAST({name} AS UNSIGNED) AS CHAR)"),
-            // MySQL prints only six digits of a FLOAT.
-            (Dialect::MySql, SqlType::Float32 | SqlType::Float64) => format!("CAST({name} + 0e0 AS CHAR)"),
+            // MySQL prints too few digits of some, so they arrive in binary.
+            (Dialect::MySql, SqlType::Float32 | SqlType::Float64) => name,
             // A cast would limit a text to max_allowed_packet.
             (Dialect::MySql, SqlType::Text) => name,
             (Dialect::MySql, _) => format!("CAST({name} AS CHAR)"),
@@ -139,11 +139,17 @@ impl Mapping {
     }
 
     /// `kind` is the result of [`Mapping::kind`]. Returns `None` for a value that its field cannot hold.
-    pub fn decode(&self, kind: SqlType, bytes: &[u8]) -> Option<Decoded> {
-        if kind == SqlType::Bytes {
-            return Some((Value::Bytes(bytes.to_vec().into()), None));
-        }
-        let text = str::from_utf8(bytes).ok()?;
+    pub fn decode(&self, column: &Column, kind: SqlType, bytes: &[u8]) -> Option<Decoded> {
+        let value = match (self.dialect, column.kind) {
+            (_, SqlType::Bytes) => Value::Bytes(bytes.to_vec().into()),
+            (Dialect::MySql, SqlType::Float32) => Value::Float32(f32::from_le_bytes(bytes.try_into().ok()?)),
+            (Dialect::MySql, SqlType::Float64) => Value::Float64(f64::from_le_bytes(bytes.try_into().ok()?)),
+            _ => return self.parse(kind, str::from_utf8(bytes).ok()?),
+        };
+        Some((value, None))
+    }
+
+    fn parse(&self, kind: SqlType, text: &str) -> Option<Decoded> {
         let value = match kind {
             SqlType::Boolean => Value::Boolean(text == "true"),
             SqlType::Integer(8) => Value::Int8(text.parse().ok()?),
@@ -204,7 +210,7 @@ impl Mapping {
         match (self.dialect, self.zero_date) {
             (Dialect::Postgres, _) | (_, ZeroDate::Fail) => None,
             (_, ZeroDate::Null) => Some((Value::Null, None)),
-            (_, ZeroDate::Round) => self.decode(kind, rounded.as_bytes()),
+            (_, ZeroDate::Round) => self.parse(kind, rounded),
         }
     }
 }

@@ -89,7 +89,7 @@ pub const TABLE_POLL: Key = Key::new(
     "60000",
     "The time between two searches for new tables.",
 );
-pub const BATCH: Key = Key::new("batch.max.rows", POSITIVE, "100", "The most rows in one batch of records.");
+pub const BATCH: Key = Key::new("batch.max.rows", POSITIVE, "1000", "The most rows in one batch of records.");
 pub const NUMERIC: Key = Key::optional(
     "numeric.mapping",
     Type::Choice(&["none", "precision_only", "best_fit", "best_fit_eager_double"]),

@@ -99,7 +99,8 @@ impl Scan {
             (None, Some(id), Some(last)) => format!("{id} > {}", bound.id(last)),
             (Some(time), id, last) => {
                 let start = cursor.time.unwrap_or(FIRST_TIME);
-                let range = format!("{time} < {} AND {time}", bound.time(end));
+                let known = id.as_ref().map(|id| format!("{id} IS NOT NULL AND ")).unwrap_or_default();
+                let range = format!("{known}{time} < {} AND {time}", bound.time(end));
                 match (id, last) {
                     (Some(id), Some(last)) => {
                         let (from, after) = (bound.time(start), bound.time(start));
@@ -139,7 +140,7 @@ impl Scan {
                 values.push(Value::Null);
                 continue;
             };
-            let (value, rest) = self.mapping.decode(self.kinds[index], bytes).ok_or_else(|| {
+            let (value, rest) = self.mapping.decode(column, self.kinds[index], bytes).ok_or_else(|| {
                 let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(40)]);
                 let name = &column.name;
                 Failure::other(format!(
