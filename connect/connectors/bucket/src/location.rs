@@ -1,0 +1,96 @@
+//! The bucket that the settings of a class name.
+
+use crate::keys;
+use klamm_bucket::Options;
+use klamm_connect_core::{Key, Problem, Settings};
+use klamm_world::Objects;
+use std::{path::Path, sync::Arc};
+
+const GOOGLE_KEY: &str = "GOOGLE_SERVICE_ACCOUNT_KEY";
+const WITHOUT_CREDENTIALS: &[&str] =
+    &["AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"];
+
+#[derive(Clone, Copy)]
+pub enum Service {
+    S3,
+    Google,
+    Azure,
+    Any,
+}
+
+impl Service {
+    pub fn bucket_key(self) -> &'static Key {
+        match self {
+            Self::S3 => &keys::S3_BUCKET,
+            Self::Google => &keys::GCS_BUCKET,
+            Self::Azure => &keys::AZURE_CONTAINER,
+            Self::Any => &keys::URL,
+        }
+    }
+
+    pub fn compression_key(self) -> &'static Key {
+        match self {
+            Self::S3 => &keys::S3_COMPRESSION,
+            Self::Google => &keys::GCS_COMPRESSION,
+            Self::Azure => &keys::AZURE_COMPRESSION,
+            Self::Any => &keys::COMPRESSION,
+        }
+    }
+
+    fn scheme(self) -> &'static str {
+        match self {
+            Self::S3 => "s3://",
+            Self::Google => "gs://",
+            Self::Azure => "az://",
+            Self::Any => "",
+        }
+    }
+
+    fn variables(self) -> &'static [(Key, &'static str)] {
+        match self {
+            Self::S3 => &[
+                (keys::S3_REGION, "AWS_REGION"),
+                (keys::STORE_URL, "AWS_ENDPOINT"),
+                (keys::STORE_URL, "AWS_ENDPOINT_URL"),
+                (keys::STORE_URL, "AWS_ENDPOINT_URL_S3"),
+                (keys::S3_KEY_ID, "AWS_ACCESS_KEY_ID"),
+                (keys::S3_SECRET, "AWS_SECRET_ACCESS_KEY"),
+            ],
+            Self::Google => &[(keys::GCS_KEY, GOOGLE_KEY)],
+            Self::Azure => &[
+                (keys::AZURE_ACCOUNT, "AZURE_STORAGE_ACCOUNT_NAME"),
+                (keys::AZURE_KEY, "AZURE_STORAGE_ACCOUNT_KEY"),
+                (keys::STORE_URL, "AZURE_STORAGE_ENDPOINT"),
+            ],
+            Self::Any => &[],
+        }
+    }
+
+    pub fn open(self, settings: &Settings) -> Result<Arc<dyn Objects>, Problem> {
+        let given = |key: &Key| settings.get(key).filter(|value| !value.is_empty());
+        let mut options = Options::from_environment();
+        // The worker's session token belongs to the worker's key.
+        if given(&keys::S3_KEY_ID).is_some() {
+            let kept = |own: Options, name: &&str| own.with(name, options.get(name).unwrap_or_default());
+            options = WITHOUT_CREDENTIALS.iter().fold(Options::default(), kept);
+        }
+        if let Some(folder) = given(&keys::CREDENTIALS) {
+            options = options
+                .with_folder(Path::new(folder))
+                .map_err(|cause| Problem::error(keys::CREDENTIALS.name, cause))?;
+        }
+        if let Some(file) = given(&keys::GCS_KEY_FILE) {
+            let unreadable =
+                |error| Problem::error(keys::GCS_KEY_FILE.name, format!("cannot be read: {error}"));
+            let key = std::fs::read_to_string(file).map_err(unreadable)?;
+            options = options.with(GOOGLE_KEY, key.trim_start_matches('\u{feff}'));
+        }
+        for (key, variable) in self.variables() {
+            if let Some(value) = given(key) {
+                options = options.with(*variable, value);
+            }
+        }
+        let url = format!("{}{}", self.scheme(), settings.text(self.bucket_key()));
+        klamm_bucket::open(&url, &options).map_err(|cause| Problem::error(self.bucket_key().name, cause))
+    }
+}

@@ -1,0 +1,43 @@
+//! Exactly once. The bucket has one plan for each partition: which offsets go into which objects.
+//!
+//! 1. A task collects records, and divides them into objects by any rule, also by its clock.
+//! 2. It replaces the plan, on the condition that nobody else has since it read it.
+//! 3. It writes the objects of the plan.
+//! 4. It lets the worker commit the end of the plan.
+//!
+//! A task that begins at the group's offset reads the plan first. It skips the records before the plan, because a plan
+//! is replaced only after all its objects exist. It divides the records in the plan as the plan says, and writes the
+//! objects that are missing. So an offset has one object for ever. A task that has lost the partition without knowing
+//! it either fails in step 2, or writes an object with the same name and the same records as its successor.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// Offsets mean other records in a topic that was created again.
+    pub topic_id: String,
+    /// The first offset after the plan.
+    pub end: i64,
+    pub files: Vec<PlannedFile>,
+    /// An offset, and the position in `files` of the records from there to the next run. Ordered by offset.
+    pub runs: Vec<(i64, usize)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedFile {
+    pub stem: String,
+    /// Those of the values, keys and headers.
+    pub extensions: Vec<String>,
+}
+
+impl Plan {
+    pub fn start(&self) -> i64 {
+        self.runs.first().map_or(self.end, |run| run.0)
+    }
+
+    /// `None` for an offset outside of the plan.
+    pub fn file_of(&self, offset: i64) -> Option<&PlannedFile> {
+        let run = self.runs.partition_point(|run| run.0 <= offset).checked_sub(1)?;
+        self.files.get(self.runs[run].1).filter(|_| offset < self.end)
+    }
+}

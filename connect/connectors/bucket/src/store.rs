@@ -1,0 +1,170 @@
+//! Writes the plans and the objects of one partition. A call that failed continues where it stopped.
+
+use crate::{partition::Work, plan::Plan};
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use klamm_connect_api::{Error, Result};
+use klamm_world::{ObjectError, ObjectFuture, Objects, When};
+use std::{sync::Arc, time::Duration};
+
+const PARALLEL_OBJECTS: usize = 8;
+const PATIENCE: Duration = Duration::from_secs(120);
+
+pub struct Store {
+    objects: Arc<dyn Objects>,
+    plan_key: String,
+    /// The condition of the next plan.
+    when: When,
+    pending: Option<Pending>,
+    /// It doubles after each timeout, so that a slow line ends each object at last.
+    patience: Duration,
+}
+
+struct Pending {
+    start: i64,
+    plan: Option<Bytes>,
+    uploads: Vec<Upload>,
+}
+
+#[derive(Clone)]
+struct Upload {
+    key: String,
+    bytes: Bytes,
+    /// The name in an inherited plan. It differs from `key` if the format has changed since.
+    unless_exists: Option<String>,
+}
+
+impl Store {
+    pub async fn open(objects: Arc<dyn Objects>, plan_key: String, topic_id: String) -> Result<(Self, Plan)> {
+        let mut store = Self { objects, plan_key, when: When::Absent, pending: None, patience: PATIENCE };
+        let object = match within(PATIENCE, store.objects.get(&store.plan_key, None)).await {
+            Err(ObjectError::NotFound) => return Ok((store, Plan { topic_id, ..Plan::default() })),
+            other => other.map_err(|error| store.failure(error))?,
+        };
+        let place = format!("{}/{}", store.objects.url(), store.plan_key);
+        let plan: Plan = serde_json::from_slice(&object.bytes)
+            .map_err(|error| Error::Fatal(format!("{place} is damaged: {error}")))?;
+        if plan.topic_id != topic_id {
+            return Err(Error::Fatal(format!(
+                "the bucket has objects of an earlier topic with this name, which new ones would replace. Choose \
+                 another topics.dir, or move them away and delete {place}."
+            )));
+        }
+        store.when = When::Unchanged(object.version);
+        Ok((store, plan))
+    }
+
+    pub fn plan_key(&self) -> &str {
+        &self.plan_key
+    }
+
+    pub fn first_pending(&self) -> Option<i64> {
+        self.pending.as_ref().map(|pending| pending.start)
+    }
+
+    pub async fn begin(&mut self, work: Work) -> Result<()> {
+        assert!(self.pending.is_none(), "a plan is replaced only after its objects are written");
+        let encoded = tokio::task::spawn_blocking(|| encode(work)).await;
+        self.pending = Some(encoded.map_err(|error| Error::Fatal(error.to_string()))??);
+        Ok(())
+    }
+
+    pub async fn finish(&mut self) -> Result<()> {
+        let Some(mut pending) = self.pending.take() else { return Ok(()) };
+        let began = tokio::time::Instant::now();
+        let result = self.write(&mut pending).await;
+        if result.is_err() {
+            self.pending = Some(pending);
+            if began.elapsed() >= self.patience {
+                self.patience *= 2;
+            }
+        }
+        result.map_err(|error| self.failure(error))
+    }
+
+    async fn write(&mut self, pending: &mut Pending) -> Result<(), ObjectError> {
+        if let Some(plan) = &pending.plan {
+            self.when = self.replace_plan(plan).await?;
+            pending.plan = None;
+        }
+        let (objects, patience) = (&self.objects, self.patience);
+        let uploads = pending.uploads.clone().into_iter().enumerate().map(|(position, upload)| {
+            let objects = objects.clone();
+            async move { (position, upload.write(objects.as_ref(), patience).await) }
+        });
+        let mut uploads = stream::iter(uploads.collect::<Vec<_>>()).buffer_unordered(PARALLEL_OBJECTS);
+        let (mut written, mut failure, mut failures) = (vec![false; pending.uploads.len()], Ok(()), 0);
+        // One failure lets the others go on. Many mean that the bucket is down.
+        while failures < PARALLEL_OBJECTS
+            && let Some((position, result)) = uploads.next().await
+        {
+            written[position] = result.is_ok();
+            failures += usize::from(result.is_err());
+            failure = failure.and(result);
+        }
+        let mut written = written.into_iter();
+        pending.uploads.retain(|_| written.next() != Some(true));
+        failure
+    }
+
+    async fn replace_plan(&self, plan: &Bytes) -> Result<When, ObjectError> {
+        let put = self.objects.put(&self.plan_key, vec![plan.clone()], self.when.clone());
+        match within(self.patience, put).await {
+            // An earlier attempt may have succeeded without an answer.
+            Err(ObjectError::Conflict) => {
+                match within(self.patience, self.objects.get(&self.plan_key, None)).await? {
+                    stored if stored.bytes == plan => Ok(When::Unchanged(stored.version)),
+                    _ => Err(ObjectError::Conflict),
+                }
+            }
+            other => other.map(When::Unchanged),
+        }
+    }
+
+    fn failure(&self, error: ObjectError) -> Error {
+        let url = self.objects.url();
+        match error {
+            ObjectError::Unavailable(cause) => Error::Retriable(format!("{url}: {cause}")),
+            ObjectError::Refused(cause) => Error::Fatal(format!("{url}: {cause}")),
+            ObjectError::Conflict | ObjectError::NotFound => {
+                Error::Restart(format!("somebody else has changed {url}/{}", self.plan_key))
+            }
+        }
+    }
+}
+
+impl Upload {
+    async fn write(self, objects: &dyn Objects, patience: Duration) -> Result<(), ObjectError> {
+        if let Some(key) = &self.unless_exists {
+            match within(patience, objects.get(key, Some(0..1))).await {
+                Err(ObjectError::NotFound) => {}
+                other => return other.map(drop),
+            }
+        }
+        within(patience, objects.put(&self.key, vec![self.bytes], When::Always)).await.map(drop)
+    }
+}
+
+fn encode(Work { start, plan, is_repetition, files }: Work) -> Result<Pending> {
+    let mut uploads = Vec::new();
+    for file in files {
+        let planned =
+            is_repetition.then(|| plan.files.iter().find(|planned| planned.stem == file.stem)).flatten();
+        for (position, (_, extension, content)) in file.contents.into_iter().enumerate() {
+            let key = format!("{}{extension}", file.stem);
+            let bytes = content
+                .finish()
+                .map_err(|error| Error::Fatal(format!("{key} cannot be encoded: {error}")))?;
+            let unless_exists = planned
+                .and_then(|planned| Some(format!("{}{}", file.stem, planned.extensions.get(position)?)));
+            uploads.push(Upload { key, bytes: bytes.into(), unless_exists });
+        }
+    }
+    let plan = serde_json::to_vec(&plan).map_err(|error| Error::Fatal(error.to_string()))?;
+    Ok(Pending { start, plan: (!is_repetition).then(|| plan.into()), uploads })
+}
+
+pub async fn within<T>(patience: Duration, call: ObjectFuture<'_, T>) -> Result<T, ObjectError> {
+    let late = |_| ObjectError::Unavailable(format!("no answer within {} s", patience.as_secs()));
+    tokio::time::timeout(patience, call).await.map_err(late)?
+}
