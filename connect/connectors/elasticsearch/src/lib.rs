@@ -1,1 +1,13 @@
-//! The sink for Elasticsearch and OpenSearch.
+//! The sink for Elasticsearch and OpenSearch, with the settings of Confluent's and of Aiven's connectors.
+
+mod action;
+mod answer;
+mod client;
+mod config;
+mod document;
+mod index;
+mod keys;
+mod plugin;
+mod task;
+
+pub use plugin::plugins;

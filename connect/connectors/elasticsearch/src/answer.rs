@@ -1,0 +1,115 @@
+//! What the answer to `_bulk` means. Its status is 200 also if all items have failed.
+
+use crate::action::{Action, Operation};
+use serde::Deserialize;
+use std::collections::{BTreeMap, HashSet};
+
+#[derive(Deserialize)]
+pub struct BulkAnswer {
+    /// Each has one entry, named after the operation.
+    pub items: Vec<BTreeMap<String, Item>>,
+}
+
+#[derive(Deserialize)]
+pub struct Item {
+    status: u16,
+    #[serde(default)]
+    error: serde_json::Value,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Done,
+    /// The document has this version or a higher one.
+    Outdated,
+    Later(String),
+    /// It follows an action for the same document that is repeated.
+    Again,
+    Malformed(String),
+    Forbidden(String),
+}
+
+/// The type and the reason of an error of the server.
+pub fn describe(error: &serde_json::Value) -> String {
+    let part = |error: &serde_json::Value| {
+        Some(format!("{}: {}", error["type"].as_str()?, error["reason"].as_str()?))
+    };
+    let text = match (part(error), part(&error["caused_by"])) {
+        (Some(error), Some(cause)) => format!("{error} ({cause})"),
+        (error_text, _) => error_text.unwrap_or_else(|| error.as_str().unwrap_or_default().to_owned()),
+    };
+    text.chars().take(600).collect()
+}
+
+/// These errors concern the index, and end without a change of the record: a full disk, a closed index, no free shard.
+pub fn is_passing(error: &serde_json::Value) -> bool {
+    let kind = error["type"].as_str().unwrap_or_default();
+    let is_block = kind.ends_with("_block_exception");
+    is_block || kind == "index_closed_exception" || describe(error).contains("shards open")
+}
+
+fn outcome(operation: Operation, item: &Item) -> Outcome {
+    let cause = || format!("{} {}", item.status, describe(&item.error));
+    match (item.status, operation) {
+        (200..=299, _) | (404, Operation::Delete) => Outcome::Done,
+        (409, Operation::Update) | (408 | 429 | 500.., _) => Outcome::Later(cause()),
+        (409, _) => Outcome::Outdated,
+        _ if is_passing(&item.error) => Outcome::Later(cause()),
+        (400 | 413, _) => Outcome::Malformed(cause()),
+        _ => Outcome::Forbidden(cause()),
+    }
+}
+
+/// An action that is repeated would undo the later ones for its document, so these are repeated after it.
+pub fn outcomes<'a>(actions: impl Iterator<Item = &'a Action>, answer: &BulkAnswer) -> Vec<Outcome> {
+    let mut repeated = HashSet::new();
+    let judge = |(action, item): (&'a Action, &BTreeMap<String, Item>)| {
+        let no_status = || Outcome::Later("the answer has an item without a status".to_owned());
+        let outcome = item.values().next().map_or_else(no_status, |item| outcome(action.operation, item));
+        let Some(id) = &action.id else { return outcome };
+        match outcome {
+            Outcome::Later(_) => drop(repeated.insert((&action.index, id))),
+            Outcome::Done if repeated.contains(&(&action.index, id)) => return Outcome::Again,
+            _ => {}
+        }
+        outcome
+    };
+    actions.zip(&answer.items).map(judge).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Operation::*, *};
+    use serde_json::json;
+
+    #[test]
+    fn each_item_has_its_own_outcome() {
+        let cases = [
+            (Index, "a", 201, "", "Done"),
+            (Index, "a", 409, "version_conflict_engine_exception", "Outdated"),
+            (Update, "b", 429, "es_rejected_execution_exception", "Later"),
+            (Update, "b", 200, "", "Again"),
+            (Update, "c", 409, "version_conflict_engine_exception", "Later"),
+            (Delete, "d", 404, "", "Done"),
+            (Index, "e", 400, "mapper_parsing_exception", "Malformed"),
+            (Index, "f", 400, "index_closed_exception", "Later"),
+            (Index, "g", 403, "cluster_block_exception", "Later"),
+            (Index, "h", 403, "security_exception", "Forbidden"),
+            (Index, "i", 404, "index_not_found_exception", "Forbidden"),
+        ];
+        let actions = cases.map(|(operation, id, ..)| Action {
+            position: 0,
+            operation,
+            index: "t".to_owned(),
+            id: Some(id.to_owned()),
+            lines: Vec::new(),
+        });
+        let items =
+            cases.map(|case| json!({"any": {"status": case.2, "error": {"type": case.3, "reason": ""}}}));
+        let outcomes = outcomes(actions.iter(), &serde_json::from_value(json!({"items": items})).unwrap());
+        assert_eq!(outcomes.len(), cases.len());
+        for (case, outcome) in cases.iter().zip(outcomes) {
+            assert!(format!("{outcome:?}").starts_with(case.4), "{case:?}: {outcome:?}");
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! The task. `put` returns when the server has decided on each record, so the worker may commit what it has put.
+
+use crate::{
+    action::{Action, Refusal},
+    answer::{BulkAnswer, Outcome, outcomes},
+    client::Client,
+    config::{Bad, Config},
+    index, keys,
+};
+use async_trait::async_trait;
+use klamm_connect_api::{Error, Origin, Rejected, Result, SinkRecord, SinkTask};
+use klamm_connect_core::{DataError, Settings};
+use std::{
+    collections::{HashSet, VecDeque},
+    time::Duration,
+};
+
+/// A router can give each day an index. The task forgets them all at this number.
+const KNOWN_INDICES: usize = 10_000;
+
+pub struct IndexTask {
+    config: Config,
+    client: Client,
+    most_actions: usize,
+    most_bytes: usize,
+    /// It halves when the server finds a request too large, and grows slowly.
+    bytes: usize,
+    backoff: Duration,
+    prepared: HashSet<String>,
+    /// What remains of a `put` that has failed.
+    unfinished: Option<Progress>,
+}
+
+struct Progress {
+    origins: Vec<Origin>,
+    actions: VecDeque<Action>,
+    rejected: Vec<Rejected>,
+}
+
+impl Progress {
+    fn refuse(&mut self, behaviour: Bad, index: usize, reason: DataError) {
+        let Origin { partition: (topic, partition), offset } = &self.origins[index];
+        match behaviour {
+            Bad::Reject => self.rejected.push(Rejected { index, reason }),
+            Bad::Warn => tracing::warn!(%topic, partition, offset, %reason, "skipping a record"),
+            Bad::Ignore => tracing::debug!(%topic, partition, offset, %reason, "skipping a record"),
+        }
+    }
+}
+
+impl IndexTask {
+    pub fn new(config: Config, client: Client, settings: &Settings) -> Self {
+        let most_bytes = usize::try_from(settings.number(&keys::BULK_BYTES)).unwrap_or(usize::MAX);
+        Self {
+            config,
+            client,
+            most_actions: settings.number(&keys::BATCH_SIZE) as usize,
+            most_bytes,
+            bytes: most_bytes,
+            backoff: settings.millis(&keys::BACKOFF),
+            prepared: HashSet::new(),
+            unfinished: None,
+        }
+    }
+
+    async fn begin(&mut self, records: &[SinkRecord]) -> Result<Progress> {
+        let origins = records.iter().map(|record| record.origin.clone()).collect();
+        let mut progress = Progress { origins, actions: VecDeque::new(), rejected: Vec::new() };
+        for (position, record) in records.iter().enumerate() {
+            match Action::new(&self.config, position, record) {
+                Ok(None) => {}
+                Ok(Some(action)) => {
+                    self.prepare(&action.index, record).await?;
+                    progress.actions.push_back(action);
+                }
+                Err(Refusal::Invalid(reason)) => progress.refuse(self.config.invalid, position, reason),
+                Err(Refusal::Tombstone) => {
+                    let reason = "the value is null. Set behavior.on.null.values to ignore or delete.";
+                    progress.refuse(Bad::Reject, position, DataError(reason.to_owned()));
+                }
+            }
+        }
+        Ok(progress)
+    }
+
+    async fn prepare(&mut self, name: &str, SinkRecord { record, .. }: &SinkRecord) -> Result<()> {
+        if !record.value.value.is_null() && !self.prepared.contains(name) {
+            let schema = record.value.schema.as_deref().filter(|_| self.config.uses_schema(&record.topic));
+            index::prepare(&mut self.client, &self.config, name, schema).await?;
+            if self.prepared.len() >= KNOWN_INDICES {
+                self.prepared.clear();
+            }
+            self.prepared.insert(name.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Sends the first actions, and removes those on which the server has decided.
+    async fn send(&mut self, progress: &mut Progress) -> Result<()> {
+        let (mut lines, mut count) = (Vec::new(), 0);
+        for action in progress.actions.iter().take(self.most_actions) {
+            if count > 0 && lines.len() + action.lines.len() > self.bytes {
+                break;
+            }
+            lines.extend_from_slice(&action.lines);
+            count += 1;
+        }
+        let size = lines.len();
+        let reply = self.client.bulk(lines).await?;
+        // A node answers 429 also to a request that is larger than the memory that it has for requests.
+        if matches!(reply.status, 413 | 429) && count > 1 {
+            self.bytes = size / 2;
+        }
+        if reply.status == 413 {
+            if let Some(action) = progress.actions.pop_front_if(|_| count == 1) {
+                let reason =
+                    DataError(format!("the document of {size} bytes is too large: {}", reply.cause()));
+                progress.refuse(self.config.malformed, action.position, reason);
+            }
+            return Ok(());
+        }
+        let reply = reply.success()?;
+        let answer = serde_json::from_slice::<BulkAnswer>(&reply.body)
+            .ok()
+            .filter(|answer| answer.items.len() == count);
+        let answer =
+            answer.ok_or_else(|| Error::Retriable(format!("{}, but not as _bulk does", reply.cause())))?;
+        self.bytes = self.bytes.saturating_add(self.bytes / 8 + 1024).min(self.most_bytes);
+        let outcomes = outcomes(progress.actions.iter(), &answer);
+        self.settle(progress, outcomes).await
+    }
+
+    async fn settle(&self, progress: &mut Progress, outcomes: Vec<Outcome>) -> Result<()> {
+        let sent: Vec<_> = progress.actions.drain(..outcomes.len()).collect();
+        let (count, mut repeated, mut cause, mut outdated) = (sent.len(), Vec::new(), None, 0_usize);
+        for (action, outcome) in sent.into_iter().zip(outcomes) {
+            match outcome {
+                Outcome::Done => {}
+                Outcome::Outdated => outdated += 1,
+                Outcome::Again => repeated.push(action),
+                Outcome::Later(reason) => {
+                    cause = Some(format!("the index {} answers {reason}", action.index));
+                    repeated.push(action);
+                }
+                Outcome::Malformed(reason) => {
+                    let reason =
+                        DataError(format!("the index {} refuses the document: {reason}", action.index));
+                    progress.refuse(self.config.malformed, action.position, reason);
+                }
+                Outcome::Forbidden(reason) => {
+                    return Err(Error::Fatal(format!("the index {} answers {reason}", action.index)));
+                }
+            }
+        }
+        if outdated > 0 {
+            tracing::info!(
+                records = outdated,
+                "the server has these versions of the documents, or higher ones"
+            );
+        }
+        let is_stuck = repeated.len() == count;
+        repeated.into_iter().rev().for_each(|action| progress.actions.push_front(action));
+        match cause {
+            Some(cause) if is_stuck => return Err(Error::Retriable(cause)),
+            Some(_) => tokio::time::sleep(self.backoff).await,
+            None => {}
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl SinkTask for IndexTask {
+    async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
+        let is_repetition =
+            |progress: &Progress| progress.origins.iter().eq(records.iter().map(|r| &r.origin));
+        let mut progress = match self.unfinished.take().filter(is_repetition) {
+            Some(progress) => progress,
+            None => self.begin(records).await?,
+        };
+        while !progress.actions.is_empty() {
+            if let Err(error) = self.send(&mut progress).await {
+                self.unfinished = matches!(error, Error::Retriable(_)).then_some(progress);
+                return Err(error);
+            }
+        }
+        progress.rejected.sort_by_key(|rejected| rejected.index);
+        Ok(progress.rejected)
+    }
+}

@@ -1,0 +1,166 @@
+"""The sink for Elasticsearch and OpenSearch against OpenSearch. A proxy adds faults, TLS and the login."""
+
+import base64
+import collections
+import datetime
+import decimal
+import ipaddress
+import itertools
+import json
+import ssl
+import threading
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from harness import Worker, eventually, http
+from sink_helpers import DEAD_LETTERS, PLAIN_JSON, Proxy, avro, avro_values, check, committed, trace
+
+AIVEN = {"connector.class": "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector"}
+
+
+def sink(url, topic, more):
+    own = {"name": topic, "topics": topic, "connection.url": url, "type.name": "_doc"}
+    return own | {"connector.class": "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector"} | more
+
+
+def documents(opensearch, index):
+    http("POST", f"{opensearch.url}/{index}/_refresh")
+    status, body = http("GET", f"{opensearch.url}/{index}/_search?size=5000")
+    assert status == 200, body
+    return {hit["_id"]: hit["_source"] for hit in body["hits"]["hits"]}
+
+
+def keyed(pairs):
+    return [{"key": key, "value": None if value is None else json.dumps(value)} for key, value in pairs]
+
+
+def test_schemas_give_mappings_and_data_streams(tmp_path, cluster, opensearch):
+    fields = [
+        {"name": "price", "type": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}},
+        {"name": "day", "type": {"type": "int", "logicalType": "date"}},
+        {"name": "name", "type": "string"},
+    ]
+    row = {"price": decimal.Decimal("12.50"), "day": datetime.date(2026, 1, 2), "name": '"}\n{"delete":{}}'}
+    cluster.create_topic("Typed")
+    cluster.produce(
+        "Typed", [{"key": "k", "value": value} for value in avro_values(cluster, "Typed", fields, [row] * 2)]
+    )
+    stream = {"name": "stream", "data.stream.type": "LOGS", "data.stream.dataset": "shop"}
+    stream["data.stream.timestamp.field"] = "absent,day"
+    connectors = [sink(opensearch.url, "Typed", avro(cluster) | more) for more in ({}, stream)]
+    Worker(tmp_path, cluster, connectors).start()
+    eventually("all is committed", lambda: committed(cluster, "Typed") == committed(cluster, "stream") == 2)
+    document = row | {"price": 12.5, "day": 1767312000000}
+    assert documents(opensearch, "typed") == {"k": document}
+    mapping = http("GET", f"{opensearch.url}/typed/_mapping")[1]["typed"]["mappings"]["properties"]
+    assert {name: field["type"] for name, field in mapping.items()} == {
+        "price": "double",
+        "day": "date",
+        "name": "text",
+    }
+    timed = document | {"@timestamp": document["day"]}
+    assert documents(opensearch, "logs-shop-typed") == {"Typed+0+0": timed, "Typed+0+1": timed}
+    assert http("GET", f"{opensearch.url}/_data_stream/logs-shop-typed")[1]["data_streams"]
+
+
+def test_bad_documents_fail_the_task_or_are_skipped(tmp_path, cluster, opensearch):
+    cluster.create_topic("bad")
+    cluster.produce("bad", keyed([("a", {"n": 1}), ("b", {"n": "text"}), ("c", {"n": 3})]))
+    failing = sink(opensearch.url, "bad", PLAIN_JSON)
+    skipping = failing | {"name": "skipping", "behavior.on.malformed.documents": "warn"}
+    worker = Worker(tmp_path, cluster, [failing, skipping]).start()
+    eventually("the task fails", lambda: [task["state"] for task in worker.tasks("bad")] == ["FAILED"])
+    assert "mapper_parsing_exception" in trace(worker, "bad") and committed(cluster, "bad") <= 1
+    eventually("the other commits all", lambda: committed(cluster, "skipping") == 3)
+    assert documents(opensearch, "bad") == {"a": {"n": 1}, "c": {"n": 3}}
+
+
+class Faults:
+    """Refuses large requests, throttles requests and single items, and loses answers."""
+
+    def __init__(self):
+        self.turns, self.seen, self.is_up = itertools.count(), collections.Counter(), threading.Event()
+
+    def __call__(self, request, forward):
+        if not self.is_up.is_set():
+            return None
+        if not request.path.endswith("_bulk"):
+            return forward()
+        fault = (
+            "large" if len(request.body) > 4000 else ["items", "busy", "", "lost", "items", ""][next(self.turns) % 6]
+        )
+        self.seen[fault] += 1
+        if fault in ("large", "busy"):
+            return {"large": 413, "busy": 429}[fault], b""
+        if fault == "items":
+            return self.refuse_items(request, forward)
+        answer = forward()
+        return None if fault == "lost" else answer
+
+    def refuse_items(self, request, forward):
+        lines, actions = iter(request.body.splitlines(keepends=True)), []
+        for line in lines:
+            actions.append(line if "delete" in json.loads(line) else line + next(lines))
+        taken = b"".join(action for n, action in enumerate(actions) if n % 3)
+        items = iter(json.loads(forward(taken)[1])["items"] if taken else [])
+        refused = {"index": {"status": 429, "error": {"type": "rejected_execution_exception", "reason": "full"}}}
+        return 200, {"errors": True, "items": [next(items) if n % 3 else refused for n in range(len(actions))]}
+
+
+def test_faults_keep_the_order_of_each_key(tmp_path, cluster, opensearch):
+    changes = [(f"k{n % 7}", None if n % 11 == 10 else {"n": n, f"f{n % 2}": n}) for n in range(99)]
+    bad = [("large", {"text": "x" * 5000}), ("malformed", {"n": "text"})]
+    replaced, merged = {}, {}
+    for key, value in changes:
+        replaced[key], merged[key] = value, value and (merged.get(key) or {}) | value
+    settings = PLAIN_JSON | DEAD_LETTERS | {"behavior.on.null.values": "delete", "retry.backoff.ms": 1}
+    faults = Faults()
+    with Proxy(opensearch.url, faults) as proxy:
+        connectors = [sink(proxy.url, "replaced", settings)]
+        connectors += [sink(proxy.url, "merged", settings | AIVEN | {"index.write.method": "upsert"})]
+        for topic in ("replaced", "merged"):
+            cluster.create_topic(topic)
+            cluster.produce(topic, keyed(changes[:50] + bad + changes[50:]))
+        cluster.create_topic("dead")
+        worker = Worker(tmp_path, cluster, connectors).start()
+        eventually("the status shows the outage", lambda: "does not answer" in trace(worker, "replaced"))
+        faults.is_up.set()
+        eventually("all is committed", lambda: committed(cluster, "replaced") == committed(cluster, "merged") == 101)
+    assert all(faults.seen[fault] for fault in ("large", "busy", "items", "lost")), faults.seen
+    for index, expected in (("replaced", replaced), ("merged", merged)):
+        assert documents(opensearch, index) == {key: value for key, value in expected.items() if value}
+    assert sorted(record.key() for record in cluster.consume("dead")) == [b"large"] * 2 + [b"malformed"] * 2
+
+
+def certificate(folder):
+    key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string("CN=search")
+    now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=1)
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day)
+    names = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
+    pem = serialization.Encoding.PEM
+    (folder / "ca.pem").write_bytes(builder.add_extension(names, False).sign(key, hashes.SHA256()).public_bytes(pem))
+    plain = serialization.NoEncryption()
+    (folder / "key.pem").write_bytes(key.private_bytes(pem, serialization.PrivateFormat.PKCS8, plain))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(folder / "ca.pem", folder / "key.pem")
+    return context
+
+
+def test_tls_and_logins(tmp_path, cluster, opensearch):
+    def decide(request, forward):
+        is_known = request.headers["Authorization"] == "Basic " + base64.b64encode(b"sink:dummy-secret").decode()
+        return forward() if is_known else (401, b"")
+
+    cluster.create_topic("secure")
+    cluster.produce("secure", ['{"n": 1}'])
+    login = PLAIN_JSON | {"connection.username": "sink", "connection.password": "dummy-secret", "key.ignore": True}
+    trust = {"elastic.https.ssl.truststore.location": tmp_path / "ca.pem", "elastic.https.ssl.truststore.type": "PEM"}
+    with Proxy(opensearch.url, decide, certificate(tmp_path)) as proxy:
+        assert "certificate" in check(tmp_path, cluster, sink(proxy.url, "secure", login))[1].lower()
+        wrong = sink(proxy.url, "secure", login | trust | {"connection.password": "wrong-secret"})
+        code, report = check(tmp_path, cluster, wrong)
+        assert code == 2 and "the user or the password is wrong" in report and "wrong-secret" not in report, report
+        Worker(tmp_path, cluster, [sink(proxy.url, "secure", login | trust)]).start()
+        eventually("the record is committed", lambda: committed(cluster, "secure") == 1)
+    assert documents(opensearch, "secure") == {"secure+0+0": {"n": 1}}
