@@ -1,0 +1,171 @@
+//! The columns of a table, as the REST API has them, and those that a schema needs.
+
+use crate::config::Config;
+use klamm_connect_core::{DataError, Kind, Logical, Schema};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Column {
+    pub name: String,
+    #[serde(rename = "type")]
+    pub kind: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mode: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fields: Option<Vec<Column>>,
+    /// An update replaces the whole schema, so descriptions and policy tags must go back as they came.
+    #[serde(flatten)]
+    pub rest: serde_json::Map<String, serde_json::Value>,
+}
+
+const NULLABLE: &str = "NULLABLE";
+const REQUIRED: &str = "REQUIRED";
+const REPEATED: &str = "REPEATED";
+
+impl Column {
+    pub fn new(config: &Config, name: &str, schema: &Schema) -> Result<Self, DataError> {
+        let name = config.column(name)?.into_owned();
+        let refuse = |what: &str| Err(DataError(format!("{name}: BigQuery has no {what}")));
+        let mut mode = if schema.optional || config.all_nullable { NULLABLE } else { REQUIRED };
+        let mut fields = None;
+        let kind = match (schema.logical(), &schema.kind) {
+            (Some(Logical::Decimal { scale }), _) => {
+                let precision =
+                    schema.parameters.get(Schema::PRECISION).and_then(|text| text.parse::<i32>().ok());
+                let fits =
+                    scale <= 9 && precision.is_some_and(|precision| precision.saturating_sub(scale) <= 29);
+                if fits { "NUMERIC" } else { "BIGNUMERIC" }
+            }
+            (Some(Logical::Date), _) => "DATE",
+            (Some(Logical::Time), _) => "TIME",
+            (Some(Logical::Timestamp), _) => "TIMESTAMP",
+            (_, Kind::Boolean) => "BOOLEAN",
+            (_, Kind::Int8 | Kind::Int16 | Kind::Int32 | Kind::Int64) => "INTEGER",
+            (_, Kind::Float32 | Kind::Float64) => "FLOAT",
+            (_, Kind::String) => "STRING",
+            (_, Kind::Bytes) => "BYTES",
+            (_, Kind::Array(element)) => {
+                let element = Self::new(config, &name, element)?;
+                if element.is_repeated() {
+                    return refuse("arrays of arrays or of maps");
+                }
+                return Ok(Self { mode: Some(REPEATED.to_owned()), ..element });
+            }
+            (_, Kind::Map(keys, values)) => {
+                (mode, fields) = (
+                    REPEATED,
+                    Some(vec![Self::new(config, "key", keys)?, Self::new(config, "value", values)?]),
+                );
+                "RECORD"
+            }
+            (_, Kind::Struct(none)) if none.is_empty() => return refuse("structs without fields"),
+            (_, Kind::Struct(_)) => {
+                fields = Some(of_struct(config, schema)?);
+                "RECORD"
+            }
+        };
+        Ok(Self {
+            name,
+            kind: kind.to_owned(),
+            mode: Some(mode.to_owned()),
+            fields,
+            rest: serde_json::Map::new(),
+        })
+    }
+
+    pub fn is_repeated(&self) -> bool {
+        self.mode.as_deref() == Some(REPEATED)
+    }
+
+    pub fn is_required(&self) -> bool {
+        self.mode.as_deref() == Some(REQUIRED)
+    }
+
+    pub fn inner(&self) -> &[Self] {
+        self.fields.as_deref().unwrap_or_default()
+    }
+
+    pub fn relax(&mut self) {
+        if self.is_required() {
+            self.mode = Some(NULLABLE.to_owned());
+        }
+    }
+
+    fn relax_all(&mut self) {
+        self.relax();
+        self.fields.iter_mut().flatten().for_each(Self::relax_all);
+    }
+}
+
+pub fn of_struct(config: &Config, schema: &Schema) -> Result<Vec<Column>, DataError> {
+    let mut columns = Vec::new();
+    for field in schema.fields() {
+        push_new(&mut columns, Column::new(config, &field.name, &field.schema)?)?;
+    }
+    Ok(columns)
+}
+
+pub fn push_new(columns: &mut Vec<Column>, column: Column) -> Result<(), DataError> {
+    if position(columns, &column.name).is_some() {
+        return Err(DataError(format!("two fields have the column {}", column.name)));
+    }
+    columns.push(column);
+    Ok(())
+}
+
+/// BigQuery ignores the case of names.
+pub fn position(columns: &[Column], name: &str) -> Option<usize> {
+    columns.iter().position(|column| column.name.eq_ignore_ascii_case(name))
+}
+
+/// Makes the changes that the settings allow. BigQuery adds no required column, and changes no type.
+pub fn evolve(config: &Config, existing: &mut Vec<Column>, wanted: &[Column]) {
+    for column in existing.iter_mut() {
+        let wanted = position(wanted, &column.name).map(|position| &wanted[position]);
+        if config.relax && !wanted.is_some_and(Column::is_required) {
+            column.relax();
+        }
+        if let Some((fields, wanted)) =
+            column.fields.as_mut().zip(wanted.and_then(|wanted| wanted.fields.as_ref()))
+            && !fields.is_empty()
+        {
+            evolve(config, fields, wanted);
+        }
+    }
+    for column in wanted {
+        if config.add && position(existing, &column.name).is_none() {
+            let mut column = column.clone();
+            column.relax_all();
+            existing.push(column);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_table_changes_only_as_the_settings_allow() {
+        let table = |mode, more: &[serde_json::Value]| {
+            let fields =
+                [&[json!({"name": "Id", "type": "INTEGER", "mode": mode, "description": "kept"})], more]
+                    .concat();
+            json!([{"name": "inner", "type": "RECORD", "fields": fields}])
+        };
+        let new = |mode| json!({"name": "new", "type": "STRING", "mode": mode});
+        let fields = [json!({"name": "id", "type": "STRING"}), new(REQUIRED)];
+        let wanted = json!([{"name": "INNER", "type": "RECORD", "fields": fields}]);
+        let wanted: Vec<Column> = serde_json::from_value(wanted).unwrap();
+        for (setting, expected) in [
+            ("autoCreateTables", table(REQUIRED, &[])),
+            ("allowNewBigQueryFields", table(REQUIRED, &[new(NULLABLE)])),
+            ("allowBigQueryRequiredFieldRelaxation", table(NULLABLE, &[])),
+        ] {
+            let mut columns = serde_json::from_value(table(REQUIRED, &[])).unwrap();
+            evolve(&Config::new(&[(setting, "true")].into()).ok().unwrap(), &mut columns, &wanted);
+            assert_eq!(json!(columns), expected);
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! The REST API: datasets and tables.
+
+use crate::{config::Config, keys, login::Login};
+use klamm_connect_api::{Error, Result};
+use klamm_connect_core::{Problem, Settings};
+use reqwest::{Method, Url, header::IF_MATCH};
+use serde_json::Value;
+use std::time::Duration;
+
+pub struct Rest {
+    pub login: Login,
+    http: reqwest::Client,
+    base: Url,
+    project: String,
+}
+
+pub struct Reply {
+    pub status: u16,
+    pub body: Value,
+}
+
+impl Rest {
+    pub fn new(config: &Config, settings: &Settings, timeout: Duration) -> Result<Self, Problem> {
+        let http = klamm_bucket::http_client().timeout(timeout).build();
+        let http = http.map_err(|error| Problem::error(keys::REST_URL.name, causes(&error)))?;
+        let login = Login::new(settings, http.clone())?;
+        Ok(Self { login, http, base: config.rest_url.clone(), project: config.project.clone() })
+    }
+
+    pub async fn get(&mut self, path: &[&str]) -> Result<Reply> {
+        self.send(Method::GET, path, None, None).await
+    }
+
+    /// `path` is below the datasets of the project.
+    pub async fn send(
+        &mut self,
+        method: Method,
+        path: &[&str],
+        body: Option<&Value>,
+        etag: Option<&str>,
+    ) -> Result<Reply> {
+        let mut url = self.base.clone();
+        if let Ok(mut segments) = url.path_segments_mut() {
+            segments
+                .pop_if_empty()
+                .extend(["bigquery", "v2", "projects", &self.project, "datasets"])
+                .extend(path);
+        }
+        let mut request = self.http.request(method, url).bearer_auth(self.login.token().await?);
+        if let Some(body) = body {
+            request = request.json(body);
+        }
+        if let Some(etag) = etag {
+            request = request.header(IF_MATCH, etag);
+        }
+        let silent = |error| Error::Retriable(format!("BigQuery does not answer: {}", causes(&error)));
+        let response = request.send().await.map_err(silent)?;
+        let status = response.status().as_u16();
+        if status == 401 {
+            self.login.forget();
+        }
+        Ok(Reply {
+            status,
+            body: serde_json::from_slice(&response.bytes().await.map_err(silent)?).unwrap_or_default(),
+        })
+    }
+}
+
+impl Reply {
+    /// BigQuery reports its rate limits with 403. After 409 and 412 another task has made or changed the table.
+    pub fn success(self) -> Result<Value> {
+        let error = &self.body["error"];
+        let cause =
+            format!("BigQuery answers {} {}", self.status, error["message"].as_str().unwrap_or_default());
+        match (self.status, error["errors"][0]["reason"].as_str()) {
+            (200..=299, _) => Ok(self.body),
+            (401 | 408 | 409 | 412 | 429 | 500.., _) | (_, Some("rateLimitExceeded" | "quotaExceeded")) => {
+                Err(Error::Retriable(cause))
+            }
+            _ => Err(Error::Fatal(cause)),
+        }
+    }
+}
+
+pub fn causes(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {}", causes(source)))
+}
