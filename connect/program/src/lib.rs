@@ -1,6 +1,7 @@
 //! The program `klamm-worker`.
 
 mod plugins;
+mod reference;
 
 use clap::Parser;
 use klamm_worker::{Checked, Loggers, Refusal};
@@ -19,7 +20,7 @@ const THREADS_MAX: usize = 8;
 )]
 struct Arguments {
     /// Settings of the worker
-    #[arg(required_unless_present = "classes", value_name = "WORKER.properties")]
+    #[arg(required_unless_present_any = ["classes", "settings"], value_name = "WORKER.properties")]
     worker: Option<PathBuf>,
     /// Settings of a connector, as .properties or JSON
     #[arg(value_name = "CONNECTOR.properties")]
@@ -30,6 +31,9 @@ struct Arguments {
     /// List the classes of connectors
     #[arg(long, conflicts_with = "worker")]
     classes: bool,
+    /// Describe the settings of all connectors, as Markdown
+    #[arg(long, conflicts_with_all = ["worker", "classes"])]
+    settings: bool,
     /// Log as JSON
     #[arg(long, env = "KLAMM_LOG_JSON")]
     log_json: bool,
@@ -54,6 +58,10 @@ pub fn main() -> ExitCode {
 
 async fn run(arguments: Arguments) -> Result<ExitCode, String> {
     let plugins = plugins::all();
+    if arguments.settings {
+        print!("{}", reference::page(&plugins.0.iter().map(|plugin| plugin.about()).collect::<Vec<_>>()));
+        return Ok(ExitCode::SUCCESS);
+    }
     let Some(worker) = &arguments.worker else {
         plugins.0.iter().flat_map(|plugin| plugin.about().classes).for_each(|class| println!("{class}"));
         return Ok(ExitCode::SUCCESS);

@@ -3,7 +3,13 @@
 use klamm_worker::Plugins;
 
 pub fn all() -> Plugins {
-    let crates =
-        [klamm_connector_file::plugins(), klamm_connector_jdbc::plugins(), klamm_connector_mirror::plugins()];
+    let crates = [
+        klamm_connector_file::plugins(),
+        klamm_connector_jdbc::plugins(),
+        klamm_connector_mirror::plugins(),
+        klamm_connector_bucket::plugins(),
+        klamm_connector_elasticsearch::plugins(),
+        klamm_connector_bigquery::plugins(),
+    ];
     Plugins(crates.concat())
 }

@@ -2,6 +2,7 @@
 
 mod chart;
 mod cli;
+mod connectors;
 mod control;
 mod crds;
 mod custom_resources;
@@ -42,6 +43,7 @@ type Generator = fn() -> Result<Generated>;
 const GENERATORS: &[(&str, Generator)] = &[
     ("chart", chart::generate),
     ("cli", cli::generate),
+    ("connectors", connectors::generate),
     ("control", control::generate),
     ("crds", crds::generate),
     ("custom-resources", custom_resources::generate),
