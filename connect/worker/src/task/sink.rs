@@ -48,8 +48,9 @@ pub async fn run(run: &Run, resolved: &Resolved, task: Box<dyn SinkTask>, pipeli
     while outcome.is_ok() && !run.stop.is_cancelled() {
         outcome = sink.generation().await;
     }
-    // The next task need not repeat what this one has stored. The first error is the one to report.
-    if matches!(outcome, Err(Error::Fatal(_) | Error::Data(_) | Error::Retriable(_)))
+    // A stop during an outage ends a retry, and the task is intact. After other errors it can have lost records that
+    // `consumed` covers.
+    if matches!(outcome, Err(Error::Retriable(_)))
         && !sink.consumed.is_empty()
         && let Ok(offsets) = sink.task.committable(&sink.consumed).await
     {
@@ -74,16 +75,17 @@ impl Sink<'_> {
         }
         self.consumed = self.consumer.seek(run, starts).await?;
         tracing::info!(partitions = partitions.len(), "the task has its partitions");
-        self.consume().await?;
+        let end = self.consume().await?;
         if !partitions.is_empty() {
             retry!(run, self.task.close(&partitions))?;
             self.commit().await?;
         }
         self.consumed.clear();
-        Ok(())
+        end.map_or(Ok(()), Err)
     }
 
-    async fn consume(&mut self) -> Result<()> {
+    /// Returns the error of a bad record that the task has not seen. The task can still store the records before it.
+    async fn consume(&mut self) -> Result<Option<Error>> {
         let (run, interval) = (self.run, self.run.worker.settings.values.millis(&COMMIT_INTERVAL));
         let (mut put_at, mut committed_at) = (Instant::now(), Instant::now());
         while run.stop.run_until_cancelled(self.consumer.must_join()).await.transpose()? == Some(false) {
@@ -92,17 +94,19 @@ impl Sink<'_> {
                 continue;
             }
             put_at = Instant::now();
-            self.put(batch).await?;
+            if let Some(refusal) = self.put(batch).await? {
+                return Ok(Some(refusal));
+            }
             if self.task.wants_commit() || committed_at.elapsed() >= interval {
                 self.commit().await?;
                 committed_at = Instant::now();
             }
             tokio::task::yield_now().await;
         }
-        Ok(())
+        Ok(None)
     }
 
-    async fn put(&mut self, Batch { records: raw, mut reached }: Batch) -> Result<()> {
+    async fn put(&mut self, Batch { records: raw, mut reached }: Batch) -> Result<Option<Error>> {
         let (run, mut records, mut sources, mut refusal) =
             (self.run, Vec::with_capacity(raw.len()), Vec::new(), Ok(()));
         for (index, (partition, one)) in raw.iter().enumerate() {
@@ -143,7 +147,7 @@ impl Sink<'_> {
         reached.keys().for_each(|(topic, _)| track_topic(&run.worker, &run.job, topic));
         self.consumed.extend(reached);
         self.count(raw.len(), taken);
-        refusal
+        Ok(refusal.err())
     }
 
     async fn handle(&mut self, partition: &TopicPartition, record: &Record, fault: &Fault) -> Result<()> {
