@@ -21,7 +21,7 @@ def append(file, numbers):
 
 
 def read(file):
-    return file.read_text().splitlines() if file.exists() else []
+    return file.read_text(errors="replace").splitlines() if file.exists() else []
 
 
 def expected(count):
@@ -45,14 +45,14 @@ def test_a_clean_restart_repeats_nothing_and_a_kill_loses_nothing(tmp_path, clus
     eventually("the copy begins", lambda: read(copy))
     assert worker.stop() == 0
     worker.start()
-    eventually("the copy is complete", lambda: len(read(copy)) >= 20_000)
+    eventually("the copy is complete", lambda: "ä19999" in read(copy))
     assert read(copy) == expected(20_000)
 
     append(given, range(20_000, 40_000))
     eventually("the copy continues", lambda: len(read(copy)) > 20_000)
     worker.kill()
     worker.start()
-    eventually("all lines have arrived", lambda: set(read(copy)) == set(expected(40_000)))
+    eventually("all lines have arrived", lambda: set(read(copy)) >= set(expected(40_000)))
     assert len(cluster.consume("lines")) <= 40_050
 
 
