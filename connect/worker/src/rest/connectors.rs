@@ -60,7 +60,10 @@ pub fn job_status(worker: &Worker, job: &Job) -> Value {
     let own = worker.reports.borrow().jobs.get(job).cloned();
     let mut body = match own.or_else(|| worker.statuses.read().jobs.get(job).cloned()) {
         Some(status) => {
-            json!({"state": status.state, "worker_id": status.worker_id, "version": status.version, "trace": status.trace, "id": job.task})
+            json!({
+                "id": job.task, "state": status.state, "worker_id": status.worker_id,
+                "version": status.version, "trace": status.trace,
+            })
         }
         None => json!({"state": State::Unassigned, "worker_id": "", "id": job.task}),
     };
@@ -70,7 +73,10 @@ pub fn job_status(worker: &Worker, job: &Job) -> Value {
 
 pub fn tasks(worker: &Worker, name: &str) -> Answer {
     config(worker, name)?;
-    let task = |(task, config): (usize, &Arc<Properties>)| json!({"id": {"connector": name, "task": task}, "config": **config});
+    let task = |(task, config): (usize, &Arc<Properties>)| {
+        let id = json!({"connector": name, "task": task});
+        json!({"id": id, "config": **config})
+    };
     reply(200, worker.configs.read().tasks(name).iter().enumerate().map(task).collect())
 }
 

@@ -70,10 +70,10 @@ async fn route(worker: &Worker, request: &Request) -> Answer {
     let _ = worker.health.subscribe().wait_for(|health| *health != Health::Starting).await;
     match (method, &path[..]) {
         ("GET", []) => {
-            let commit = format!("klamm-{VERSION}");
+            let (commit, id) = (format!("klamm-{VERSION}"), worker.cluster_id.get());
             reply(
                 200,
-                json!({"version": API_VERSION, "commit": commit, "kafka_cluster_id": worker.cluster_id.get(), "worker": "klamm"}),
+                json!({"version": API_VERSION, "commit": commit, "kafka_cluster_id": id, "worker": "klamm"}),
             )
         }
         (_, ["connectors", rest @ ..]) => {

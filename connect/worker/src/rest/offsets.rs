@@ -45,7 +45,10 @@ fn group(worker: &Worker, name: &str) -> Result<Option<(Cluster, Str)>, Failure>
 pub async fn get(worker: &Worker, name: &str) -> Answer {
     let offsets: Vec<Value> = if let Some((cluster, group)) = group(worker, name)? {
         let offsets = cluster.client().committed_offsets(&group).await.map_err(error)?;
-        let element = |((topic, index), offset): (PartitionKey, Offset)| json!({"partition": {"kafka_topic": *topic, "kafka_partition": index.0}, "offset": {"kafka_offset": offset.0}});
+        let element = |((topic, index), offset): (PartitionKey, Offset)| {
+            let partition = json!({"kafka_topic": *topic, "kafka_partition": index.0});
+            json!({"partition": partition, "offset": {"kafka_offset": offset.0}})
+        };
         offsets.into_iter().map(element).collect()
     } else {
         worker.offsets.table.catch_up().await?;
@@ -68,7 +71,7 @@ pub async fn alter(worker: &Worker, name: &str, body: &Value) -> Answer {
     let _editing = stopped(worker, name).await?;
     if let Some((cluster, group)) = group(worker, name)? {
         let changes = changes.iter().map(sink_change).collect::<Option<Vec<_>>>();
-        let invalid = "A partition needs kafka_topic and kafka_partition, and an offset must be null or have kafka_offset.";
+        let invalid = "A partition needs kafka_topic and kafka_partition, and an offset kafka_offset.";
         let changes = changes.ok_or_else(|| Failure(400, invalid.to_owned()))?;
         let set: Offsets =
             changes.iter().filter_map(|(key, offset)| Some((key.clone(), (*offset)?))).collect();

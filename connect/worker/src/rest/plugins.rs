@@ -126,7 +126,10 @@ pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
         .collect();
     reply(
         200,
-        json!({"name": plugin.about().classes[0], "error_count": problems.len(), "groups": ["Common", "Connector"], "configs": configs}),
+        json!({
+            "name": plugin.about().classes[0], "error_count": problems.len(),
+            "groups": ["Common", "Connector"], "configs": configs,
+        }),
     )
 }
 
