@@ -7,7 +7,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
 
-from confluent_kafka import ConsumerGroupTopicPartitions
+from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
@@ -92,7 +92,10 @@ def avro_values(cluster, topic, fields, rows):
 def committed(cluster, connector):
     """The sum of the group's offsets."""
     admin, group = cluster.admin(), f"connect-{connector}"
-    found = admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group].result()
+    try:
+        found = admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group].result()
+    except KafkaException as error:
+        raise AssertionError(f"the coordinator does not answer yet: {error}") from error
     return sum(max(partition.offset, 0) for partition in found.topic_partitions)
 
 

@@ -176,6 +176,19 @@ def test_a_frozen_worker_that_returns_doubles_nothing(tmp_path, cluster, seaweed
     assert numbers(seaweed, "frozen") == list(range(450))
 
 
+@pytest.mark.long
+def test_memory_does_not_follow_the_flush_size(tmp_path, cluster):
+    cluster.create_topic("events", 4)
+    cluster.produce("events", ({"value": b"x" * 100_000, "partition": n % 4} for n in range(3000)))
+    own = {"name": "large", "connector.class": "klamm.BucketSink", "bucket.url": tmp_path / "lake", "topics": "events"}
+    own |= {"format.class": "ByteArrayFormat", "flush.size": 1_000_000, "klamm.buffer.bytes": 8_000_000}
+    own["value.converter"] = "org.apache.kafka.connect.converters.ByteArrayConverter"
+    worker = Worker(tmp_path, cluster, [own]).start()
+    eventually("all but one buffer is committed", lambda: committed(cluster, "large") >= 2920)
+    print(f"{worker.resident_mib('VmHWM'):.0f} MiB")
+    assert worker.resident_mib("VmHWM") < 200
+
+
 def test_an_outage_is_shown_and_loses_nothing(tmp_path, cluster, seaweed):
     is_up = threading.Event()
     is_up.set()
