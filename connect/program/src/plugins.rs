@@ -10,6 +10,7 @@ pub fn all() -> Plugins {
         klamm_connector_bucket::plugins(),
         klamm_connector_elasticsearch::plugins(),
         klamm_connector_bigquery::plugins(),
+        klamm_connect_tables::plugins(),
     ];
     Plugins(crates.concat())
 }

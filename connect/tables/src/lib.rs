@@ -1,1 +1,31 @@
-//! Topics as Iceberg, Delta and Hudi tables.
+//! Topics as Iceberg, Delta and Hudi tables. docs/internals/tables.md explains the protocol.
+
+mod config;
+mod error;
+mod files;
+mod formats;
+mod keys;
+mod partitions;
+mod plugin;
+mod routes;
+mod rows;
+mod store;
+mod table;
+mod task;
+#[cfg(test)]
+mod tests;
+mod topic;
+mod values;
+mod writer;
+
+use klamm_connect_api::Plugin;
+use std::sync::Arc;
+
+#[must_use]
+pub fn plugins() -> Vec<Arc<dyn Plugin>> {
+    vec![Arc::new(plugin::TableSink)]
+}
+
+fn now_ms() -> i64 {
+    jiff::Timestamp::now().as_millisecond()
+}

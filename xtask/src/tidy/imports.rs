@@ -41,6 +41,7 @@ const PURE: &[&str] = &[
     "connect/core/",
     "connect/state/",
     "connect/transforms/",
+    "connect/commits/",
 ];
 
 /// The state machines, which never import each other.

@@ -1,0 +1,66 @@
+//! Which files are merged, and which versions expire.
+
+use std::collections::BTreeMap;
+
+/// The most that one merge reads. The new file is in memory until it is complete.
+pub const FILE_BYTES: u64 = 32 << 20;
+const FILES_PER_MERGE: usize = 8;
+const SMALLEST_TIER_BYTES: u64 = 256 << 10;
+/// These versions never expire.
+const NEWEST: usize = 3;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Candidate {
+    pub bytes: u64,
+    pub rows: u64,
+    pub deleted_rows: u64,
+}
+
+/// Selects the files of one partition that become one file. Only files of similar size are merged, so a row is
+/// written again about three times, however small the commits are.
+#[must_use]
+pub fn merge(files: &[Candidate]) -> Vec<usize> {
+    let mut tiers: BTreeMap<Option<u32>, Vec<usize>> = BTreeMap::new();
+    for (index, file) in files.iter().enumerate().filter(|(_, file)| file.bytes <= FILE_BYTES / 2) {
+        tiers.entry((file.bytes / SMALLEST_TIER_BYTES).checked_ilog(8)).or_default().push(index);
+    }
+    if let Some(mut tier) = tiers.into_values().find(|tier| tier.len() >= FILES_PER_MERGE) {
+        let mut bytes = 0;
+        tier.retain(|index| {
+            bytes += files[*index].bytes;
+            bytes <= FILE_BYTES
+        });
+        return tier;
+    }
+    let is_hollow = |file: &Candidate| file.deleted_rows * 2 > file.rows && file.bytes <= 2 * FILE_BYTES;
+    files.iter().position(is_hollow).into_iter().collect()
+}
+
+/// Counts the versions that expire, given their times in order. The retention of a version begins when the next one
+/// replaces it, because a query can start on it until then.
+#[must_use]
+pub fn expired(times_ms: &[i64], now_ms: i64, retention_ms: i64) -> usize {
+    let old = times_ms.iter().skip(1).take_while(|replaced| now_ms - **replaced >= retention_ms).count();
+    old.min(times_ms.len().saturating_sub(NEWEST))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_similar_size_are_merged() {
+        let file = |bytes| Candidate { bytes, rows: 10, deleted_rows: 0 };
+        assert_eq!(merge(&[vec![file(100); 7], vec![file(1 << 20)]].concat()), [0; 0]);
+        assert_eq!(merge(&[vec![file(1 << 20)], vec![file(100); 8]].concat()), [1, 2, 3, 4, 5, 6, 7, 8]);
+        assert_eq!(merge(&[file(10 << 20); 8]), [0, 1, 2]);
+        assert_eq!(merge(&[file(100), Candidate { deleted_rows: 6, ..file(100) }]), [1]);
+    }
+
+    #[test]
+    fn a_version_expires_after_it_was_replaced() {
+        assert_eq!(expired(&[0, 10, 95, 96, 97, 98], 100, 50), 1);
+        assert_eq!(expired(&[0, 1, 2, 3, 4], 100, 50), 2);
+        assert_eq!(expired(&[], 100, 50), 0);
+    }
+}

@@ -1,0 +1,287 @@
+//! The settings of the connector, and the tables that they name.
+
+use crate::{
+    error::{Failure, Result},
+    formats::{
+        Format,
+        delta::Delta,
+        hudi::Hudi,
+        iceberg::{Catalog, Folder, Iceberg, Rest, RestSettings},
+    },
+    partitions::{self, Term},
+    rows::Dialect,
+    store::Store,
+    table::Table,
+    writer::Opener,
+};
+use async_trait::async_trait;
+use klamm_bucket::Options;
+use klamm_connect_core::{Key, Problem, Settings, Type};
+use klamm_world::Objects;
+use std::{path::Path, sync::Arc, time::Duration};
+
+const DAY_MS: i64 = 86_400_000;
+const LONGEST_SWEEP_INTERVAL_MS: i64 = 600_000;
+
+const TOPICS: Key = Key::optional("topics", Type::List, "");
+pub const BUCKET: Key = Key::optional(
+    "table.bucket.url",
+    Type::String,
+    "The bucket or folder. Tables are in its folder `tables`.",
+);
+const BUCKET_CREDENTIALS: Key = Key::optional(
+    "table.bucket.credentials.dir",
+    Type::String,
+    "A folder with one file for each variable of the bucket.",
+);
+const FORMAT: Key = Key::new(
+    "table.format",
+    Type::Choice(&["Iceberg", "Delta", "Hudi"]),
+    "Iceberg",
+    "The format of the table.",
+);
+const NAME: Key =
+    Key::optional("table.name", Type::String, "The name of the table, if not that of the topic.");
+const NAMESPACE: Key = Key::new("table.namespace", Type::String, "klamm", "The namespace in a catalog.");
+const PARTITION_BY: Key =
+    Key::optional("table.partition.by", Type::String, "The partitions, such as `day(time),region`.");
+const MODE: Key = Key::new(
+    "table.mode",
+    Type::Choice(&["auto", "append", "upsert"]),
+    "auto",
+    "`auto` gives a compacted topic one row for each key.",
+);
+const COMMIT_INTERVAL: Key = Key::new(
+    "table.commit.interval.ms",
+    Type::Long(0, DAY_MS),
+    "10000",
+    "The longest time that a record waits for its commit.",
+);
+const RETENTION: Key = Key::new(
+    "table.snapshot.retention.ms",
+    Type::Long(0, 365 * DAY_MS),
+    "3600000",
+    "How long a replaced version can be read.",
+);
+const MAINTENANCE: Key = Key::new(
+    "table.maintenance.enable",
+    Type::Boolean,
+    "true",
+    "Merges small files, and deletes old versions.",
+);
+pub const CATALOG: Key = Key::optional("table.catalog.url", Type::String, "An Iceberg REST catalog.");
+const WAREHOUSE: Key =
+    Key::optional("table.catalog.warehouse", Type::String, "The warehouse in the catalog.");
+const TOKEN: Key = Key::optional("table.catalog.token", Type::Password, "A bearer token for the catalog.");
+const CREDENTIAL: Key =
+    Key::optional("table.catalog.credential", Type::Password, "`id:secret` for the catalog's OAuth.");
+const SCOPE: Key = Key::new("table.catalog.scope", Type::String, "catalog", "The scope for OAuth.");
+const TOKEN_URL: Key =
+    Key::optional("table.catalog.token.url", Type::String, "The OAuth server, if not the catalog.");
+pub const REGISTRY: Key = Key::optional(
+    "schema.registry.url",
+    Type::String,
+    "The registry of the records that have the id of a schema.",
+);
+
+pub const KEYS: &[Key] = &[
+    BUCKET,
+    BUCKET_CREDENTIALS,
+    FORMAT,
+    NAME,
+    NAMESPACE,
+    PARTITION_BY,
+    MODE,
+    COMMIT_INTERVAL,
+    RETENTION,
+    MAINTENANCE,
+    CATALOG,
+    WAREHOUSE,
+    TOKEN,
+    CREDENTIAL,
+    SCOPE,
+    TOKEN_URL,
+    REGISTRY,
+];
+
+#[derive(Clone)]
+pub enum Home {
+    Bucket(Arc<dyn Objects>),
+    Catalog(Box<RestSettings>, Options),
+}
+
+#[derive(Clone)]
+pub struct Config {
+    pub topic: String,
+    pub name: String,
+    pub namespace: String,
+    pub dialect: Dialect,
+    pub home: Home,
+    pub terms: Vec<Term>,
+    /// `None` follows the topic.
+    pub upserts: Option<bool>,
+    pub commit_interval: Duration,
+    /// `None` without maintenance.
+    pub retention_ms: Option<i64>,
+}
+
+fn given(settings: &Settings, key: &Key) -> Option<String> {
+    settings.get(key).filter(|value| !value.is_empty()).map(str::to_owned)
+}
+
+fn dialect(settings: &Settings) -> Dialect {
+    match settings.choice(&FORMAT) {
+        "Delta" => Dialect::Delta,
+        "Hudi" => Dialect::Hudi,
+        _ => Dialect::Iceberg,
+    }
+}
+
+/// Reports what the settings alone show.
+pub fn check(settings: &Settings) -> Vec<Problem> {
+    let (dialect, catalog) = (dialect(settings), given(settings, &CATALOG));
+    let is_name = |name: &str| {
+        name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+            && !name.chars().all(|c| c == '.')
+    };
+    let is_http = |url: &str| reqwest::Url::parse(url).is_ok_and(|url| url.scheme().starts_with("http"));
+    let name_rule = "may have only letters, digits, `.`, `_` and `-`";
+    let rules = [
+        (settings.list(&TOPICS).len() != 1, TOPICS, "must name one topic: each table has its own connector"),
+        (
+            catalog.is_none() && given(settings, &BUCKET).is_none(),
+            BUCKET,
+            "is missing. A table needs a bucket, a folder or a catalog.",
+        ),
+        (catalog.is_some() && dialect != Dialect::Iceberg, CATALOG, "is only for Iceberg"),
+        (catalog.is_some_and(|url| !is_http(&url)), CATALOG, "must begin with http:// or https://"),
+        (dialect == Dialect::Hudi && settings.choice(&MODE) == "upsert", MODE, "cannot be upsert for Hudi"),
+        (given(settings, &NAME).is_some_and(|name| !is_name(&name)), NAME, name_rule),
+        (!is_name(settings.text(&NAMESPACE)), NAMESPACE, name_rule),
+    ];
+    let broken =
+        rules.into_iter().filter(|rule| rule.0).map(|(_, key, message)| Problem::error(key.name, message));
+    let terms = partitions::parse(settings.text(&PARTITION_BY), dialect);
+    broken.chain(terms.err().map(|message| Problem::error(PARTITION_BY.name, message))).collect()
+}
+
+fn home(settings: &Settings) -> Result<Home, Problem> {
+    let mut options = Options::from_environment();
+    if let Some(folder) = given(settings, &BUCKET_CREDENTIALS) {
+        options = options
+            .with_folder(Path::new(&folder))
+            .map_err(|cause| Problem::error(BUCKET_CREDENTIALS.name, cause))?;
+    }
+    let Some(url) = given(settings, &CATALOG) else {
+        let opened = klamm_bucket::open(settings.text(&BUCKET), &options);
+        return opened.map(Home::Bucket).map_err(|cause| Problem::error(BUCKET.name, cause));
+    };
+    let rest = RestSettings {
+        url: url.parse().map_err(|_| Problem::error(CATALOG.name, "is not a URL"))?,
+        warehouse: given(settings, &WAREHOUSE),
+        token: given(settings, &TOKEN),
+        credential: given(settings, &CREDENTIAL),
+        scope: settings.text(&SCOPE).to_owned(),
+        token_url: given(settings, &TOKEN_URL),
+    };
+    Ok(Home::Catalog(Box::new(rest), options))
+}
+
+impl Config {
+    pub fn new(settings: &Settings) -> Result<Self, Problem> {
+        check(settings).into_iter().next().map_or(Ok(()), Err)?;
+        Self::at(settings, home(settings)?)
+    }
+
+    pub fn at(settings: &Settings, home: Home) -> Result<Self, Problem> {
+        let (topic, dialect) = (settings.list(&TOPICS).concat(), dialect(settings));
+        let terms = partitions::parse(settings.text(&PARTITION_BY), dialect);
+        Ok(Self {
+            name: given(settings, &NAME).unwrap_or_else(|| topic.clone()),
+            topic,
+            namespace: settings.text(&NAMESPACE).to_owned(),
+            dialect,
+            home,
+            terms: terms.map_err(|message| Problem::error(PARTITION_BY.name, message))?,
+            upserts: match settings.choice(&MODE) {
+                "auto" if dialect != Dialect::Hudi => None,
+                mode => Some(mode == "upsert"),
+            },
+            commit_interval: settings.millis(&COMMIT_INTERVAL),
+            retention_ms: settings.flag(&MAINTENANCE).then(|| settings.number(&RETENTION)),
+        })
+    }
+
+    pub fn errors_name(&self) -> String {
+        format!("{}_errors", self.name)
+    }
+
+    /// `None` if the table is in a catalog.
+    pub fn store(&self, name: &str) -> Option<Store> {
+        let Home::Bucket(objects) = &self.home else { return None };
+        Some(Store::new(objects.clone(), &format!("tables/{name}/")))
+    }
+
+    /// Returns `None` for an Iceberg table that does not exist, unless `creates` is true.
+    pub async fn format(&self, name: &str, creates: bool) -> Result<Option<Box<dyn Format>>> {
+        let catalog: Box<dyn Catalog> = match (&self.home, self.store(name), self.dialect) {
+            (_, Some(store), Dialect::Delta) => {
+                return Ok(Some(Box::new(Delta::new(store, self.retention_ms)?)));
+            }
+            (_, Some(store), Dialect::Hudi) => return Ok(Some(Box::new(Hudi::new(store, name)?))),
+            (_, Some(store), Dialect::Iceberg) => Box::new(Folder(store)),
+            (Home::Catalog(rest, _), ..) => Box::new(Rest::connect(rest, &self.namespace, name).await?),
+            (Home::Bucket(_), None, _) => return Ok(None),
+        };
+        let mut loaded = catalog.load(None).await?;
+        if loaded.is_none() && creates {
+            catalog.create().await?;
+            loaded = catalog.load(None).await?;
+        }
+        let Some(loaded) = loaded else { return Ok(None) };
+        let store = match &self.home {
+            Home::Bucket(_) => self.store(name),
+            Home::Catalog(_, options) => Some(Store::new(
+                klamm_bucket::open(loaded.metadata.location(), options).map_err(Failure::Fatal)?,
+                "",
+            )),
+        };
+        let open =
+            |store| Ok(Box::new(Iceberg::new(catalog, loaded, store, self.retention_ms)?) as Box<dyn Format>);
+        store.map(open).transpose()
+    }
+
+    /// Two formats in one folder would delete each other's files.
+    async fn refuse_other_formats(&self, store: &Store) -> Result<()> {
+        for (dialect, folder) in
+            [(Dialect::Iceberg, "metadata"), (Dialect::Delta, "_delta_log"), (Dialect::Hudi, ".hoodie")]
+        {
+            if dialect != self.dialect && !store.list(folder).await?.is_empty() {
+                let location = store.location();
+                return Err(Failure::Fatal(format!(
+                    "{location} has a table in the format {dialect:?}: delete it, or set table.name"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn table(&self, name: &str, terms: Vec<Term>) -> Result<Table> {
+        if let (Home::Bucket(objects), Some(store)) = (&self.home, self.store(name)) {
+            self.refuse_other_formats(&store).await?;
+            Store::new(objects.clone(), "tables/").check_conditions().await?;
+        }
+        let absent = || Failure::Restart(format!("the table {name} does not exist after its creation"));
+        let format = self.format(name, true).await?.ok_or_else(absent)?;
+        let sweep_interval_ms =
+            self.retention_ms.map(|retention| LONGEST_SWEEP_INTERVAL_MS.min(retention / 2));
+        Table::open(format, terms, sweep_interval_ms).await
+    }
+}
+
+#[async_trait]
+impl Opener for Config {
+    async fn errors(&self) -> Result<Table> {
+        self.table(&self.errors_name(), Vec::new()).await
+    }
+}

@@ -1,0 +1,225 @@
+//! Parquet files.
+
+use crate::{
+    error::{Failure, Result},
+    formats::{File, NewFile, Partition},
+    store::Store,
+};
+use arrow_array::{
+    Array, ArrayRef, ListArray, MapArray, RecordBatch, StructArray, cast::AsArray, new_null_array,
+};
+use arrow_schema::{DataType, Field, Fields};
+use bytes::Bytes;
+use iceberg::{
+    io::FileIO,
+    spec::{DataContentType, Datum, PrimitiveLiteral, SchemaRef},
+    writer::file_writer::{FileWriter, FileWriterBuilder, ParquetWriter, ParquetWriterBuilder},
+};
+use klamm_world::BoxFuture;
+use parquet::{
+    arrow::{
+        PARQUET_FIELD_ID_META_KEY, ParquetRecordBatchStreamBuilder, ProjectionMask,
+        arrow_reader::{ArrowReaderOptions, ParquetRecordBatchReader},
+        async_reader::{AsyncFileReader, ParquetRecordBatchStream},
+    },
+    basic::{Compression, ZstdLevel},
+    errors::ParquetError,
+    file::{
+        metadata::{ParquetMetaData, ParquetMetaDataReader},
+        properties::{EnabledStatistics, WriterProperties},
+    },
+};
+use std::{
+    collections::{BTreeMap, HashMap},
+    ops::Range,
+    sync::Arc,
+};
+
+const ROW_GROUP_BYTES: usize = 8 << 20;
+/// A longer minimum or maximum stays out of the table's metadata.
+const LONGEST_BOUND: usize = 64;
+const IN_MEMORY: &str = "memory:/file";
+
+/// A file in memory, until it is complete.
+pub struct Output {
+    memory: FileIO,
+    writer: ParquetWriter,
+}
+
+impl Output {
+    pub async fn new(schema: &SchemaRef) -> Result<Self> {
+        // The crate iceberg skips the truncated bounds of a row group, which would make those of the file wrong.
+        let properties = WriterProperties::builder()
+            .set_compression(Compression::ZSTD(ZstdLevel::default()))
+            .set_max_row_group_bytes(Some(ROW_GROUP_BYTES))
+            .set_dictionary_page_size_limit(128 << 10)
+            .set_statistics_enabled(EnabledStatistics::Chunk)
+            .set_statistics_truncate_length(None);
+        let memory = FileIO::new_with_memory();
+        let builder = ParquetWriterBuilder::new(properties.build(), schema.clone());
+        Ok(Self { writer: builder.build(memory.new_output(IN_MEMORY)?).await?, memory })
+    }
+
+    pub async fn write(&mut self, batch: &RecordBatch) -> Result<()> {
+        Ok(self.writer.write(batch).await?)
+    }
+
+    /// Stores nothing if there are no rows.
+    pub async fn store(
+        self,
+        store: &Store,
+        key: String,
+        partition: &Partition,
+        content: DataContentType,
+    ) -> Result<Option<NewFile>> {
+        let Some(mut builder) = self.writer.close().await?.pop() else { return Ok(None) };
+        store.put(&key, self.memory.new_input(IN_MEMORY)?.read().await?).await?;
+        let whole = builder.build()?;
+        let described = builder
+            .content(content)
+            .file_path(store.url(&key))
+            .partition(partition.values.clone())
+            .partition_spec_id(partition.spec_id)
+            .lower_bounds(short(whole.lower_bounds()))
+            .upper_bounds(short(whole.upper_bounds()))
+            .build()?;
+        let (bytes, rows) = (described.file_size_in_bytes(), described.record_count());
+        let file =
+            File { name: described.file_path().to_owned(), key, bytes, rows, partition: partition.clone() };
+        Ok(Some(NewFile { file, described, replaces: None }))
+    }
+}
+
+fn short(bounds: &HashMap<i32, Datum>) -> HashMap<i32, Datum> {
+    let is_short = |bound: &Datum| match bound.literal() {
+        PrimitiveLiteral::String(text) => text.len() <= LONGEST_BOUND,
+        PrimitiveLiteral::Binary(bytes) => bytes.len() <= LONGEST_BOUND,
+        _ => true,
+    };
+    bounds.iter().filter(|(_, bound)| is_short(bound)).map(|(id, bound)| (*id, bound.clone())).collect()
+}
+
+struct Ranges {
+    store: Store,
+    key: String,
+    size: u64,
+}
+
+impl AsyncFileReader for Ranges {
+    fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
+        let failed = |failure: Failure| ParquetError::General(failure.to_string());
+        Box::pin(async move { self.store.read(&self.key, Some(range)).await.map_err(failed) })
+    }
+
+    /// The columns of a row group are neighbours, so one request reads them.
+    fn get_byte_ranges(
+        &mut self,
+        ranges: Vec<Range<u64>>,
+    ) -> BoxFuture<'_, Result<Vec<Bytes>, ParquetError>> {
+        Box::pin(async move {
+            let start = ranges.iter().map(|range| range.start).min().unwrap_or(0);
+            let end = ranges.iter().map(|range| range.end).max().unwrap_or(1);
+            let all = self.get_bytes(start..end).await?;
+            if all.len() as u64 != end - start {
+                return Err(ParquetError::EOF(format!("{} is cut off", self.key)));
+            }
+            let part =
+                |range: &Range<u64>| all.slice((range.start - start) as usize..(range.end - start) as usize);
+            Ok(ranges.iter().map(part).collect())
+        })
+    }
+
+    fn get_metadata<'a>(
+        &'a mut self,
+        _: Option<&'a ArrowReaderOptions>,
+    ) -> BoxFuture<'a, Result<Arc<ParquetMetaData>, ParquetError>> {
+        let (size, reader) = (self.size, ParquetMetaDataReader::new().with_prefetch_hint(Some(64 << 10)));
+        Box::pin(async move { Ok(Arc::new(reader.load_and_finish(self, size).await?)) })
+    }
+}
+
+/// Reads a file, and holds one row group at a time.
+pub struct Input {
+    groups: ParquetRecordBatchStream<Ranges>,
+    group: Option<ParquetRecordBatchReader>,
+}
+
+impl Input {
+    /// `wants` gets the path of each leaf column.
+    pub async fn open(store: &Store, key: &str, size: u64, wants: fn(&[String]) -> bool) -> Result<Self> {
+        let ranges = Ranges { store: store.clone(), key: key.to_owned(), size };
+        let options = ArrowReaderOptions::new().with_skip_arrow_metadata(true);
+        let builder = ParquetRecordBatchStreamBuilder::new_with_options(ranges, options).await?;
+        let schema = builder.parquet_schema();
+        let leaves = (0..schema.num_columns()).filter(|leaf| wants(schema.column(*leaf).path().parts()));
+        let mask = ProjectionMask::leaves(schema, leaves);
+        Ok(Self { groups: builder.with_projection(mask).build()?, group: None })
+    }
+
+    pub async fn next(&mut self) -> Result<Option<RecordBatch>> {
+        loop {
+            if let Some(batch) = self.group.as_mut().and_then(Iterator::next) {
+                return Ok(Some(batch?));
+            }
+            self.group = self.groups.next_row_group().await?;
+            if self.group.is_none() {
+                return Ok(None);
+            }
+        }
+    }
+}
+
+/// How the columns of an older file are found.
+pub enum Matching<'a> {
+    Names,
+    /// With the former ids of columns that have a new one.
+    Ids(&'a BTreeMap<i32, i32>),
+}
+
+impl Matching<'_> {
+    /// Gives the rows the columns and types of `schema`.
+    pub fn conform(&self, batch: RecordBatch, schema: &arrow_schema::SchemaRef) -> Result<RecordBatch> {
+        let (_, columns, _) = self.fields(&batch.into(), schema.fields())?.into_parts();
+        Ok(RecordBatch::try_new(schema.clone(), columns)?)
+    }
+
+    fn matches(&self, old: &Field, new: &Field) -> bool {
+        let id = |field: &Field| field.metadata().get(PARQUET_FIELD_ID_META_KEY)?.parse::<i32>().ok();
+        match (self, id(old), id(new)) {
+            (Self::Ids(former), Some(old), Some(new)) => old == new || former.get(&new) == Some(&old),
+            _ => old.name() == new.name(),
+        }
+    }
+
+    fn fields(&self, old: &StructArray, fields: &Fields) -> Result<StructArray> {
+        let column = |new: &Arc<Field>| match old.fields().iter().position(|old| self.matches(old, new)) {
+            Some(index) => self.array(old.column(index), new.data_type()),
+            None => Ok(new_null_array(new.data_type(), old.len())),
+        };
+        let columns = fields.iter().map(column).collect::<Result<_>>()?;
+        Ok(StructArray::try_new(fields.clone(), columns, old.nulls().cloned())?)
+    }
+
+    fn array(&self, old: &ArrayRef, kind: &DataType) -> Result<ArrayRef> {
+        let nulls = old.nulls().cloned();
+        Ok(match kind {
+            DataType::Struct(fields) if let Some(old) = old.as_struct_opt() => {
+                Arc::new(self.fields(old, fields)?)
+            }
+            DataType::List(field) if let Some(old) = old.as_list_opt::<i32>() => {
+                let elements = self.array(old.values(), field.data_type())?;
+                Arc::new(ListArray::try_new(field.clone(), old.offsets().clone(), elements, nulls)?)
+            }
+            DataType::Map(field, is_sorted)
+                if let (Some(old), DataType::Struct(halves)) = (old.as_map_opt(), field.data_type()) =>
+            {
+                let entries = self.fields(old.entries(), halves)?;
+                Arc::new(MapArray::try_new(field.clone(), old.offsets().clone(), entries, nulls, *is_sorted)?)
+            }
+            _ => {
+                let options = arrow_cast::CastOptions { safe: false, ..Default::default() };
+                arrow_cast::cast_with_options(old, kind, &options)?
+            }
+        })
+    }
+}

@@ -1,0 +1,232 @@
+//! Hudi: table version 6, copy on write, without meta fields.
+//!
+//! Hudi names its commits by time, so they never collide and cannot fence a writer. A commit is therefore decided in a
+//! log of our own, and then published: its files get their names, and the timeline gets its instant. Until then the
+//! files are below `.hoodie`, because some readers list the folders and never look at the timeline.
+
+mod timeline;
+
+use super::{Change, File, Format, Partition, State};
+use crate::{
+    error::{Failure, Result},
+    partitions::Term,
+    rows::Dialect,
+    store::{Store, marked_uuid},
+};
+use async_trait::async_trait;
+use iceberg::spec::{PartitionSpec, Schema, SchemaRef};
+use klamm_connect_commits::Progress;
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    sync::Arc,
+};
+
+const LOG: &str = ".hoodie/.klamm";
+/// Replaced files stay for this many commits, as with Hudi's cleaner.
+const KEPT_COMMITS: i64 = 10;
+const KEPT_INSTANTS: usize = 30;
+
+pub struct Hudi {
+    store: Store,
+    name: String,
+    entry: Option<Entry>,
+    /// The keys in `.hoodie`.
+    listed: BTreeSet<String>,
+    state: State,
+}
+
+/// A commit in our log. It describes the whole table.
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    time_ms: i64,
+    progress: BTreeMap<String, i64>,
+    schema: Schema,
+    partition_columns: Vec<String>,
+    slices: Vec<Slice>,
+    /// The keys of replaced files, with the commit that has replaced them.
+    replaced: Vec<(String, i64)>,
+}
+
+/// The current file of a file group.
+#[derive(Clone, Serialize, Deserialize)]
+struct Slice {
+    group: String,
+    instant: String,
+    partition: Vec<(String, Option<String>)>,
+    bytes: u64,
+    rows: u64,
+    /// Only in the commit that has written it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    staged: Option<Staged>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Staged {
+    key: String,
+    previous_instant: Option<String>,
+    previous_rows: u64,
+}
+
+fn entry_key(version: i64) -> String {
+    format!("{LOG}/{version:020}.json")
+}
+
+impl Hudi {
+    pub fn new(store: Store, name: &str) -> Result<Self> {
+        Ok(Self {
+            store,
+            name: name.to_owned(),
+            entry: None,
+            listed: BTreeSet::new(),
+            state: State::absent()?,
+        })
+    }
+
+    fn versions(&self) -> impl Iterator<Item = i64> {
+        self.listed
+            .iter()
+            .filter_map(|key| key.strip_prefix(LOG)?.strip_prefix('/')?.strip_suffix(".json")?.parse().ok())
+    }
+
+    /// The completed instants in order, with their actions.
+    fn instants(&self) -> Vec<(&str, &str)> {
+        let names = self.listed.iter().filter_map(|key| key.strip_prefix(".hoodie/")?.split_once('.'));
+        names.filter(|(time, action)| time.parse::<u64>().is_ok() && action.ends_with("commit")).collect()
+    }
+}
+
+#[async_trait]
+impl Format for Hudi {
+    fn dialect(&self) -> Dialect {
+        Dialect::Hudi
+    }
+
+    fn store(&self) -> &Store {
+        &self.store
+    }
+
+    fn folder(&self) -> &'static str {
+        ".hoodie/.temp/klamm/"
+    }
+
+    fn state(&self) -> &State {
+        &self.state
+    }
+
+    async fn refresh(&mut self) -> Result<()> {
+        self.listed = self.store.list(".hoodie").await?.into_iter().map(|object| object.key).collect();
+        let version = self.versions().max().unwrap_or(State::ABSENT);
+        if version < self.state.version {
+            return Err(Failure::Restart(format!("the table at {} was dropped", self.store.location())));
+        }
+        if version != self.state.version {
+            let entry: Entry = serde_json::from_slice(&self.store.get(&entry_key(version)).await?)?;
+            let file = |slice: &Slice| {
+                let partition = Partition { texts: slice.partition.clone(), ..Partition::default() };
+                Arc::new(File {
+                    name: slice.group.clone(),
+                    key: slice.key(),
+                    bytes: slice.bytes,
+                    rows: slice.rows,
+                    partition,
+                })
+            };
+            self.state = State {
+                version,
+                progress: Progress::decode(&entry.progress),
+                schema: Arc::new(entry.schema.clone()),
+                last_column_id: entry.schema.highest_field_id(),
+                files: entry.slices.iter().map(file).collect(),
+                ..State::absent()?
+            };
+            self.entry = Some(entry);
+        }
+        Ok(())
+    }
+
+    async fn settle(&mut self) -> Result<()> {
+        let own = self
+            .entry
+            .as_ref()
+            .map(|entry| timeline::instant(entry.time_ms))
+            .transpose()?
+            .unwrap_or_default();
+        let instants = self.instants();
+        if instants.iter().any(|(time, action)| *action != "commit" || *time > own.as_str()) {
+            // A listing is not atomic: it may show the instant of another worker without its entry in our log.
+            let (location, version) = (self.store.location(), self.state.version);
+            self.refresh().await?;
+            let cause = format!("another program has written the Hudi table {location}");
+            return Err(if self.state.version == version {
+                Failure::Fatal(cause)
+            } else {
+                Failure::Restart(cause)
+            });
+        }
+        match &self.entry {
+            Some(entry) if !instants.contains(&(own.as_str(), "commit")) => {
+                timeline::publish(&self.store, &self.name, entry, &self.listed).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn spec(&self, terms: &[Term], schema: &SchemaRef) -> Result<PartitionSpec> {
+        let stored = self.entry.as_ref().map(|entry| entry.partition_columns.as_slice());
+        super::fixed_spec(stored, terms, schema, Dialect::Hudi)
+    }
+
+    async fn offer(&mut self, change: &Change) -> Result<()> {
+        let version = self.state.version + 1;
+        let time_ms = crate::now_ms().max(self.entry.as_ref().map_or(0, |entry| entry.time_ms + 1));
+        let (mut slices, mut replaced) = self
+            .entry
+            .as_ref()
+            .map(|entry| (entry.slices.clone(), entry.replaced.clone()))
+            .unwrap_or_default();
+        slices.iter_mut().for_each(|slice| slice.staged = None);
+        replaced.retain(|(_, commit)| commit + KEPT_COMMITS > version);
+        for new in &change.added {
+            let index = slices.iter().position(|slice| Some(&slice.group) == new.replaces.as_ref());
+            let previous = index.map(|index| slices.swap_remove(index));
+            replaced.extend(previous.iter().map(|slice| (slice.key(), version)));
+            slices.push(Slice {
+                group: new.replaces.clone().unwrap_or_else(|| format!("{}-0", marked_uuid())),
+                instant: timeline::instant(time_ms)?,
+                partition: new.file.partition.texts.clone(),
+                bytes: new.file.bytes,
+                rows: new.file.rows,
+                staged: Some(Staged {
+                    key: new.file.key.clone(),
+                    previous_rows: previous.as_ref().map_or(0, |slice| slice.rows),
+                    previous_instant: previous.map(|slice| slice.instant),
+                }),
+            });
+        }
+        let entry = Entry {
+            time_ms,
+            progress: change.progress.encode(),
+            schema: (*change.schema).clone(),
+            partition_columns: super::partition_columns(&change.spec),
+            slices,
+            replaced,
+        };
+        self.store.offer(&entry_key(version), serde_json::to_vec(&entry)?).await
+    }
+
+    /// Hudi's readers take a file that is older than the timeline as committed.
+    async fn expire(&mut self) -> Result<HashSet<String>> {
+        let mut old: Vec<String> =
+            self.versions().filter(|old| old + KEPT_COMMITS < self.state.version).map(entry_key).collect();
+        let instants = self.instants();
+        for (time, _) in &instants[..instants.len().saturating_sub(KEPT_INSTANTS)] {
+            old.extend(timeline::STEPS.map(|step| format!(".hoodie/{time}.{step}")));
+        }
+        for key in old {
+            self.store.delete(&key).await?;
+        }
+        let replaced = self.entry.iter().flat_map(|entry| &entry.replaced).map(|(key, _)| key.clone());
+        Ok(self.state.files.iter().map(|file| file.key.clone()).chain(replaced).collect())
+    }
+}

@@ -1,0 +1,136 @@
+//! The files that Hudi's readers see.
+
+use super::{Entry, Slice};
+use crate::{error::Result, rows::Dialect, store::Store};
+use iceberg::spec::{NestedFieldRef, PrimitiveType as P, Type};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const STEPS: [&str; 3] = ["commit.requested", "inflight", "commit"];
+const PROPERTIES: &str = ".hoodie/hoodie.properties";
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+/// File systems allow 255 bytes in the name of a folder. The files have the whole value.
+const LONGEST_FOLDER: usize = 250;
+
+pub fn instant(time_ms: i64) -> Result<String> {
+    Ok(jiff::Timestamp::from_millisecond(time_ms)?.strftime("%Y%m%d%H%M%S%3f").to_string())
+}
+
+impl Slice {
+    /// Empty, or with a slash at the end.
+    fn folder(&self) -> String {
+        let part = |(name, text): &(String, Option<String>)| {
+            let text =
+                text.as_deref().filter(|text| !text.is_empty()).unwrap_or("__HIVE_DEFAULT_PARTITION__");
+            let mut folder = format!("{name}=");
+            for escaped in
+                text.chars().map(|c| utf8_percent_encode(c.encode_utf8(&mut [0; 4]), ESCAPED).to_string())
+            {
+                if folder.len() + escaped.len() > LONGEST_FOLDER {
+                    break;
+                }
+                folder += &escaped;
+            }
+            folder + "/"
+        };
+        self.partition.iter().map(part).collect()
+    }
+
+    pub fn key(&self) -> String {
+        format!("{}{}_0-0-0_{}.parquet", self.folder(), self.group, self.instant)
+    }
+}
+
+/// Each step writes the same bytes whoever does it, and the completed instant is the last.
+pub async fn publish(store: &Store, name: &str, entry: &Entry, listed: &BTreeSet<String>) -> Result<()> {
+    let (instant, name) = (instant(entry.time_ms)?, Dialect::Hudi.column_name(name));
+    let [requested, inflight, completed] = STEPS.map(|step| format!(".hoodie/{instant}.{step}"));
+    if !listed.contains(PROPERTIES) {
+        store.put(PROPERTIES, properties(&name, &entry.partition_columns)).await?;
+    }
+    store.put(&requested, "").await?;
+    store.put(&inflight, "").await?;
+    let staged = || entry.slices.iter().filter_map(|slice| Some((slice, slice.staged.as_ref()?)));
+    let mut written: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+    for (slice, staged) in staged() {
+        let folder = slice.folder();
+        if staged.previous_instant.is_none() {
+            let about = format!("commitTime={instant}\npartitionDepth={}\n", slice.partition.len());
+            store.offer(&format!("{folder}.hoodie_partition_metadata"), about).await?;
+        }
+        store.put(&slice.key(), store.get(&staged.key).await?).await?;
+        written.entry(folder.trim_end_matches('/').to_owned()).or_default().push(json!({
+            "fileId": slice.group,
+            "path": slice.key(),
+            "partitionPath": folder.trim_end_matches('/'),
+            "prevCommit": staged.previous_instant.as_deref().unwrap_or("null"),
+            "numWrites": slice.rows,
+            "numInserts": slice.rows - staged.previous_rows,
+            "numDeletes": 0,
+            "numUpdateWrites": 0,
+            "totalWriteErrors": 0,
+            "totalWriteBytes": slice.bytes,
+            "fileSizeInBytes": slice.bytes,
+        }));
+    }
+    let schema = record(&format!("{name}_record"), entry.schema.as_struct().fields()).to_string();
+    let commit = json!({
+        "partitionToWriteStats": written,
+        "compacted": false,
+        "extraMetadata": {"schema": schema},
+        "operationType": "INSERT",
+    });
+    store.put(&completed, commit.to_string()).await?;
+    for (_, staged) in staged() {
+        store.delete(&staged.key).await?;
+    }
+    Ok(())
+}
+
+fn properties(name: &str, partition_columns: &[String]) -> String {
+    let (generator, partitions) = match partition_columns {
+        [] => ("NonpartitionedKeyGenerator", String::new()),
+        columns => ("ComplexKeyGenerator", format!("hoodie.table.partition.fields={}\n", columns.join(","))),
+    };
+    format!(
+        "hoodie.table.name={name}\n\
+         hoodie.table.type=COPY_ON_WRITE\n\
+         hoodie.table.version=6\n\
+         hoodie.timeline.layout.version=1\n\
+         hoodie.table.timeline.timezone=UTC\n\
+         hoodie.table.base.file.format=PARQUET\n\
+         hoodie.archivelog.folder=archived\n\
+         hoodie.populate.meta.fields=false\n\
+         hoodie.datasource.write.drop.partition.columns=false\n\
+         hoodie.datasource.write.hive_style_partitioning=true\n\
+         hoodie.datasource.write.partitionpath.urlencode=true\n\
+         hoodie.table.keygenerator.class=org.apache.hudi.keygen.{generator}\n\
+         {partitions}"
+    )
+}
+
+fn record(name: &str, fields: &[NestedFieldRef]) -> Value {
+    let field = |field: &NestedFieldRef| json!({"name": field.name, "type": avro(field), "default": null});
+    json!({"type": "record", "name": name, "fields": fields.iter().map(field).collect::<Vec<_>>()})
+}
+
+fn avro(field: &NestedFieldRef) -> Value {
+    let name = format!("field_{}", field.id);
+    let kind = match &*field.field_type {
+        Type::Struct(fields) => record(&name, fields.fields()),
+        Type::List(list) => json!({"type": "array", "items": avro(&list.element_field)}),
+        Type::Map(map) => json!({"type": "map", "values": avro(&map.value_field)}),
+        Type::Primitive(P::Decimal { precision, scale }) => {
+            json!({
+                "type": "fixed", "name": name, "size": 16,
+                "logicalType": "decimal", "precision": precision, "scale": scale,
+            })
+        }
+        Type::Primitive(P::Date) => json!({"type": "int", "logicalType": "date"}),
+        Type::Primitive(P::Timestamptz) => json!({"type": "long", "logicalType": "timestamp-micros"}),
+        Type::Primitive(P::Binary) => json!("bytes"),
+        kind => json!(kind.to_string()),
+    };
+    json!(["null", kind])
+}

@@ -1,0 +1,150 @@
+//! What the engine needs of a table format.
+
+pub mod delta;
+pub mod hudi;
+pub mod iceberg;
+
+use crate::{error::Result, partitions::Term, rows::Dialect, store::Store};
+use ::iceberg::spec::{DataFile, PartitionSpec, SchemaRef, Struct};
+use async_trait::async_trait;
+use klamm_connect_commits::Progress;
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    sync::Arc,
+};
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Partition {
+    pub spec_id: i32,
+    /// Iceberg stores these.
+    pub values: Struct,
+    /// Delta and Hudi store these, with the names of their columns.
+    pub texts: Vec<(String, Option<String>)>,
+}
+
+#[derive(Clone, Debug)]
+pub struct File {
+    /// As the table's metadata spells it.
+    pub name: String,
+    pub key: String,
+    pub bytes: u64,
+    pub rows: u64,
+    pub partition: Partition,
+}
+
+#[derive(Clone)]
+pub struct NewFile {
+    pub file: File,
+    /// With the statistics of its columns.
+    pub described: DataFile,
+    /// The name of the file whose rows it continues.
+    pub replaces: Option<String>,
+}
+
+/// The positions of rows, by the name of their file.
+pub type Positions = BTreeMap<String, BTreeSet<u64>>;
+
+/// The current version of a table.
+pub struct State {
+    /// Changes with each commit of any program.
+    pub version: i64,
+    pub progress: Progress,
+    pub schema: SchemaRef,
+    pub last_column_id: i32,
+    pub files: Vec<Arc<File>>,
+    /// Rows that are still in their files.
+    pub deleted: Positions,
+    /// False if another program has deleted rows in a way that the engine does not read.
+    pub is_rewritable: bool,
+}
+
+pub struct Change {
+    pub progress: Progress,
+    pub schema: SchemaRef,
+    pub spec: PartitionSpec,
+    pub added: Vec<NewFile>,
+    pub removed: Vec<Arc<File>>,
+    /// Only for Iceberg.
+    pub deleted: Positions,
+    /// The rows of the table stay the same.
+    pub is_merge: bool,
+}
+
+#[async_trait]
+pub trait Format: Send + Sync {
+    fn dialect(&self) -> Dialect;
+
+    fn store(&self) -> &Store;
+
+    /// The folder for new files, with a slash at the end.
+    fn folder(&self) -> &'static str;
+
+    /// As of the last [`Format::refresh`].
+    fn state(&self) -> &State;
+
+    /// Reads the current version, and writes nothing.
+    async fn refresh(&mut self) -> Result<()>;
+
+    /// Does what follows a commit, also for a worker that died after its commit.
+    async fn settle(&mut self) -> Result<()>;
+
+    /// The partitions for the next commit.
+    fn spec(&self, terms: &[Term], schema: &SchemaRef) -> Result<PartitionSpec>;
+
+    /// Tries to make the version after [`Format::state`]. Only the next refresh tells whether that succeeded.
+    async fn offer(&mut self, change: &Change) -> Result<()>;
+
+    /// Deletes expired versions, and returns the keys of the files that the others need.
+    async fn expire(&mut self) -> Result<HashSet<String>>;
+}
+
+impl Default for Partition {
+    fn default() -> Self {
+        Self { spec_id: 0, values: Struct::empty(), texts: Vec::new() }
+    }
+}
+
+impl State {
+    pub const ABSENT: i64 = -1;
+
+    pub fn absent() -> Result<Self> {
+        let schema = Arc::new(crate::rows::first_schema()?);
+        Ok(Self {
+            version: Self::ABSENT,
+            progress: Progress::default(),
+            last_column_id: schema.highest_field_id(),
+            schema,
+            files: Vec::new(),
+            deleted: Positions::new(),
+            is_rewritable: true,
+        })
+    }
+
+    pub fn deleted_rows(&self, file: &File) -> u64 {
+        self.deleted.get(&file.name).map_or(0, |positions| positions.len() as u64)
+    }
+
+    pub fn rows(&self) -> u64 {
+        self.files.iter().map(|file| file.rows.saturating_sub(self.deleted_rows(file))).sum()
+    }
+}
+
+/// Delta and Hudi cannot change the partitions of a table.
+fn fixed_spec(
+    stored: Option<&[String]>,
+    terms: &[Term],
+    schema: &SchemaRef,
+    dialect: Dialect,
+) -> Result<PartitionSpec> {
+    let spec = crate::partitions::plain_spec(terms, schema, dialect)?;
+    match stored {
+        Some(stored) if *stored != partition_columns(&spec) => Err(crate::error::Failure::Fatal(format!(
+            "table.partition.by cannot change for {dialect:?}: the table has the partition columns {stored:?}"
+        ))),
+        _ => Ok(spec),
+    }
+}
+
+fn partition_columns(spec: &PartitionSpec) -> Vec<String> {
+    spec.fields().iter().map(|field| field.name.clone()).collect()
+}

@@ -1,0 +1,140 @@
+//! `table.partition.by`.
+
+use crate::{
+    error::{Failure, Result},
+    formats::Partition,
+    rows::Dialect,
+};
+use arrow_array::{RecordBatch, StringArray};
+use iceberg::{
+    arrow::RecordBatchPartitionSplitter,
+    spec::{PartitionSpec, PrimitiveType, Schema, SchemaRef, Transform, Type, UnboundPartitionSpec},
+};
+use std::sync::Arc;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Term {
+    pub column: String,
+    pub transform: Transform,
+}
+
+/// Reads `day(time), bucket(16, id), region`.
+pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<Term>, String> {
+    let mut depth = 0;
+    let ends_term = |c: char| {
+        depth += i32::from(c == '(') - i32::from(c == ')');
+        c == ',' && depth == 0
+    };
+    let term = |text: &str| {
+        let (transform, column) = parse_term(text).ok_or_else(|| {
+            format!("`{text}` must be a column c, year(c), month(c), day(c), hour(c), bucket(N, c) or truncate(N, c)")
+        })?;
+        Ok(Term { column: dialect.column_name(column), transform })
+    };
+    text.split(ends_term).map(str::trim).filter(|text| !text.is_empty()).map(term).collect()
+}
+
+fn parse_term(text: &str) -> Option<(Transform, &str)> {
+    let Some((function, rest)) = text.split_once('(') else {
+        return (!text.contains(')')).then_some((Transform::Identity, text));
+    };
+    let arguments: Vec<&str> = rest.strip_suffix(')')?.split(',').map(str::trim).collect();
+    let width = |text: &str| text.parse::<i32>().ok().filter(|width| *width > 0).map(i32::unsigned_abs);
+    let transform = match (function.trim().to_lowercase().trim_end_matches('s'), arguments.as_slice()) {
+        ("year", [_]) => Transform::Year,
+        ("month", [_]) => Transform::Month,
+        ("day", [_]) => Transform::Day,
+        ("hour", [_]) => Transform::Hour,
+        ("bucket", [count, _]) => Transform::Bucket(width(count)?),
+        ("truncate", [length, _]) => Transform::Truncate(width(length)?),
+        _ => return None,
+    };
+    Some((transform, arguments.last().filter(|column| !column.is_empty())?))
+}
+
+impl Term {
+    pub fn is_temporal(&self) -> bool {
+        matches!(self.transform, Transform::Year | Transform::Month | Transform::Day | Transform::Hour)
+    }
+
+    /// The name of the partition field. Delta and Hudi have no transforms, and get a column with this name.
+    pub fn name(&self) -> String {
+        match self.transform {
+            Transform::Identity => self.column.clone(),
+            Transform::Bucket(count) => format!("{}_bucket_{count}", self.column),
+            Transform::Truncate(length) => format!("{}_trunc_{length}", self.column),
+            transform => format!("{}_{transform}", self.column),
+        }
+    }
+
+    /// The type of the column that Delta and Hudi get.
+    pub fn derived_type(&self) -> Option<PrimitiveType> {
+        match self.transform {
+            Transform::Identity => None,
+            Transform::Day => Some(PrimitiveType::Date),
+            _ => Some(PrimitiveType::String),
+        }
+    }
+}
+
+pub fn bind(terms: &[Term], schema: &SchemaRef, dialect: Dialect) -> Result<UnboundPartitionSpec> {
+    let mut spec = UnboundPartitionSpec::builder();
+    for term in terms {
+        let unfit =
+            || Failure::Fatal(format!("the type of `{}` does not fit table.partition.by", term.column));
+        let field = schema.field_by_name_case_insensitive(&term.column).ok_or_else(unfit)?;
+        let kind = term.transform.result_type(&field.field_type).map_err(|_| unfit())?;
+        use PrimitiveType::{Boolean, Date, Int, Long, String};
+        if dialect != Dialect::Iceberg
+            && !matches!(kind, Type::Primitive(Boolean | Date | Int | Long | String))
+        {
+            return Err(unfit());
+        }
+        let name = Term { column: field.name.clone(), ..term.clone() }.name();
+        spec = spec.add_partition_field(field.id, name, term.transform)?;
+    }
+    Ok(spec.build())
+}
+
+/// The layout for a format without transforms. It avoids the names of the derived columns, which Iceberg refuses.
+pub fn plain_spec(terms: &[Term], schema: &SchemaRef, dialect: Dialect) -> Result<PartitionSpec> {
+    let is_derived =
+        |name: &str| terms.iter().any(|term| term.derived_type().is_some() && name == term.name());
+    let sources = schema.as_struct().fields().iter().filter(|field| !is_derived(&field.name)).cloned();
+    Ok(bind(terms, schema, dialect)?.bind(Schema::builder().with_fields(sources).build()?)?)
+}
+
+pub fn split(
+    batch: RecordBatch,
+    schema: &SchemaRef,
+    spec: &PartitionSpec,
+) -> Result<Vec<(Partition, RecordBatch)>> {
+    let spec_id = spec.spec_id();
+    if spec.fields().is_empty() {
+        return Ok(vec![(Partition { spec_id, ..Partition::default() }, batch)]);
+    }
+    let types = spec.partition_type(schema)?;
+    let splitter =
+        RecordBatchPartitionSplitter::try_new_with_computed_values(schema.clone(), Arc::new(spec.clone()))?;
+    let describe = |values: &iceberg::spec::Struct| {
+        let texts =
+            spec.fields().iter().zip(types.fields()).zip(values.iter()).map(|((field, kind), value)| {
+                let text = value.map(|value| field.transform.to_human_string(&kind.field_type, Some(value)));
+                (field.name.clone(), text)
+            });
+        Partition { spec_id, values: values.clone(), texts: texts.collect() }
+    };
+    Ok(splitter.split(&batch)?.into_iter().map(|(key, rows)| (describe(key.data()), rows)).collect())
+}
+
+/// Sets the partition columns of Delta and Hudi, which files of other programs may lack.
+pub fn fill(batch: RecordBatch, partition: &Partition) -> Result<RecordBatch> {
+    let (schema, mut columns, rows) = batch.into_parts();
+    for (name, text) in &partition.texts {
+        if let Some((index, field)) = schema.column_with_name(name) {
+            let texts: StringArray = std::iter::repeat_n(text.as_deref(), rows).collect();
+            columns[index] = arrow_cast::cast(&texts, field.data_type())?;
+        }
+    }
+    Ok(RecordBatch::try_new(schema, columns)?)
+}

@@ -1,0 +1,160 @@
+//! A table with its table of bad records.
+//!
+//! Two tables have no common commit. So the bad records are stored in a file first, and the commit of the table names
+//! it. Whoever finds that name copies the file into the second table, whose own progress says whether it has it.
+
+use crate::{
+    error::{Failure, Result},
+    files::{Input, Matching, Output},
+    formats::{Format, Partition},
+    keys::Digest,
+    rows::{self, Content, Envelope, Rows, Sealed},
+    table::{Table, random},
+};
+use arrow_array::BooleanArray;
+use async_trait::async_trait;
+use iceberg::spec::DataContentType;
+use klamm_connect_commits::Progress;
+use std::{collections::HashMap, sync::Arc};
+
+/// The table of bad records is created with the first of them.
+#[async_trait]
+pub trait Opener: Send + Sync {
+    async fn errors(&self) -> Result<Table>;
+}
+
+pub struct Writer {
+    pub table: Table,
+    /// What the table will have after the next commit.
+    pub progress: Progress,
+    opener: Arc<dyn Opener>,
+    errors: Option<Table>,
+    rows: Rows,
+    rejected: Rows,
+    /// The last row of each key, or `None` after a tombstone.
+    latest: HashMap<Digest, Option<usize>>,
+}
+
+fn no_rejected(format: &dyn Format) -> Result<Rows> {
+    let schema = rows::first_schema()?;
+    Rows::new(&schema, schema.highest_field_id(), format.dialect(), false)
+}
+
+impl Writer {
+    pub async fn open(table: Table, opener: Arc<dyn Opener>) -> Result<Self> {
+        let (rows, rejected) = (table.rows()?, no_rejected(&*table.format)?);
+        let progress = table.state().progress.clone();
+        let mut writer =
+            Self { table, progress, opener, errors: None, rows, rejected, latest: HashMap::new() };
+        writer.deliver_rejected().await?;
+        writer.rows = writer.table.rows()?;
+        Ok(writer)
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.rows.bytes() + self.rejected.bytes() + 64 * self.latest.len()
+    }
+
+    /// `raw` is the value as the topic has it.
+    pub fn push(
+        &mut self,
+        envelope: &Envelope<'_>,
+        content: Result<Content<'_>, String>,
+        raw: Option<&[u8]>,
+    ) -> Result<()> {
+        if let Err(reason) = content.and_then(|content| self.push_row(envelope, content)) {
+            let reason = &reason[..reason.floor_char_boundary(1000)];
+            self.rejected.push(envelope, Content::Rejected { reason, value: raw }).map_err(Failure::Fatal)?;
+        }
+        self.progress.offsets.insert(envelope.partition, envelope.offset + 1);
+        Ok(())
+    }
+
+    fn push_row(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), String> {
+        if !self.progress.upserts {
+            return self.rows.push(envelope, content);
+        }
+        let key = envelope.key.ok_or("the record has no key, and the table has one row for each key")?;
+        let row = match content {
+            Content::Tombstone => None,
+            _ => self.rows.push(envelope, content).map(|()| Some(self.rows.len() - 1))?,
+        };
+        self.latest.insert(self.table.keys.digest(key), row);
+        Ok(())
+    }
+
+    /// After a failure the writer must be dropped.
+    pub async fn commit(&mut self) -> Result<()> {
+        let mut progress = self.progress.successor(random());
+        let rejected = std::mem::replace(&mut self.rejected, no_rejected(&*self.table.format)?);
+        if rejected.len() > 0 {
+            progress.rejected = progress.commit;
+            let Sealed { schema, batch, .. } = rejected.seal()?;
+            let mut output = Output::new(&schema).await?;
+            output.write(&batch).await?;
+            let (store, key) = (self.table.format.store(), self.table.rejected_key(progress.commit));
+            output.store(store, key, &Partition::default(), DataContentType::Data).await?;
+        }
+        let empty = self.table.rows()?;
+        let mut sealed = self.table.seal(std::mem::replace(&mut self.rows, empty))?;
+        let latest = std::mem::take(&mut self.latest);
+        if progress.upserts {
+            let mut kept = vec![false; sealed.batch.num_rows()];
+            latest.values().flatten().for_each(|row| kept[*row] = true);
+            sealed.batch =
+                arrow_select::filter::filter_record_batch(&sealed.batch, &BooleanArray::from(kept))?;
+        }
+        let has_rejected = progress.rejected == progress.commit;
+        self.table.commit(sealed, &latest.into_keys().collect::<Vec<_>>(), progress).await?;
+        if has_rejected {
+            self.deliver_rejected().await?;
+        }
+        self.table.merge().await?;
+        self.progress = self.table.state().progress.clone();
+        self.rows = self.table.rows()?;
+        Ok(())
+    }
+
+    /// Each writer does this before its first commit, so at most one file waits.
+    async fn deliver_rejected(&mut self) -> Result<()> {
+        let commit = self.table.state().progress.rejected;
+        let (store, key) = (self.table.format.store(), self.table.rejected_key(commit));
+        let Some(bytes) = store.find(&key, None).await? else { return Ok(()) };
+        let errors = match self.errors.take() {
+            Some(errors) => self.errors.insert(errors),
+            None => self.errors.insert(self.opener.errors().await?),
+        };
+        errors.format.refresh().await?;
+        errors.format.settle().await?;
+        // The table of bad records outlives a table that somebody drops or rolls back, whose commits then count anew.
+        // So the test is for equality. A later file can be in that table only if this writer is fenced.
+        let stored = errors.state().progress.clone();
+        if stored.rejected != commit {
+            let own = self.table.state().progress.commit;
+            self.table.format.refresh().await?;
+            if self.table.state().progress.commit != own {
+                return Err(Failure::Restart("another worker has written the table".to_owned()));
+            }
+            let Sealed { schema, retyped, .. } = errors.seal(with_all_columns(errors.rows()?)?)?;
+            let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&schema)?);
+            let mut input =
+                Input::open(self.table.format.store(), &key, bytes.len() as u64, |_| true).await?;
+            let mut batches = Vec::new();
+            while let Some(batch) = input.next().await? {
+                batches.push(Matching::Names.conform(batch, &arrow)?);
+            }
+            let batch = arrow_select::concat::concat_batches(&arrow, &batches)?;
+            let progress = Progress { rejected: commit, ..stored.successor(random()) };
+            errors.commit(Sealed { schema, batch, retyped }, &[], progress).await?;
+            errors.merge().await?;
+        }
+        self.table.format.store().delete(&key).await
+    }
+}
+
+/// Gives the rows each column that a bad record can have.
+fn with_all_columns(mut rows: Rows) -> Result<Rows> {
+    let envelope = Envelope { headers: vec![("", Some(b""))], ..Envelope::default() };
+    rows.push(&envelope, Content::Rejected { reason: "", value: None }).map_err(Failure::Fatal)?;
+    Ok(rows)
+}
