@@ -1,0 +1,201 @@
+"""Topics as tables, read by the programs of others."""
+
+import datetime
+import decimal
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+from confluent_kafka import Producer, TopicPartition
+from harness import Worker, eventually
+from table_readers import (
+    READERS,
+    clickhouse_hudi,
+    columns,
+    duck,
+    duckdb_delta,
+    duckdb_iceberg,
+    iceberg_table,
+    sink,
+    wait_for,
+)
+
+FORMATS = list(READERS)
+
+
+def order(n, **more):
+    fields = {"id": n, "time": f"2026-03-0{1 + n % 2}T10:00:00.000123Z", "region": ["a/b ü", "south", None][n % 3]}
+    return json.dumps(fields | {"price": n} | more)
+
+
+@pytest.mark.parametrize("format", FORMATS)
+def test_json_becomes_a_table_that_evolves(tmp_path, cluster, format):
+    cluster.create_topic("orders", 3)
+    cluster.produce("orders", [order(n) for n in range(20)])
+    connector = sink("orders", tmp_path / "lake", format, table_partition_by="day(time),region")
+    worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+    wait_for(worker, connector, rows=20)
+    worker.kill()
+    more = {"price": 2.5, "items": [{"sku": "x"}], "customer": {"name": "Zoë"}}
+    bad = [{"value": "no JSON", "headers": {"trace": "7"}}, order(99, price="high")]
+    cluster.produce("orders", [order(20, **more), *bad])
+    state = wait_for(worker.start(), connector, rows=21, badRecords=2, lagSeconds=0, notices=[])
+    assert state["location"] == f"file://{tmp_path}/lake/tables/orders"
+    for read in READERS[format]:
+        rows = read(state["location"])
+        wanted = [(n, n, json.loads(order(n))["region"], None, None) for n in range(20)]
+        wanted.append((20, 2.5, None, more["items"], more["customer"]))
+        assert columns(rows, "id", "price", "region", "items", "customer") == wanted
+        assert min(row["time"] for row in rows) == datetime.datetime(2026, 3, 1, 10, 0, 0, 123, datetime.UTC)
+        first, second = columns(read(state["location"] + "_errors"), "value", "reason")
+        assert first[0] == b"no JSON" and "not a JSON object" in first[1]
+        assert "the column `price`" in second[1]
+    if format != "Hudi":
+        late = READERS[format][0](state["location"], "time >= '2026-03-02 10:00:00.000123+00' AND id > 16")
+        assert columns(late, "id") == [(17,), (19,)]
+    if format == "Iceberg":
+        assert len(iceberg_table(state["location"]).scan("id = 20").plan_files()) == 1
+
+
+@pytest.mark.parametrize("format", ["Iceberg", "Delta"])
+def test_a_compacted_topic_has_one_row_for_each_key(tmp_path, cluster, format):
+    cluster.create_topic("users", 2, {"cleanup.policy": "compact"})
+    connector = sink("users", tmp_path / "lake", format, table_partition_by="team", table_snapshot_retention_ms=0)
+    worker, latest = Worker(tmp_path / "worker", cluster, [connector]).start(), {}
+    for step in range(14):
+        changes = {f"k{n}": {"id": n, "team": f"t{step % 2}", "step": step} for n in (step // 2, 20 + step, 40 + step)}
+        changes[f"k{39 + step}"] = None
+        cluster.produce("users", [{"key": key, "value": row and json.dumps(row)} for key, row in changes.items()])
+        latest = {key: row for key, row in (latest | changes).items() if row}
+        wait_for(worker, connector, rows=len(latest), lagSeconds=0)
+        if step == 6:
+            worker.kill()
+            worker.start()
+    location = wait_for(worker, connector)["location"]
+    assert worker.stop() == 0
+    for read in READERS[format]:
+        assert columns(read(location), "id", "team", "step") == columns(latest.values(), "id", "team", "step")
+
+
+def test_columns_come_from_the_registry(tmp_path, cluster):
+    from confluent_kafka.schema_registry import SchemaRegistryClient
+    from confluent_kafka.schema_registry.avro import AvroSerializer
+    from confluent_kafka.serialization import SerializationContext
+
+    def record(number_type, more, **values):
+        fields = {"id": number_type, "day": {"type": "int", "logicalType": "date"}}
+        fields |= {"amount": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}}
+        fields = [{"name": name, "type": kind} for name, kind in fields.items()]
+        schema = json.dumps({"type": "record", "name": "Payment", "fields": fields + more})
+        encode = AvroSerializer(SchemaRegistryClient({"url": cluster.registry}), schema)
+        return encode({"day": day, "amount": amount} | values, SerializationContext("payments", "value"))
+
+    day, amount = datetime.date(2026, 3, 1), decimal.Decimal("-12.30")
+    cluster.create_topic("payments")
+    cluster.produce("payments", [record("int", [], id=1)])
+    sinks = [sink("payments", tmp_path / name, name, schema_registry_url=cluster.registry) for name in FORMATS]
+    worker = Worker(tmp_path / "worker", cluster, sinks).start()
+    for connector in sinks:
+        wait_for(worker, connector, rows=1)
+    tags = [{"name": "tags", "type": {"type": "map", "values": "long"}, "default": {}}]
+    cluster.produce("payments", [record("long", tags, id=2**40, tags={"a": 1}), b"\0\0\0\x7f\x7fx"])
+    for format, connector in zip(FORMATS, sinks, strict=True):
+        location = wait_for(worker, connector, rows=2, badRecords=1)["location"]
+        for read in READERS[format]:
+            wanted = [(1, day, amount, None), (2**40, day, amount, [("a", 1)])]
+            assert columns(read(location), "id", "day", "amount", "tags") == wanted
+
+
+def test_gaps_new_topics_and_aborted_records(tmp_path, cluster):
+    cluster.create_topic("events")
+    producer = Producer(cluster.client_settings() | {"transactional.id": "t"})
+    producer.init_transactions()
+    for n, end in enumerate([producer.abort_transaction, producer.commit_transaction]):
+        producer.begin_transaction()
+        producer.produce("events", order(n))
+        producer.flush()
+        end()
+    connector = sink("events", tmp_path / "lake")
+    worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+    wait_for(worker, connector, rows=1, lagSeconds=0, notices=[])
+    assert worker.stop() == 0
+    cluster.produce("events", [order(n) for n in range(2, 8)])
+    admin = cluster.admin()
+    [deleted] = admin.delete_records([TopicPartition("events", 0, 8)]).values()
+    deleted.result()
+    [gap] = wait_for(worker.start(), connector, rows=3)["notices"]
+    assert "retention" in gap
+    admin.delete_topics(["events"])["events"].result()
+    eventually("the topic is gone", lambda: "events" not in admin.list_topics().topics)
+    cluster.create_topic("events")
+    cluster.produce("events", [order(n) for n in range(100, 120)])
+    state = wait_for(worker, connector, rows=23)
+    assert "earlier topics" in state["notices"][-1]
+    assert columns(duckdb_iceberg(state["location"]), "id") == [(n,) for n in [1, 6, 7, *range(100, 120)]]
+
+
+def test_the_worker_is_a_catalog(tmp_path, cluster):
+    from pyiceberg.catalog.rest import RestCatalog
+
+    cluster.create_topic("orders")
+    schema = {"type": "struct", "fields": [{"field": "id", "type": "int32"}]}
+    cluster.produce("orders", [json.dumps({"schema": schema, "payload": {"id": 1}}, separators=",:"), "bad"])
+    connector = sink("orders", tmp_path / "lake")
+    worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+    wait_for(worker, connector, rows=1, badRecords=1)
+    catalog = RestCatalog("worker", uri=f"{worker.url}/iceberg")
+    assert catalog.list_tables("klamm") == [("klamm", "orders"), ("klamm", "orders_errors")]
+    assert not catalog.table_exists("klamm.other")
+    assert columns(catalog.load_table("klamm.orders").scan().to_arrow().to_pylist(), "id") == [(1,)]
+    database = duck()
+    database.execute(f"ATTACH '' AS lake (TYPE iceberg, ENDPOINT '{worker.url}/iceberg', AUTHORIZATION_TYPE 'none')")
+    assert database.sql("SELECT id FROM lake.klamm.orders").fetchall() == [(1,)]
+
+
+def test_a_catalog_gets_a_new_token_when_it_refuses_one(tmp_path, cluster):
+    tokens, seen = iter(range(1000)), []
+
+    class Catalog(BaseHTTPRequestHandler):
+        def answer(self, status, body):
+            self.send_response(status)
+            self.end_headers()
+            self.wfile.write(json.dumps(body).encode())
+
+        def do_POST(self):
+            form = self.rfile.read(int(self.headers["Content-Length"])).decode()
+            assert self.path == "/v1/oauth/tokens" and "client_id=me&client_secret=hunter2" in form
+            self.answer(200, {"access_token": f"t{next(tokens)}"})
+
+        def do_GET(self):
+            seen.append((self.path, self.headers["Authorization"]))
+            if "/config" in self.path:
+                return self.answer(200, {"overrides": {"prefix": "a%2Fb"}})
+            self.answer(401, {"error": {"message": "the token is too old"}})
+
+    cluster.create_topic("orders")
+    with ThreadingHTTPServer(("127.0.0.1", 0), Catalog) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        settings = {"table_catalog_url": f"http://127.0.0.1:{server.server_port}", "table_catalog_warehouse": "w"}
+        connector = sink("orders", None, table_catalog_credential="me:hunter2", **settings)
+        worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+        eventually("the task shows the cause", lambda: "too old" in str(worker.tasks(connector["name"])))
+        assert worker.stop() == 0
+        server.shutdown()
+    table = "/v1/a%2Fb/namespaces/klamm/tables/orders"
+    assert seen[:3] == [("/v1/config?warehouse=w", "Bearer t0"), (table, "Bearer t0"), (table, "Bearer t1")]
+    assert "hunter2" not in worker.output()
+
+
+@pytest.mark.long
+def test_tables_in_a_bucket(tmp_path, cluster, seaweed):
+    bucket = seaweed.create_bucket("lake")
+    cluster.create_topic("orders", 2)
+    sinks = [sink("orders", f"{bucket}/{name}", name, table_partition_by="day(time)") for name in FORMATS]
+    worker = Worker(tmp_path / "worker", cluster, sinks, env=seaweed.variables).start()
+    for step in range(3):
+        cluster.produce("orders", [order(n) for n in range(10 * step, 10 * step + 10)])
+        locations = [wait_for(worker, connector, rows=10 * step + 10)["location"] for connector in sinks]
+    assert worker.stop() == 0
+    for read, location in zip([duckdb_iceberg, duckdb_delta, clickhouse_hudi], locations, strict=True):
+        assert columns(read(location, endpoint=seaweed.endpoint), "id") == [(n,) for n in range(30)]
