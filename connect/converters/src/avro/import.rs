@@ -201,7 +201,8 @@ fn annotated(plain: Schema, json: &Json) -> Schema {
         (Some("int16"), Kind::Int32) => Schema::of(Kind::Int16),
         _ => plain,
     };
-    schema.name = json.text("connect.name").map(str::to_owned).or(schema.name);
+    let entry = json.text("connect.internal.type").filter(|word| *word == "MapEntry").map(|_| ENTRY);
+    schema.name = entry.or(json.text("connect.name")).map(str::to_owned).or(schema.name);
     crate::json_schema::annotate(schema, json)
 }
 
