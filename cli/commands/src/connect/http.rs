@@ -1,7 +1,7 @@
 //! Requests to Maven's repository and to the worker.
 
 use anyhow::{Context, bail};
-use http_body_util::{BodyExt, Empty};
+use http_body_util::{BodyExt, Full};
 use hyper::{
     StatusCode, Uri,
     body::{Bytes, Incoming},
@@ -20,7 +20,7 @@ use tokio::time::timeout;
 const IDLE_MAX: Duration = Duration::from_secs(30);
 const REDIRECTS_MAX: usize = 5;
 
-pub struct Http(Client<HttpsConnector<HttpConnector>, Empty<Bytes>>);
+pub struct Http(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
 
 impl Http {
     /// Servers with TLS need a certificate that this machine trusts. A machine without any, such as the broker's image, can use plain HTTP.
@@ -34,6 +34,15 @@ impl Http {
     /// Returns the body of a successful response.
     pub async fn get(&self, url: &str) -> anyhow::Result<Vec<u8>> {
         self.follow_redirects(url).await.with_context(|| url.to_owned())
+    }
+
+    /// Sends JSON, and returns the status and the text of the answer.
+    pub async fn send(&self, method: &str, url: &str, json: String) -> anyhow::Result<(StatusCode, String)> {
+        let request =
+            hyper::Request::builder().method(method).uri(url).header("Content-Type", "application/json");
+        let response = self.0.request(request.body(Full::from(json))?);
+        let response = timeout(4 * IDLE_MAX, response).await.context("no response")??;
+        Ok((response.status(), String::from_utf8_lossy(&read_body(response.into_body()).await?).into_owned()))
     }
 
     async fn follow_redirects(&self, url: &str) -> anyhow::Result<Vec<u8>> {

@@ -1,5 +1,6 @@
-//! `klamm connect`: runs a standalone worker of Apache Kafka's Connect, and shows what the tasks of a worker do.
+//! `klamm connect`: runs the native worker or that of Apache Kafka, and shows what the tasks of a worker do.
 
+mod choice;
 mod http;
 mod jars;
 mod java;
@@ -22,12 +23,24 @@ const VERSION: &str = "4.3.1";
 pub struct Arguments {
     #[command(subcommand)]
     action: Option<Action>,
-    /// Settings of the worker, as for connect-standalone.sh
+    /// Settings of the worker, as for connect-standalone.sh or connect-distributed.sh
     #[arg(required = true, value_name = "WORKER.properties")]
     worker: Option<PathBuf>,
     /// Settings of a connector, as .properties or JSON
     #[arg(value_name = "CONNECTOR.properties")]
     connectors: Vec<PathBuf>,
+    /// Take this worker; otherwise the native one runs if it has all classes of the files
+    #[arg(
+        long = "worker",
+        env = "KLAMM_CONNECT_WORKER",
+        value_enum,
+        ignore_case = true,
+        value_name = "KIND"
+    )]
+    kind: Option<choice::Kind>,
+    /// Check the files, and start nothing
+    #[arg(long)]
+    check: bool,
 }
 
 #[derive(Subcommand)]
@@ -46,7 +59,9 @@ enum Action {
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     match (arguments.action, arguments.worker) {
         (Some(Action::Status { url, output }), _) => status::run(&url, output).await,
-        (None, Some(worker)) => worker::run(&worker, &arguments.connectors).await,
+        (None, Some(worker)) => {
+            worker::run(&worker, &arguments.connectors, arguments.kind, arguments.check).await
+        }
         (None, None) => Ok(()), // clap requires the file of the worker
     }
 }

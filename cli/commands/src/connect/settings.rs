@@ -1,41 +1,81 @@
 //! The files with the settings of the worker and its connectors. Java reads a `.properties` file as Latin-1 and takes a byte order mark for a
 //! part of the first name, so the worker gets copies that are plain ASCII.
 
-use crate::local::write_secret;
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, ensure};
+use klamm_connect_core::{
+    Problem,
+    file::{File, check_worker},
+};
 use klamm_plan::connect::properties;
-use klamm_settings::parse_properties;
-use klamm_types::decode_text;
 use rustix::fs::{Access, access};
+use serde_json::json;
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
 };
 
-pub fn read(file: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    parse_properties(&content(file)?).map_err(|reason| anyhow!("{}: {reason}", file.display()))
+const OFFSET_FILE: &str = "offset.storage.file.filename";
+
+/// The files with the problems that they have for either worker.
+pub struct Files {
+    pub worker: File,
+    pub connectors: Vec<File>,
 }
 
-fn content(file: &Path) -> anyhow::Result<Vec<u8>> {
-    std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))
-}
-
-/// Copies the settings of a connector into `folder`. Returns the new file.
-pub fn copy_connector(file: &Path, index: usize, folder: &Path) -> anyhow::Result<PathBuf> {
-    let (extension, text) = connector_text(&content(file)?).with_context(|| file.display().to_string())?;
-    let copy = folder.join(format!("connector-{index}.{extension}"));
-    write_secret(&copy, &text)?;
-    Ok(copy)
-}
-
-/// The extension and the text of the copy. As for Kafka's worker, the content decides and not the name of the file.
-fn connector_text(content: &[u8]) -> anyhow::Result<(&'static str, String)> {
-    if let Some(text) = decode_text(content).ok().filter(|text| text.trim_start().starts_with('{')) {
-        // the worker would read invalid JSON as properties, and complain of a missing name
-        serde_json::from_str::<serde_json::Value>(&text).context("it is no valid JSON")?;
-        return Ok(("json", text));
+impl Files {
+    pub fn read(worker: &Path, connectors: &[PathBuf]) -> anyhow::Result<Self> {
+        let mut worker = read(worker)?;
+        ensure!(
+            !worker.settings.0.contains_key("connector.class"),
+            "{} has the settings of a connector; name the file of the worker first",
+            worker.name
+        );
+        if worker.is_readable {
+            let problems = check_worker(&mut worker.settings);
+            worker.problems.extend(problems);
+        }
+        let unwritable = check_offset_file(&worker.settings.0)
+            .err()
+            .filter(|_| !worker.settings.0.contains_key("group.id"));
+        worker.problems.extend(unwritable.map(|error| Problem::error(OFFSET_FILE, format!("{error:#}"))));
+        Ok(Self { worker, connectors: connectors.iter().map(|path| read(path)).collect::<Result<_, _>>()? })
     }
-    Ok(("properties", properties(&parse_properties(content).map_err(|reason| anyhow!("{reason}"))?)))
+
+    pub fn all(&self) -> impl Iterator<Item = &File> {
+        [&self.worker].into_iter().chain(&self.connectors)
+    }
+
+    pub fn is_distributed(&self) -> bool {
+        self.worker.settings.0.contains_key("group.id")
+    }
+
+    /// Removes `group.id` if a standalone worker has left offsets, because a distributed one would not read them,
+    /// and its sources would send everything again. Returns true in that case.
+    pub fn keep_standalone(&mut self) -> bool {
+        let settings = &mut self.worker.settings.0;
+        settings.get(OFFSET_FILE).is_some_and(|name| Path::new(name.trim()).is_file())
+            && settings.remove("group.id").is_some()
+    }
+}
+
+fn read(path: &Path) -> anyhow::Result<File> {
+    let content = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    Ok(File::read(&path.display().to_string(), &content))
+}
+
+/// The extension and the text of a connector's copy. Only JSON can have an initial state.
+pub fn connector_text(file: &File) -> (&'static str, String) {
+    if file.initial_state.is_some() {
+        ("json", creation(file))
+    } else {
+        ("properties", properties(&file.settings.0))
+    }
+}
+
+/// The body of the request that creates the connector.
+pub fn creation(file: &File) -> String {
+    let settings = &file.settings.0;
+    json!({"name": settings.get("name"), "config": settings, "initial_state": file.initial_state}).to_string()
 }
 
 /// Keeps the REST API on the loopback interface, unless the settings name listeners. Kafka's default is all
@@ -58,22 +98,23 @@ pub fn confine_rest_api(worker: &mut BTreeMap<String, String>) -> Option<String>
 }
 
 /// A worker that cannot write its offsets only logs that. Its sources then send everything again after each restart.
-pub fn check_offset_file(worker: &BTreeMap<String, String>) -> anyhow::Result<()> {
-    const KEY: &str = "offset.storage.file.filename";
+fn check_offset_file(worker: &BTreeMap<String, String>) -> anyhow::Result<()> {
     // only the worker can resolve a reference
-    let Some(name) = worker.get(KEY).map(|name| name.trim()).filter(|name| !name.contains("${")) else {
+    let Some(name) = worker.get(OFFSET_FILE).map(|name| name.trim()).filter(|name| !name.contains("${"))
+    else {
         return Ok(());
     };
     let file = Path::new(".").join(name);
-    ensure!(!file.is_dir(), "{KEY}={name} is a folder; name a file");
+    ensure!(!file.is_dir(), "{name} is a folder; name a file");
     let written = if file.exists() { &file } else { file.parent().unwrap_or(&file) };
     access(written, Access::WRITE_OK)
-        .with_context(|| format!("{KEY}={name}: the offsets cannot be saved in {}", written.display()))
+        .with_context(|| format!("the offsets cannot be saved in {}", written.display()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use klamm_settings::parse_properties;
 
     #[test]
     fn written_settings_are_read_unchanged() {
@@ -90,11 +131,17 @@ mod tests {
     }
 
     #[test]
-    fn the_content_of_a_connector_decides_its_format() {
-        let extension = |text: &str| connector_text(text.as_bytes()).map(|(extension, _)| extension);
-        assert_eq!(extension("\u{feff}\r\n {\"name\": \"a\"}").unwrap(), "json");
-        assert_eq!(extension("name={a}").unwrap(), "properties");
-        assert!(format!("{:#}", extension("{\n\"name\": \"a\",}").unwrap_err()).contains("line 2"));
+    fn the_copy_of_a_connector_has_its_settings_and_its_state() {
+        for text in [
+            "\u{feff}\r\n {\"name\": \"ü\"}",
+            "name={a}",
+            r#"{"name":"a","config":{},"initial_state":"PAUSED"}"#,
+        ] {
+            let file = File::read("f", text.as_bytes());
+            let copy = File::read("f", connector_text(&file).1.as_bytes());
+            assert!(file.settings.0.contains_key("name"));
+            assert_eq!((copy.settings, copy.initial_state), (file.settings, file.initial_state));
+        }
     }
 
     #[test]

@@ -22,9 +22,12 @@ pub async fn run(url: &str, format: Format) -> anyhow::Result<()> {
     output::rows(format, &HEADERS, &rows(&status, &metrics(&http, url).await))
 }
 
-/// Returns the metrics of a worker that `klamm connect` runs on this machine. Other workers have none here.
+/// The native worker has its metrics at its REST API. Java's has some if `klamm connect` runs it on this machine.
 async fn metrics(http: &Http, url: &str) -> Metrics {
-    let Some(port) = WorkerFolder::metrics_port(url) else { return Metrics::default() };
-    let text = http.get(&format!("http://127.0.0.1:{port}/metrics")).await.unwrap_or_default();
+    let agent = WorkerFolder::metrics_port(url).map(|port| format!("http://127.0.0.1:{port}"));
+    let text = match (http.get(&format!("{url}/metrics")).await, agent) {
+        (Err(_), Some(agent)) => http.get(&format!("{agent}/metrics")).await.unwrap_or_default(),
+        (own, _) => own.unwrap_or_default(),
+    };
     Metrics::parse(&String::from_utf8_lossy(&text))
 }

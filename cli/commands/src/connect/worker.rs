@@ -1,14 +1,19 @@
-//! The process of a standalone worker.
+//! The process of a worker.
 
 use super::{
+    choice::{self, Choice, Kind},
     http::Http,
     jars::{self, Jars},
-    java, settings, spelling,
+    java,
+    settings::{self, Files},
+    spelling,
 };
 use crate::{local::write_secret, output};
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use futures::future::join_all;
-use hyper::Uri;
+use hyper::{StatusCode, Uri};
+use klamm_connect_core::file::File;
+use klamm_plan::connect::properties;
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
     path::{Path, PathBuf},
@@ -21,7 +26,8 @@ use tokio::{
     time::timeout,
 };
 
-const CLASS: &str = "org.apache.kafka.connect.cli.ConnectStandalone";
+const STANDALONE: &str = "org.apache.kafka.connect.cli.ConnectStandalone";
+const DISTRIBUTED: &str = "org.apache.kafka.connect.cli.ConnectDistributed";
 const DEFAULT_LISTENER: &str = "http://localhost:8083";
 const DEFAULT_BROKER: &str = "localhost:9092";
 const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -29,44 +35,92 @@ const CONNECT_MAX: Duration = Duration::from_secs(10);
 const READINESS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs a worker until it ends. SIGINT and SIGTERM end it.
-pub async fn run(file: &Path, connectors: &[PathBuf]) -> anyhow::Result<()> {
-    let mut worker = settings::read(file)?;
-    if worker.contains_key("connector.class") {
-        bail!("{} has the settings of a connector; name the file of the worker first", file.display());
+pub async fn run(
+    file: &Path,
+    connectors: &[PathBuf],
+    wanted: Option<Kind>,
+    only_check: bool,
+) -> anyhow::Result<()> {
+    let mut files = Files::read(file, connectors)?;
+    let exposure = settings::confine_rest_api(&mut files.worker.settings.0);
+    let url = rest_url(&files.worker.settings.0["listeners"]);
+    let mut paths = [&[file.to_owned()], connectors].concat();
+    let choice = choice::choose(wanted, &files, &paths).await?;
+    let name = if choice.kind == Kind::Native { "native" } else { "Java" };
+    output::progress(format_args!("taking the {name} worker: {}", choice.reason));
+    exposure.into_iter().for_each(output::progress);
+    let is_valid = report(&choice, &files, only_check);
+    let java = (choice.kind == Kind::Java).then(java::find).transpose()?;
+    if !only_check {
+        check_addresses(&mut files.worker, &url).await?;
     }
-    settings::check_offset_file(&worker).with_context(|| file.display().to_string())?;
-    if let Some(warning) = settings::confine_rest_api(&mut worker) {
-        output::progress(warning);
+    ensure!(is_valid, "the files have errors; they are listed above");
+    if only_check {
+        output::progress("the check has found no error");
+        return Ok(());
     }
-    let java = java::find()?;
-    check_brokers(worker.entry("bootstrap.servers".to_owned()).or_insert_with(|| DEFAULT_BROKER.to_owned()))
-        .await?;
-    let url = rest_url(worker.get("listeners").map_or("", String::as_str));
-    if accepts_connections(&url).await {
-        bail!(
-            "{url} is in use; stop the other worker, or set another port with `listeners` in {}",
-            file.display()
+    let stays_standalone = files.keep_standalone();
+    if stays_standalone {
+        output::progress(
+            "warning: the worker stays standalone, because it has offsets in offset.storage.file.filename",
         );
     }
-    let cache = cache()?;
-    let jars = jars::find(&cache).await?;
-    let folder = WorkerFolder::create(&cache, &url)?;
-    let mut arguments = vec![folder.path.join("worker.properties")];
-    write_secret(&arguments[0], &klamm_plan::connect::properties(&worker))?;
-    for (index, connector) in connectors.iter().enumerate() {
-        arguments.push(settings::copy_connector(connector, index, &folder.path)?);
+    // The native worker reads the files themselves, so that its messages have their lines.
+    let folder =
+        (java.is_some() || stays_standalone).then(|| WorkerFolder::create(&cache()?, &url)).transpose()?;
+    if let Some(folder) = &folder {
+        paths = folder.copy(&files)?;
     }
-    let mut command = command(&java, &jars, &folder)?;
-    let mut child = command.arg(CLASS).args(arguments).spawn().with_context(|| java.display().to_string())?;
+    let mut posted: &[File] = &[];
+    let mut command = match java.as_deref().zip(folder.as_ref()) {
+        Some((java, folder)) => {
+            let mut command = command(java, &jars::find(&cache()?).await?, folder)?;
+            if files.is_distributed() {
+                paths.truncate(1);
+                posted = &files.connectors;
+            }
+            command.arg(if files.is_distributed() { DISTRIBUTED } else { STANDALONE });
+            command
+        }
+        None => Command::new(choice::native_program()),
+    };
+    let mut child = command.args(paths).spawn().with_context(|| format!("cannot start the {name} worker"))?;
     let status = tokio::select! {
         status = wait(&mut child) => status?,
-        () = report_readiness(&url) => wait(&mut child).await?,
+        () = report_readiness(&url, choice.kind, posted) => wait(&mut child).await?,
     };
     // Java ends with 128 and the signal's number after a signal.
     match status.code() {
         Some(0 | 130 | 143) => Ok(()),
         _ => bail!("the worker has failed ({status}); its log is above"),
     }
+}
+
+/// Prints the problems of the files, and returns false if one is an error. A native worker that starts prints its
+/// warnings itself.
+fn report(choice: &Choice, files: &Files, only_check: bool) -> bool {
+    if choice.kind == Kind::Java {
+        files.all().flat_map(File::report).chain(choice.class_hints()).for_each(output::progress);
+        return !files.all().any(File::has_errors);
+    }
+    if only_check || !choice.is_accepted {
+        choice.report.iter().for_each(output::progress);
+    }
+    choice.is_accepted
+}
+
+async fn check_addresses(worker: &mut File, url: &str) -> anyhow::Result<()> {
+    check_brokers(
+        worker.settings.0.entry("bootstrap.servers".to_owned()).or_insert_with(|| DEFAULT_BROKER.to_owned()),
+    )
+    .await?;
+    if accepts_connections(url).await {
+        bail!(
+            "{url} is in use; stop the other worker, or set another port with `listeners` in {}",
+            worker.name
+        );
+    }
+    Ok(())
 }
 
 fn command(java: &Path, jars: &Jars, folder: &WorkerFolder) -> anyhow::Result<Command> {
@@ -121,13 +175,34 @@ async fn check_brokers(servers: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints a message when the worker answers.
-async fn report_readiness(url: &str) {
+/// Kafka's distributed worker takes connectors only through its REST API. One that exists gets the new settings.
+async fn post(http: &Http, url: &str, file: &File) -> anyhow::Result<()> {
+    let mut answer = http.send("POST", &format!("{url}/connectors"), settings::creation(file)).await?;
+    if let (StatusCode::CONFLICT, Some(name)) = (answer.0, file.settings.0.get("name")) {
+        let name: String = name.trim().bytes().map(|byte| format!("%{byte:02X}")).collect();
+        answer = http
+            .send("PUT", &format!("{url}/connectors/{name}/config"), serde_json::to_string(&file.settings.0)?)
+            .await?;
+    }
+    let body: serde_json::Value = serde_json::from_str(&answer.1).unwrap_or_default();
+    ensure!(answer.0.is_success(), "{}: {}", answer.0, body["message"].as_str().unwrap_or_default());
+    Ok(())
+}
+
+/// Creates the connectors of `posted` and prints a message when the worker answers.
+async fn report_readiness(url: &str, kind: Kind, posted: &[File]) {
     let http = Http::new();
     while http.get(&format!("{url}/health")).await.is_err() {
         tokio::time::sleep(READINESS_INTERVAL).await;
     }
-    spelling::report(&http, url).await;
+    for file in posted {
+        if let Err(error) = post(&http, url, file).await {
+            output::progress(format_args!("{}: error: the connector does not run: {error:#}", file.name));
+        }
+    }
+    if kind == Kind::Java {
+        spelling::report(&http, url).await;
+    }
     let option = if url == DEFAULT_LISTENER { String::new() } else { format!(" --url {url}") };
     output::progress(format_args!(
         "\nThe worker is ready. `klamm connect status{option}` shows its tasks, and Ctrl-C stops it.\n"
@@ -171,6 +246,17 @@ impl WorkerFolder {
             uri.host().unwrap_or_default(),
             uri.port_u16().unwrap_or_default()
         )))
+    }
+
+    /// Returns the copies, first that of the worker.
+    fn copy(&self, files: &Files) -> anyhow::Result<Vec<PathBuf>> {
+        let connectors = files.connectors.iter().map(settings::connector_text).enumerate();
+        let connectors = connectors
+            .map(|(index, (extension, text))| self.write(&format!("connector-{index}.{extension}"), &text));
+        [self.write("worker.properties", &properties(&files.worker.settings.0))]
+            .into_iter()
+            .chain(connectors)
+            .collect()
     }
 
     fn write(&self, name: &str, text: &str) -> anyhow::Result<PathBuf> {

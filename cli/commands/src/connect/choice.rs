@@ -1,0 +1,118 @@
+//! Chooses between the native worker and Kafka's.
+
+use super::settings::Files;
+use anyhow::Context;
+use clap::ValueEnum;
+use std::{path::PathBuf, process::Stdio};
+use tokio::process::Command;
+
+/// Exit status of `klamm-worker --check` for files that need a class or a feature of Kafka's worker.
+const NEEDS_JAVA: i32 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Kind {
+    /// klamm-worker, which needs no Java
+    Native,
+    /// The worker of Apache Kafka
+    Java,
+}
+
+pub struct Choice {
+    pub kind: Kind,
+    pub reason: String,
+    /// What the native worker says about the files.
+    pub report: Vec<String>,
+    pub is_accepted: bool,
+}
+
+impl Choice {
+    /// A class that the native worker lacks may be one of its own with a wrong letter.
+    pub fn class_hints(&self) -> impl Iterator<Item = String> {
+        let is_class = |line: &&String| {
+            ["connector.class: ", ".converter: ", ".type: "].iter().any(|key| line.contains(key))
+        };
+        let hints = self.report.iter().filter(is_class).filter(|line| line.contains("did you mean"));
+        hints.map(|line| line.replacen(": error: ", ": warning: ", 1))
+    }
+}
+
+/// `klamm-worker` from the folder of this program, else from the PATH.
+pub fn native_program() -> PathBuf {
+    let own = std::env::current_exe().unwrap_or_default().with_file_name("klamm-worker");
+    if own.exists() { own } else { PathBuf::from("klamm-worker") }
+}
+
+/// `paths` are the arguments for the native worker.
+pub async fn choose(wanted: Option<Kind>, files: &Files, paths: &[PathBuf]) -> anyhow::Result<Choice> {
+    let java = |reason: &str| Choice {
+        kind: Kind::Java,
+        reason: reason.to_owned(),
+        report: Vec::new(),
+        is_accepted: false,
+    };
+    match wanted {
+        Some(Kind::Java) => return Ok(java("--worker asks for it")),
+        None if files.connectors.is_empty() && has_plugins(files) => {
+            return Ok(java(
+                "connectors that come through the REST API may need the plug-ins in plugin.path",
+            ));
+        }
+        _ => {}
+    }
+    let mut check = Command::new(native_program());
+    let output = match check
+        .args(["--check", "--"])
+        .args(paths)
+        .stdin(Stdio::null())
+        .kill_on_drop(true)
+        .output()
+        .await
+    {
+        Err(_) if wanted.is_none() => {
+            return Ok(java("klamm-worker is neither beside klamm nor in the PATH"));
+        }
+        output => output.context("cannot start klamm-worker, which must be beside klamm or in the PATH")?,
+    };
+    let report: Vec<String> = String::from_utf8_lossy(&output.stderr).lines().map(str::to_owned).collect();
+    let (kind, reason) = match wanted {
+        None if output.status.code() == Some(NEEDS_JAVA) => (Kind::Java, why_java(&report)),
+        None => (Kind::Native, "it has all classes of the files".to_owned()),
+        Some(_) => (Kind::Native, "--worker asks for it".to_owned()),
+    };
+    Ok(Choice { kind, reason, report, is_accepted: output.status.success() })
+}
+
+fn has_plugins(files: &Files) -> bool {
+    let folders = files.worker.settings.0.get("plugin.path").into_iter().flat_map(|list| list.split(','));
+    folders
+        .filter_map(|folder| std::fs::read_dir(folder.trim()).ok())
+        .any(|mut entries| entries.next().is_some())
+}
+
+/// The place and the setting of the problem that only Kafka's worker does not have.
+fn why_java(report: &[String]) -> String {
+    let errors = || report.iter().filter_map(|line| line.split_once(": error: "));
+    let cause = errors().find(|(_, problem)| problem.contains("Java")).or_else(|| errors().next());
+    cause.map_or_else(
+        || "the native worker lacks a class of the files".to_owned(),
+        |(place, problem)| {
+            format!(
+                "the native worker lacks what {} asks for ({place})",
+                problem.split(": ").next().unwrap_or(problem)
+            )
+        },
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_reason_names_the_setting() {
+        let report =
+            ["a:1: error: mode: is missing", "b:2: error: value.converter: only Java's worker has X"];
+        assert_eq!(
+            super::why_java(&report.map(str::to_owned)),
+            "the native worker lacks what value.converter asks for (b:2)"
+        );
+    }
+}
