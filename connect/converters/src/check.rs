@@ -59,11 +59,13 @@ pub fn check_converters(settings: &Settings) -> Vec<Problem> {
     all
 }
 
-/// The converters, transformations and predicates in the settings that the native worker lacks.
+/// The converters, transformations and predicates in the settings that only Java's worker can have.
 #[must_use]
 pub fn missing_classes(settings: &Settings) -> Vec<String> {
     let named = CONVERTERS.iter().filter_map(|key| settings.get(key));
-    let missing = named.filter(|class| find(class).is_none()).map(str::to_owned);
+    let missing = named
+        .filter(|class| find(class).is_none() && crate::classes::meant(class).is_none())
+        .map(str::to_owned);
     missing.chain(klamm_connect_transforms::missing_classes(settings)).collect()
 }
 
@@ -99,7 +101,8 @@ mod tests {
         ]);
         let problems = check_connector(&about, &settings);
         let keys: Vec<_> = problems.iter().map(|problem| problem.key.as_str()).collect();
-        let expected = "mode connection.passsword topics key.converter value.converter.schema.enable transforms.a.type transforms.b.field";
+        let expected = "mode connection.passsword topics key.converter value.converter.schema.enable \
+                        transforms.a.type transforms.b.field";
         assert_eq!(keys.join(" "), expected);
         assert!(!format!("{problems:?}").contains("hunter2"));
     }

@@ -69,6 +69,14 @@ pub fn find(class: &str) -> Option<&'static Class> {
     ALL.iter().find(|one| resolve_class(class, one.names, "Converter"))
 }
 
+/// The class of which `name` is a misspelling. Outside of Kafka's packages, another package means another class.
+pub(crate) fn meant(name: &str) -> Option<&'static str> {
+    let names = || ALL.iter().flat_map(|class| class.names).copied().filter(|one| *one != name);
+    let has_same_end = |one: &&str| one.rsplit('.').next() == name.rsplit('.').next();
+    let misplaced = names().find(has_same_end).filter(|_| name.starts_with("org.apache.kafka.connect."));
+    misplaced.or_else(|| nearest(name, names()))
+}
+
 /// A problem with the class has an empty key.
 fn checked(
     name: &str,
@@ -76,9 +84,7 @@ fn checked(
     settings: &Settings,
 ) -> Result<&'static Class, Vec<Problem>> {
     let Some(class) = classes.iter().find(|one| resolve_class(name, one.names, "Converter")) else {
-        let names = || classes.iter().flat_map(|class| class.names).copied();
-        let same_end = names().find(|one| one.rsplit('.').next() == name.trim().rsplit('.').next());
-        let message = match same_end.or_else(|| nearest(name, names())) {
+        let message = match meant(name) {
             Some(meant) => format!("is unknown; did you mean {meant}?"),
             None => format!("only Java's worker can have the class {name} here"),
         };

@@ -56,11 +56,14 @@ pub fn check_worker(settings: &mut Settings) -> Vec<Problem> {
             Some(whole) if whole == given => {}
             Some(whole) => {
                 *listeners = whole.join(",");
-                problems.push(Problem::warning("listeners", format!("lacks http://; the worker takes {listeners}")));
+                problems.push(Problem::warning(
+                    "listeners",
+                    format!("lacks http://; the worker takes {listeners}"),
+                ));
             }
             None => problems.push(Problem::error(
                 "listeners",
-                "is the address of the worker's REST API, such as http://localhost:8083; brokers go into bootstrap.servers",
+                "is for the REST API, such as http://localhost:8083; brokers go into bootstrap.servers",
             )),
         }
     }

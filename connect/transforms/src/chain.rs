@@ -90,6 +90,12 @@ fn find(classes: &'static [Class], name: &str) -> Option<&'static Class> {
     classes.iter().find(|class| resolve_class(name, &[class.name], ""))
 }
 
+/// The class of which `name` is a misspelling, or which it names without `$Value`.
+fn meant(classes: &'static [Class], name: &str) -> Option<&'static str> {
+    let names = || classes.iter().map(|class| class.name);
+    nearest(&format!("{name}$Value"), names()).or_else(|| nearest(name, names()))
+}
+
 fn build(
     connector: &Settings,
     prefix: &str,
@@ -112,8 +118,7 @@ fn build(
             &["plugin.version"],
         ));
     } else if let Some(name) = own.get(&TYPE) {
-        let names = || classes.iter().map(|class| class.name);
-        let message = match nearest(&format!("{name}$Value"), names()).or_else(|| nearest(name, names())) {
+        let message = match meant(classes, name) {
             Some(meant) => format!("is unknown; did you mean {meant}?"),
             None => format!("only Java's worker can have the class {name}"),
         };
@@ -138,14 +143,16 @@ fn unlisted(connector: &Settings, list: &Key) -> Vec<Problem> {
     names.filter(|name| !connector.list(list).contains(name)).map(problem).collect()
 }
 
-/// The transformations and predicates of a connector that this crate lacks.
+/// The transformations and predicates of a connector that this crate lacks, without misspelled ones.
 #[must_use]
 pub fn missing_classes(connector: &Settings) -> Vec<String> {
     let lists = [(common::TRANSFORMS, TRANSFORMATIONS), (common::PREDICATES, PREDICATES)];
     let missing = |(list, classes): (Key, &'static [Class])| {
         let named = connector.list(&list).into_iter();
         let named = named.filter_map(move |name| connector.0.get(&format!("{}.{name}.type", list.name)));
-        named.filter(move |class| find(classes, class).is_none()).map(|class| class.trim().to_owned())
+        named
+            .filter(move |class| find(classes, class).is_none() && meant(classes, class.trim()).is_none())
+            .map(|class| class.trim().to_owned())
     };
     lists.into_iter().flat_map(missing).collect()
 }

@@ -26,10 +26,10 @@ impl Fields {
                 });
                 Ok(Self { values: named.collect::<Result<_, _>>()?, schema: None })
             }
-            (_, Value::Null) => Err(DataError("null has no fields; the predicate RecordIsTombstone can skip it".to_owned())),
-            _ => Err(DataError(
-                "only a struct, or a map without a schema, has fields; check the converter, or use HoistField first".to_owned(),
-            )),
+            (_, Value::Null) => {
+                Err(DataError("null has no fields; RecordIsTombstone can skip it".to_owned()))
+            }
+            _ => Err(DataError("it has no fields; check the converter, or use HoistField first".to_owned())),
         }
     }
 

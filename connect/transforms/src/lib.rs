@@ -34,13 +34,17 @@ pub struct Class {
 
 /// A class with `sides` exists once for keys and once for values.
 macro_rules! classes {
-    (sides: [$($two:literal => $of_two:path, $build_two:path;)*] whole: [$($one:literal => $keys:expr, $build:expr;)*]) => {
-        &[$(
-            Class { name: concat!("org.apache.kafka.connect.transforms.", $two, "$Key"), keys: $of_two, build: $build_two },
-            Class { name: concat!("org.apache.kafka.connect.transforms.", $two, "$Value"), keys: $of_two, build: $build_two },
-        )* $(
-            Class { name: concat!("org.apache.kafka.connect.transforms.", $one), keys: $keys, build: $build },
-        )*]
+    (@one $name:literal, $end:literal, $keys:expr, $build:expr) => {
+        Class { name: concat!("org.apache.kafka.connect.transforms.", $name, $end), keys: $keys, build: $build }
+    };
+    (
+        sides: [$($two:literal => $of_two:expr, $build_two:expr;)*]
+        whole: [$($one:literal => $of_one:expr, $build_one:expr;)*]
+    ) => {
+        &[
+            $(classes!(@one $two, "$Key", $of_two, $build_two), classes!(@one $two, "$Value", $of_two, $build_two),)*
+            $(classes!(@one $one, "", $of_one, $build_one),)*
+        ]
     };
 }
 

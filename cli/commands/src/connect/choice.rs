@@ -25,17 +25,6 @@ pub struct Choice {
     pub is_accepted: bool,
 }
 
-impl Choice {
-    /// A class that the native worker lacks may be one of its own with a wrong letter.
-    pub fn class_hints(&self) -> impl Iterator<Item = String> {
-        let is_class = |line: &&String| {
-            ["connector.class: ", ".converter: ", ".type: "].iter().any(|key| line.contains(key))
-        };
-        let hints = self.report.iter().filter(is_class).filter(|line| line.contains("did you mean"));
-        hints.map(|line| line.replacen(": error: ", ": warning: ", 1))
-    }
-}
-
 /// `klamm-worker` from the folder of this program, else from the PATH.
 pub fn native_program() -> PathBuf {
     let own = std::env::current_exe().unwrap_or_default().with_file_name("klamm-worker");
@@ -89,30 +78,7 @@ fn has_plugins(files: &Files) -> bool {
         .any(|mut entries| entries.next().is_some())
 }
 
-/// The place and the setting of the problem that only Kafka's worker does not have.
+/// With that exit status, each line of the report names something that only Kafka's worker has.
 fn why_java(report: &[String]) -> String {
-    let errors = || report.iter().filter_map(|line| line.split_once(": error: "));
-    let cause = errors().find(|(_, problem)| problem.contains("Java")).or_else(|| errors().next());
-    cause.map_or_else(
-        || "the native worker lacks a class of the files".to_owned(),
-        |(place, problem)| {
-            format!(
-                "the native worker lacks what {} asks for ({place})",
-                problem.split(": ").next().unwrap_or(problem)
-            )
-        },
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_reason_names_the_setting() {
-        let report =
-            ["a:1: error: mode: is missing", "b:2: error: value.converter: only Java's worker has X"];
-        assert_eq!(
-            super::why_java(&report.map(str::to_owned)),
-            "the native worker lacks what value.converter asks for (b:2)"
-        );
-    }
+    report.first().map_or("the files need it", String::as_str).replacen(": error: ", ": ", 1)
 }

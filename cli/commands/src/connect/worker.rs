@@ -100,7 +100,7 @@ pub async fn run(
 /// warnings itself.
 fn report(choice: &Choice, files: &Files, only_check: bool) -> bool {
     if choice.kind == Kind::Java {
-        files.all().flat_map(File::report).chain(choice.class_hints()).for_each(output::progress);
+        files.all().flat_map(File::report).for_each(output::progress);
         return !files.all().any(File::has_errors);
     }
     if only_check || !choice.is_accepted {

@@ -58,7 +58,7 @@ pub async fn start(
     for (index, one) in manifest.connectors.iter().enumerate() {
         files.push((format!("connector-{index}.json"), connector(one)?));
     }
-    let mut arguments = vec![PathBuf::from("connect")];
+    let mut arguments = vec![PathBuf::from("connect"), PathBuf::from("--worker=java")];
     for (name, text) in files {
         let file = folder.path.join(name);
         write_secret(&file, &text)?;

@@ -85,7 +85,8 @@ mod tests {
 
     const RECORD: &str = r#"{"schema":{"type":"struct","name":"shop.Order","fields":[
         {"field":"id","type":"int16"},{"field":"note","type":"string","optional":true},
-        {"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","version":1,"parameters":{"scale":"2"}},
+        {"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","version":1,
+         "parameters":{"scale":"2"}},
         {"field":"parts","type":"map","keys":{"type":"int32"},"values":{"type":"array","items":{"type":"double"}}},
         {"field":"a","type":"struct","optional":true,"fields":[{"field":"x","type":"int64","default":-5}]},
         {"field":"b","type":"struct","fields":[{"field":"y","type":"boolean"}]}]},

@@ -105,7 +105,7 @@ impl Local for JsonConverter {
             (Some(schema), Some(payload)) if json.members().len() == 2 => (self.schema_of(schema)?, payload),
             _ => {
                 return bad(
-                    "JsonConverter expects only \"schema\" and \"payload\"; for plain JSON set its schemas.enable=false",
+                    "JsonConverter expects only \"schema\" and \"payload\"; for plain JSON set schemas.enable=false",
                 );
             }
         };
