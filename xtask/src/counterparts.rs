@@ -24,7 +24,9 @@ pub fn run(folder: &str, args: &Args) -> Result<()> {
     installed::install_python(&python, &shell::root().join("e2e/connect/requirements.txt"))?;
     let jars = installed::kafka_jars(&shell::cache(), &shell::root().join("e2e/clients"))?;
     let programs = ["klamm", "klamm-broker", "klamm-worker", "launch-broker"];
-    shell::build(&programs.map(|name| ["--bin", name]).concat())?;
+    let mut targets = programs.map(|name| ["--bin", name]).concat();
+    targets.extend(["--example", "convert"]);
+    shell::build(&targets)?;
     let mut pytest = shell::command(python.join("bin/python"));
     pytest.args(["-m", "pytest", "--verbose", folder]);
     if !args.long {

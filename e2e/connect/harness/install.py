@@ -65,7 +65,10 @@ def maven(name, *coordinates, transitive=True):
         folder.mkdir()
         tags = ["groupId", "artifactId", "version", "type", "classifier"]
         parts = (zip(tags, artifact.split(":"), strict=False) for artifact in coordinates)
-        needed = "".join("<dependency>" + "".join(f"<{t}>{v}</{t}>" for t, v in p) + "</dependency>" for p in parts)
+        # Without the exclusion Maven still resolves the dependencies, also at repositories that the artifact names.
+        rest = "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>"
+        end = ("" if transitive else rest) + "</dependency>"
+        needed = "".join("<dependency>" + "".join(f"<{t}>{v}</{t}>" for t, v in p) + end for p in parts)
         own = "<modelVersion>4.0.0</modelVersion><groupId>t</groupId><artifactId>t</artifactId><version>1</version>"
         (folder / "pom.xml").write_text(f"<project>{own}<dependencies>{needed}</dependencies></project>")
         options = [f"-DoutputDirectory={folder}", f"-DexcludeTransitive={str(not transitive).lower()}"]
