@@ -1,4 +1,4 @@
-//! `cargo xtask connectors` and `cargo xtask bucket`: the tests with servers and readers of other projects.
+//! `cargo xtask connectors`: the tests with servers and readers of other projects.
 
 use std::ffi::OsString;
 

@@ -1,4 +1,4 @@
-//! A folder, and the answers of S3's documentation from a server on loopback. `e2e/bucket` has a real server.
+//! A folder, and the answers of S3's documentation from a server on loopback. `e2e/connect` has a real server.
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
