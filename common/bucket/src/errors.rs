@@ -1,4 +1,4 @@
-//! What an error of object_store means to the caller.
+//! The meaning of object_store's errors for the caller.
 
 use klamm_world::ObjectError;
 use object_store::Error;

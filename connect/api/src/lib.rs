@@ -1,4 +1,4 @@
-//! What a connector or a converter of the native worker implements. The worker knows them only through these traits,
+//! The traits of connectors and converters of the native worker. The worker knows them only through these,
 //! and they know the worker only through [`Context`].
 
 mod converter;

@@ -48,7 +48,7 @@ pub struct About {
     pub reads_committed: bool,
 }
 
-/// What the worker gives to a connector and to its tasks.
+/// The worker's services for a connector and its tasks.
 #[derive(Clone)]
 pub struct Context {
     pub connector: String,

@@ -17,7 +17,7 @@ pub struct SinkRecord {
     pub origin: Origin,
 }
 
-/// Where a record was read. Transformations do not change it.
+/// The partition and offset at which a record was read. Transformations do not change it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Origin {
     pub partition: TopicPartition,

@@ -12,7 +12,7 @@ pub type Position = serde_json::Map<String, serde_json::Value>;
 pub struct SourceRecord {
     pub record: Record,
     pub partition: Arc<Position>,
-    /// Where a new task continues after this record. `None` leaves the stored offset as it is.
+    /// A new task continues here after this record. `None` leaves the stored offset as it is.
     pub offset: Option<Position>,
 }
 

@@ -1,4 +1,4 @@
-//! How much of a topic a table has.
+//! The part of a topic that a table has.
 
 use std::collections::BTreeMap;
 
@@ -17,9 +17,9 @@ pub struct Progress {
     pub missed: i64,
     /// Offsets that the table has and the topic has lost.
     pub rewound: i64,
-    /// How often the topic was created again.
+    /// The number of times that the topic was created again.
     pub recreated: i64,
-    /// How often a worker found changes of another program.
+    /// The number of times that a worker found changes of another program.
     pub foreign: i64,
 }
 
@@ -56,7 +56,7 @@ impl Progress {
         Self { commit: ((self.commit >> 32) + 1) << 32 | i64::from(random), ..self.clone() }
     }
 
-    /// Where the table continues in the topic as it is now.
+    /// The position at which the table continues in the topic as it is now.
     #[must_use]
     pub fn resume(&self, topic_id: &str, partitions: &BTreeMap<i32, Bounds>) -> Self {
         let mut next = self.clone();
@@ -74,7 +74,7 @@ impl Progress {
         next
     }
 
-    /// What the owner of the table should know.
+    /// Notices for the owner of the table.
     #[must_use]
     pub fn notices(&self) -> Vec<String> {
         let notices = [

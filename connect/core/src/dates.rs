@@ -216,7 +216,7 @@ mod tests {
         let format = |pattern: DatePattern| pattern.format(1_735_603_200_000, &TimeZone::UTC).unwrap();
         assert_eq!(format(DatePattern::new("YYYY-MM-dd").unwrap()), "2025-12-31");
         assert_eq!(format(DatePattern::joda("'year'=YYYY/MM/dd").unwrap()), "year=2024/12/31");
-        let pattern = DatePattern::new("yyyyMMdd'T'HH:mmXXX").unwrap();
-        assert_eq!(pattern.parse("20241231T01:30+01:30"), Ok(1_735_603_200_000));
+        let pattern = DatePattern::new("yyyyMMdd'T'HH:mmXX").unwrap();
+        assert_eq!(pattern.parse("20241231T01:30+0130"), Ok(1_735_603_200_000));
     }
 }

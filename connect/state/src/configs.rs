@@ -132,7 +132,7 @@ impl Configs {
         self.restarts.get(job).copied().unwrap_or_default()
     }
 
-    /// What the workers divide among themselves.
+    /// The jobs that the workers divide among themselves.
     #[must_use]
     pub fn jobs(&self) -> Jobs {
         let mut jobs = Jobs::new();

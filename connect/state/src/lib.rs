@@ -1,4 +1,4 @@
-//! What Connect workers store, in Kafka's formats, and how they divide their jobs.
+//! The stored state of Connect workers, in Kafka's formats, and the division of their jobs.
 //!
 //! This crate does no I/O and reads no clock.
 
@@ -35,7 +35,7 @@ pub trait Table: Default + Send + Sync + 'static {
     fn apply(&mut self, offset: i64, key: &[u8], value: Option<&[u8]>);
 }
 
-/// What one worker runs: a task, or the part of a connector that divides its work into tasks.
+/// The unit of work of one worker: a task, or the part of a connector that divides its work into tasks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Job {
     pub connector: String,

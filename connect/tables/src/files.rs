@@ -169,7 +169,7 @@ impl Input {
     }
 }
 
-/// How the columns of an older file are found.
+/// The way to find the columns of an older file.
 pub enum Matching<'a> {
     Names,
     /// With the former ids of columns that have a new one.

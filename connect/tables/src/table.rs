@@ -41,7 +41,7 @@ pub struct Table {
     pub ignores_fence: bool,
 }
 
-/// What a commit writes.
+/// The content of a commit.
 struct Work<'a> {
     schema: &'a SchemaRef,
     retyped: &'a BTreeMap<i32, i32>,

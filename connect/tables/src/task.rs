@@ -30,7 +30,7 @@ pub struct TableTask {
     source: Source,
     values: Values,
     writer: Option<Writer>,
-    /// When the oldest record arrived that the table does not have.
+    /// The arrival of the oldest record that the table does not have.
     waiting_since: Option<Instant>,
     checked: Instant,
     /// The records of a `put` that were taken before it had to be repeated.

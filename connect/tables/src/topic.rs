@@ -1,4 +1,4 @@
-//! What a task asks the brokers about its topic.
+//! The requests of a task about its topic.
 
 use klamm_connect_api::{Error, Result};
 use klamm_connect_commits::Bounds;

@@ -6,7 +6,7 @@ use klamm_connect_api::{Converter, Error, Result};
 use klamm_connect_converters::{Registered, converter};
 use klamm_connect_core::{Data, DataError, Problem, Settings};
 
-/// How `JsonConverter` begins a record with a schema.
+/// The first bytes of a record with a schema from `JsonConverter`.
 const ENVELOPE: &[u8] = br#"{"schema":{"type":""#;
 
 pub struct Values {

@@ -25,7 +25,7 @@ pub trait Opener: Send + Sync {
 
 pub struct Writer {
     pub table: Table,
-    /// What the table will have after the next commit.
+    /// The state of the table after the next commit.
     pub progress: Progress,
     opener: Arc<dyn Opener>,
     errors: Option<Table>,

@@ -1,4 +1,4 @@
-//! What the transformations share.
+//! The shared parts of the transformations.
 
 use crate::Built;
 use klamm_connect_core::{Data, DataError, Key, Problem, Record, SchemaRef, Settings, Type};

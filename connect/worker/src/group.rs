@@ -35,7 +35,7 @@ pub struct Group {
     member: GroupMember,
     /// It goes on during the next join, which can take longer than a session.
     heartbeat: Option<Heartbeat>,
-    /// When the last request was sent that has renewed the session.
+    /// The time at which the last request was sent that has renewed the session.
     confirmed: watch::Sender<Instant>,
 }
 

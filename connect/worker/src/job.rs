@@ -1,4 +1,4 @@
-//! What all jobs have in common: the status, retries, and a time limit for the stop.
+//! The common parts of all jobs: the status, retries, and a time limit for the stop.
 
 use crate::{
     connector, status, task,

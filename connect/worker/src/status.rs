@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 
 const CORRECTION_DELAY: Duration = Duration::from_millis(500);
 
-/// What the jobs of this worker report.
+/// The reports of this worker's jobs.
 #[derive(Default)]
 pub struct Reports {
     pub jobs: BTreeMap<Job, Status>,

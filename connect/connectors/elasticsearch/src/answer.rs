@@ -1,4 +1,4 @@
-//! What the answer to `_bulk` means. Its status is 200 also if all items have failed.
+//! The meaning of the answer to `_bulk`. Its status is 200 also if all items have failed.
 
 use crate::action::{Action, Operation};
 use serde::Deserialize;

@@ -26,7 +26,7 @@ pub enum Tombstones {
     Delete,
 }
 
-/// What happens to a bad record.
+/// The handling of a bad record.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Bad {
     Reject,

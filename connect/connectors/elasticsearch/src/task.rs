@@ -27,7 +27,7 @@ pub struct IndexTask {
     bytes: usize,
     backoff: Duration,
     prepared: HashSet<String>,
-    /// What remains of a `put` that has failed.
+    /// The rest of a `put` that has failed.
     unfinished: Option<Progress>,
 }
 

@@ -1,4 +1,4 @@
-//! What Connect's types cannot hold: microseconds, times outside of one day, and integers from 2^63.
+//! Values that Connect's types cannot hold: microseconds, times outside of one day, and integers from 2^63.
 //!
 //! The field keeps the type that the Java connector gives it, and a header has the rest (ADR 56). A header says too
 //! little to reveal a field that a transformation has masked or removed.

@@ -58,7 +58,7 @@ pub fn next_checkpoint(last: Option<Pair>, translated: Pair) -> Pair {
     }
 }
 
-/// Whether the group in the target, which is at `current`, moves to the checkpoint. It follows a reset in the source,
+/// True if the group in the target, which is at `current`, moves to the checkpoint. It follows a reset in the source,
 /// unless its consumers have already read on in the target.
 pub fn must_commit(current: Option<i64>, last: Option<Pair>, next: Pair) -> bool {
     current.is_none_or(|current| {

@@ -1,4 +1,4 @@
-//! What the engine needs of a table format.
+//! The interface of a table format.
 
 pub mod delta;
 pub mod hudi;

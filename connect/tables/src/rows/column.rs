@@ -7,7 +7,7 @@ use std::{borrow::Cow, fmt};
 
 const DEEPEST: u8 = 20;
 
-/// What the format allows in names and types.
+/// The names and types that the format allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialect {
     Iceberg,

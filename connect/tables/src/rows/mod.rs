@@ -23,7 +23,7 @@ const MOST_COLUMNS: usize = 1000;
 /// The years 1 to 9999, which all readers have.
 const MILLIS: std::ops::Range<i64> = -62_135_596_800_000..253_402_300_800_000;
 
-/// What a record has beside its value.
+/// The parts of a record beside its value.
 #[derive(Clone, Default)]
 pub struct Envelope<'a> {
     pub partition: i32,

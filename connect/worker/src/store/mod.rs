@@ -1,4 +1,4 @@
-//! Where the worker keeps its tables: in memory, in a file or in a compacted topic.
+//! The store of the worker's tables: in memory, in a file or in a compacted topic.
 
 mod offsets;
 mod topic;

@@ -1,4 +1,4 @@
-//! What happens to a bad record: `errors.tolerance`, the log and the dead-letter topic.
+//! The handling of a bad record: `errors.tolerance`, the log and the dead-letter topic.
 
 use super::{output::Output, pipeline::Encoded};
 use crate::{

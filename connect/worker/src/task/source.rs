@@ -38,7 +38,7 @@ struct Source<'a> {
     known_topics: BTreeSet<Arc<str>>,
 }
 
-/// What has become of a poll.
+/// The outcome of a poll.
 #[derive(Default)]
 struct Sent {
     progress: Progress,

@@ -103,7 +103,7 @@ pub struct Connection {
     patience: Patience,
 }
 
-/// How long a server may be silent. Without a limit, a server that vanished would stop the task for ever. The limit
+/// The longest silence of a server. Without a limit, a server that vanished would stop the task for ever. The limit
 /// doubles whenever it is reached, so that a slow statement ends in a later attempt.
 #[derive(Clone, Copy)]
 pub struct Patience {

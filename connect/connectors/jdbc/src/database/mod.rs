@@ -1,4 +1,4 @@
-//! What the source and the sink need of a database.
+//! The access to a database, for the source and the sink.
 
 mod address;
 mod catalog;

@@ -46,7 +46,7 @@ impl Row {
 }
 
 impl Target {
-    /// How many of the first rows one statement takes.
+    /// The number of the first rows that one statement takes.
     pub fn capacity(&self, rows: &[Row], most: usize) -> usize {
         let mut bytes = 0;
         let fits = |row: &&Row| {

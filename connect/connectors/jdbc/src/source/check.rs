@@ -1,4 +1,4 @@
-//! What is wrong with the settings of a source.
+//! The check of a source's settings.
 
 use super::{
     cursor::Mode,

@@ -1,4 +1,4 @@
-//! How far a table has been read, and its form as an offset.
+//! The position of a source in a table, and its form as an offset.
 
 use crate::time::{SECOND, Zone};
 use klamm_connect_api::Position;

@@ -9,7 +9,7 @@ use crate::{
 use bigdecimal::BigDecimal;
 use klamm_connect_core::{Kind, Logical, Schema, Settings, Value};
 
-/// What becomes of a date of MySQL that is not in the calendar.
+/// The handling of a date of MySQL that is not in the calendar.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ZeroDate {
     Null,

@@ -67,7 +67,7 @@ impl Scan {
         })
     }
 
-    /// Whether the timestamp column has no zone.
+    /// True if the timestamp column has no zone.
     pub fn is_local(&self) -> bool {
         self.times.first().is_some_and(|index| self.columns[*index].kind == SqlType::Local)
     }
@@ -77,7 +77,7 @@ impl Scan {
         if self.is_local() { self.mapping.zone.clone() } else { Zone::UTC }
     }
 
-    /// Whether the result may end before the last row of a timestamp.
+    /// True if the result may end before the last row of a timestamp.
     pub fn may_be_limited(&self) -> bool {
         !self.suffix.is_empty()
     }

@@ -168,7 +168,7 @@ impl Table {
     }
 }
 
-/// Where a poll can continue after a row. There is no such place between rows that the order does not tell apart.
+/// The place at which a poll can continue after a row. There is none between rows that the order does not tell apart.
 fn reached(mode: Mode, row: Cursor, following: Option<Cursor>, may_be_limited: bool) -> Option<Cursor> {
     if mode == Mode::Bulk || (mode.has_time() && row.time.is_none()) || following == Some(row) {
         return None;

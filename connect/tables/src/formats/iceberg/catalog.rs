@@ -1,4 +1,4 @@
-//! Where the current metadata of a table is found and replaced.
+//! Finds and replaces the current metadata of a table.
 
 use crate::{error::Result, store::Store};
 use async_trait::async_trait;

@@ -110,7 +110,7 @@ pub async fn needed(store: &Store, metadata: &TableMetadata) -> Result<HashSet<S
     Ok(needed)
 }
 
-/// What one new manifest gets.
+/// The content of one new manifest.
 #[derive(Default)]
 struct Draft<'a> {
     added: Vec<&'a NewFile>,
