@@ -43,7 +43,7 @@ enum Command {
     Bench(bench::Args),
     /// Build the static programs and the container images
     Images(images::Args),
-    /// Build the archive with the programs klamm, klamm-broker and klamm-worker
+    /// Build the archive with the programs klamm and klamm-broker
     Package(package::Args),
     /// Run the deterministic simulation
     Sim(sim::Args),

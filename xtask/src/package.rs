@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 
 use crate::{images, shell, suites};
 
-const PROGRAMS: [&str; 3] = ["klamm", "klamm-broker", "klamm-worker"];
+const PROGRAMS: [&str; 2] = ["klamm", "klamm-broker"];
 
 /// Shells, and the file names under which they look for completions.
 const COMPLETIONS: &[(&str, &str)] = &[("bash", "klamm.bash"), ("zsh", "_klamm"), ("fish", "klamm.fish")];
