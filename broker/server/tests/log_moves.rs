@@ -71,6 +71,24 @@ async fn produce(client: &mut Client, written: &mut Vec<Vec<u8>>, bytes: usize) 
     written.push(value);
 }
 
+fn empty_directories(test: &str) -> (std::path::PathBuf, [String; 2]) {
+    let path = std::env::temp_dir().join(format!("klamm-{test}-{}", std::process::id()));
+    let _ = std::fs::remove_dir_all(&path);
+    let directories = ["a", "b"].map(|name| path.join(name).display().to_string());
+    (path, directories)
+}
+
+/// Creates the topic with 30 records, and returns their values.
+async fn fill_topic(client: &mut Client, bytes: usize) -> Vec<Vec<u8>> {
+    let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 1, config: Default::default() };
+    client.create_topic(&topic).await.expect("the name is unused");
+    let mut written = Vec::new();
+    for _ in 0..30 {
+        produce(client, &mut written, bytes).await;
+    }
+    written
+}
+
 async fn check_records(client: &mut Client, written: &[Vec<u8>]) {
     let mut read = Vec::new();
     while read.len() < written.len() {
@@ -88,16 +106,9 @@ async fn check_records(client: &mut Client, written: &[Vec<u8>]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stop_during_the_first_flush_of_a_move_is_clean() {
-    let path = std::env::temp_dir().join(format!("klamm-log-move-stop-{}", std::process::id()));
-    let _ = std::fs::remove_dir_all(&path);
-    let directories = ["a", "b"].map(|name| path.join(name).display().to_string());
+    let (path, directories) = empty_directories("log-move-stop");
     let (running, mut client) = start_broker(&directories, "1").await;
-    let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 1, config: Default::default() };
-    client.create_topic(&topic).await.expect("the name is unused");
-    let mut written = Vec::new();
-    for _ in 0..30 {
-        produce(&mut client, &mut written, 500_000).await;
-    }
+    fill_topic(&mut client, 500_000).await;
     let source = places(&mut client).await.remove(0).0;
     let target = directories.iter().find(|one| **one != source).expect("there are two");
     assert_eq!(ask_for_move(&mut client, TOPIC, target).await, 0);
@@ -107,16 +118,9 @@ async fn a_stop_during_the_first_flush_of_a_move_is_clean() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_moves_under_load_and_stays_after_a_restart() {
-    let path = std::env::temp_dir().join(format!("klamm-log-moves-{}", std::process::id()));
-    let _ = std::fs::remove_dir_all(&path);
-    let directories = ["a", "b"].map(|name| path.join(name).display().to_string());
+    let (path, directories) = empty_directories("log-moves");
     let (running, mut client) = start_broker(&directories, "1").await;
-    let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 1, config: Default::default() };
-    client.create_topic(&topic).await.expect("the name is unused");
-    let mut written = Vec::new();
-    for _ in 0..30 {
-        produce(&mut client, &mut written, 100_000).await;
-    }
+    let mut written = fill_topic(&mut client, 100_000).await;
     let source = places(&mut client).await.remove(0).0;
     let target = directories.iter().find(|one| **one != source).expect("there are two").clone();
     assert_eq!(ask_for_move(&mut client, TOPIC, "/elsewhere").await, ErrorCode::LogDirNotFound.code());
