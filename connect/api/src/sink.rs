@@ -56,8 +56,8 @@ pub trait SinkTask: Send {
         false
     }
 
-    /// The task loses these partitions, also before it stops. It stores or drops what it holds of them. The worker calls
-    /// `committable` for them once more.
+    /// The task loses these partitions, also before it stops. It stores or drops what it holds of them. The worker
+    /// calls `committable` for them once more.
     async fn close(&mut self, _partitions: &[TopicPartition]) -> Result<()> {
         Ok(())
     }

@@ -27,8 +27,8 @@ pub trait SourceTask: Send {
     /// Waits for records, or returns none after a while. The worker cancels this call only when it drops the task.
     async fn poll(&mut self) -> Result<Vec<SourceRecord>>;
 
-    /// The brokers have acknowledged the records of one poll. `offsets` has the offset of each in its topic, or `None` if
-    /// it was filtered or tolerated. Polls are reported in their order.
+    /// The brokers have acknowledged the records of one poll. `offsets` has the offset of each in its topic, or `None`
+    /// if it was filtered or tolerated. Polls are reported in their order.
     async fn written(&mut self, _offsets: &[Option<i64>]) -> Result<()> {
         Ok(())
     }

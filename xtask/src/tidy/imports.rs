@@ -179,7 +179,8 @@ mod tests {
         check("broker/server/", "operator/api/", Some("broker/ imports only common/, broker/, registry/"));
         let operator = "operator/ imports only common/, operator/, broker/core/, broker/control/, registry/";
         check("operator/controller/", "broker/controller/", Some(operator));
-        let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, registry/, console/, connect/core/";
+        let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, \
+                        registry/, console/, connect/core/";
         check("cli/commands/", "broker/server/", Some(commands));
     }
 
