@@ -199,7 +199,7 @@ fn an_old_trace_does_not_reveal_the_previous_password() {
 }
 
 #[test]
-fn a_connector_reaches_only_the_files_that_it_was_given() {
+fn a_connector_reaches_no_credentials_of_the_workers() {
     let check = |class: &str, key: &str, value: &str, is_allowed: bool| {
         let from_secret = json!({"secretConfig": [{"key": key, "secretKeyRef": {"name": "db", "key": "p"}}]});
         for spec in [json!({"config": {key: value}}), from_secret] {
@@ -214,8 +214,14 @@ fn a_connector_reaches_only_the_files_that_it_was_given() {
     for file in [
         "/run/klamm/user/client.properties",
         "/mnt/../etc/passwd",
-        "tmp/a",
         "/proc/1/environ",
+        "proc/1/environ",
+        "\u{1}/proc/1/environ",
+        "/proc/thread-self/../../tmp/a",
+        "/var/lock/../klamm/bucket/key",
+        "/run/klamm/bucket/key",
+        "/var//run/secrets/token",
+        "/etc/./klamm/worker.properties",
         "/mnt/${env:A}",
     ] {
         check("FileStreamSource", "file", file, false);
@@ -231,12 +237,13 @@ fn a_connector_reaches_only_the_files_that_it_was_given() {
     ] {
         check("Other", "input.path", value, false);
     }
-    check("FileStreamSource", "file", "/mnt/shared/rows", true);
-    check("FileStreamSource", "file", "/tmp/rows", true);
+    for file in ["/mnt/shared/rows", "/mnt/a/../b/rows", "/tmp/rows", "rows", "/data/rows", "/runs/rows"] {
+        check("FileStreamSource", "file", file, true);
+    }
     check("Other", "input.path", "/data", true);
     check("Other", "config.providers", "own", false);
     check("Other", "producer.override.config.providers", "own", false);
-    for file in ["/proc/1/fd/5", "../proc/1/fd/5", "/mnt/../dev/fd/5"] {
+    for file in ["/proc/1/fd/5", "../proc/1/fd/5", "/mnt/../dev/fd/5", "/proc/thread-self/../../mem"] {
         check("FileStreamSink", "file", file, false);
     }
     for file in ["/mnt/shared/rows", "rows", "/dev/stdout", "/data/rows"] {
