@@ -1,5 +1,6 @@
 """Distributed workers, and the change between Kafka's worker and the native one."""
 
+import json
 import random
 import re
 import signal
@@ -110,6 +111,18 @@ def test_kills_of_workers_and_brokers_lose_no_record(tmp_path):
         victim.kill()
         victim.start()
     eventually("all lines have arrived", lambda: set(read(copy)) >= set(expected(24_000)))
+
+
+def test_stored_settings_that_need_java_fail_the_connector(tmp_path, cluster):
+    given = tmp_path / "in.txt"
+    append(given, range(3))
+    worker = Worker(tmp_path, cluster, settings=GROUP).start()
+    needs = {"offsets.storage.topic": "own", "exactly.once.support": "required", "csfle.enabled": "true"}
+    for name, value in (needs | {"producer.override.partitioner.class": "com.example.Own"}).items():
+        stored = json.dumps({"properties": source(given) | {"name": name, name: value}})
+        cluster.produce("workers-config", [{"key": f"connector-{name}", "value": stored}])
+        assert f"{name}: needs Kafka's Java worker" in await_states(worker, name, "FAILED")["connector"]["trace"]
+    assert cluster.consume("lines") == []
 
 
 def java_worker(folder, cluster, connectors, settings):

@@ -5,7 +5,7 @@ use crate::{
     settings::{WorkerSettings, clients},
     task,
 };
-use klamm_connect_api::Direction;
+use klamm_connect_api::{Direction, Plugin};
 use klamm_connect_core::{Problem, Properties, Settings, Severity, common};
 use std::time::Duration;
 
@@ -36,20 +36,17 @@ pub async fn check_connector(
         |_| vec![Problem::warning(common::CLASS.name, "the other system has not answered for a minute")];
     problems.extend(tokio::time::timeout(PROBE_MAX, plugin.probe(&settings)).await.unwrap_or_else(silent));
     // The other checks take a feature of Java for a wrong value or an unknown setting.
-    let java = [java_only(&settings), plugin.java_only(&settings)].concat();
+    let java = java_only(Some(plugin.as_ref()), &settings);
     problems.retain(|problem| java.iter().all(|need| need.key != problem.key));
     (settings, distinct([java, problems].concat()))
 }
 
-/// Settings of a connector whose guarantees only Kafka's worker gives.
-pub fn java_only(settings: &Settings) -> Vec<Problem> {
-    let value = |name: &str| settings.0.get(name).map_or("", |value| value.trim());
-    let needs = [
-        ("exactly.once.support", value("exactly.once.support").eq_ignore_ascii_case("required")),
-        ("offsets.storage.topic", !value("offsets.storage.topic").is_empty()),
-    ];
-    let needs = needs.into_iter().filter(|(_, is_needed)| *is_needed);
-    needs.map(|(name, _)| Problem::needs_java(name)).chain(clients::java_only(settings)).collect()
+/// Settings of a connector that only Kafka's worker or the Java connector of the class has.
+pub fn java_only(plugin: Option<&dyn Plugin>, settings: &Settings) -> Vec<Problem> {
+    const OF_ALL_CLASSES: &[&str] =
+        &["exactly.once.support=required", "offsets.storage.topic", "csfle.enabled"];
+    let own = plugin.map(|plugin| plugin.java_only(settings)).unwrap_or_default();
+    [settings.java_features(OF_ALL_CLASSES), clients::java_only(settings), own].concat()
 }
 
 fn distinct(problems: Vec<Problem>) -> Vec<Problem> {

@@ -55,10 +55,10 @@ impl Checked {
         let mut java = java_needs(&file.name, settings.java_only(), &settings.values);
         for (file, _) in &files {
             let values = settings.providers.resolve(&file.settings.0).0;
-            let mut problems = java_only(&values);
-            match plugins.of(&values.0) {
-                Ok(plugin) => problems.extend(plugin.java_only(&values)),
-                Err(_) => problems.extend(foreign_class(&plugins, &values)),
+            let plugin = plugins.of(&values.0).ok().map(AsRef::as_ref);
+            let mut problems = java_only(plugin, &values);
+            if plugin.is_none() {
+                problems.extend(foreign_class(&plugins, &values));
             }
             java.extend(java_needs(&file.name, problems, &values));
         }

@@ -2,6 +2,7 @@
 
 use crate::{
     Loggers,
+    check::java_only,
     metrics::Metrics,
     settings::{CONFIG_STORAGE, OFFSET_FILE, OFFSET_STORAGE, STATUS_STORAGE, WorkerSettings, clients},
     status::Reports,
@@ -115,7 +116,7 @@ impl Worker {
         }
         let plugin = self.plugins.of(&settings.0).map_err(|problem| fatal(vec![problem]))?.clone();
         // A Java worker may have stored the settings, so that they have passed no check of ours.
-        let problems = plugin.java_only(&settings);
+        let problems = java_only(Some(plugin.as_ref()), &settings);
         if !problems.is_empty() {
             return Err(fatal(problems));
         }

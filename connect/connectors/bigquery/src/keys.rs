@@ -131,7 +131,6 @@ pub const JAVA_ONLY: &[&str] = &[
     "decimalHandlingMode",
     "variableScaleDecimalHandlingMode",
     "convertDebeziumVariableScaleDecimal",
-    "csfle.enabled",
 ];
 
 const ONLY_JAVA: &str = "With true, the connector needs Java.";

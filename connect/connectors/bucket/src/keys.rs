@@ -270,7 +270,6 @@ pub const JAVA_ONLY: &[&str] = &[
     "format.json.schema.enable",
     "allow.optional.map.keys",
     "mode=BACKUP_FULL_RECORD",
-    "csfle.enabled",
     "avro.codec=bzip2",
     "parquet.codec=brotli",
     "parquet.codec=lz4",

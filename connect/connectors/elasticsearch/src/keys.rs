@@ -138,7 +138,6 @@ pub const JAVA_ONLY: &[&str] = &[
     "aws.",
     "data.streams.existing.index.template.name",
     "topic.to.existing.resource.mapping",
-    "csfle.enabled",
 ];
 
 macro_rules! with_common {

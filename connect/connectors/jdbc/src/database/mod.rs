@@ -44,7 +44,7 @@ pub const CALENDAR: Key = Key::optional(
 
 /// Reports what needs Java in both directions, and those of `features` that are used.
 pub fn java_only(settings: &Settings, features: &[&str]) -> Vec<Problem> {
-    const COMMON: &[&str] = &["csfle.enabled", "sql.complex.types.enable", "date.calendar.system=LEGACY"];
+    const COMMON: &[&str] = &["sql.complex.types.enable", "date.calendar.system=LEGACY"];
     let mut problems = Vec::from_iter(Address::java_only(settings));
     problems.extend(settings.java_features(COMMON));
     problems.extend(settings.java_features(features));
@@ -109,8 +109,6 @@ mod tests {
             (CREDENTIALS.name, "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider", 0),
             (CREDENTIALS.name, "com.example.Vault", 1),
             (CALENDAR.name, "LEGACY", 1),
-            ("csfle.enabled", "true", 1),
-            ("csfle.enabled", "false", 0),
             ("query.masked", "SELECT 1", 1),
         ] {
             let problems = java_only(&Settings::from([(name, value)]), &["query.masked"]);
