@@ -4,15 +4,12 @@ import json
 import os
 import statistics
 import subprocess
-from collections.abc import Iterator
 from typing import Any
 
 from cluster import Cluster
 from machine import Broker, Meter, poll, wait_until_quiet
-from phases import UNSTICKY, Scale, warm_fixed, warm_topics, write
+from phases import UNSTICKY, Rows, Scale, warm_fixed, warm_topics, write
 from warm import until_warm
-
-Rows = Iterator[tuple[str, float]]
 
 PARTITIONS = 6
 PRODUCERS = {"1 producer": 1, "8 producers": 8}

@@ -3,12 +3,9 @@
 import os
 import re
 import time
-from collections.abc import Iterator
 
 from machine import Broker, wait_until_quiet
-from phases import Scale, loaded, read, warm_fixed, write
-
-Rows = Iterator[tuple[str, float]]
+from phases import Rows, Scale, loaded, read, warm_fixed, write
 
 OLD, OLD_PARTITIONS = "old", 4
 

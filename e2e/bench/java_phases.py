@@ -6,13 +6,11 @@ import random
 import re
 import subprocess
 import uuid
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from machine import Broker, Meter, wait_until_quiet
-from phases import Scale, rates, warm_topics
+from phases import Rows, Scale, rates, warm_topics
 
-Rows = Iterator[tuple[str, float]]
 # Records, seconds and CPU time, as `rates` takes them.
 Outcome = tuple[int, float, dict[str, float]]
 

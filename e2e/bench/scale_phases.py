@@ -4,17 +4,14 @@ the table shows whether the cost grows faster than the job."""
 import resource
 import signal
 import time
-from collections.abc import Iterator
 from contextlib import ExitStack
 
 from cluster import Cluster
 from cluster_phases import warm_creation
 from machine import Broker, Meter
-from phases import Scale
+from phases import Rows, Scale
 from warm import until_warm
 from wire import Client, one_record_batch
-
-Rows = Iterator[tuple[str, float]]
 
 TOPIC_PARTITIONS = 1000
 # Klamm gives connections half of its open files. Its nodes need some of them.

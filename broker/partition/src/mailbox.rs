@@ -24,7 +24,7 @@ const DRAIN_MAX: usize = 256;
 /// request.
 const QUICK_BYTES_MAX: usize = 64 * 1024;
 
-/// A longer borrow has waited for the disk: a write of [`QUICK_BYTES_MAX`] to the page cache takes about 30 µs.
+/// A longer borrow has waited for the disk or for a core: a write of [`QUICK_BYTES_MAX`] to the page cache takes about 30 µs.
 const SLOW: Duration = Duration::from_millis(2);
 
 /// The longest time for which slow borrows keep a shard from being borrowed, so that a slow disk does not delay the

@@ -2,7 +2,7 @@
 //!
 //! The reading half passes each frame to the [`Service`], which *starts* the request at once, so that the batches of one connection are
 //! appended in order, and returns a [`PendingAnswer`]. The writing half awaits the answers in turn. A slow client's next requests stay in
-//! the socket: at most `unanswered_max` requests are in progress. Records in responses come from files and use no memory.
+//! the socket: at most `unanswered_max` requests are in progress. Larger ranges of records are sent from their files, and use no memory.
 
 use crate::{
     Budget, Counters, FrameError, FrameReader, Limits, Reservation,
