@@ -185,6 +185,7 @@ pub async fn wait_replaced(space: &Space, before: &BTreeMap<String, String>) -> 
 
 /// Returns name and uid of all broker pods.
 pub async fn pods(space: &Space) -> Result<BTreeMap<String, String>> {
-    let all = space.api::<Pod>().list(&ListParams::default().labels("klamm.dev/cluster=orders")).await?;
+    let brokers = ListParams::default().labels("klamm.dev/cluster=orders,app.kubernetes.io/component=broker");
+    let all = space.api::<Pod>().list(&brokers).await?;
     Ok(all.into_iter().map(|pod| (pod.name_any(), pod.uid().unwrap_or_default())).collect())
 }

@@ -1,14 +1,19 @@
 //! An upgrade from the operator and the brokers of an earlier revision, under load. The new operator restarts nothing
-//! and no client notices it. A change of `spec.version` then rolls the brokers with all records.
+//! and no client notices it. A change of `spec.version` then rolls the brokers with all records. A source and a sink
+//! Connector run on through both, and a new worker continues at their offsets.
 
 use anyhow::{Context, Result, ensure};
+use klamm_e2e::clients::records;
+use klamm_e2e::connect::Connect;
 use klamm_e2e::load::Load;
 use klamm_e2e::user::UserSecret;
-use klamm_e2e::{Cluster, Space, cluster, operator, poll, scenario};
+use klamm_e2e::{Clients, Cluster, Space, cluster, operator, poll, scenario};
+use serde_json::Value;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
+const WORKER: &str = "orders-connect-0";
 
-/// Changes if a broker restarts, or if a StatefulSet would restart its pods. The workers' StatefulSet has none.
+/// Changes if a broker restarts, or if a StatefulSet would restart its pods.
 const PODS: &str = "get pods,statefulsets --no-headers -o custom-columns=\
                     :metadata.uid,:status.containerStatuses[*].restartCount,:status.updateRevision";
 
@@ -35,7 +40,8 @@ async fn upgrade(space: &Space, manifest: &str) -> Result<()> {
     let cluster = Cluster::apply(space, &objects).await?;
     cluster.wait_in_sync().await?;
     space.kubectl("wait --for=condition=Ready --timeout=110s ktp,kus --all", "").await?;
-    space.kubectl("wait --for=create --timeout=110s statefulset/orders-connect", "").await?;
+    let connect = Connect::of(space).await?;
+    wait_connectors(&connect).await?;
     space
         .kubectl("wait --for=jsonpath={.status.updateRevision} --timeout=110s statefulsets --all", "")
         .await?;
@@ -43,6 +49,8 @@ async fn upgrade(space: &Space, manifest: &str) -> Result<()> {
         (UserSecret::read(space, "admin").await?, UserSecret::read(space, "partner").await?);
     let clients = UserSecret::read(space, "load").await?.clients();
     clients.wait_until_reachable().await?;
+    print_next(space, &clients, 0, 0).await?;
+    wait_copied(&connect).await?;
     let load = Load::start(&clients, "events")?;
     load.wait_for_progress().await?;
 
@@ -50,6 +58,7 @@ async fn upgrade(space: &Space, manifest: &str) -> Result<()> {
     operator::wait_leading(&operator::install().await?).await?;
     change_each_kind(space, &cluster).await?;
     load.wait_for_progress().await?;
+    print_next(space, &clients, 0, 1).await?;
     let after = space.kubectl(PODS, "").await?;
     ensure!(after == before, "the new operator has changed pods:\n{before}{after}");
     ensure!(load.log()? == log, "a client has seen an error");
@@ -68,8 +77,17 @@ async fn upgrade(space: &Space, manifest: &str) -> Result<()> {
     cluster::wait_replaced(space, &pods).await?;
     cluster.wait_status("upgraded", |status| status["version"] == VERSION).await?;
     cluster.wait_in_sync().await?;
-    let images = space.kubectl("get pods -o jsonpath={.items[*].spec.containers[*].image}", "").await?;
+    let images = "get pods -l klamm.dev/pool -o jsonpath={.items[*].spec.containers[*].image}";
+    let images = space.kubectl(images, "").await?;
     ensure!(images.split(' ').all(|image| image == operator::broker_image()), "{images}");
+
+    // The worker's image has the version that the brokers report. Both revisions report the same, so the pod stays.
+    let uid = space.kubectl(&format!("get pod {WORKER} -o jsonpath={{.metadata.uid}}"), "").await?;
+    space.kubectl(&format!("delete pod {WORKER}"), "").await?;
+    cluster::wait_replaced(space, &[(WORKER.to_owned(), uid)].into()).await?;
+    print_next(space, &clients, 2, 2).await?;
+    wait_connectors(&connect).await?;
+    wait_copied(&connect).await?;
     load.wait_for_progress().await?;
     let result = load.finish(&clients).await?;
     println!("{result:?}");
@@ -77,14 +95,44 @@ async fn upgrade(space: &Space, manifest: &str) -> Result<()> {
     ensure!(read.len() == result.records as usize, "the earlier certificate reads {} records", read.len());
     let offsets = admin.tool("kafka-get-offsets", &["--topic", "events"]).await?;
     ensure!(offsets.lines().count() == 6, "{offsets}");
+    let copied = admin.tool("kafka-get-offsets", &["--topic", "copied"]).await?;
+    ensure!(copied.trim() == "copied:0:2", "the source has not sent its two lines once: {copied}");
     Ok(())
 }
 
-/// Changes a Cluster, a Topic and a User, so that their statuses are known to come from the new operator.
+async fn wait_connectors(connect: &Connect<'_>) -> Result<()> {
+    for name in ["copier", "printer"] {
+        connect.wait(name, "Ready").await?;
+    }
+    Ok(())
+}
+
+async fn wait_copied(connect: &Connect<'_>) -> Result<()> {
+    poll::until("the offset of the source is the end of its file", async || {
+        let stored = connect.request("GET", "/connectors/copier/offsets", Value::Null).await?;
+        Ok(serde_json::from_str::<Value>(&stored)?["offsets"][0]["offset"]["position"] == 31)
+    })
+    .await
+}
+
+/// Produces the record `next` for the sink. The worker's pod must print exactly the records from `first` on.
+async fn print_next(space: &Space, clients: &Clients, first: u32, next: u32) -> Result<()> {
+    clients.wait_until_reachable().await?;
+    clients.produce("lines", &records(next..next + 1)).await?;
+    let all = records(0..next + 1);
+    poll::until(&format!("the worker has printed the records {first} to {next}"), async || {
+        let log = space.kubectl(&format!("logs {WORKER}"), "").await?;
+        Ok(log.lines().filter(|line| all.iter().any(|record| record == line)).eq(&all[first as usize..]))
+    })
+    .await
+}
+
+/// Changes an object of each kind, so that their statuses are known to come from the new operator.
 async fn change_each_kind(space: &Space, cluster: &Cluster<'_>) -> Result<()> {
     for (object, spec) in [
         ("kcl/orders", r#"{"rollout":{"soak":"4s"}}"#),
         ("ktp/events", r#"{"config":{"retention.ms":90000000}}"#),
+        ("connector/printer", r#"{"config":{"errors.log.enable":true}}"#),
         ("kus/load", r#"{"quotas":{"producerByteRate":100000000}}"#),
     ] {
         let patch = format!(

@@ -13,7 +13,33 @@ spec:
   authorization: {enabled: true, superUsers: ["User:admin"]}
   config: {log.retention.ms: 3600000, message.max.bytes: 2000000, auto.create.topics.enable: false}
   rollout: {soak: 5s}
-  connect: {replicas: 0}
+  connect: {replicas: 1, config: {offset.flush.interval.ms: 1000}}
+---
+apiVersion: klamm.dev/v1alpha1
+kind: Topic
+metadata: {name: copied}
+spec: {clusterRef: {name: orders}, partitions: 1}
+---
+apiVersion: klamm.dev/v1alpha1
+kind: Connector
+metadata: {name: copier}
+spec:
+  clusterRef: {name: orders}
+  class: FileStreamSource
+  config: {file: /etc/nsswitch.conf, topic: copied}  # two lines with 31 bytes
+---
+apiVersion: klamm.dev/v1alpha1
+kind: Topic
+metadata: {name: lines}
+spec: {clusterRef: {name: orders}, partitions: 1}
+---
+apiVersion: klamm.dev/v1alpha1
+kind: Connector
+metadata: {name: printer}
+spec:
+  clusterRef: {name: orders}
+  class: FileStreamSink
+  config: {topics: lines, value.converter: org.apache.kafka.connect.storage.StringConverter}
 ---
 apiVersion: klamm.dev/v1alpha1
 kind: Topic
@@ -26,7 +52,7 @@ metadata: {name: load}
 spec:
   clusterRef: {name: orders}
   authentication: {type: plain}
-  access: [{produce: events, consume: events, group: load}]
+  access: [{produce: events, consume: events, group: load}, {produce: lines}]
 ---
 apiVersion: klamm.dev/v1alpha1
 kind: User
