@@ -15,7 +15,9 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> Result<()> {
-    shell::run(shell::cargo().args(["build", "--release", "--bin", "klamm-broker", "--bin", "klamm"]))?;
+    // The default features would compile the libraries of the worker, which take half of the time.
+    let programs = ["--no-default-features", "--bin", "klamm-broker", "--bin", "klamm"];
+    shell::run(shell::cargo().args(["build", "--release"]).args(programs))?;
     let klamm = shell::target().join("release/klamm");
     // exec: Ctrl-C and the exit code are those of klamm
     let options = args.options.iter().filter(|option| *option != "--");
