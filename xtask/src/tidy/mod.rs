@@ -1,6 +1,7 @@
 //! `cargo xtask tidy`: rules that no compiler checks. All complaints of all checks are printed; one is enough to fail.
 
 mod cycles;
+mod features;
 mod imports;
 mod leftovers;
 mod lints;
@@ -24,6 +25,7 @@ type Check = fn() -> Result<Vec<String>>;
 const CHECKS: &[(&str, Check)] = &[
     ("imports", imports::check),
     ("members", members::check),
+    ("features of libraries", features::check),
     ("import cycles", cycles::check),
     ("left-overs", leftovers::check),
     ("generated files", crate::generate::stale),
