@@ -3,6 +3,7 @@
 import datetime
 import decimal
 import json
+import random
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -76,6 +77,76 @@ def test_a_compacted_topic_has_one_row_for_each_key(tmp_path, cluster, format):
     assert worker.stop() == 0
     for read in READERS[format]:
         assert columns(read(location), "id", "team", "step") == columns(latest.values(), "id", "team", "step")
+
+
+def test_numbers_stay_exact_beside_faulty_records(tmp_path, cluster):
+    chance = random.Random(1)
+    rows = [{"id": 2**60 + n, "share": chance.random()} for n in range(200)]
+    cluster.create_topic("events")
+    cluster.produce("events", map(json.dumps, rows))
+    sinks = [sink("events", tmp_path / name, name) for name in FORMATS]
+    worker = Worker(tmp_path / "worker", cluster, sinks).start()
+    for connector in sinks:
+        wait_for(worker, connector, rows=200)
+    sparse = {"items": [{}] * 100_000 + [{f"c{n}": n for n in range(900)}]}
+    cluster.produce("events", map(json.dumps, [{"id": 0.5}, sparse]))
+    for format, connector in zip(FORMATS, sinks, strict=True):
+        location = wait_for(worker, connector, rows=200, badRecords=2)["location"]
+        for read in READERS[format]:
+            assert columns(read(location), "id", "share") == columns(rows, "id", "share")
+
+
+def test_waiting_rows_are_committed_before_many_new_columns(tmp_path, cluster):
+    cluster.create_topic("events")
+    cluster.produce("events", ["{}"] * 10_000 + [json.dumps({f"c{n}": n for n in range(500)})])
+    connector = sink("events", tmp_path / "lake", table_commit_interval_ms=3_600_000)
+    worker = Worker(tmp_path / "worker", cluster, [connector], {"task.shutdown.graceful.timeout.ms": 60_000}).start()
+    location = wait_for(worker, connector, rows=10_000)["location"]
+    assert worker.stop() == 0
+    last = duckdb_iceberg(location, "_kafka_offset >= 9999")
+    assert columns(last, "_kafka_offset", "c7") == [(9999, None), (10_000, 7)]
+
+
+def test_an_envelope_may_have_any_spacing_and_order(tmp_path, cluster):
+    envelope = {"schema": {"type": "struct", "fields": [{"field": "id", "type": "int32"}]}, "payload": {"id": 1}}
+    values = [json.dumps(envelope, **style) for style in ({"separators": ",:"}, {}, {"sort_keys": True})]
+    values += ["\ufeff" + json.dumps(envelope, indent=2).replace("\n", "\r\n"), json.dumps(envelope | {"schema": None})]
+    cluster.create_topic("events")
+    cluster.produce("events", [*values, json.dumps({"schema": "v1", "payload": "plain"})])
+    connector = sink("events", tmp_path / "lake")
+    location = wait_for(Worker(tmp_path / "worker", cluster, [connector]).start(), connector, rows=6)["location"]
+    wanted = [(n, 1, None) for n in range(5)] + [(5, None, "plain")]
+    assert columns(duckdb_iceberg(location), "_kafka_offset", "id", "payload") == wanted
+
+
+def test_odd_names_and_times_stop_no_table(tmp_path, cluster):
+    def add(values, **wanted):
+        cluster.produce("events", map(json.dumps, values))
+        return [wait_for(worker, connector, **wanted)["location"] for connector in sinks]
+
+    cluster.create_topic("events")
+    terms = "day(@time), 1-größe, truncate(5, id), bucket(2, n)"
+    sinks = [sink("events", tmp_path / name, name, table_partition_by=terms) for name in FORMATS]
+    worker = Worker(tmp_path / "worker", cluster, sinks).start()
+    add([{"id": 1, "n": 1, "@time": "2026-03-01T00:30:00+01:00", "1-größe": "S", "n_bucket_2": "first"}], rows=1)
+    late = {"id": 2, "@time": "9999-12-31T23:59:59Z", "1-größe": "M", "id_trunc_5": "own", "a\0b": 7}
+    locations = add([late], rows=2)
+    for format, location in zip(FORMATS, locations, strict=True):
+        early = "n_bucket_2" if format == "Iceberg" else "n_bucket_2_"
+        for read in READERS[format]:
+            wanted = [(1, "first", None, None), (2, None, "own", 7)]
+            assert columns(read(location), "id", early, "id_trunc_5_", "a_b") == wanted
+    for id, size, time in [(1, "S", "2026-02-28 23:30:00"), (2, "M", "9999-12-31 23:59:59")]:
+        found = duckdb_iceberg(locations[0], f""" "1-größe" = '{size}' AND "@time" = '{time}+00' """)
+        assert columns(found, "id") == [(id,)]
+
+    # Iceberg keeps its partitions without the setting.
+    assert worker.stop() == 0
+    sinks = [sink("events", tmp_path / "Iceberg")]
+    worker = Worker(tmp_path / "worker", cluster, sinks).start()
+    schema = {"type": "int32", "name": "org.apache.kafka.connect.data.Time"}
+    times = [{"schema": schema, "payload": millis} for millis in (-1, 86_399_999, 86_400_000)]
+    add([*times, {"id": 0.5}, late], rows=4, badRecords=3)
 
 
 def test_columns_come_from_the_registry(tmp_path, cluster):

@@ -25,7 +25,7 @@ use parquet::{
     basic::{Compression, ZstdLevel},
     errors::ParquetError,
     file::{
-        metadata::{ParquetMetaData, ParquetMetaDataReader},
+        metadata::{ColumnChunkMetaData, ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData},
         properties::{EnabledStatistics, WriterProperties},
     },
 };
@@ -36,6 +36,8 @@ use std::{
 };
 
 const ROW_GROUP_BYTES: usize = 8 << 20;
+const BATCH_BYTES: i64 = 4 << 20;
+const BATCH_ROWS: i64 = 1024;
 /// A longer minimum or maximum stays out of the table's metadata.
 const LONGEST_BOUND: usize = 64;
 const IN_MEMORY: &str = "memory:/file";
@@ -138,6 +140,18 @@ impl AsyncFileReader for Ranges {
     }
 }
 
+pub async fn footer(store: &Store, file: &File) -> Result<Arc<ParquetMetaData>> {
+    Ok(Ranges { store: store.clone(), key: file.key.clone(), size: file.bytes }.get_metadata(None).await?)
+}
+
+/// Compression and dictionaries can hide gigabytes in a small file, so a batch of large rows has few of them.
+fn rows_per_batch(group: &RowGroupMetaData) -> i64 {
+    let decoded = |chunk: &ColumnChunkMetaData| {
+        8 * chunk.num_values() + chunk.unencoded_byte_array_data_bytes().unwrap_or(chunk.uncompressed_size())
+    };
+    group.num_rows() * BATCH_BYTES / group.columns().iter().map(decoded).sum::<i64>().max(1)
+}
+
 /// Reads a file, and holds one row group at a time.
 pub struct Input {
     groups: ParquetRecordBatchStream<Ranges>,
@@ -153,7 +167,12 @@ impl Input {
         let schema = builder.parquet_schema();
         let leaves = (0..schema.num_columns()).filter(|leaf| wants(schema.column(*leaf).path().parts()));
         let mask = ProjectionMask::leaves(schema, leaves);
-        Ok(Self { groups: builder.with_projection(mask).build()?, group: None })
+        let rows =
+            builder.metadata().row_groups().iter().map(rows_per_batch).fold(BATCH_ROWS, i64::min).max(1);
+        Ok(Self {
+            groups: builder.with_projection(mask).with_batch_size(rows as usize).build()?,
+            group: None,
+        })
     }
 
     pub async fn next(&mut self) -> Result<Option<RecordBatch>> {

@@ -5,6 +5,7 @@ mod error;
 mod files;
 mod formats;
 mod keys;
+mod large;
 mod partitions;
 mod plugin;
 mod routes;

@@ -91,9 +91,25 @@ pub fn bind(terms: &[Term], schema: &SchemaRef, dialect: Dialect) -> Result<Unbo
             return Err(unfit());
         }
         let name = Term { column: field.name.clone(), ..term.clone() }.name();
+        let name = if dialect == Dialect::Iceberg { iceberg_name(&name, field.id, schema) } else { name };
         spec = spec.add_partition_field(field.id, name, term.transform)?;
     }
     Ok(spec.build())
+}
+
+/// Manifests have the name of a partition field in Avro, which allows few characters. It must also differ from the
+/// names of all columns but its source.
+fn iceberg_name(name: &str, source_id: i32, schema: &Schema) -> String {
+    let escape = |(at, c): (usize, char)| match c {
+        'a'..='z' | 'A'..='Z' | '_' => c.to_string(),
+        '0'..='9' if at > 0 => c.to_string(),
+        _ => format!("_x{:X}", u32::from(c)),
+    };
+    let mut name: String = name.char_indices().map(escape).collect();
+    while schema.field_by_name_case_insensitive(&name).is_some_and(|column| column.id != source_id) {
+        name.push('_');
+    }
+    name
 }
 
 /// The layout for a format without transforms. It avoids the names of the derived columns, which Iceberg refuses.

@@ -83,8 +83,14 @@ impl Table {
         for term in &self.terms {
             let kind = term.is_temporal().then_some(PrimitiveType::Timestamptz);
             rows.pin(&term.column, kind).map_err(Failure::Fatal)?;
-            if dialect != Dialect::Iceberg {
-                rows.pin(&term.name(), term.derived_type()).map_err(Failure::Fatal)?;
+            if dialect != Dialect::Iceberg && term.derived_type().is_some() {
+                rows.reserve(&term.name(), term.derived_type()).map_err(Failure::Fatal)?;
+            }
+        }
+        rows.keep_whole(&state.partition_fields.iter().map(|field| field.source_id).collect());
+        for field in &state.partition_fields {
+            if state.schema.field_by_name_case_insensitive(&field.name).is_none() {
+                rows.reserve(&field.name, None).map_err(Failure::Fatal)?;
             }
         }
         Ok(rows)

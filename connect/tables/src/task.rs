@@ -2,7 +2,7 @@
 
 use crate::{
     config::Config,
-    rows::{Content, Envelope},
+    rows::{Content, Envelope, Need},
     topic::Source,
     values::Values,
     writer::Writer,
@@ -99,7 +99,12 @@ impl TableTask {
         let headers =
             record.headers.iter().map(|header| (header.name.as_str(), bytes(&header.data))).collect();
         let envelope = Envelope { partition, offset, timestamp_ms: record.timestamp, key, headers };
-        self.writer()?.push(&envelope, content, bytes(&record.value))?;
+        while let Some(need) = self.writer()?.push(&envelope, content.clone(), bytes(&record.value))? {
+            match need {
+                Need::Commit => self.commit().await?,
+                Need::LargeColumns => self.writer()?.find_large_columns().await?,
+            }
+        }
         if offset - next > self.skipped.get(&partition).map_or(0, |run| run.end - run.start) {
             self.skipped.insert(partition, next..offset);
         }

@@ -6,9 +6,6 @@ use klamm_connect_api::{Converter, Error, Result};
 use klamm_connect_converters::{Registered, converter};
 use klamm_connect_core::{Data, DataError, Problem, Settings};
 
-/// The first bytes of a record with a schema from `JsonConverter`.
-const ENVELOPE: &[u8] = br#"{"schema":{"type":""#;
-
 pub struct Values {
     registered: Option<Registered>,
     enveloped: Box<dyn Converter>,
@@ -32,8 +29,15 @@ impl Values {
                 "the value has the id of a schema, and {} is not set",
                 REGISTRY.name
             )))),
-            _ if bytes.starts_with(ENVELOPE) => Ok(self.enveloped.decode(topic, Some(bytes)).await.ok()),
+            _ if may_be_envelope(bytes) => Ok(self.enveloped.decode(topic, Some(bytes)).await.ok()),
             _ => Ok(None),
         }
     }
+}
+
+/// True if the first member is one of the two of `JsonConverter`. Other values are then parsed only once.
+fn may_be_envelope(bytes: &[u8]) -> bool {
+    let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).trim_ascii_start();
+    let first = text.strip_prefix(b"{").unwrap_or_default().trim_ascii_start();
+    first.starts_with(br#""schema""#) || first.starts_with(br#""payload""#)
 }

@@ -8,7 +8,8 @@ use crate::{
     files::{Input, Matching, Output},
     formats::{Format, Partition},
     keys::Digest,
-    rows::{self, Content, Envelope, Rows, Sealed},
+    large::LargeColumns,
+    rows::{self, Content, Envelope, Need, Rows, Sealed, Unfit},
     table::{Table, random},
 };
 use arrow_array::BooleanArray;
@@ -31,6 +32,7 @@ pub struct Writer {
     errors: Option<Table>,
     rows: Rows,
     rejected: Rows,
+    large: LargeColumns,
     /// The last row of each key, or `None` after a tombstone.
     latest: HashMap<Digest, Option<usize>>,
 }
@@ -44,8 +46,16 @@ impl Writer {
     pub async fn open(table: Table, opener: Arc<dyn Opener>) -> Result<Self> {
         let (rows, rejected) = (table.rows()?, no_rejected(&*table.format)?);
         let progress = table.state().progress.clone();
-        let mut writer =
-            Self { table, progress, opener, errors: None, rows, rejected, latest: HashMap::new() };
+        let mut writer = Self {
+            table,
+            progress,
+            opener,
+            errors: None,
+            rows,
+            rejected,
+            large: LargeColumns::default(),
+            latest: HashMap::new(),
+        };
         writer.deliver_rejected().await?;
         writer.rows = writer.table.rows()?;
         Ok(writer)
@@ -55,26 +65,36 @@ impl Writer {
         self.rows.bytes() + self.rejected.bytes() + 64 * self.latest.len()
     }
 
-    /// `raw` is the value as the topic has it.
+    /// `raw` is the value as the topic has it. A record with a [`Need`] is not taken.
     pub fn push(
         &mut self,
         envelope: &Envelope<'_>,
         content: Result<Content<'_>, String>,
         raw: Option<&[u8]>,
-    ) -> Result<()> {
-        if let Err(reason) = content.and_then(|content| self.push_row(envelope, content)) {
+    ) -> Result<Option<Need>> {
+        let mut outcome = content.map_err(Unfit::Bad).and_then(|content| self.push_row(envelope, content));
+        if let Err(Unfit::Bad(reason)) = &outcome {
             let reason = &reason[..reason.floor_char_boundary(1000)];
-            self.rejected.push(envelope, Content::Rejected { reason, value: raw }).map_err(Failure::Fatal)?;
+            outcome = self.rejected.push(envelope, Content::Rejected { reason, value: raw });
         }
-        self.progress.offsets.insert(envelope.partition, envelope.offset + 1);
+        if outcome.is_ok() {
+            self.progress.offsets.insert(envelope.partition, envelope.offset + 1);
+        }
+        need(outcome)
+    }
+
+    pub async fn find_large_columns(&mut self) -> Result<()> {
+        self.rows.mark_large(&self.large.find(&*self.table.format).await?);
         Ok(())
     }
 
-    fn push_row(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), String> {
+    fn push_row(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Unfit> {
         if !self.progress.upserts {
             return self.rows.push(envelope, content);
         }
-        let key = envelope.key.ok_or("the record has no key, and the table has one row for each key")?;
+        let keyless =
+            || Unfit::Bad("the record has no key, and the table has one row for each key".to_owned());
+        let key = envelope.key.ok_or_else(keyless)?;
         let row = match content {
             Content::Tombstone => None,
             _ => self.rows.push(envelope, content).map(|()| Some(self.rows.len() - 1))?,
@@ -152,9 +172,18 @@ impl Writer {
     }
 }
 
+/// A record that the table of bad records refuses too has no other place.
+fn need(outcome: Result<(), Unfit>) -> Result<Option<Need>> {
+    match outcome {
+        Ok(()) => Ok(None),
+        Err(Unfit::Needs(need)) => Ok(Some(need)),
+        Err(Unfit::Bad(reason)) => Err(Failure::Fatal(reason)),
+    }
+}
+
 /// Gives the rows each column that a bad record can have.
 fn with_all_columns(mut rows: Rows) -> Result<Rows> {
     let envelope = Envelope { headers: vec![("", Some(b""))], ..Envelope::default() };
-    rows.push(&envelope, Content::Rejected { reason: "", value: None }).map_err(Failure::Fatal)?;
+    need(rows.push(&envelope, Content::Rejected { reason: "", value: None }))?;
     Ok(rows)
 }

@@ -5,7 +5,7 @@ pub mod hudi;
 pub mod iceberg;
 
 use crate::{error::Result, partitions::Term, rows::Dialect, store::Store};
-use ::iceberg::spec::{DataFile, PartitionSpec, SchemaRef, Struct};
+use ::iceberg::spec::{DataFile, PartitionField, PartitionSpec, SchemaRef, Struct};
 use async_trait::async_trait;
 use klamm_connect_commits::Progress;
 use std::{
@@ -51,6 +51,8 @@ pub struct State {
     pub progress: Progress,
     pub schema: SchemaRef,
     pub last_column_id: i32,
+    /// Only for Iceberg: those of all its specs. It refuses a schema that takes their names or drops their sources.
+    pub partition_fields: Vec<PartitionField>,
     pub files: Vec<Arc<File>>,
     /// Rows that are still in their files.
     pub deleted: Positions,
@@ -114,6 +116,7 @@ impl State {
             progress: Progress::default(),
             last_column_id: schema.highest_field_id(),
             schema,
+            partition_fields: Vec::new(),
             files: Vec::new(),
             deleted: Positions::new(),
             is_rewritable: true,

@@ -1,18 +1,22 @@
 //! From Connect's data into the columns.
 
-use super::column::{Cells, Column, Refusal, Rules, Scalar};
+use super::{
+    column::{Cells, Column},
+    rules::{Refusal, Rules},
+    scalar::Scalar,
+};
 use iceberg::spec::PrimitiveType as P;
 use klamm_connect_core::{Data, Kind, Logical, Schema, Value};
 
 /// A value that has no fields goes into the column `value`.
-pub fn push_fields(root: &mut Column, data: &Data, rules: Rules) -> Result<(), Refusal> {
+pub fn push_fields(root: &mut Column, data: &Data, rules: Rules<'_>) -> Result<(), Refusal> {
     match (&data.value, data.schema.as_deref()) {
         (value @ Value::Struct(_), _) | (value @ Value::Map(_), None) => fields(root, value, rules.deeper()?),
         (value, schema) => push(root.child("value", &mut 0, rules)?, value, schema, rules),
     }
 }
 
-fn fields(column: &mut Column, value: &Value, rules: Rules) -> Result<(), Refusal> {
+fn fields(column: &mut Column, value: &Value, rules: Rules<'_>) -> Result<(), Refusal> {
     column.begin_struct(rules)?;
     let mut hint = 0;
     match value {
@@ -28,7 +32,7 @@ fn fields(column: &mut Column, value: &Value, rules: Rules) -> Result<(), Refusa
 }
 
 /// Gives a new column the type of its schema, so that it exists before its first value.
-fn declare(column: &mut Column, schema: &Schema, rules: Rules) -> Result<(), Refusal> {
+fn declare(column: &mut Column, schema: &Schema, rules: Rules<'_>) -> Result<(), Refusal> {
     rules.evolve()?;
     let primitive = match (schema.logical(), &schema.kind) {
         (Some(Logical::Decimal { scale }), _) => {
@@ -66,17 +70,19 @@ fn declare(column: &mut Column, schema: &Schema, rules: Rules) -> Result<(), Ref
     Ok(())
 }
 
-fn push(column: &mut Column, value: &Value, schema: Option<&Schema>, rules: Rules) -> Result<(), Refusal> {
+fn push(
+    column: &mut Column,
+    value: &Value,
+    schema: Option<&Schema>,
+    rules: Rules<'_>,
+) -> Result<(), Refusal> {
     if let (Cells::Unknown, Some(schema)) = (&column.cells, schema) {
         declare(column, schema, rules)?;
     }
     let kind = schema.map(|schema| &schema.kind);
     let digits;
     let scalar = match value {
-        Value::Null => {
-            column.push_null();
-            return Ok(());
-        }
+        Value::Null => return rules.add_nulls(column.push_null()),
         Value::Boolean(value) => Scalar::Boolean(*value),
         Value::Int8(value) => Scalar::Int((*value).into()),
         Value::Int16(value) => Scalar::Int((*value).into()),
@@ -98,14 +104,13 @@ fn push(column: &mut Column, value: &Value, schema: Option<&Schema>, rules: Rule
         }
         Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
             nested(column, value, kind, rules.deeper()?)?;
-            column.end();
-            return Ok(());
+            return rules.add_nulls(column.end());
         }
     };
     column.push(scalar, rules)
 }
 
-fn nested(column: &mut Column, value: &Value, kind: Option<&Kind>, rules: Rules) -> Result<(), Refusal> {
+fn nested(column: &mut Column, value: &Value, kind: Option<&Kind>, rules: Rules<'_>) -> Result<(), Refusal> {
     let (first, second) = match kind {
         Some(Kind::Array(element)) => (Some(&**element), None),
         Some(Kind::Map(key, value)) => (Some(&**key), Some(&**value)),

@@ -1,10 +1,14 @@
 //! From the bytes of JSON into the columns, without a tree of values.
 
-use super::column::{Cells, Column, Refusal, Rules, Scalar};
+use super::{
+    column::{Cells, Column},
+    rules::{Refusal, Rules},
+    scalar::Scalar,
+};
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::{borrow::Cow, fmt};
 
-pub fn push_fields(root: &mut Column, bytes: &[u8], rules: Rules) -> Result<(), Refusal> {
+pub fn push_fields(root: &mut Column, bytes: &[u8], rules: Rules<'_>) -> Result<(), Refusal> {
     let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let not_object =
         |cause: &dyn fmt::Display| Refusal::Bad(format!("the value is not a JSON object: {cause}"));
@@ -17,7 +21,7 @@ pub fn push_fields(root: &mut Column, bytes: &[u8], rules: Rules) -> Result<(), 
 
 struct Cell<'a> {
     column: &'a mut Column,
-    rules: Rules,
+    rules: Rules<'a>,
     /// serde's errors carry only text.
     refusal: &'a mut Option<Refusal>,
 }
@@ -51,8 +55,7 @@ impl<'de> Visitor<'de> for Cell<'_> {
     }
 
     fn visit_unit<E: de::Error>(self) -> Result<(), E> {
-        self.column.push_null();
-        Ok(())
+        keep(self.rules.add_nulls(self.column.push_null()), self.refusal)
     }
 
     fn visit_bool<E: de::Error>(self, value: bool) -> Result<(), E> {
@@ -102,7 +105,7 @@ impl<'de> Visitor<'de> for Cell<'_> {
             }
         }
         if !is_root {
-            column.end();
+            keep(rules.add_nulls(column.end()), refusal)?;
         }
         Ok(())
     }

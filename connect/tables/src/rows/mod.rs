@@ -4,15 +4,23 @@ mod arrow;
 mod column;
 mod data;
 mod json;
+mod rules;
+mod scalar;
 
 use crate::error::Result;
 use arrow_array::{RecordBatch, cast::AsArray};
-use column::{Cells, Column, Refusal, Rules, Scalar};
+use column::{Cells, Column};
 use iceberg::spec::{PrimitiveType, Schema, SchemaRef, Type};
 use klamm_connect_core::Data;
-use std::{collections::BTreeMap, sync::Arc};
+use rules::{MOST_NULLS, Refusal, Rules};
+use scalar::Scalar;
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
-pub use column::Dialect;
+pub use rules::Dialect;
 
 pub const PARTITION: &str = "_kafka_partition";
 pub const OFFSET: &str = "_kafka_offset";
@@ -41,9 +49,29 @@ pub enum Content<'a> {
     Rejected { reason: &'a str, value: Option<&'a [u8]> },
 }
 
+/// The reason why a record was not added.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Unfit {
+    Bad(String),
+    /// The caller does this, and offers the record again.
+    Needs(Need),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Need {
+    /// The record would add too many nulls to the waiting rows.
+    Commit,
+    /// The record has a fraction for a stored column of whole numbers, so [`Rows::mark_large`] must come first.
+    LargeColumns,
+}
+
 pub struct Rows {
     root: Column,
-    rules: Rules,
+    dialect: Dialect,
+    may_retype: bool,
+    knows_large: bool,
+    /// Only those that [`MOST_NULLS`] limits.
+    nulls: usize,
     last_id: i32,
 }
 
@@ -52,6 +80,11 @@ pub struct Sealed {
     pub batch: RecordBatch,
     /// For each column that went from whole numbers to fractions, its new id and its former one.
     pub retyped: BTreeMap<i32, i32>,
+}
+
+/// True if a double may round the number.
+pub fn is_large(number: i64) -> bool {
+    number.unsigned_abs() > 1 << f64::MANTISSA_DIGITS
 }
 
 /// The columns that each table has.
@@ -67,6 +100,12 @@ pub fn first_schema() -> Result<Schema> {
     Ok(Schema::builder().with_fields((1..).zip(columns).map(field)).build()?)
 }
 
+impl From<Refusal> for Unfit {
+    fn from(refusal: Refusal) -> Self {
+        Self::Bad(refusal.to_string())
+    }
+}
+
 impl Rows {
     pub fn new(schema: &Schema, last_id: i32, dialect: Dialect, may_retype: bool) -> Result<Self> {
         let mut root = Column::stored("", None, &Type::Struct(schema.as_struct().clone()))?;
@@ -77,7 +116,22 @@ impl Rows {
                 }
             }
         }
-        Ok(Self { root, rules: Rules { dialect, may_retype, evolves: false, depth: 0 }, last_id })
+        Ok(Self { root, dialect, may_retype, knows_large: false, nulls: 0, last_id })
+    }
+
+    fn rules<'a>(&self, nulls_left: &'a Cell<usize>) -> Rules<'a> {
+        Rules { dialect: self.dialect, may_retype: self.may_retype, evolves: true, depth: 0, nulls_left }
+    }
+
+    /// The columns with these ids never become doubles.
+    pub fn keep_whole(&mut self, ids: &HashSet<i32>) {
+        self.root.keep_whole(ids);
+    }
+
+    /// Takes the ids of the columns whose stored numbers a double may round.
+    pub fn mark_large(&mut self, ids: &HashSet<i32>) {
+        self.keep_whole(ids);
+        self.knows_large = true;
     }
 
     pub fn len(&self) -> usize {
@@ -90,36 +144,68 @@ impl Rows {
 
     /// Marks a column as the source of a partition, whose type must stay. It gets `kind` if it has no type yet.
     pub fn pin(&mut self, name: &str, kind: Option<PrimitiveType>) -> Result<(), String> {
-        let rules = Rules { evolves: true, ..self.rules };
+        self.pinned(name, kind).map(drop)
+    }
+
+    /// Keeps the name of a partition field from the records. Without `kind`, the table gets no such column.
+    pub fn reserve(&mut self, name: &str, kind: Option<PrimitiveType>) -> Result<(), String> {
+        self.pinned(name, kind).map(|column| column.is_reserved = true)
+    }
+
+    fn pinned(&mut self, name: &str, kind: Option<PrimitiveType>) -> Result<&mut Column, String> {
+        let unlimited = Cell::new(usize::MAX);
+        let rules = self.rules(&unlimited);
         let column = self.root.child(name, &mut 0, rules).map_err(|refusal| refusal.to_string())?;
         column.is_pinned = true;
         if let (Cells::Unknown, Some(kind)) = (&column.cells, kind) {
             column.assume(Cells::of(kind));
         }
-        Ok(())
+        Ok(column)
     }
 
     /// Adds a row, or changes nothing and returns the reason.
     ///
     /// Nearly all records fit the columns, and are parsed once. Another is first tried on an empty copy of the
     /// columns, so that a bad record leaves no column behind.
-    pub fn push(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), String> {
-        let rows = self.len();
-        let Err(refusal) = push_row(&mut self.root, envelope, content, self.rules) else { return Ok(()) };
-        self.root.resize(rows);
-        if let Refusal::Bad(reason) = refusal {
-            return Err(reason);
+    pub fn push(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Unfit> {
+        if self.nulls > MOST_NULLS {
+            return Err(Unfit::Needs(Need::Commit));
         }
-        let rules = Rules { evolves: true, ..self.rules };
-        let mut trial = self.root.empty_copy();
-        push_row(&mut trial, envelope, content, rules).map_err(|refusal| refusal.to_string())?;
-        if trial.count() > MOST_COLUMNS.max(self.root.count()) {
-            return Err(format!("the table would have more than {MOST_COLUMNS} columns"));
+        match self.append(envelope, content, false) {
+            Err(Refusal::Evolves) => self.try_on_copy(envelope, content)?,
+            outcome => return Ok(outcome?),
         }
-        push_row(&mut self.root, envelope, content, rules).map_err(|refusal| {
-            self.root.resize(rows);
-            refusal.to_string()
-        })
+        Ok(self.append(envelope, content, true)?)
+    }
+
+    fn append(
+        &mut self,
+        envelope: &Envelope<'_>,
+        content: Content<'_>,
+        evolves: bool,
+    ) -> Result<(), Refusal> {
+        // A record that changes the columns has passed the limits on the copy.
+        let most = if evolves { usize::MAX } else { MOST_NULLS };
+        let (rows, left) = (self.len(), Cell::new(most));
+        let rules = Rules { evolves, ..self.rules(&left) };
+        push_row(&mut self.root, envelope, content, rules).inspect_err(|_| self.root.resize(rows))?;
+        self.nulls += most - left.get();
+        Ok(())
+    }
+
+    fn try_on_copy(&self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Unfit> {
+        let mut copy = self.root.empty_copy();
+        push_row(&mut copy, envelope, content, self.rules(&Cell::new(MOST_NULLS)))?;
+        let (before, after) = (self.root.count(), copy.count());
+        if after > MOST_COLUMNS.max(before) {
+            Err(Unfit::Bad(format!("the table would have more than {MOST_COLUMNS} columns")))
+        } else if (after - before) * self.root.longest() > MOST_NULLS {
+            Err(Unfit::Needs(Need::Commit))
+        } else if copy.has_retyped() && !self.knows_large {
+            Err(Unfit::Needs(Need::LargeColumns))
+        } else {
+            Ok(())
+        }
     }
 
     pub fn seal(mut self) -> Result<Sealed> {
@@ -140,7 +226,7 @@ fn push_row(
     root: &mut Column,
     envelope: &Envelope<'_>,
     content: Content<'_>,
-    rules: Rules,
+    rules: Rules<'_>,
 ) -> Result<(), Refusal> {
     let mut hint = 0;
     let mut set = |root: &mut Column, name: &str, value: Option<Scalar<'_>>| match value {

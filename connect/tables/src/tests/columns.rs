@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 fn convert(dialect: Dialect, values: &[&str]) -> (Value, Vec<String>) {
     let mut rows = Rows::new(&first_schema().unwrap(), 4, dialect, true).unwrap();
     let push = |value: &&str| rows.push(&Envelope::default(), Content::Json(value.as_bytes())).err();
-    let reasons = values.iter().filter_map(push).collect();
+    let reasons = values.iter().filter_map(push).map(|unfit| format!("{unfit:?}")).collect();
     let batch = rows.seal().unwrap().batch;
     let mut writer = arrow_json::ArrayWriter::new(Vec::new());
     writer.write(&batch.project(&Vec::from_iter(0..batch.num_columns() - 4)).unwrap()).unwrap();

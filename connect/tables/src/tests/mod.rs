@@ -3,13 +3,14 @@
 mod columns;
 mod faults;
 mod fixtures;
+mod limits;
 mod memory;
 
 use crate::{
     config::{Config, Home},
     error::Result,
     files::Input,
-    rows::{Content, Envelope, OFFSET},
+    rows::{Content, Envelope, Need, OFFSET},
     writer::Writer,
 };
 use arrow_array::{cast::AsArray, types::Int64Type};
@@ -55,12 +56,19 @@ async fn open(config: &Arc<Config>) -> Result<Writer> {
     Ok(writer)
 }
 
+async fn push(writer: &mut Writer, envelope: &Envelope<'_>, raw: Option<&[u8]>) -> Result<()> {
+    while let Some(need) = writer.push(envelope, Ok(raw.map_or(Content::Tombstone, Content::Json)), raw)? {
+        assert_eq!(need, Need::LargeColumns);
+        writer.find_large_columns().await?;
+    }
+    Ok(())
+}
+
 async fn commit_until(writer: &mut Writer, end: i64) -> Result<()> {
     for offset in writer.progress.offsets[&0]..end {
         let (key, value) = (key(offset), value(offset));
         let envelope = Envelope { offset, key: Some(key.as_bytes()), ..Envelope::default() };
-        let raw = value.as_ref().map(String::as_bytes);
-        writer.push(&envelope, Ok(raw.map_or(Content::Tombstone, Content::Json)), raw)?;
+        push(writer, &envelope, value.as_ref().map(String::as_bytes)).await?;
     }
     writer.commit().await
 }

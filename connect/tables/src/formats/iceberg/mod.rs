@@ -138,6 +138,11 @@ impl Format for Iceberg {
                 progress: progress(metadata)?,
                 schema: metadata.current_schema().clone(),
                 last_column_id: metadata.last_column_id(),
+                partition_fields: metadata
+                    .partition_specs_iter()
+                    .flat_map(|spec| spec.fields())
+                    .cloned()
+                    .collect(),
                 files: Vec::new(),
                 deleted: Positions::new(),
                 is_rewritable: true,

@@ -1,0 +1,75 @@
+//! Records that would damage other rows, or need far more memory than their size.
+
+use super::{config, memory::Memory, open, push, stored};
+use crate::{
+    files::Input,
+    rows::{Content, Dialect, Envelope, Need, Rows, Unfit, first_schema},
+    writer::Writer,
+};
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+async fn add(writer: &mut Writer, value: &str) {
+    let envelope = Envelope { offset: writer.progress.offsets[&0], ..Envelope::default() };
+    push(writer, &envelope, Some(value.as_bytes())).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_fraction_rounds_no_large_number_of_other_rows() {
+    for format in ["Iceberg", "Delta", "Hudi"] {
+        let config = config(&Arc::new(Memory::default()), format, "append");
+        let mut writer = open(&config).await.unwrap();
+        add(&mut writer, r#"{"id":9007199254740993,"list":[{"at":[-9007199254740993],"id":1}]}"#).await;
+        add(&mut writer, r#"{"id":0.5}"#).await;
+        writer.commit().await.unwrap();
+        // This file has only nulls in the columns above.
+        add(&mut writer, r#"{"small":9007199254740992,"region":"west"}"#).await;
+        writer.commit().await.unwrap();
+        let mut writer = open(&config).await.unwrap();
+        for value in [
+            r#"{"id":0.5}"#,
+            r#"{"list":[{"at":[0.5]}]}"#,
+            r#"{"small":0.5,"list":[{"id":0.5}]}"#,
+            r#"{"id":0.5}"#,
+        ] {
+            add(&mut writer, value).await;
+            writer.commit().await.unwrap();
+        }
+        assert_eq!(stored(&config).await, (vec![0, 2, 5], vec![1, 3, 4, 6]), "{format}");
+    }
+}
+
+/// Returns the reason of the first value that is not taken, with its position.
+fn first_unfit(values: &[Value]) -> Option<(usize, Unfit)> {
+    let mut rows = Rows::new(&first_schema().unwrap(), 4, Dialect::Iceberg, true).unwrap();
+    let mut push =
+        |value: &Value| rows.push(&Envelope::default(), Content::Json(value.to_string().as_bytes()));
+    values.iter().enumerate().find_map(|(position, value)| Some((position, push(value).err()?)))
+}
+
+#[test]
+fn absent_fields_take_limited_memory() {
+    let wide = || vec![Value::from_iter((0..500).map(|n| (format!("c{n}"), n)))];
+    let (empty, list) = (|count| vec![json!({}); count], |items: Vec<Value>| json!({"l": items}));
+    let bad = || Unfit::Bad("the record has more than 4000000 null or absent fields".to_owned());
+    let commit = || Unfit::Needs(Need::Commit);
+    assert_eq!(first_unfit(&[list([empty(8000), wide()].concat())]), None);
+    assert_eq!(first_unfit(&[list([empty(8001), wide()].concat())]), Some((0, bad())));
+    assert_eq!(first_unfit(&[list(wide()), list(empty(8001))]), Some((1, bad())));
+    assert_eq!(first_unfit(&[list(wide()), list(vec![Value::Null; 8001])]), Some((1, bad())));
+    assert_eq!(first_unfit(&[empty(8001), wide()].concat()), Some((8001, commit())));
+    assert_eq!(first_unfit(&[list(empty(8001)), list(wide())]), Some((1, commit())));
+    assert_eq!(first_unfit(&[wide(), empty(5000), empty(5000), empty(1)].map(list)), Some((3, commit())));
+}
+
+#[tokio::test]
+async fn large_rows_are_read_in_small_batches() {
+    let mut writer = open(&config(&Arc::new(Memory::default()), "Iceberg", "append")).await.unwrap();
+    for _ in 0..100 {
+        add(&mut writer, &format!(r#"{{"text":"{}"}}"#, "x".repeat(100_000))).await;
+    }
+    writer.commit().await.unwrap();
+    let file = &writer.table.state().files[0];
+    let mut input = Input::open(writer.table.format.store(), &file.key, file.bytes, |_| true).await.unwrap();
+    assert_eq!(input.next().await.unwrap().unwrap().num_rows(), 41);
+}
