@@ -16,8 +16,7 @@ CONDA = {
     "opensearch": ["opensearch=3.5"],
 }
 PYTHON = {
-    "bigquery": ["bqemulator==1.4.0", "numpy", "duckdb==1.5.5"]
-    + [f"duckdb-extension-{name}==1.5.5" for name in ("spatial", "avro")],
+    "bigquery": [line for line in Path(__file__).with_name("bigquery.txt").read_text().splitlines() if "==" in line],
     "spark": ["pyspark==4.1.4"],
 }
 
