@@ -149,6 +149,27 @@ def test_odd_names_and_times_stop_no_table(tmp_path, cluster):
     add([*times, {"id": 0.5}, late], rows=4, badRecords=3)
 
 
+def test_the_sources_of_partitions_can_widen(tmp_path, cluster):
+    def record(id, team, score, kinds):
+        fields = [{"field": name, "type": kind} for name, kind in zip(("id", "team", "score"), kinds, strict=True)]
+        value = {"schema": {"type": "struct", "fields": fields}, "payload": {"id": id, "team": team, "score": score}}
+        return {"key": str(id), "value": json.dumps(value)}
+
+    cluster.create_topic("users", 1, {"cleanup.policy": "compact"})
+    cluster.produce("users", [record(n, 1, 0.5, ["int32", "int32", "float"]) for n in range(5)])
+    connector = sink("users", tmp_path / "lake", table_partition_by="team, score")
+    worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+    wait_for(worker, connector, rows=5)
+    # The first file gets deletes, and is written again when it has lost half of its rows.
+    for step in range(4):
+        cluster.produce("users", [record(n, 2**40, 0.1, ["int32", "int64", "double"]) for n in (step, 5 + step)])
+        location = wait_for(worker, connector, rows=6 + step, lagSeconds=0)["location"]
+        wanted = [(n, 1, 0.5) if step < n < 5 else (n, 2**40, 0.1) for n in range(6 + step)]
+        for read in READERS["Iceberg"]:
+            assert columns(read(location), "id", "team", "score") == wanted
+    assert columns(duckdb_iceberg(location, "team = 1 AND score = 0.5"), "id") == [(4,)]
+
+
 def test_columns_come_from_the_registry(tmp_path, cluster):
     from confluent_kafka.schema_registry import SchemaRegistryClient
     from confluent_kafka.schema_registry.avro import AvroSerializer

@@ -293,22 +293,24 @@ async fn write_manifest(
 ) -> Result<ManifestFile> {
     let unknown = || crate::error::Failure::Restart(format!("the table has no partition spec {spec_id}"));
     let spec = (**metadata.partition_spec_by_id(spec_id).ok_or_else(unknown)?).clone();
+    let types = spec.partition_type(metadata.current_schema())?;
+    let promote = |file| super::promotion::promote(file, spec_id, &types);
     let memory = FileIO::new_with_memory();
     let output = memory.new_output("memory:/manifest")?;
     let builder =
         ManifestWriterBuilder::new(output, Some(snapshot_id), metadata.current_schema().clone(), spec);
     let mut writer = if is_delete { builder.build_v2_deletes() } else { builder.build_v2_data() };
     for new in draft.added {
-        writer.add_file(new.described.clone(), metadata.next_sequence_number())?;
+        writer.add_file(promote(new.described.clone())?, metadata.next_sequence_number())?;
     }
     for source in draft.sources {
         for entry in read_manifest(store, source).await? {
             let (sequence, file_sequence) = (entry.sequence_number.unwrap_or(0), entry.file_sequence_number);
             if removed.contains(entry.file_path()) {
-                writer.add_delete_file(entry.data_file, sequence, file_sequence)?;
+                writer.add_delete_file(promote(entry.data_file)?, sequence, file_sequence)?;
             } else {
                 writer.add_existing_file(
-                    entry.data_file,
+                    promote(entry.data_file)?,
                     entry.snapshot_id.unwrap_or(0),
                     sequence,
                     file_sequence,

@@ -2,6 +2,7 @@
 
 mod catalog;
 mod manifests;
+mod promotion;
 mod rest;
 
 use super::{Change, Format, Positions, State};
