@@ -279,6 +279,14 @@ def test_record_without_a_schema_explains_itself(tmp_path, cluster, postgres):
     eventually("the task fails", lambda: "offset 0 of plain-0: the value has no schema" in trace(worker, "sink"))
 
 
+def test_a_column_that_cannot_exist_fails_the_task(tmp_path, cluster, mysql, postgres):
+    cluster.create_topic("boxes")
+    cluster.produce("boxes", [struct(xmin=1, XMIN=2)])
+    worker = Worker(tmp_path, cluster, [sink(mysql, "a", topics="boxes"), sink(postgres, "b", topics="boxes")]).start()
+    eventually("both fail", lambda: [task["state"] for name in "ab" for task in worker.tasks(name)] == ["FAILED"] * 2)
+    assert "Duplicate column name 'XMIN'" in trace(worker, "a") and '"xmin" conflicts' in trace(worker, "b")
+
+
 def test_the_guides_work(tmp_path, cluster, mysql, postgres):
     mysql.query("create table orders (id serial primary key, total decimal(6,2))")
     mysql.query("insert into orders values (1, 12.5)")

@@ -48,12 +48,15 @@ impl Plan {
         }
         // A key alone does not tell the columns, and a table that does not exist has no row to delete.
         if existing.is_empty() && action != Action::Delete {
-            existing = define(connection, table, &definition::create_table(dialect, table, &named)).await?;
+            existing =
+                define(connection, table, &existing, &definition::create_table(dialect, table, &named))
+                    .await?;
         }
         for (name, part) in if existing.is_empty() { &[][..] } else { &named } {
             if find_column(&existing, name).is_none() && settings.flag(&keys::EVOLVE) && !part.is_key {
                 existing =
-                    define(connection, table, &definition::add_column(dialect, table, name, part)).await?;
+                    define(connection, table, &existing, &definition::add_column(dialect, table, name, part))
+                        .await?;
             }
             let column =
                 find_column(&existing, name).map(|index| existing[index].clone()).ok_or_else(|| {
@@ -146,9 +149,14 @@ fn fold(settings: &Settings, dialect: Dialect, name: &str) -> String {
     if folds { name.to_ascii_lowercase() } else { name.to_owned() }
 }
 
-/// Returns the columns after the statement. Another task may run the same statement at the same time.
-async fn define(connection: &mut Connection, table: &TableName, sql: &str) -> Result<Vec<Column>, Failure> {
-    let before = connection.columns(table).await?;
+/// Returns the columns after the statement. Another task may run the same statement at the same time. Only the
+/// columns tell that, because the error is the same for a name that can never be used, such as PostgreSQL's `xmin`.
+async fn define(
+    connection: &mut Connection,
+    table: &TableName,
+    before: &[Column],
+    sql: &str,
+) -> Result<Vec<Column>, Failure> {
     let outcome = connection.command(sql).await;
     if let Err(failure @ Failure { cause: Cause::Outage, .. }) = outcome {
         return Err(failure);
@@ -165,7 +173,6 @@ async fn define(connection: &mut Connection, table: &TableName, sql: &str) -> Re
         Err(_) if after != before => {
             Err(Failure::new(Cause::Changed, format!("another task has changed {table}")))
         }
-        Err(failure) if failure.cause == Cause::Changed => Err(failure),
         Err(failure) => Err(Failure::other(format!("cannot create or extend {table}: {}", failure.message))),
     }
 }
