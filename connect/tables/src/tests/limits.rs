@@ -1,18 +1,12 @@
 //! Records that would damage other rows, or need far more memory than their size.
 
-use super::{config, memory::Memory, open, push, stored};
+use super::{add, config, memory::Memory, open, stored};
 use crate::{
     files::Input,
     rows::{Content, Dialect, Envelope, Need, Rows, Unfit, first_schema},
-    writer::Writer,
 };
 use serde_json::{Value, json};
 use std::sync::Arc;
-
-async fn add(writer: &mut Writer, value: &str) {
-    let envelope = Envelope { offset: writer.progress.offsets[&0], ..Envelope::default() };
-    push(writer, &envelope, Some(value.as_bytes())).await.unwrap();
-}
 
 #[tokio::test]
 async fn a_fraction_rounds_no_large_number_of_other_rows() {

@@ -5,6 +5,7 @@ mod faults;
 mod fixtures;
 mod limits;
 mod memory;
+mod shapes;
 
 use crate::{
     config::{Config, Home},
@@ -62,6 +63,11 @@ async fn push(writer: &mut Writer, envelope: &Envelope<'_>, raw: Option<&[u8]>) 
         writer.find_large_columns().await?;
     }
     Ok(())
+}
+
+async fn add(writer: &mut Writer, value: &str) {
+    let envelope = Envelope { offset: writer.progress.offsets[&0], ..Envelope::default() };
+    push(writer, &envelope, Some(value.as_bytes())).await.unwrap();
 }
 
 async fn commit_until(writer: &mut Writer, end: i64) -> Result<()> {
