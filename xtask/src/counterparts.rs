@@ -51,7 +51,7 @@ pub fn measure_bucket(is_quick: bool) -> Result<()> {
     driver.env("LAUNCHER", shell::program("debug", "launch-broker"));
     driver.arg(shell::root().join("e2e/bucket/measure.py"));
     driver.args(["--seconds=30", "--mib=2048"].iter().filter(|_| is_quick));
-    driver.env("PYTHONPATH", shell::root().join("e2e/connect")).env("JARS", jars);
+    driver.env("JARS", jars);
     shell::run(driver.env("KLAMM_PROGRAMS", shell::target().join("release")))
 }
 
@@ -60,5 +60,6 @@ fn python() -> Result<Command> {
     installed::install_python(&folder, &shell::root().join("e2e/connect/requirements.txt"))?;
     let mut python = shell::command(folder.join("bin/python"));
     python.env("PYTHONPYCACHEPREFIX", shell::target().join("pycache"));
+    python.env("PYTHONPATH", shell::root().join("e2e"));
     Ok(python)
 }

@@ -1,4 +1,4 @@
-"""A client that prints its operations, one line of JSON each, until its input ends. e2e/src/history reads them. It uses confluent-kafka, which
+"""A client that prints its operations, one line of JSON each, until its input ends. e2e/operator/src/history reads them. It uses confluent-kafka, which
 uses librdkafka.
 
 history_client.py create       BOOTSTRAP TOPIC PARTITIONS                creates the topic with three replicas

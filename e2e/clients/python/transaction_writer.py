@@ -1,5 +1,5 @@
 """A transactional producer of librdkafka, which uses the protocol before KIP-890. It prints one line of JSON for each
-transaction until its input ends, and leaves the last transaction open. e2e/src/history reads the lines.
+transaction until its input ends, and leaves the last transaction open. e2e/operator/src/history reads the lines.
 
 transaction_writer.py write BOOTSTRAP TOPIC PARTITIONS NAME FIRST     FIRST is the number of its first transaction
 """

@@ -5,7 +5,7 @@ use klamm_schema::Message;
 
 use crate::shell;
 
-const SCHEMA: &str = "common/protocol/schema";
+const SCHEMA: &str = "common/kafka/protocol/schema";
 
 /// The messages of the schema, sorted by name.
 pub fn read_schema() -> Result<Vec<Message>> {

@@ -1,4 +1,4 @@
-//! Starts and stops the local Kubernetes (e2e/src/kubernetes) through its program.
+//! Starts and stops the local Kubernetes (e2e/operator/src/kubernetes) through its program.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

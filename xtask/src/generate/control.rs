@@ -9,7 +9,7 @@ use crate::shell;
 
 /// The folder of a crate, its proto file and the generated file.
 const SERVICES: [(&str, &str, &str); 2] = [
-    ("broker/control", "proto/control.proto", "src/generated.rs"),
+    ("broker/operator-protocol", "proto/control.proto", "src/generated.rs"),
     ("operator/controller", "proto/external_scaler.proto", "src/autoscaling/generated.rs"),
 ];
 

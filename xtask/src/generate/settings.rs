@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::Generated;
 use crate::shell;
 
-const HEAD: &str = "<!-- Generated from common/settings/src by `cargo xtask gen settings`. -->
+const HEAD: &str = "<!-- Generated from common/kafka/settings/src by `cargo xtask gen settings`. -->
 # Settings
 
 [configure.md](../guides/configure.md) describes the configuration file and the order in which values apply. Names and types are Kafka's, and so are most defaults. Settings that begin with `klamm.`
@@ -23,6 +23,7 @@ The column *Klamm* shows the effect of a setting:
 
 pub fn generate() -> Result<Generated> {
     let page = format!("{HEAD}{}", shell::run_example("settings")?);
-    let keys = (PathBuf::from("common/settings/src/generated_keys.rs"), shell::run_example("setting_keys")?);
+    let keys =
+        (PathBuf::from("common/kafka/settings/src/generated_keys.rs"), shell::run_example("setting_keys")?);
     Ok(Generated { files: vec![(PathBuf::from("docs/reference/settings.md"), page), keys], folder: None })
 }

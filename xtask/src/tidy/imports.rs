@@ -13,7 +13,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("common/", &["common/"]),
     ("registry/", &["common/", "registry/", "broker/core/"]),
     ("broker/", &["common/", "broker/", "registry/"]),
-    ("operator/", &["common/", "operator/", "broker/core/", "broker/control/", "registry/"]),
+    ("operator/", &["common/", "operator/", "broker/core/", "broker/operator-protocol/", "registry/"]),
     ("console/", &["common/", "console/", "registry/client/", "registry/formats/"]),
     ("connect/", &["common/", "connect/", "registry/client/", "registry/formats/"]),
     (
@@ -41,7 +41,7 @@ const PURE: &[&str] = &[
     "connect/core/",
     "connect/state/",
     "connect/transforms/",
-    "connect/commits/",
+    "connect/lake/commits/",
 ];
 
 /// The state machines, which never import each other.
@@ -161,7 +161,7 @@ mod tests {
         let package = |folder: &str, imports: &[&str]| Package {
             name: folder.into(),
             folder: folder.into(),
-            has_own_lints: folder == "common/types/",
+            has_own_lints: folder == "common/kafka/types/",
             imports: imports.iter().map(|import| (*import).into()).collect(),
         };
         let mut all = vec![package(folder, &[import])];
@@ -172,12 +172,13 @@ mod tests {
 
     #[test]
     fn folders_import_only_their_layers() {
-        check("broker/new/", "common/net/", None);
+        check("broker/new/", "common/io/net/", None);
         check("cli/", "broker/server/", None);
-        check("operator/controller/", "broker/control/", None);
-        check("common/net/", "broker/core/log/", Some("common/ imports only common/"));
+        check("operator/controller/", "broker/operator-protocol/", None);
+        check("common/io/net/", "broker/core/log/", Some("common/ imports only common/"));
         check("broker/server/", "operator/api/", Some("broker/ imports only common/, broker/, registry/"));
-        let operator = "operator/ imports only common/, operator/, broker/core/, broker/control/, registry/";
+        let operator =
+            "operator/ imports only common/, operator/, broker/core/, broker/operator-protocol/, registry/";
         check("operator/controller/", "broker/controller/", Some(operator));
         let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, \
                         registry/, console/, connect/core/";
@@ -186,12 +187,12 @@ mod tests {
 
     #[test]
     fn pure_crates_import_only_pure_ones() {
-        check("broker/core/log/", "common/types/", None);
+        check("broker/core/log/", "common/kafka/types/", None);
         check("broker/core/log/", "bytes", None);
-        check("common/net/", "tokio", None);
-        check("broker/core/log/", "common/net/", Some("it is pure"));
-        check("operator/plan/", "broker/control/", Some("it is pure"));
-        check("common/types/", "tokio", Some("it is pure"));
+        check("common/io/net/", "tokio", None);
+        check("broker/core/log/", "common/io/net/", Some("it is pure"));
+        check("operator/plan/", "broker/operator-protocol/", Some("it is pure"));
+        check("common/kafka/types/", "tokio", Some("it is pure"));
     }
 
     #[test]
@@ -204,6 +205,6 @@ mod tests {
     fn the_broker_imports_nothing_of_kubernetes() {
         check("operator/plan/", "k8s-openapi", None);
         check("broker/server/", "kube", Some("it runs without Kubernetes"));
-        check("common/net/", "k8s-openapi", Some("it runs without Kubernetes"));
+        check("common/io/net/", "k8s-openapi", Some("it runs without Kubernetes"));
     }
 }

@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     fn check(file: &str, line: &str, expected: &[&str]) {
-        let files = ["README.md", "docs/adr/0008-shards.md", "common/net/src/frame.rs", "crds/a.yaml"];
+        let files = ["README.md", "docs/adr/0008-shards.md", "common/io/net/src/frame.rs", "crds/a.yaml"];
         let known = Known::new(&files.map(str::to_owned));
         let expected: Vec<_> =
             expected.iter().map(|name| format!("{file}:1: {name} does not exist")).collect();
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn paths_from_the_root_exist() {
-        check("a.rs", "// see common/net/src/frame.rs, docs/adr/0008 and common/net/.", &[]);
+        check("a.rs", "// see common/io/net/src/frame.rs, docs/adr/0008 and common/io/net/.", &[]);
         check("a.rs", "x(); // see docs/contracts.md §1", &["docs/contracts.md"]);
         check("a.rs", "let path = \"docs/contracts.md\";", &[]);
         check("a.yaml", "# all of broker/*, crds/{name}.yaml, broker/…", &[]);

@@ -206,7 +206,7 @@ fn key_stores() {
         ("openssl-legacy.p12", Some("store-password"), 50),
     ] {
         let valid = std::fs::read(format!(
-            "{}/../../common/certificates/tests/stores/{name}",
+            "{}/../../common/access/certificates/tests/stores/{name}",
             env!("CARGO_MANIFEST_DIR")
         ))
         .unwrap();

@@ -89,7 +89,8 @@ async fn a_failed_login_is_delayed_and_is_the_last_of_its_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_stays_on_its_listener() {
-    let store = concat!(env!("CARGO_MANIFEST_DIR"), "/../../common/certificates/tests/stores/plain.pem");
+    let store =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../common/access/certificates/tests/stores/plain.pem");
     // each connection starts a large request or a TLS record, and sends no more
     for (protocol, start) in [("SASL_PLAINTEXT", b"\0\x08\0\0"), ("SSL", b"\x16\x03\x01\x01")] {
         let settings = [

@@ -1,4 +1,4 @@
-//! `cargo xtask compare-protocol`: compares the schema in common/protocol/schema with Apache Kafka's jars.
+//! `cargo xtask compare-protocol`: compares the schema in common/kafka/protocol/schema with Apache Kafka's jars.
 
 mod bytes;
 mod definitions;

@@ -31,7 +31,7 @@ const SETTINGS: &str = "authorizer.class.name=org.apache.kafka.metadata.authoriz
                         group.initial.rebalance.delay.ms=0\nbroker.session.timeout.ms=600000";
 
 fn requests() -> Vec<Message> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../common/protocol/schema");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../common/kafka/protocol/schema");
     let files = std::fs::read_dir(folder).expect("the schema exists").flatten();
     let texts = files.map(|file| std::fs::read_to_string(file.path()).expect("the schema is text"));
     let messages = texts.flat_map(|text| klamm_schema::messages(&text).expect("the schema is valid"));

@@ -1,4 +1,4 @@
-//! Kafka's messages: from common/protocol/schema to Rust (common/protocol/src/generated).
+//! Kafka's messages: from common/kafka/protocol/schema to Rust (common/kafka/protocol/src/generated).
 //!
 //! klamm-schema reads the schema. `fields`, `structure` and `message` generate Rust for one message, `api` the lists of all messages,
 //! `docs` the page.
@@ -20,7 +20,7 @@ use super::{File, Generated};
 use crate::shell;
 use klamm_tools::schema::read_schema;
 
-const GENERATED: &str = "common/protocol/src/generated";
+const GENERATED: &str = "common/kafka/protocol/src/generated";
 
 pub fn generate() -> Result<Generated> {
     let messages = read_schema()?;

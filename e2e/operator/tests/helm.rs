@@ -1,0 +1,127 @@
+//! The Helm chart. An upgrade of the operator restarts no broker. After `helm uninstall`, Clusters continue, Topics can be deleted, and no
+//! object of the operator is left.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{Namespace, Pod, ServiceAccount};
+use klamm_e2e::clients::records;
+use klamm_e2e::cluster::restarts;
+use klamm_e2e::{Cluster, Space, cluster, inside, operator, scenario};
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
+
+const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/klamm");
+const TOPIC: &str = "
+apiVersion: klamm.dev/v1alpha1
+kind: Topic
+metadata: {name: events}
+spec: {clusterRef: {name: orders}}
+";
+const MINUTE: Duration = Duration::from_secs(60);
+
+#[test]
+fn helm_installs_upgrades_and_uninstalls() -> Result<()> {
+    scenario("helm", async |space| {
+        let operators = operator::install().await?; // Helm must take over an existing installation, too
+        let mut outcome = by_helm(space, &operators).await;
+        if outcome.is_ok() {
+            outcome = with_its_namespace().await;
+        }
+        operator::install().await?; // for the other tests
+        outcome
+    })
+}
+
+#[test]
+fn the_chart_passes_lint_and_a_server_side_dry_run() -> Result<()> {
+    scenario("chart", async |space| {
+        for values in ["allNamespaces=false", "allNamespaces=true", "crds=false"] {
+            helm(space, &["lint", "--strict", CHART, "--set", values]).await?;
+            let objects =
+                helm(space, &["template", "klamm", CHART, "--kube-version=1.30.0", "--set", values]).await?;
+            // Kubernetes reports a violation of the Pod Security Standard by a Deployment as a warning.
+            let apply = "apply --server-side --force-conflicts --dry-run=server --warnings-as-errors -f -";
+            space.kubectl(apply, &objects).await?;
+        }
+        Ok(())
+    })
+}
+
+async fn by_helm(space: &Space, operators: &Space) -> Result<()> {
+    let install = ["upgrade", "klamm", CHART, "--install", "--take-ownership", "--wait"];
+    helm(operators, &[&install[..], &["--set", "allNamespaces=true"]].concat()).await?;
+    let cluster = Cluster::apply(space, &cluster::yaml("Delete")).await?;
+    let clients = cluster.clients().await?;
+    space.apply(TOPIC).await?;
+    let topics = space.dynamic("klamm.dev/v1alpha1", "Topic").await?;
+    let topic = space.wait_condition(&topics, "events", "Ready", MINUTE).await?;
+    ensure!(topic.finalizers().is_empty(), "a finalizer could block the deletion of a Topic");
+    clients.produce("events", &records(0..10)).await?;
+    let broker = pod(space).await?;
+
+    let before = deployed(operators).await?;
+    let upgrade = ["--set", "allNamespaces=true,log=debug\\,kube=warn"];
+    helm(operators, &[&install[..], &upgrade].concat()).await?;
+    ensure!(deployed(operators).await? > before, "the upgrade did not change the Deployment");
+    cluster.wait_in_sync().await?;
+    ensure!(pod(space).await? == broker, "the upgrade of the operator restarted a broker");
+
+    helm(operators, &["uninstall", "klamm", "--wait"]).await?;
+    space.delete(&topics, "events", MINUTE).await?;
+    ensure!(clients.consume("events").await? == records(0..10), "records were lost without the operator");
+    ensure!(pod(space).await? == broker, "a broker restarted without the operator");
+    ensure!(left::<Deployment>(operators).await? + left::<ServiceAccount>(operators).await? == 0);
+    ensure!(left::<Job>(operators).await? == 0, "the Job of the hook is left");
+    ensure!(operators.api::<Lease>().list(&ListParams::default()).await?.items.is_empty(), "a Lease is left");
+    Ok(())
+}
+
+/// Installs an operator in a new namespace with a Cluster and a Topic. The deletion of the namespace must not hang.
+async fn with_its_namespace() -> Result<()> {
+    let space = Space::fresh("helm-own").await?;
+    helm(&space, &["install", "klamm", CHART, "--wait", "--set", "crds=false"]).await?; // another release has the CRDs
+    Cluster::apply(&space, &cluster::yaml("Delete")).await?;
+    space.apply(TOPIC).await?;
+    let topics = space.dynamic("klamm.dev/v1alpha1", "Topic").await?;
+    space.wait_condition(&topics, "events", "Ready", MINUTE).await?;
+    space.remove().await?;
+    let namespaces: Api<Namespace> = Api::all(space.client().clone());
+    // Kubernetes retries the deletion after half of the longest grace period of the pods.
+    space.wait(&namespaces, space.name(), "gone", 5 * MINUTE, |namespace| namespace.is_none()).await.map(drop)
+}
+
+async fn helm(operators: &Space, arguments: &[&str]) -> Result<String> {
+    let mut helm = tokio::process::Command::new("helm"); // it only needs the API server
+    helm.args(arguments).args(["--namespace", operators.name()]).kill_on_drop(true);
+    inside::output(&mut helm).await
+}
+
+/// Returns the uid and the number of restarts of the broker's pod.
+async fn pod(space: &Space) -> Result<(Option<String>, i32)> {
+    let pod = space.api::<Pod>().get(Cluster::POD).await?;
+    Ok((pod.uid(), restarts(&pod)))
+}
+
+/// Returns the generation of the operator's Deployment.
+async fn deployed(operators: &Space) -> Result<i64> {
+    let deployment = operators.api::<Deployment>().get("klamm-operator").await?;
+    Ok(deployment.metadata.generation.unwrap_or_default())
+}
+
+/// Returns the number of objects of a kind that the chart has created.
+async fn left<K>(operators: &Space) -> Result<usize>
+where
+    K: kube::Resource<Scope = k8s_openapi::NamespaceResourceScope>
+        + Clone
+        + std::fmt::Debug
+        + serde::de::DeserializeOwned,
+    K::DynamicType: Default,
+{
+    let api: Api<K> = operators.api();
+    let ours = ListParams::default().labels("app.kubernetes.io/name=klamm-operator");
+    Ok(api.list(&ours).await?.items.len())
+}
