@@ -2,7 +2,9 @@
 //! the mutants.
 
 mod disk;
+mod one_voter;
 mod simulated;
+mod three_voters;
 
 mod oracle;
 

@@ -1,8 +1,10 @@
-//! Tests the codec with samples of the schema, against two other codecs, and with damaged input.
+//! Tests frames, fields and the codec: with samples of the schema, against two other codecs, and with damaged input.
 
 mod codecs;
 mod damage;
 mod differential;
+mod fields;
+mod frames;
 mod oracles;
 mod tree;
 

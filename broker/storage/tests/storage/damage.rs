@@ -1,0 +1,157 @@
+//! A flipped bit in any byte of a segment or of its indexes is found, and a repair restores the log.
+
+#![allow(clippy::unwrap_used)]
+
+use crate::common::{Folder, T0, append, batch, flush, format, name, now, real_disk, topic};
+use klamm_storage::{Limit, Log, LogConfig, LogDir, RepairStep, read_slice};
+use klamm_types::{Bytes, Offset};
+use std::{path::PathBuf, sync::Arc};
+
+const BATCHES: i64 = 8;
+
+type Damage = Box<dyn Fn(&Log)>;
+
+/// A complete segment with batches of two records, every third one indexed, and one more batch after it.
+fn filled(dir: &LogDir, partition: i32) -> Log {
+    let config = Arc::new(LogConfig { index_interval_bytes: 200, ..LogConfig::default() });
+    let mut log = dir.create_log(&name(partition), topic(), config, now(0)).unwrap();
+    for number in 0..=BATCHES {
+        if number == BATCHES {
+            log.roll(now(0)).unwrap();
+        }
+        append(&mut log, batch(2, 4, number)).unwrap();
+    }
+    log.set_high_watermark(log.end());
+    flush(&mut log);
+    log
+}
+
+fn open(folder: &Folder) -> LogDir {
+    format(real_disk().as_ref(), &folder.0);
+    LogDir::open(real_disk(), &folder.0).unwrap()
+}
+
+fn file(log: &Log, extension: &str) -> PathBuf {
+    log.directory().join(format!("{:020}.{extension}", 0))
+}
+
+fn flip(log: &Log, extension: &str, position: usize, mask: u8) {
+    let mut bytes = std::fs::read(file(log, extension)).unwrap();
+    bytes[position] ^= mask;
+    std::fs::write(file(log, extension), bytes).unwrap();
+}
+
+fn read(log: &mut Log, offset: Offset) -> Option<Bytes> {
+    Some(read_slice(&log.read(offset, Limit::End, 1 << 20, true).ok()?.records?).unwrap())
+}
+
+fn scrub(log: &mut Log) {
+    let mut scrub = log.begin_scrub(Offset(0)).unwrap().unwrap();
+    while scrub.step(300).unwrap() > 0 {}
+    assert!(log.finish_scrub(scrub));
+}
+
+fn repair(log: &mut Log, whole: &mut Log) {
+    let mut repair = log.begin_repair(Offset(0), now(0)).unwrap().expect("the scrubber has found the damage");
+    loop {
+        match repair.step(300).unwrap() {
+            RepairStep::Copied => {}
+            RepairStep::Needs(offsets) => {
+                assert_eq!(read(log, offsets.start), None, "damaged records are not served");
+                let offer = repair.check_offer(&offsets, &read(whole, offsets.start).unwrap()).unwrap();
+                repair.fill(&offer);
+            }
+            RepairStep::Complete(segment) => return log.finish_repair(segment).unwrap().run(),
+        }
+    }
+}
+
+/// Applies each damage to the file in turn.
+fn check(extension: &str, damages: impl Fn(usize, usize) -> Vec<Damage>) {
+    let folder = Folder::new();
+    let dir = open(&folder);
+    let (mut log, mut whole) = (filled(&dir, 0), filled(&dir, 1));
+    let expected = std::fs::read(file(&whole, extension)).unwrap();
+    scrub(&mut log);
+    assert_eq!(log.damage().count(), 0);
+    for (number, damage) in damages(expected.len(), expected.len() / BATCHES as usize).iter().enumerate() {
+        damage(&log);
+        scrub(&mut log);
+        assert_eq!(log.is_damaged(), extension == "log", "damage {number}");
+        repair(&mut log, &mut whole);
+        assert_eq!(log.damage().count(), 0);
+        assert!(std::fs::read(file(&log, extension)).unwrap() == expected, "damage {number}");
+    }
+}
+
+fn flips(extension: &'static str, positions: impl Iterator<Item = usize>) -> Vec<Damage> {
+    positions.map(|at| Box::new(move |log: &Log| flip(log, extension, at, 1 << (at % 7))) as _).collect()
+}
+
+#[test]
+fn each_byte_of_a_batch_is_checked() {
+    check("log", |_, batch| flips("log", (0..17).chain(3 * batch..4 * batch)));
+}
+
+#[test]
+fn a_cut_segment_is_completed() {
+    let cut = |length: usize| {
+        let cut = move |log: &Log| {
+            std::fs::File::options().write(true).open(file(log, "log"))?.set_len(length as u64)
+        };
+        Box::new(move |log: &Log| cut(log).unwrap()) as _
+    };
+    check("log", |length, batch| [0, 5, 2 * batch, length - 1].map(cut).into());
+}
+
+#[test]
+fn wrong_indexes_are_written_again() {
+    check("index", |_, _| flips("index", 4..8));
+    check("timeindex", |_, _| flips("timeindex", 0..8));
+}
+
+#[test]
+fn a_wrong_base_offset_hides_no_records() {
+    let folder = Folder::new();
+    let mut log = filled(&open(&folder), 0);
+    let batch_bytes = std::fs::read(file(&log, "log")).unwrap().len() / BATCHES as usize;
+    for (byte, mask) in [(4, 1), (7, 4), (7, 8)] {
+        flip(&log, "log", 2 * batch_bytes + byte, mask);
+        assert_eq!(read(&mut log, Offset(4)), None, "byte {byte}, mask {mask}");
+        flip(&log, "log", 2 * batch_bytes + byte, mask);
+        assert!(read(&mut log, Offset(4)).is_some());
+    }
+}
+
+#[test]
+fn a_truncation_ends_after_a_batch_and_can_keep_the_others() {
+    let folder = Folder::new();
+    let mut log = filled(&open(&folder), 0);
+    let cut = [read(&mut log, Offset(4)).unwrap(), read(&mut log, Offset(2 * BATCHES)).unwrap()];
+    log.truncate_and_keep(Offset(5), now(T0)).unwrap().run();
+    assert_eq!(log.end(), Offset(4));
+    let kept = [4, 2 * BATCHES]
+        .map(|base| std::fs::read(log.directory().join(format!("{base:020}.0.cut"))).unwrap());
+    assert_eq!(kept.map(Bytes::from), cut);
+}
+
+#[test]
+fn records_that_are_cut_twice_are_kept_once() {
+    let folder = Folder::new();
+    let mut log = filled(&open(&folder), 0);
+    let copies = |log: &Log| {
+        let files = std::fs::read_dir(log.directory()).unwrap().map(|entry| entry.unwrap().path());
+        files.filter(|path| path.extension().is_some_and(|extension| extension == "cut")).count()
+    };
+    // cuts the last batch of the first segment and the whole second segment, then appends them again
+    let mut cut_and_append = |last_timestamp: i64| {
+        log.truncate_and_keep(Offset(2 * (BATCHES - 1)), now(0)).unwrap().run();
+        append(&mut log, batch(2, 4, BATCHES - 1)).unwrap();
+        log.roll(now(0)).unwrap();
+        append(&mut log, batch(2, 4, last_timestamp)).unwrap();
+        copies(&log)
+    };
+    assert_eq!(cut_and_append(BATCHES), 2);
+    assert_eq!(cut_and_append(BATCHES + 1), 2);
+    assert_eq!(cut_and_append(BATCHES), 3, "other bytes at the same offset are kept too");
+}

@@ -1,0 +1,13 @@
+//! Tests of logs on a real disk and on one in memory. `common` has the disks and the batches.
+
+mod append_and_read;
+mod common;
+mod compaction;
+mod damage;
+mod faults;
+mod follower;
+mod model;
+mod page_cache;
+mod power;
+mod recovery;
+mod transactions;
