@@ -15,10 +15,6 @@ CONDA = {
     "postgresql": ["postgresql=18.6"],
     "opensearch": ["opensearch=3.5"],
 }
-PYTHON = {
-    "bigquery": [line for line in Path(__file__).with_name("bigquery.txt").read_text().splitlines() if "==" in line],
-    "spark": ["pyspark==4.1.4"],
-}
 
 
 def once(name, stamp, make):
@@ -50,11 +46,15 @@ def conda(name):
 
 
 def venv(name):
+    """Installs exactly the packages of NAME.txt, and fails if one of them needs another."""
+    packages = Path(__file__).with_name(f"{name}.txt")
+
     def make(folder):
         subprocess.run([sys.executable, "-m", "venv", folder], check=True)
-        fetch(folder / "bin/python", "-m", "pip", "install", "-q", "--no-compile", *PYTHON[name])
+        fetch(folder / "bin/python", "-m", "pip", "install", "-q", "--no-compile", "--no-deps", "-r", packages)
+        subprocess.run([folder / "bin/python", "-m", "pip", "check"], check=True)
 
-    return once(name, PYTHON[name], make)
+    return once(name, packages.read_text(), make)
 
 
 def maven(name, *coordinates, transitive=True):

@@ -345,11 +345,17 @@ pub(crate) fn install_npm(folder: &Path, sources: &Path, what: &str) -> Result<(
     })
 }
 
+/// Installs exactly the listed packages, and fails if one of them needs another. So no new release on PyPI can change
+/// an environment.
 pub fn install_python(folder: &Path, requirements: &Path) -> Result<()> {
     once(folder, &[requirements.to_owned()], "Python clients from PyPI", || {
         shell::run(Command::new("python3").args(["-m", "venv"]).arg(folder))?;
-        let pip = ["-m", "pip", "install", "-q", "--disable-pip-version-check", "-r"];
-        shell::fetch(Command::new(folder.join("bin/python")).args(pip).arg(requirements))
+
+        let python = folder.join("bin/python");
+        let pip = ["-m", "pip", "--disable-pip-version-check"];
+        let install = ["install", "-q", "--no-deps", "-r"];
+        shell::fetch(Command::new(&python).args(pip).args(install).arg(requirements))?;
+        shell::run(Command::new(&python).args(pip).arg("check"))
     })
 }
 

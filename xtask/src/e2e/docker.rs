@@ -72,13 +72,6 @@ fn check(args: &Args, programs: &Path, mut checks: Command, own: Option<&Path>) 
 fn install_testcontainers() -> Result<PathBuf> {
     let (folder, pom) = (shell::cache().join("testcontainers"), shell::root().join(FOLDER).join("pom.xml"));
     installed::once(&folder, std::slice::from_ref(&pom), "Testcontainers", || {
-        shell::run(Command::new("python3").args(["-m", "venv"]).arg(folder.join("python")))?;
-        shell::fetch(Command::new(folder.join("python/bin/pip")).args([
-            "install",
-            "-q",
-            "testcontainers==4.15.0",
-            "packaging",
-        ]))?;
         let npm = ["install", "--silent", "--ignore-scripts", "@testcontainers/kafka@11.7.1", "--prefix"];
         shell::fetch(Command::new("npm").args(npm).arg(&folder))?;
         let output = format!("-DoutputDirectory={}/jars", folder.display());
@@ -86,5 +79,6 @@ fn install_testcontainers() -> Result<PathBuf> {
             Command::new("mvn").args(["-q", "-B", "dependency:copy-dependencies", &output, "-f"]).arg(&pom),
         )
     })?;
+    installed::install_python(&folder.join("python"), &shell::root().join(FOLDER).join("requirements.txt"))?;
     Ok(folder)
 }
