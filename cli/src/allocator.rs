@@ -13,6 +13,7 @@ pub fn return_free_memory() {
     unsafe { libmimalloc_sys::mi_thread_init() };
     loop {
         thread::sleep(Duration::from_millis(500));
+        klamm_world::real::panics::test_point("background");
         // SAFETY: any thread may call the function at any time.
         unsafe { libmimalloc_sys::mi_collect(false) };
     }

@@ -4,6 +4,7 @@
 mod allocator;
 
 fn main() -> std::process::ExitCode {
+    klamm_world::real::panics::abort_unless(klamm_worker_program::catches_panic);
     shorten_purge_delay();
     std::thread::spawn(allocator::return_free_memory);
     klamm_worker_program::main()

@@ -2,6 +2,7 @@
 //! and they know the worker only through [`Context`].
 
 mod converter;
+pub mod panics;
 mod plugin;
 mod sink;
 mod source;

@@ -3,6 +3,8 @@
 mod plugins;
 mod reference;
 
+pub use klamm_connect_api::panics::is_caught as catches_panic;
+
 use clap::Parser;
 use klamm_worker::{Checked, Loggers, Refusal};
 use std::{io, path::PathBuf, process::ExitCode};

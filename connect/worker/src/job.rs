@@ -4,10 +4,9 @@ use crate::{
     connector, status, task,
     worker::{VERSION, Worker},
 };
-use futures::FutureExt;
-use klamm_connect_api::{Error, Result};
+use klamm_connect_api::{Error, Result, panics};
 use klamm_connect_state::{Job, Spec, State, Status};
-use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
@@ -63,12 +62,10 @@ impl Run {
             sleep(self.worker.settings.grace()).await;
         };
         let outcome = tokio::select! {
-            outcome = AssertUnwindSafe(self.restarting()).catch_unwind() => outcome,
+            outcome = panics::catch(self.restarting()) => outcome,
             () = deadline => return tracing::warn!("the job has not stopped in time; its last records can be repeated"),
         };
-        if let Err(error) =
-            outcome.unwrap_or_else(|_| Err(Error::Fatal("the task has panicked; see the log".to_owned())))
-        {
+        if let Err(error) = outcome.unwrap_or_else(|panicked| Err(panicked.into())) {
             tracing::error!(%error, "the job has failed");
             self.report(State::Failed, Some(error.to_string()));
         }

@@ -4,6 +4,7 @@ use clap::Parser;
 use klamm_controller::{Options, run};
 
 fn main() -> anyhow::Result<()> {
+    klamm_world::real::panics::abort();
     let options = Options::parse();
     rustls::crypto::ring::default_provider().install_default().expect("nothing installed one before");
     let logs = tracing_subscriber::EnvFilter::new(&options.log);

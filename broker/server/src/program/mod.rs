@@ -88,7 +88,7 @@ impl FormatVoters {
 
 /// Runs the program with the arguments of this process.
 pub fn main() -> ExitCode {
-    abort_on_panic();
+    real::panics::abort();
     let arguments = Arguments::parse();
     let log_export = LogLayer::default();
     let filtered = tracing_subscriber::registry().with(log_filter::layer()).with(log_export.clone());
@@ -107,15 +107,6 @@ pub fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-/// Ends the process if a task panics. A broker without one of its tasks must not go on.
-fn abort_on_panic() {
-    let print = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        print(panic);
-        std::process::abort()
-    }));
 }
 
 fn setting(text: &str) -> Result<(String, String), String> {

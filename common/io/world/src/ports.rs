@@ -43,7 +43,7 @@ pub trait Entropy: Send + Sync {
     fn fill(&self, buffer: &mut [u8]);
 }
 
-/// Tasks and threads. In release builds, a panic in a task ends the process (`panic = "abort"`).
+/// Tasks and threads. A panic in one of them ends the process ([`crate::real::panics`]).
 pub trait Spawn: Send + Sync {
     /// Runs a task on the shared runtime. `name` is for traces.
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>);

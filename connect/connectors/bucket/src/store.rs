@@ -3,7 +3,7 @@
 use crate::{partition::Work, plan::Plan};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use klamm_connect_api::{Error, Result};
+use klamm_connect_api::{Error, Result, panics};
 use klamm_world::{ObjectError, ObjectFuture, Objects, When};
 use std::{sync::Arc, time::Duration};
 
@@ -64,8 +64,7 @@ impl Store {
 
     pub async fn begin(&mut self, work: Work) -> Result<()> {
         assert!(self.pending.is_none(), "a plan is replaced only after its objects are written");
-        let encoded = tokio::task::spawn_blocking(|| encode(work)).await;
-        self.pending = Some(encoded.map_err(|error| Error::Fatal(error.to_string()))??);
+        self.pending = Some(panics::blocking(|| encode(work)).await??);
         Ok(())
     }
 

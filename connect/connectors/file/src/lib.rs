@@ -15,5 +15,5 @@ pub fn plugins() -> Vec<Arc<dyn Plugin>> {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
 ) -> std::io::Result<T> {
-    tokio::task::spawn_blocking(work).await?
+    klamm_connect_api::panics::blocking(work).await.map_err(std::io::Error::other)?
 }

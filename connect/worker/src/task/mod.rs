@@ -36,6 +36,7 @@ pub async fn run(run: &Run) -> Result<()> {
     let Some(task) = run.stop.run_until_cancelled(start).await.transpose()? else { return Ok(()) };
     tracing::info!("the task has started");
     run.report(State::Running, None);
+    klamm_world::real::panics::test_point(&format!("task of {}", run.job.connector));
     match task {
         Task::Source(task) => source::run(run, &resolved, task, pipeline).await,
         Task::Sink(task) => sink::run(run, &resolved, task, pipeline).await,

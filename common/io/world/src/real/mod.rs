@@ -5,6 +5,7 @@ mod disk;
 mod file_cache;
 mod limits;
 mod network;
+pub mod panics;
 mod ports;
 mod runtime;
 mod unused_port;

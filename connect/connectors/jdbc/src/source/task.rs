@@ -13,7 +13,9 @@ use crate::{
     database::{Address, Cause, Connection, Database, Dialect, Failure},
     time::{self, SECOND},
 };
-use klamm_connect_api::{Error, Position, Result, SourceOffsets, SourceRecord, SourceTask, async_trait};
+use klamm_connect_api::{
+    Error, Position, Result, SourceOffsets, SourceRecord, SourceTask, async_trait, panics,
+};
 use klamm_connect_core::{Record, Settings};
 use std::{sync::Arc, time::Duration};
 use tokio::{sync::mpsc, task::JoinHandle, time::Instant};
@@ -69,7 +71,14 @@ pub async fn start(
         tables.push(Table { input, topic, partition, offset, scan: None, cursor: None });
     }
     let (sender, batches) = mpsc::channel(1);
-    Ok(Task { batches, reader: tokio::spawn(read(settings.clone(), database, tables, sender)), error: None })
+    let reading = read(settings.clone(), database, tables, sender.clone());
+    let reader = tokio::spawn(async move {
+        if let Err(panicked) = panics::catch(reading).await {
+            let _ = sender.send(Err(panicked.into())).await; // fails only if the task has ended
+        }
+    });
+
+    Ok(Task { batches, reader, error: None })
 }
 
 async fn read(settings: Settings, mut database: Database, mut tables: Vec<Table>, batches: Batches) {
