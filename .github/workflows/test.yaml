@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [tidy, unit differential, simulation, clients]
+        parts: [tidy, unit differential, simulation, clients, counterparts]
     # .ci/run expects Debian 12. Some tests create network namespaces.
     container: {image: "rust:1.95.0-bookworm", options: --privileged --init --shm-size=6g}
     steps:
@@ -36,7 +36,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [docker, e2e --on kind]
+        command: [docker, e2e --on kind --release]
     steps:
     - uses: actions/checkout@v4
       with: {persist-credentials: false}

@@ -26,7 +26,8 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import SerializationContext
 from data import cases
 from google.protobuf import api_pb2, descriptor_pb2, descriptor_pool, message_factory
-from harness import http, install, ports, program
+from harness import http, install, ports
+from harness.processes import LAUNCHER
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 AVRO = "io.confluent.connect.avro.AvroConverter"
@@ -66,7 +67,7 @@ def run(command, lines):
 
 
 def ours(lines):
-    return run([program("examples/convert")], lines)
+    return run([Path(LAUNCHER).parent / "examples/convert"], lines)
 
 
 def java(lines):

@@ -4,7 +4,7 @@ use std::{ffi::OsString, process::Command};
 
 use anyhow::Result;
 
-use crate::{bench, installed, shell};
+use crate::{bench, images::programs, installed, profile::Profile, shell};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -14,6 +14,9 @@ pub struct Args {
     /// Run only the long tests
     #[arg(long, conflicts_with = "long")]
     only_long: bool,
+    /// Test the optimised programs of the archive
+    #[arg(long)]
+    release: bool,
     /// Options of pytest, such as `-k mysql`
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     options: Vec<OsString>,
@@ -30,7 +33,12 @@ pub fn run(folder: &str, args: &Args) -> Result<()> {
     if !args.long {
         pytest.args(["-m", if args.only_long { "long" } else { "not long" }]);
     }
-    pytest.env("KLAMM_PROGRAMS", shell::target().join("debug")).env("JARS", jars);
+
+    let debug = shell::target().join("debug");
+    pytest.env("LAUNCHER", debug.join("launch-broker"));
+
+    let tested = if args.release { programs::build(&programs::ALL, Profile::Release)? } else { debug };
+    pytest.env("KLAMM_PROGRAMS", tested).env("JARS", jars);
     shell::run(pytest.args(&args.options))
 }
 
@@ -55,7 +63,7 @@ pub fn measure_bucket(is_quick: bool) -> Result<()> {
     shell::run(driver.env("KLAMM_PROGRAMS", shell::target().join("release")))
 }
 
-fn python() -> Result<Command> {
+pub fn python() -> Result<Command> {
     let folder = shell::cache().join("connect-python");
     installed::install_python(&folder, &shell::root().join("e2e/connect/requirements.txt"))?;
     let mut python = shell::command(folder.join("bin/python"));

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{images, installed, shell};
+use crate::{images, installed, profile::Profile, shell};
 
 const PROGRAMS: [&str; 2] = ["klamm-broker", "klamm"];
 
@@ -14,7 +14,11 @@ pub enum Args {
     /// Test the programs with a KDC on loopback
     Test,
     /// Put the files of the image into dist/
-    Files,
+    Files {
+        /// Build of the programs
+        #[arg(long, default_value = "release")]
+        profile: Profile,
+    },
     /// Build the image klamm-broker-gssapi with the libraries of this machine, which must have Debian's package manager
     Image {
         /// Name and tag of the image
@@ -31,10 +35,10 @@ pub enum Args {
 
 pub fn run(args: &Args) -> Result<()> {
     match args {
-        Args::Test => test(&build(true)?),
-        Args::Files => fill_dist(&build(false)?),
+        Args::Test => test(&build(Profile::Dev)?),
+        Args::Files { profile } => fill_dist(&build(*profile)?),
         Args::Image { reference, builder, debug } => {
-            fill_dist(&build(*debug)?)?;
+            fill_dist(&build(if *debug { Profile::Dev } else { Profile::Release })?)?;
             let arch = format!("--build-arg=TARGETARCH={}", images::architecture());
             let version = concat!("--build-arg=VERSION=", env!("CARGO_PKG_VERSION"));
             shell::run(shell::command(builder).args([
@@ -51,12 +55,19 @@ pub fn run(args: &Args) -> Result<()> {
     }
 }
 
-/// Returns the folder of the programs. The build reuses the compiled dependencies of the unit tests.
-fn build(debug: bool) -> Result<PathBuf> {
-    let mut arguments = vec!["--features=klamm/gssapi", "--profile", if debug { "dev" } else { "release" }];
+/// Returns the folder of the programs. The profile dev reuses the compiled dependencies of the unit tests.
+fn build(profile: Profile) -> Result<PathBuf> {
+    let mut arguments = vec!["--features=klamm/gssapi", profile.option()];
     arguments.extend(PROGRAMS.iter().flat_map(|program| ["--bin", program]));
-    shell::build(&arguments).context("the build needs the packages in e2e/clients/kerberos-packages")?;
-    Ok(shell::target().join(if debug { "debug" } else { "release" }))
+
+    let built = if profile == Profile::Dev {
+        shell::build(&arguments)
+    } else {
+        shell::run(shell::cargo().args(["build", "--package=klamm", "--no-default-features"]).args(arguments))
+    };
+    built.context("the build needs the packages in e2e/clients/kerberos-packages")?;
+
+    Ok(shell::target().join(profile.folder()))
 }
 
 fn test(programs: &Path) -> Result<()> {

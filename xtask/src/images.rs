@@ -5,18 +5,23 @@
 
 mod broker;
 pub mod connect;
+pub mod programs;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::shell;
+use crate::{profile::Profile, shell};
+use programs::strip_into;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Images to build: broker, operator, connect, worker; all by default
+    /// Images to build: broker, operator, connect, worker, stack; by default all but stack
     names: Vec<String>,
+    /// Build of the programs
+    #[arg(long, default_value = "release")]
+    profile: Profile,
     /// Build only the programs in dist/, not the images
     #[arg(long)]
     programs: bool,
@@ -44,21 +49,24 @@ const IMAGES: &[Image] = &[
     Image { name: "broker", programs: &["klamm-broker", "klamm"] },
     Image { name: "operator", programs: &["klamm-operator"] },
     Image { name: "connect", programs: &[] },
-    Image { name: WORKER, programs: &["klamm-worker"] },
+    Image { name: WORKER, programs: &[programs::WORKER] },
+    Image { name: STACK, programs: &programs::ALL },
 ];
 
-/// Its release build takes longer than those of all others, so only a long test needs it.
 pub const WORKER: &str = "worker";
-pub const QUICK: [&str; 3] = ["broker", "operator", "connect"];
+/// The images that all tests on Kubernetes need.
+pub const BASIC: [&str; 3] = ["broker", "operator", "connect"];
+/// The image of compose.yaml, which is built only by its name.
+const STACK: &str = "stack";
 
 pub fn run(args: &Args) -> Result<()> {
     let images = select(&args.names)?;
     // The features of the worker's libraries must not reach the other programs.
-    for is_worker in [false, true] {
-        let together = images.iter().filter(|image| (image.name == WORKER) == is_worker);
-        let programs: Vec<&str> = together.flat_map(|image| image.programs).copied().collect();
-        if !programs.is_empty() {
-            build_programs(&programs)?;
+    for has_worker in [true, false] {
+        let together = images.iter().filter(|image| image.programs.contains(&programs::WORKER) == has_worker);
+        let names: Vec<&str> = together.flat_map(|image| image.programs).copied().collect();
+        if !names.is_empty() {
+            programs::build(&names, args.profile)?;
         }
     }
     if args.programs {
@@ -68,13 +76,14 @@ pub fn run(args: &Args) -> Result<()> {
         let reference = format!("{}/klamm-{}:{}", args.registry, image.name, args.tag);
         match image.name {
             "broker" => broker::fill_dist()?,
+            STACK => broker::fill_dist().and_then(|()| broker::add_lake_script())?,
             "connect" => connect::fill_dist()?,
             _ => {}
         }
         if args.files {
             continue;
         }
-        let size = build_image(image, &reference, args.archives.as_deref())?;
+        let size = build_image(image, args.profile, &reference, args.archives.as_deref())?;
         let mib = size as f64 / f64::from(1 << 20);
         println!("{reference}  {mib:.1} MiB");
     }
@@ -83,9 +92,12 @@ pub fn run(args: &Args) -> Result<()> {
 
 fn select(names: &[String]) -> Result<Vec<&'static Image>> {
     if let Some(unknown) = names.iter().find(|n| IMAGES.iter().all(|i| i.name != n.as_str())) {
-        bail!("there is no image {unknown}; the images are broker, operator, connect and worker");
+        bail!("there is no image {unknown}; the images are broker, operator, connect, worker and stack");
     }
-    Ok(IMAGES.iter().filter(|i| names.is_empty() || names.iter().any(|n| n == i.name)).collect())
+    Ok(IMAGES
+        .iter()
+        .filter(|i| (names.is_empty() && i.name != STACK) || names.iter().any(|n| n == i.name))
+        .collect())
 }
 
 /// The name of this machine's architecture in images and archives.
@@ -100,48 +112,6 @@ pub fn architecture() -> &'static str {
 /// The target of programs for images and archives.
 pub fn target_triple() -> String {
     format!("{}-unknown-linux-gnu", std::env::consts::ARCH)
-}
-
-/// Builds programs that link statically, so that they run without any other file, and returns their folder.
-pub fn build_programs(names: &[&str]) -> Result<PathBuf> {
-    let target = std::env::var_os("KLAMM_IMAGES_TARGET_DIR")
-        .map_or_else(|| shell::cache().join("target-images"), PathBuf::from);
-    let mut cargo = shell::cargo();
-    cargo
-        .args(["build", "--release", "--target", &target_triple()])
-        .env("CARGO_TARGET_DIR", &target)
-        .env("RUSTFLAGS", static_flags());
-    if !names.contains(&"klamm-worker") {
-        cargo.arg("--no-default-features");
-    }
-    for program in names {
-        cargo.args(["--bin", program]);
-    }
-    shell::run(&mut cargo)?;
-    let programs = shell::root().join("dist").join(architecture());
-    std::fs::create_dir_all(&programs).with_context(|| format!("cannot create {}", programs.display()))?;
-    for program in names {
-        let built = target.join(target_triple()).join("release").join(program);
-        strip_into(&built, &programs.join(program))?;
-    }
-    Ok(programs)
-}
-
-/// Copies a program without its symbols, which are a fifth of it. The copy appears at once, because `cargo xtask test` runs several
-/// builds that write and read it at the same time.
-fn strip_into(built: &Path, copy: &Path) -> Result<()> {
-    let unfinished = copy.with_extension(std::process::id().to_string());
-    shell::run(shell::command("strip").arg("-o").arg(&unfinished).arg(built))?;
-    std::fs::rename(&unfinished, copy).with_context(|| format!("cannot write {}", copy.display()))
-}
-
-/// Packed relocations save a twentieth of a program. A static program unpacks them itself, which glibc can do from version 2.36 on.
-fn static_flags() -> &'static str {
-    let version = shell::read(Command::new("getconf").arg("GNU_LIBC_VERSION")).unwrap_or_default();
-    match version.trim().strip_prefix("glibc 2.").and_then(|minor| minor.parse::<u32>().ok()) {
-        Some(36..) => "-C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs",
-        _ => "-C target-feature=+crt-static",
-    }
 }
 
 /// Writes a Dockerfile that only copies from `dist/`, and returns its path from the root.
@@ -167,9 +137,26 @@ fn copy_libraries(program: &Path, root: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Gives an image the shared libraries that its programs have on this machine.
+fn add_libraries(image: &Image, dockerfile: &Path) -> Result<()> {
+    let dist = shell::root().join("dist");
+    let libraries = dist.join("libraries");
+    std::fs::create_dir_all(&libraries)?;
+
+    for program in image.programs {
+        copy_libraries(&dist.join(architecture()).join(program), &libraries)?;
+    }
+
+    let text = std::fs::read_to_string(dockerfile)?;
+    Ok(std::fs::write(dockerfile, text + "COPY dist/libraries /\n")?)
+}
+
 /// Builds one image and returns its size in bytes.
-fn build_image(image: &Image, reference: &str, archives: Option<&Path>) -> Result<u64> {
+fn build_image(image: &Image, profile: Profile, reference: &str, archives: Option<&Path>) -> Result<u64> {
     let file = write_last_stage(image.name)?;
+    if profile == Profile::Dev && !image.programs.is_empty() {
+        add_libraries(image, &shell::root().join(&file))?;
+    }
     let arch = format!("TARGETARCH={}", architecture());
     let version = concat!("VERSION=", env!("CARGO_PKG_VERSION"));
     let revision = format!("REVISION={}", revision());
@@ -332,7 +319,7 @@ mod tests {
         let read = |file: &str| std::fs::read_to_string(shell::root().join(file)).unwrap();
         let toolchain = read("rust-toolchain.toml");
         let version = toolchain.split('"').nth(1).unwrap();
-        for image in ["broker", "broker-gssapi", "connect", "operator", "worker"] {
+        for image in ["broker", "broker-gssapi", "connect", "operator", "stack", "worker"] {
             let text = read(&format!("Dockerfile.{image}"));
             assert!(text.contains(&format!("/rust:{version}-bookworm AS source")), "{image}");
             let last = last_stage(&text);

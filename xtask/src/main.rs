@@ -8,6 +8,7 @@ mod generate;
 mod gssapi;
 mod images;
 mod package;
+mod profile;
 mod sim;
 mod suites;
 mod test;
@@ -45,7 +46,7 @@ enum Command {
     Bench(bench::Args),
     /// Build the static programs and the container images
     Images(images::Args),
-    /// Build the archive with the programs klamm and klamm-broker
+    /// Build the archive with the programs klamm, klamm-broker and klamm-worker
     Package(package::Args),
     /// Run the deterministic simulation
     Sim(sim::Args),

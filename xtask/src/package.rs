@@ -7,9 +7,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::{images, shell, suites};
-
-const PROGRAMS: [&str; 2] = ["klamm", "klamm-broker"];
+use crate::images::{self, programs};
+use crate::{profile::Profile, shell, suites};
 
 /// Shells, and the file names under which they look for completions.
 const COMPLETIONS: &[(&str, &str)] = &[("bash", "klamm.bash"), ("zsh", "_klamm"), ("fish", "klamm.fish")];
@@ -35,7 +34,7 @@ pub fn run(args: &Args) -> Result<()> {
 
 /// Returns the path of the archive, `dist/klamm-<version>-linux-<arch>.tar.gz`.
 fn build() -> Result<PathBuf> {
-    let programs = images::build_programs(&PROGRAMS)?;
+    let programs = programs::build(&programs::ALL, Profile::Release)?;
     let name = format!("klamm-{}-linux-{}", env!("CARGO_PKG_VERSION"), images::architecture());
     let dist = shell::root().join("dist");
     let folder = dist.join(&name);
@@ -53,7 +52,7 @@ fn build() -> Result<PathBuf> {
 
 fn fill(folder: &Path, programs: &Path) -> Result<()> {
     fs::create_dir_all(folder.join("completions"))?;
-    for program in PROGRAMS {
+    for program in programs::ALL {
         fs::copy(programs.join(program), folder.join(program))?;
     }
     std::os::unix::fs::symlink("klamm", folder.join("kubectl-klamm"))?; // kubectl finds plug-ins by this name

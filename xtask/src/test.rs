@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow};
 
-use crate::{e2e, images, shell};
+use crate::{e2e, shell};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -19,7 +19,7 @@ pub struct Args {
     /// Parts to leave out
     #[arg(long, value_name = "PART")]
     without: Vec<Part>,
-    /// Also run the long tests: limits of files and requests, more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, Docker, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, Argo CD, KEDA, cargo install
+    /// Also run the long tests: limits of files and requests, more simulation runs, also with deliberate bugs, random requests compared with Apache Kafka, kind, Docker, librdkafka's suite, Kerberos, mixed clusters with Apache Kafka, Debezium, Argo CD, KEDA, release programs
     #[arg(long)]
     long: bool,
 }
@@ -64,10 +64,7 @@ impl Part {
             Part::Tidy => {
                 let clients =
                     if long { vec!["clients", "--install", "--long"] } else { vec!["clients", "--install"] };
-                vec![
-                    (Part::Clients, clients),
-                    (Part::E2e, [&["images", "--programs"][..], &images::QUICK].concat()),
-                ]
+                vec![(Part::Clients, clients)]
             }
             Part::Clients => vec![(Part::E2e, vec!["e2e", "--compile"])],
             _ => Vec::new(),
@@ -125,16 +122,21 @@ impl Part {
                 vec![
                     keep_temporary_files_in_memory(xtask(&["clients", "--only-long"])?),
                     keep_temporary_files_in_memory(xtask(&["gssapi", "test"])?),
+                    xtask(&["package", "--check"])?,
                     xtask(&["package", "--check-install"])?,
                 ]
             }
             Part::Counterparts => {
-                vec![xtask(&["connectors", "--only-long"])?, xtask(&["bucket", "--only-long"])?]
+                vec![
+                    xtask(&["connectors", "--only-long"])?,
+                    xtask(&["connectors", "--release", "-k", "panics or first_steps"])?,
+                    xtask(&["bucket", "--only-long"])?,
+                ]
             }
             Part::E2e => {
                 let mut kind = xtask(&["e2e", "--on", "kind", "--as-built"])?;
                 kind.env_remove("KUBECONFIG"); // it names the cluster of the whole suite
-                let mut long = xtask(&[&["e2e"][..], &e2e::LONG].concat())?;
+                let mut long = xtask(&[&["e2e", "--release"][..], &e2e::LONG].concat())?;
                 long.env_remove("KUBECONFIG");
                 let mut ipv6 = xtask(&["e2e", "--on", "ipv6", "--as-built", e2e::IPV6])?;
                 ipv6.env_remove("KUBECONFIG");

@@ -4,23 +4,27 @@ use std::os::unix::process::CommandExt;
 
 use anyhow::{Context, Result};
 
-use crate::shell;
+use crate::{profile::Profile, shell};
+
+/// Not an option for clap, which would find it only in front of those of `klamm up`.
+const RELEASE: &str = "--release";
 
 #[derive(clap::Args)]
 #[command(disable_help_flag = true)]
 pub struct Args {
-    /// Options of `klamm up`
+    /// Options of `klamm up`, and --release for optimised programs
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     options: Vec<String>,
 }
 
 pub fn run(args: &Args) -> Result<()> {
-    // The default features would compile the libraries of the worker, which take half of the time.
-    let programs = ["--no-default-features", "--bin", "klamm-broker", "--bin", "klamm"];
-    shell::run(shell::cargo().args(["build", "--release"]).args(programs))?;
-    let klamm = shell::target().join("release/klamm");
+    let is_release = args.options.iter().any(|option| option == RELEASE);
+    let profile = if is_release { Profile::Release } else { Profile::Quick };
+    shell::run(shell::cargo().args(["build", "--package=klamm", profile.option()]))?;
+
     // exec: Ctrl-C and the exit code are those of klamm
-    let options = args.options.iter().filter(|option| *option != "--");
+    let klamm = shell::program(profile.folder(), "klamm");
+    let options = args.options.iter().filter(|option| !["--", RELEASE].contains(&option.as_str()));
     let error = shell::command(&klamm).arg("up").args(options).exec();
     Err(error).with_context(|| format!("cannot start {}", klamm.display()))
 }

@@ -18,6 +18,7 @@ mod doctor;
 mod down;
 mod groups;
 mod local;
+mod optimisation;
 mod output;
 mod place;
 mod plan;

@@ -13,10 +13,12 @@ use crate::shell;
 const FIRST_MINUTE: &str = "
 set -eu
 ip link set lo up
-klamm up --detach
+klamm up --detach 2>notes || { cat notes; exit 1; }
 trap 'klamm down --delete-data' EXIT
+if grep 'not optimised' notes; then exit 1; fi
 echo 'first record' | klamm produce hello
 test \"$(klamm consume hello --from-beginning --max 1)\" = 'first record'
+klamm-worker --classes | grep TableSink
 klamm down
 ";
 

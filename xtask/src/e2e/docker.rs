@@ -6,16 +6,17 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::{go, kind, kubectl};
-use crate::{images, installed, pinned, shell};
+use crate::{counterparts, images, installed, pinned, shell};
 
 const FOLDER: &str = "e2e/docker";
 const ENGINE: &str = "e2e/kind/engine.sh";
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Run only checks whose name begins with one of these: compose, replaces, testcontainers, deploy
+    /// Run only checks whose name begins with one of these: compose, sources, replaces, testcontainers, deploy
     checks: Vec<String>,
-    /// Folder with klamm, klamm-broker, klamm-operator and local-kubernetes, instead of a debug build
+    /// Folder with the four programs and local-kubernetes. On a machine without an engine the images take these, and
+    /// compile nothing
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
 }
@@ -34,7 +35,7 @@ pub fn run(args: &Args) -> Result<()> {
 }
 
 fn build() -> Result<PathBuf> {
-    shell::build(&["--bin=klamm", "--bin=klamm-broker", "--bin=klamm-operator", "--bin=local-kubernetes"])?;
+    shell::build(&["--bin=klamm", "--bin=local-kubernetes"])?;
     Ok(shell::target().join("debug"))
 }
 
@@ -58,14 +59,25 @@ fn check(args: &Args, programs: &Path, mut checks: Command, own: Option<&Path>) 
     }
     if let Some(folder) = own {
         checks.env("BUILDX", pinned::BUILDX.command()?.get_program());
-        let xtask = std::env::current_exe()?;
         images::connect::download_jars()?;
         let mut stand_in = shell::command(format!("{FOLDER}/rust-image.sh"));
-        shell::run(stand_in.arg(folder).arg(programs).arg(xtask).arg(shell::cache().join("maven")))?;
+        stand_in.arg(folder).arg(shell::cache().join("maven"));
+        if args.programs.is_some() {
+            stand_in.arg(programs).arg(std::env::current_exe()?);
+        }
+        shell::run(&mut stand_in)?;
+
+        if is_selected("compose") {
+            shell::run(shell::command(format!("{FOLDER}/mysql-image.sh")).arg(folder))?;
+        }
     }
     let path = std::env::split_paths(&shell::path_with(path)?).chain(last).collect::<Vec<_>>();
     checks.env("PATH", std::env::join_paths(path)?).env("COMPOSE", pinned::COMPOSE.command()?.get_program());
-    shell::run(checks.args(["python3", "-B", &format!("{FOLDER}/checks.py")]).args(&args.checks))
+
+    // The checks read tables as the tests of the connectors do.
+    checks.env("PYTHONPATH", "e2e:e2e/connect").env("KLAMM_PROGRAMS", programs);
+    checks.arg(counterparts::python()?.get_program());
+    shell::run(checks.args(["-B", &format!("{FOLDER}/checks.py")]).args(&args.checks))
 }
 
 /// Installs the Kafka modules of Testcontainers for Python, Node and Java into one folder.

@@ -14,7 +14,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{images, installed, shell};
+use crate::{images, installed, profile::Profile, shell};
 use kind::Kind;
 use local::Local;
 use other_projects::OtherProjects;
@@ -39,7 +39,7 @@ pub struct Args {
     /// Stop every local Kubernetes and run no test
     #[arg(long, conflicts_with_all = ["tests", "keep"])]
     down: bool,
-    /// Only compile the tests, the local Kubernetes and the programs of the images
+    /// Only compile the tests and the local Kubernetes
     #[arg(long, conflicts_with_all = ["tests", "keep", "down"])]
     compile: bool,
     /// Number of nodes of the local Kubernetes
@@ -48,6 +48,9 @@ pub struct Args {
     /// Use the images of the last build
     #[arg(long)]
     as_built: bool,
+    /// Give the images optimised, static programs, instead of those of the other tests
+    #[arg(long, conflicts_with = "as_built")]
+    release: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
@@ -69,10 +72,7 @@ pub fn run(args: &Args) -> Result<()> {
         if !given() {
             shell::read(Command::new(&harness).arg("program"))?;
         }
-        go::tool(HELM)?;
-        return shell::run(
-            shell::command(std::env::current_exe()?).args(["images", "--programs"]).args(images::QUICK),
-        );
+        return go::tool(HELM).map(drop);
     }
     if !args.tests.is_empty() {
         selection::check(&args.tests, &shell::read(cargo_test().args(["--list", "--format=terse"]))?)?;
@@ -149,11 +149,12 @@ fn build() -> Result<PathBuf> {
 fn images(args: &Args) -> Result<Vec<PathBuf>> {
     let folder = shell::cache().join("images");
     let worker = selection::is_named(&args.tests, selection::NATIVE_WORKERS).then_some(images::WORKER);
-    let names: Vec<&str> = images::QUICK.into_iter().chain(worker).collect();
+    let names: Vec<&str> = images::BASIC.into_iter().chain(worker).collect();
     if !args.as_built {
         let mut images = shell::command(std::env::current_exe()?);
         images.args(["images", "--registry", REGISTRY, "--archives"]).arg(&folder).args(&names);
-        shell::run(&mut images)?;
+        let profile = if args.release { Profile::Release } else { Profile::Dev };
+        shell::run(images.arg(profile.option()))?;
     }
     Ok(names.iter().map(|name| folder.join(format!("klamm-{name}.tar"))).collect())
 }

@@ -46,6 +46,7 @@ const SCRIPTS: [(&str, &str); 4] = [
 ];
 
 const TOOL: &str = "containers/kafka-tool.sh";
+const LAKE: &str = "containers/prepare-lake.sh";
 const TOOLS: [&str; 3] = ["kafka-broker-api-versions", "kafka-storage", "kafka-topics"];
 const BUSYBOX: &str = "/bin/busybox";
 /// BusyBox's own shell lacks `/dev/tcp`, and would not call the script `nc`.
@@ -84,6 +85,13 @@ pub fn fill_dist() -> Result<()> {
         "the image broker gets no shell, which Testcontainers needs: `apt-get install busybox-static` adds it"
     );
     Ok(())
+}
+
+/// The one further script of `Dockerfile.stack`.
+pub fn add_lake_script() -> Result<()> {
+    let text = fs::read_to_string(shell::root().join(LAKE)).context(LAKE)?;
+
+    write_script(&shell::root().join("dist/prepare-lake"), &text)
 }
 
 fn add_shell(root: &Path) -> Result<()> {

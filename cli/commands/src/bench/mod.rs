@@ -111,6 +111,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let Arguments { batch_size, compression, partitions, .. } = arguments;
     let base = Setup { batch_bytes: batch_size as usize, compression, partitions };
 
+    crate::optimisation::note_if_missing();
     let variations = base.variations(records.mean_bytes());
     let (count, size) = (variations.len() + 3, output::bytes(bytes));
     output::progress(format_args!("Up to {count} runs; each writes for {} s or {size}.", arguments.seconds));

@@ -1,12 +1,11 @@
-//! The suite `up`: the first commands of a new user. It runs `klamm up` with each example and every command that it prints, the
-//! configured broker of the manual, and the programs of the archive. It uses neither the default ports nor the default folder, which
+//! The suite `up`: the first commands of a new user. It runs `klamm up` with each example and every command that it prints, and the
+//! configured broker of the manual. It uses neither the default ports nor the default folder, which
 //! a cluster of the developer may have.
 
 mod documented_broker;
 mod process;
 
 use super::Run;
-use crate::shell;
 use anyhow::{Context, Result, bail, ensure};
 use klamm_launcher::{Signal, unused_port};
 use process::Up;
@@ -52,9 +51,6 @@ pub fn run(run: &mut Run) {
         example.check_all(&format!("manifests/examples/{file}"), more);
     }
     documented_broker::run(run);
-    let began = Instant::now();
-    let outcome = shell::run(shell::cargo().args(["xtask", "package", "--check"]));
-    run.summary.note("the archive runs a cluster in an empty home folder", began, outcome);
 }
 
 /// The last end of `klamm up` before `klamm down`.

@@ -1,0 +1,64 @@
+//! Builds the programs of images and archives.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result};
+
+use super::{architecture, target_triple};
+use crate::{profile::Profile, shell};
+
+/// The programs of the package `klamm`.
+pub const ALL: [&str; 3] = ["klamm", "klamm-broker", WORKER];
+pub const WORKER: &str = "klamm-worker";
+
+/// Puts programs into `dist/`, and returns their folder. They run without any other file, except in the profile dev.
+pub fn build(names: &[&str], profile: Profile) -> Result<PathBuf> {
+    let targets: Vec<&str> = names.iter().flat_map(|name| ["--bin", name]).collect();
+    let built = if profile == Profile::Dev {
+        shell::build(&targets)?;
+        shell::target().join(profile.folder())
+    } else {
+        build_static(&targets, profile)?
+    };
+
+    let programs = shell::root().join("dist").join(architecture());
+    std::fs::create_dir_all(&programs).with_context(|| format!("cannot create {}", programs.display()))?;
+
+    for name in names {
+        strip_into(&built.join(name), &programs.join(name))?;
+    }
+
+    Ok(programs)
+}
+
+fn build_static(targets: &[&str], profile: Profile) -> Result<PathBuf> {
+    let target = std::env::var_os("KLAMM_IMAGES_TARGET_DIR")
+        .map_or_else(|| shell::cache().join("target-images"), PathBuf::from);
+
+    // Broker and operator share their crates, and do without the libraries of the connectors.
+    let packages = if targets.contains(&WORKER) { "--package=klamm" } else { "--no-default-features" };
+
+    let mut cargo = shell::cargo();
+    cargo.args(["build", profile.option(), "--target", &target_triple(), packages]).args(targets);
+    shell::run(cargo.env("CARGO_TARGET_DIR", &target).env("RUSTFLAGS", static_flags()))?;
+
+    Ok(target.join(target_triple()).join(profile.folder()))
+}
+
+/// Copies a program without its symbols, which are a fifth of it. The copy appears at once, because `cargo xtask test` runs several
+/// builds that write and read it at the same time.
+pub fn strip_into(built: &Path, copy: &Path) -> Result<()> {
+    let unfinished = copy.with_extension(std::process::id().to_string());
+    shell::run(shell::command("strip").arg("-o").arg(&unfinished).arg(built))?;
+    std::fs::rename(&unfinished, copy).with_context(|| format!("cannot write {}", copy.display()))
+}
+
+/// Packed relocations save a twentieth of a program. A static program unpacks them itself, which glibc can do from version 2.36 on.
+fn static_flags() -> &'static str {
+    let version = shell::read(Command::new("getconf").arg("GNU_LIBC_VERSION")).unwrap_or_default();
+    match version.trim().strip_prefix("glibc 2.").and_then(|minor| minor.parse::<u32>().ok()) {
+        Some(36..) => "-C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs",
+        _ => "-C target-feature=+crt-static",
+    }
+}
