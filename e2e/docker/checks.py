@@ -13,11 +13,15 @@ import traceback
 import urllib.request
 from pathlib import Path
 
+import shop
+
 HERE = Path(__file__).parent.resolve()
 ROOT = HERE.parent.parent
 WORK = Path(tempfile.mkdtemp(prefix="klamm-docker-"))
 IMAGE = "localhost/klamm-broker"
 COMPOSE = f"{os.environ['COMPOSE']} --progress quiet --project-name klamm-test"
+BUILD = "docker build --build-arg PROFILE=quick"
+STACK = "localhost/klamm-stack:quick"
 # Only ends a hang.
 WAIT_SECONDS = 180
 UP = f"up --wait --wait-timeout {WAIT_SECONDS}"
@@ -61,13 +65,13 @@ def clone():
 
 @functools.cache
 def build_image():
-    run(f"docker build --file Dockerfile.broker -t {IMAGE} -t {IMAGE}:0.1.0 -t {IMAGE}:8.0.0 .", clone())
+    run(f"{BUILD} --file Dockerfile.broker -t {IMAGE} -t {IMAGE}:0.1.0 -t {IMAGE}:8.0.0 .", clone())
 
 
 @contextlib.contextmanager
-def project(file):
+def project(file, options=""):
     def compose(arguments):
-        return run(f"{COMPOSE} --file {file} {arguments}")
+        return run(f"{COMPOSE} --file {file} {options} {arguments}")
 
     try:
         yield compose
@@ -78,15 +82,23 @@ def project(file):
         compose("down --volumes")
 
 
+@functools.cache
+def compose_file():
+    """Its first start must build the images."""
+    subprocess.run(["docker", "image", "rm", "--force", STACK, "localhost/klamm-connect"], capture_output=True)
+    return clone() / "compose.yaml"
+
+
 def compose_up_starts_everything():
-    subprocess.run(["docker", "image", "rm", "--force", IMAGE, "localhost/klamm-connect"], capture_output=True)
-    with project(clone() / "compose.yaml") as compose:
+    with project(compose_file()) as compose:
         compose(UP)
         services = [json.loads(line) for line in compose("ps --format json").splitlines()]
         published = {(one["URL"], one["PublishedPort"]) for service in services for one in service["Publishers"]}
-        assert published - {("", 0)} == {("127.0.0.1", port) for port in (3030, 8081, 8083, 9092, 9192, 9292)}
+        ports = (3030, 8081, 8181, 8281, 8083, 9092, 9192, 9292)
+        assert published - {("", 0)} == {("127.0.0.1", port) for port in ports}
+        wait_for("the notice of the build", lambda: "not optimised" in compose("logs klamm"))
 
-        inside = f"docker run --rm --interactive --network klamm-test_default {IMAGE} klamm"
+        inside = f"docker run --rm --interactive --network klamm-test_default {STACK} klamm"
         for partition in range(3):  # each has another leader
             run(f"echo host | kcat -P -b localhost:9092 -t hello -p {partition}")
         run(f"echo container | {inside} produce hello -b klamm:19092")
@@ -108,6 +120,82 @@ def compose_up_starts_everything():
             compose(end)
             compose(f"{UP} klamm")
             assert sorted(run("kcat -C -b localhost:9092 -t hello -e -q").split()) == records, end
+
+
+def compose_fills_a_table_from_mysql_without_any_one_broker():
+    lake = clone() / "klamm-test-lake"
+    with project(compose_file(), "--profile mysql") as compose:
+        compose(UP)
+        compose("exec klamm klamm up -f containers/shop.yaml")
+        shop.check_without_each_broker(
+            klamm=lambda line: compose(f"exec klamm klamm {line}"),
+            sql=lambda statement: compose(f'exec mysql mysql -ushop -pshop shop -e "{statement}"'),
+            console="http://localhost:3030",
+            lake=lake,
+        )
+        rows = shop.table_rows(lake)
+        identity = (lake / "cluster/identity").read_bytes()
+
+        compose("down")
+        compose(UP)
+        assert json.loads(http("http://localhost:8083/connectors/shop"))["tasks"]
+        assert (lake / "cluster/identity").read_bytes() == identity
+
+        compose("down --volumes")
+        compose(f"{UP} klamm")
+        wait_for("the backup of the new cluster", lambda: (lake / "cluster/identity").read_bytes() != identity)
+        assert shop.table_rows(max((lake / "earlier").iterdir())) == rows
+
+
+def compose_has_a_cluster_with_logins():
+    with project(compose_file(), "--profile logins") as compose:
+        compose(UP)
+        compose(f"cp secure:/data/secure/certificate.pem {WORK}")
+        password = compose("exec secure cat data/secure/admin.password")
+        kcat = f"kcat -b localhost:9094 -X security.protocol=SASL_SSL -X ssl.ca.location={WORK}/certificate.pem"
+        kcat += " -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=admin -X sasl.password="
+
+        run(f"echo one | {kcat}{password} -P -t hello")
+        assert compose("exec secure klamm consume hello --from-beginning --max 1") == "one\n"
+        assert "uthentication" in run(f"! {kcat}wrong -L 2>&1")
+        wait_for("the login page", lambda: 'type="password"' in http("http://localhost:3031/login"))
+
+
+def compose_continues_the_connectors_of_javas_worker():
+    """Earlier versions had Java's worker as the service connect."""
+    lines = clone() / "klamm-test-lake/lines.txt"
+    config = {"connector.class": "FileStreamSource", "file": "/lake/lines.txt", "topic": "lines"}
+
+    def check(expected):
+        lines.write_text("".join(f"{line}\n" for line in expected))
+        read = "kcat -C -b localhost:9092 -t lines -e -q"
+        wait_for(expected, lambda: sorted(map(json.loads, run(read).split())) == expected)
+
+    with project(compose_file()) as compose:
+        compose(f"--file {clone()}/containers/only-java.yaml up --detach")
+        wait_for("Java's worker", lambda: http("http://localhost:8083/connectors", {"name": "old", "config": config}))
+        assert "TableSink" not in http("http://localhost:8083/connector-plugins")
+        check(["a"])
+
+        compose("down")
+        compose(UP)
+        assert "TableSink" in http("http://localhost:8083/connector-plugins")
+        check(["a", "b"])
+
+
+def compose_has_both_workers():
+    with project(compose_file(), "--profile java") as compose:
+        compose(UP)
+        config = {"connector.class": "FileStreamSink", "topics": "sample-page-views"}
+        wait_for("Java's worker", lambda: http("http://localhost:8084/connectors", {"name": "java", "config": config}))
+        wait_for("the output of the connector", lambda: "loadMs" in compose("logs --tail 50 connect-java"))
+        assert http("http://localhost:8083/connectors") == "[]"
+
+
+def sources_compile_in_each_dockerfile():
+    for name in ["worker", "broker", "operator", "broker-gssapi"]:
+        run(f"{BUILD} --file Dockerfile.{name} -t localhost/klamm-trial .", clone())
+        assert f"Usage: klamm-{name.split('-')[0]}" in run("docker run --rm localhost/klamm-trial --help")
 
 
 def replaces_the_images_of_others():
@@ -175,6 +263,11 @@ def deploy_installs_into_kind():
 
 CHECKS = [
     compose_up_starts_everything,
+    compose_fills_a_table_from_mysql_without_any_one_broker,
+    compose_has_a_cluster_with_logins,
+    compose_continues_the_connectors_of_javas_worker,
+    compose_has_both_workers,
+    sources_compile_in_each_dockerfile,
     replaces_the_images_of_others,
     replaces_apaches_image_without_variables,
     testcontainers_for_python,
@@ -186,6 +279,7 @@ CHECKS = [
 
 def main(words):
     os.environ["KUBECONFIG"] = str(WORK / "kubeconfig")
+    os.environ |= {"AWS_ENDPOINT_URL": "http://127.0.0.1:1", "AWS_SECRET_ACCESS_KEY": "dummy-secret"}  # for DuckDB
     if "BUILDX" in os.environ:
         os.environ["DOCKER_CONFIG"] = str(WORK)
         (WORK / "cli-plugins").mkdir()
