@@ -60,6 +60,19 @@ impl Shards {
         self.handles.iter()
     }
 
+    /// Runs `work` on every log thread, one after the other, and collects the results.
+    pub async fn ask_all<T: Send + 'static>(
+        &self,
+        work: impl Fn(&mut Shard) -> T + Clone + Send + 'static,
+    ) -> Vec<T> {
+        let mut all = Vec::new();
+        for shard in self.all() {
+            let work = work.clone();
+            all.extend(shard.ask(move |shard| work(shard)).await);
+        }
+        all
+    }
+
     /// The requests of the log threads to other tasks.
     #[must_use]
     pub fn outbox(&self) -> &Arc<Outbox> {

@@ -1,5 +1,5 @@
 //! The log thread's part in tiered storage, backup and restore. It never waits for the bucket: the tasks that do are in
-//! `broker/server/src/bucket`.
+//! `broker/tiering`.
 
 use super::{FetchPosition, Partition, Shard, ShortLog, watch::PartitionEvent};
 use klamm_archive::{Head, LogView};

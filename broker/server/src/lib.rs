@@ -3,10 +3,11 @@
 //! Entry points: [`start`] for the order of the start, [`api`] for the requests, [`state`] for the shared state. The
 //! partitions are in `broker/partition` and the metadata log in `broker/controller`. Decisions are made by the state
 //! machines in `broker/core`; these crates execute them.
+//!
+//! [`api`] is the top layer: only this file and [`start`] may name it, which `cargo xtask tidy` checks.
 
 pub mod api;
 mod background;
-mod bucket;
 pub mod fetch;
 pub mod group;
 mod lag;
@@ -21,12 +22,13 @@ mod publish;
 mod registry;
 mod repair;
 pub mod replicate;
-mod share;
+mod share_host;
 mod start;
 pub mod state;
 pub mod status;
+mod tiering_host;
 pub mod transaction;
 
-pub use bucket::{BucketReport, OpenStore, Stores};
+pub use klamm_tiering::{BucketReport, OpenStore, Stores};
 pub use start::{error::StartError, running::Running, start, start_with_stores};
 pub use state::host_info::HostInfo;

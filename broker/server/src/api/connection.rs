@@ -1,8 +1,8 @@
 //! The state that the requests of one connection share.
 
 use super::records::produce_connection::ProduceConnection;
-use crate::share::ShareConnection;
 use klamm_broker_controller::HeartbeatConnection;
+use klamm_share_runtime::ShareConnection;
 use klamm_types::Str;
 use std::sync::OnceLock;
 

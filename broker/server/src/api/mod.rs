@@ -25,9 +25,7 @@ mod transactions;
 
 pub use call::Scope;
 pub use service::{ClientService, RefusalService};
-pub(crate) use topics::auto_create::{create_internal_topic, create_topic};
-pub(crate) use topics::auto_create::{create_schemas_topic, learn_schemas_topic};
-pub use transactions::write_txn_markers::write_markers;
+pub use topics::auto_create::TopicRequests;
 
 use call::{Call, close, serve, serve_on_cluster};
 use controller::envelope;

@@ -1,11 +1,7 @@
 //! The log cleaner: compacts logs in the background. Log threads determine the dirty logs and replace their segments. The I/O is done by
 //! other threads, in short steps.
 
-use crate::{
-    background::{flush_log, on_all_shards},
-    metrics::CompactionMetrics,
-    state::Broker,
-};
+use crate::{background::flush_log, metrics::CompactionMetrics, state::Broker};
 use futures::StreamExt;
 use klamm_net::ShutdownSignal;
 use klamm_partition::{CompactedLog, Shard, ShardHandle};
@@ -90,7 +86,7 @@ impl Cleaner {
     }
 
     async fn due_logs(&self) -> Vec<CompactedLog> {
-        let logs = on_all_shards(&self.broker, Shard::compacted_logs).await;
+        let logs = self.broker.shards.ask_all(Shard::compacted_logs).await;
         let logs: Vec<_> = logs.into_iter().flatten().collect();
         let mut uncleanable = self.uncleanable.lock();
         uncleanable.retain(|id| logs.iter().any(|log| log.id == *id));

@@ -103,21 +103,8 @@ fn every<W, F>(
     spawn.spawn(name, Box::pin(task));
 }
 
-/// Runs `work` on every log thread and collects the results.
-pub(crate) async fn on_all_shards<T: Send + 'static>(
-    broker: &Broker,
-    work: impl Fn(&mut Shard) -> T + Clone + Send + 'static,
-) -> Vec<T> {
-    let mut all = Vec::new();
-    for shard in broker.shards.all() {
-        let work = work.clone();
-        all.extend(shard.ask(move |shard| work(shard)).await);
-    }
-    all
-}
-
 async fn check_lag(broker: Arc<Broker>) {
-    on_all_shards(&broker, Shard::tick).await;
+    broker.shards.ask_all(Shard::tick).await;
 }
 
 /// Starts the flush rounds for topics with `klamm.durability=fsync`. Each round flushes the records that arrived during the last.
@@ -154,7 +141,7 @@ async fn sync_device(broker: &Broker, device: &Arc<Device>) {
 }
 
 async fn apply_retention(broker: Arc<Broker>) {
-    on_all_shards(&broker, Shard::apply_retention).await;
+    broker.shards.ask_all(Shard::apply_retention).await;
 }
 
 async fn write_back(broker: &Broker) {
@@ -243,7 +230,7 @@ async fn check_space(broker: Arc<Broker>) {
             let _ = device.drop_ballast(); // the device logs it
         }
     }
-    on_all_shards(&broker, Shard::retry_without_space).await;
+    broker.shards.ask_all(Shard::retry_without_space).await;
 }
 
 async fn checkpoint(broker: Arc<Broker>, which: Checkpoint) {
@@ -265,7 +252,7 @@ async fn write_checkpoint(
 ) -> Result<(), StorageError> {
     let path: PathBuf = device.path().to_owned();
     let since = device.start_checkpoint();
-    let offsets = on_all_shards(broker, move |shard| shard.checkpoint(&path, which)).await;
+    let offsets = broker.shards.ask_all(move |shard| shard.checkpoint(&path, which)).await;
     let (written, began) = (Arc::clone(device), broker.node.now());
     let write = move || written.write_checkpoint(which, since, offsets.into_iter().flatten().collect());
     broker.node.world.blocking(write).await?;
@@ -306,7 +293,7 @@ pub async fn shut_down(broker: &Broker) -> bool {
 /// could become leader without them.
 async fn mark_clean(broker: &Broker, device: &Arc<Device>) -> Result<(), StorageError> {
     let path = device.path().to_owned();
-    let flushed = on_all_shards(broker, move |shard| shard.is_flushed(&path)).await;
+    let flushed = broker.shards.ask_all(move |shard| shard.is_flushed(&path)).await;
     device.check()?;
     if flushed.contains(&false) && !Mutant::StopDuringFlush.active() {
         return Err(StorageError::NoSpace { path: device.path().to_owned() });

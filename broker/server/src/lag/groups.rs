@@ -1,9 +1,8 @@
 //! The lag of the groups that this broker coordinates, for its metrics. It costs one request to each leader.
 
-use super::measure_backlogs;
+use super::{measure_backlogs, shares::share_offsets};
 use crate::{
     metrics::{GroupLags, TopicLag},
-    share::share_offsets,
     state::{Broker, RequiredRole},
 };
 use futures::future::join_all;

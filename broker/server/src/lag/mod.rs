@@ -2,6 +2,8 @@
 
 mod backlog;
 mod groups;
+mod shares;
 
 pub(crate) use backlog::measure_backlogs;
 pub(crate) use groups::LagCache;
+pub(crate) use shares::end_offsets;

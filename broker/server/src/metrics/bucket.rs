@@ -1,33 +1,12 @@
 //! Metrics of tiered storage and the backup.
 
 use super::definitions::{Labels, MetricRegistry};
-use crate::BucketReport;
-use prometheus_client::{
-    encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family, gauge::Gauge},
-};
+use klamm_tiering::{BucketReport, BucketRequests, MethodLabel};
+use prometheus_client::metrics::{counter::Counter, family::Family, gauge::Gauge};
 use std::{sync::atomic::AtomicU64, time::Duration};
-
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct MethodLabel {
-    method: &'static str,
-}
 
 impl Labels for MethodLabel {
     const NAMES: &'static [&'static str] = &["method"];
-}
-
-#[derive(Clone)]
-pub struct BucketRequests {
-    by_method: Family<MethodLabel, Counter>,
-    pub uploaded: Counter,
-    pub downloaded: Counter,
-}
-
-impl BucketRequests {
-    pub fn count(&self, method: &'static str) {
-        self.by_method.get_or_create(&MethodLabel { method }).inc();
-    }
 }
 
 pub struct BucketMetrics {

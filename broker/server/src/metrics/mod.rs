@@ -20,15 +20,15 @@ mod share;
 mod traffic;
 mod transactions;
 
-pub use bucket::{BucketMetrics, BucketRequests};
+pub use bucket::BucketMetrics;
 pub use compaction::CompactionMetrics;
 pub use damage::DamageMetrics;
 pub use definitions::Definition;
 pub use groups::GroupCounters;
+pub use klamm_share_runtime::ShareCounters;
 pub use lag::{GroupLags, TopicLag};
 pub use open_transactions::OpenTransactionMetrics;
 pub use otlp::OtlpMetrics;
-pub use share::ShareCounters;
 pub(crate) use traffic::topic_traffic;
 pub use transactions::{TransactionCounters, TransactionSnapshot};
 

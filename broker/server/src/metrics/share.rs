@@ -1,7 +1,7 @@
 //! Metrics of the delivery of records to share groups.
 
 use super::definitions::{Labels, MetricRegistry};
-use klamm_share::Counts;
+use klamm_share_runtime::ShareCounters;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge},
@@ -15,25 +15,6 @@ struct OutcomeLabel {
 
 impl Labels for OutcomeLabel {
     const NAMES: &'static [&'static str] = &["outcome"];
-}
-
-/// Counters that all share partitions increment.
-#[derive(Clone)]
-pub struct ShareCounters {
-    /// In the order of the fields of [`Counts`].
-    records: Arc<[Counter; 6]>,
-    pub dead_letters: Counter,
-    pub dead_letter_failures: Counter,
-}
-
-impl ShareCounters {
-    pub fn add(&self, counts: Counts) {
-        let Counts { delivered, accepted, released, rejected, expired, exhausted } = counts;
-        let counts = [delivered, accepted, released, rejected, expired, exhausted];
-        for (counter, count) in self.records.iter().zip(counts).filter(|(_, count)| *count > 0) {
-            counter.inc_by(count);
-        }
-    }
 }
 
 pub(super) struct ShareMetrics {

@@ -8,7 +8,7 @@ mod orphans;
 
 pub use aborted::aborted_of;
 pub use admission::admit;
-pub use markers::append_marker;
+pub use markers::{append_marker, marker_result, write_markers};
 
 use crate::state::Broker;
 use klamm_partition::LocalPartition;

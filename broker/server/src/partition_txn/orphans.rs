@@ -6,7 +6,7 @@
 //! open afterwards, is an orphan. The log refuses the marker if the producer has written again meanwhile.
 
 use super::{append_marker, local, topic_of};
-use crate::{background::on_all_shards, state::Broker, transaction::is_orphan};
+use crate::{state::Broker, transaction::is_orphan};
 use futures::StreamExt;
 use klamm_log::{Marker, MarkerCheck, OpenTransaction};
 use klamm_protocol::ErrorCode;
@@ -28,7 +28,7 @@ pub(super) async fn run(broker: &Broker) {
             broker.shards.outbox().transaction_opened().await;
         }
         broker.node.world.sleep(interval).await;
-        let open = on_all_shards(broker, |shard| shard.open_transactions()).await.concat();
+        let open = broker.shards.ask_all(|shard| shard.open_transactions()).await.concat();
         let key = |(id, open): &(TopicIdPartition, OpenTransaction)| (*id, open.producer, open.first);
         let old: Vec<_> = open.iter().filter(|one| seen.contains(&key(one))).copied().collect();
         seen = open.iter().map(key).collect();

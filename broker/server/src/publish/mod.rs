@@ -74,7 +74,7 @@ impl Publisher {
         self.count_isr_changes(&image, &delta);
         broker.groups.apply_metadata(broker.node.id, shards, &image, &delta);
         broker.transactions.apply_metadata(broker, &image);
-        broker.shares.apply_metadata(broker, &image, &delta);
+        broker.shares.apply_metadata(&**broker, &image, &delta);
         broker.controller.published(&delta);
         let is_broker_changed = delta.configs.iter().any(|resource| resource.kind == ResourceKind::Broker);
         if is_broker_changed {
@@ -92,7 +92,7 @@ impl Publisher {
             self.compare_minimum(&image);
         }
         broker.metadata.set_image(image);
-        broker.shares.follow_metadata(broker, &delta);
+        broker.shares.follow_metadata(&**broker, &delta);
         if is_broker_changed {
             broker.certificates.notify();
             broker.listener_settings_changed.notify_one();

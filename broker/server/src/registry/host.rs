@@ -1,6 +1,6 @@
 //! The registry's access to this broker: metadata, ACLs, and the log of `_schemas-0`.
 
-use crate::{api, group::confirm_leadership, state::Broker};
+use crate::{group::confirm_leadership, state::Broker};
 use klamm_auth::session::Client;
 use klamm_client::{ClientError, Connection};
 use klamm_coordinator_runtime::{CoordinatorLog, outcome_of};
@@ -39,11 +39,11 @@ impl Host for Broker {
     }
 
     fn learn_topic(self: Arc<Self>) -> BoxFuture<'static, bool> {
-        Box::pin(async move { api::learn_schemas_topic(&self).await })
+        self.own_topics.learn_schemas(self)
     }
 
     fn create_topic(self: Arc<Self>) -> BoxFuture<'static, Result<(), ErrorCode>> {
-        Box::pin(async move { api::create_schemas_topic(&self).await })
+        self.own_topics.create_internal(self, SCHEMAS)
     }
 
     fn committed_end(&self, leader: Leader) -> BoxFuture<'_, Result<Offset, ErrorCode>> {

@@ -1,7 +1,7 @@
 //! Reads all segments slowly, so that damage is found while other replicas still have the records.
 
 use super::ask;
-use crate::{background::on_all_shards, state::Broker};
+use crate::state::Broker;
 use klamm_settings::{FromSetting, Key, keys};
 use klamm_storage::Scrub;
 use klamm_types::{Offset, TopicIdPartition};
@@ -46,7 +46,7 @@ fn rate(broker: &Broker) -> u64 {
 
 /// A round begins at a random partition, so that a broker which restarts often still reaches all of them.
 async fn scrub_all(broker: &Broker) {
-    let mut ids = on_all_shards(broker, |shard| shard.partition_ids()).await.concat();
+    let mut ids = broker.shards.ask_all(|shard| shard.partition_ids()).await.concat();
     let first = broker.node.world.random_u64() as usize % ids.len().max(1);
     ids.rotate_left(first);
     for id in ids {

@@ -211,7 +211,7 @@ impl Fetcher {
                     Some(ErrorCode::OffsetOutOfRange) => out_of_range.push((id, position)),
                     error => {
                         if error == Some(ErrorCode::OffsetMovedToTieredStorage) {
-                            self.broker.bucket.late_followers.add(id, position);
+                            self.broker.bucket.add_late_follower(id, position);
                         }
                         tracing::debug!(topic = %id.topic, partition = %id.partition, ?error, "a partition cannot be fetched");
                         self.schedule.back_off(self.now(), id, position);

@@ -11,8 +11,6 @@ pub mod isr_changes;
 mod schedule;
 mod session;
 mod tasks;
-#[cfg(test)]
-mod tests;
 
 pub use assignment::{FetchAssignment, FetchAssignments, NewFetchers};
 pub use tasks::start;

@@ -7,12 +7,13 @@ pub mod error;
 mod namespace;
 #[cfg(test)]
 mod quorum_tests;
+#[cfg(test)]
+mod replication_tests;
 pub mod running;
 
 use crate::{
-    api::{ClientService, QUORUM, RefusalService, SERVED, Scope},
+    api::{ClientService, QUORUM, RefusalService, SERVED, Scope, TopicRequests},
     background::{self, certificates, compaction},
-    bucket::{self, Stores},
     listeners::{self, BoundListener, dynamic as dynamic_listeners},
     membership::registration::{self, NodeRegistrations},
     operator_service::{self, ControlService},
@@ -36,6 +37,7 @@ use klamm_net::{Budget, Service, ShutdownSignal, serve};
 use klamm_partition::{LogDirs, Shards, trace::FirstBytes};
 use klamm_settings::{Key, Settings, keys};
 use klamm_storage::LogDir;
+use klamm_tiering::Stores;
 use klamm_types::{BrokerEpoch, Str};
 use klamm_world::World;
 use running::Running;
@@ -113,7 +115,8 @@ pub async fn start_with_stores(
     let apis = SERVED.iter().chain(QUORUM).map(|(key, _)| *key);
     let node = Node::new(world.clone(), settings, cluster_id, peers, apis);
     let contexts = bound.iter().map(|one| Arc::clone(&one.context)).collect();
-    let broker = Arc::new(Broker::new(node, controller, shards, budget, contexts).with_stores(stores));
+    let broker =
+        Arc::new(Broker::new(node, controller, shards, budget, contexts, &TopicRequests).with_stores(stores));
     status.set_broker(Arc::clone(&broker));
 
     let (fail, mut failed) = mpsc::channel(1);
@@ -145,14 +148,14 @@ pub async fn start_with_stores(
     tokio::select! {
         biased;
         Some(reason) = failed.recv() => return Err(StartError::Failed(reason)),
-        () = Box::pin(bucket::import(&broker)) => {}
+        () = Box::pin(klamm_tiering::import(&*broker)) => {}
     }
     replicate::start(&broker, new_fetchers, &shutdown);
     start_isr_changes(&broker, &shutdown);
     background::start(&broker, &shutdown);
     compaction::start(&broker, &shutdown);
     crate::repair::start(&broker, &shutdown);
-    bucket::start(&broker, &shutdown);
+    klamm_tiering::start(broker.clone(), &shutdown);
     certificates::start(&broker, &shutdown).await;
     crate::registry::start(&broker, registry_socket, &for_clients, members.as_ref(), &shutdown);
     serve_listeners(&broker, for_clients, members);

@@ -1,12 +1,10 @@
 //! The state that all tasks of a broker share.
 
 use crate::{
-    bucket::{Bucket, Stores},
     fetch::FetchContext,
     group::Groups,
-    share::Shares,
     state::{
-        Node, broker_session::BrokerSession, client_quotas::ClientQuotas, links::Links,
+        Node, OwnTopics, broker_session::BrokerSession, client_quotas::ClientQuotas, links::Links,
         metadata_view::MetadataView, producer_ids::ProducerIds, throttle::Throttles,
         unreachable_leaders::UnreachableLeaders,
     },
@@ -24,6 +22,8 @@ use klamm_partition::{LocalPartition, Shards};
 use klamm_protocol::ErrorCode;
 use klamm_security::acl::Authorizer;
 use klamm_settings::{Settings, keys};
+use klamm_share_runtime::Shares;
+use klamm_tiering::{Bucket, Stores};
 use klamm_types::{BrokerId, PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
 use std::sync::Arc;
 use tokio::sync::{Notify, Semaphore, watch};
@@ -53,6 +53,7 @@ pub struct Broker {
     pub transactions: Transactions,
     /// Requests to other brokers.
     pub(crate) links: Links,
+    pub(crate) own_topics: &'static dyn OwnTopics,
     /// The memory for requests.
     pub budget: Budget,
     /// The listeners of the configuration file.
@@ -81,6 +82,10 @@ pub enum RequiredRole {
     Leader,
     /// The leader or a follower.
     Replica,
+}
+
+fn new_bucket(node: &Node, stores: Stores) -> Bucket {
+    Bucket::new(&node.world, &node.settings, stores, &node.metrics.bucket().requests)
 }
 
 /// The rules of `authorizer.class.name`.
@@ -114,6 +119,7 @@ impl Broker {
         shards: Shards,
         budget: Budget,
         listeners: Vec<Arc<ListenerContext>>,
+        own_topics: &'static dyn OwnTopics,
     ) -> Self {
         let (world, settings) = (&node.world, &node.settings);
         Self {
@@ -135,7 +141,7 @@ impl Broker {
             producer_ids: ProducerIds::default(),
             authorizer: authorizer(settings),
             quotas: ClientQuotas::new(settings),
-            bucket: Bucket::new(&node, Stores::default()),
+            bucket: new_bucket(&node, Stores::default()),
             registry: crate::registry::new_state(&node),
             node,
             shards,
@@ -143,11 +149,12 @@ impl Broker {
             budget,
             client_decisions: Semaphore::new(CLIENT_DECISIONS_MAX),
             listeners,
+            own_topics,
         }
     }
 
     pub(crate) fn with_stores(self, stores: Stores) -> Self {
-        Self { bucket: Bucket::new(&self.node, stores), ..self }
+        Self { bucket: new_bucket(&self.node, stores), ..self }
     }
 
     /// See `ProducerIds::next`.

@@ -12,6 +12,7 @@ pub(crate) mod log_moves;
 pub(crate) mod loggers;
 pub mod metadata_view;
 mod node;
+mod own_topics;
 mod producer_ids;
 #[cfg(test)]
 pub(crate) mod samples;
@@ -22,3 +23,4 @@ pub(crate) use broker::listener_certificates;
 pub use broker::{Broker, RequiredRole};
 pub(crate) use check_memory::CheckMemory;
 pub use node::Node;
+pub use own_topics::OwnTopics;

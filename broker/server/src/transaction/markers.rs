@@ -1,7 +1,7 @@
 //! One attempt to write the markers of a transaction. The coordinator repeats it for the partitions that are left.
 
 use super::{leader_of, result_of, unless};
-use crate::{api::write_markers, state::Broker};
+use crate::{partition_txn::write_markers, state::Broker};
 use futures::future::join_all;
 use klamm_metadata::{Image, decide::TRANSACTION_STATE};
 use klamm_protocol::{

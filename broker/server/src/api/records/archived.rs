@@ -1,13 +1,10 @@
 //! Adds the records that are only in the bucket to the reads of a fetch.
 
-use crate::{
-    bucket::{self, ArchivedRecords, READ_AHEAD_BLOCKS},
-    fetch::DuePartition,
-    state::Broker,
-};
+use crate::{fetch::DuePartition, state::Broker};
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
 use klamm_partition::{ReadResult, ResponseRoom};
 use klamm_protocol::ErrorCode;
+use klamm_tiering::{ArchivedRecords, READ_AHEAD_BLOCKS};
 use klamm_types::{Chunk, Offset};
 
 type Outcome = Result<ReadResult, ErrorCode>;
@@ -34,9 +31,9 @@ pub async fn add_archived(
     let mut reads = FuturesUnordered::new();
     for (slot, range) in wanted {
         let (offset, bytes_max) = (due[slot].fetch.offset, due[slot].fetch.bytes_max.min(room.left_bytes()));
-        reads.push(
-            async move { (slot, bucket::read(broker, &range, offset, bytes_max as usize, ahead).await) },
-        );
+        reads.push(async move {
+            (slot, klamm_tiering::read(broker, &range, offset, bytes_max as usize, ahead).await)
+        });
     }
     let (mut give_up, mut waits) =
         (std::pin::pin!(give_up), room.is_unused() && outcomes.iter().all(Result::is_ok));

@@ -1,6 +1,6 @@
 //! ListOffsets: the offset for a timestamp, or the start or end of the log. It also measures a [`Backlog`].
 
-use crate::{api::call::Call, bucket, lag::measure_backlogs, state::RequiredRole};
+use crate::{api::call::Call, lag::measure_backlogs, state::RequiredRole};
 use klamm_client::Backlog;
 use klamm_partition::{ANY_REPLICA, ArchivedRange, Shard, TimestampAndOffset};
 use klamm_protocol::{
@@ -129,7 +129,7 @@ async fn search_bucket(
     for (slot, (answer, time)) in local.into_iter().zip(times).enumerate() {
         if let Ok((found, Some(range))) = answer.clone() {
             searches.push(Box::pin(async move {
-                let search = bucket::find_offset(&call.broker, &range, time, found);
+                let search = klamm_tiering::find_offset(&*call.broker, &range, time, found);
                 (slot, call.broker.node.world.deadline(deadline, search).await)
             }));
         }

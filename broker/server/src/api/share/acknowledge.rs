@@ -3,7 +3,6 @@
 use super::{STORE_MAX, admit_member, error_fields, partition_id, refusal};
 use crate::{
     api::call::Call,
-    share::{LedShare, Session},
     state::{RequiredRole, metadata_view::BrokerAddress},
 };
 use klamm_protocol::{
@@ -14,6 +13,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_share::{Acknowledgement, Revision};
+use klamm_share_runtime::{LedShare, Session};
 use klamm_types::{BrokerId, LeaderEpoch, TopicIdPartition};
 use std::{collections::BTreeMap, sync::Arc};
 

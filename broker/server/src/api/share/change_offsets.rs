@@ -2,10 +2,7 @@
 //! coordinator records each change before the share coordinators make it, and its end afterwards.
 
 use super::{STORE_MAX, admit, ask_group, error_fields, partition_id, refusal};
-use crate::{
-    api::{call::Call, limits::remove_repeated},
-    share::ask_until,
-};
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_group::ShareRequest;
 use klamm_protocol::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
@@ -18,6 +15,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_share::Operation as StateOperation;
+use klamm_share_runtime::ask_until;
 use klamm_types::{Offset, Str, Uuid};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,7 +33,7 @@ async fn change(
 ) -> Outcomes<Partition> {
     let (partitions, items): (Vec<_>, _) =
         operations.into_iter().map(|(id, operation)| (id, (partition_id(id.0, id.1), operation))).unzip();
-    let answers = ask_until(&call.broker, group, items, call.broker.node.now().plus(STORE_MAX)).await;
+    let answers = ask_until(call.broker.clone(), group, items, call.broker.node.now().plus(STORE_MAX)).await;
     partitions.into_iter().zip(answers.into_iter().map(|answer| answer.map(drop))).collect()
 }
 

@@ -3,7 +3,7 @@
 use super::{STORE_MAX, admit, ask_group, error_fields, partition_id, refusal};
 use crate::{
     api::{call::Call, limits::remove_repeated},
-    share::{ask_until, end_offsets},
+    lag::end_offsets,
 };
 use klamm_group::ShareRequest;
 use klamm_protocol::{
@@ -17,6 +17,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_share::{Operation as StateOperation, Progress};
+use klamm_share_runtime::ask_until;
 use klamm_types::{Offset, TopicId, Uuid};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -91,7 +92,7 @@ async fn describe(call: &Call, group: &RequestedGroup) -> Result<Vec<Topic>, Ref
         (ids.iter().map(|id| (*id, StateOperation::Summarize)), call.arrived.plus(STORE_MAX));
     let mut states = BTreeMap::new();
     for (id, answer) in
-        ids.iter().zip(ask_until(&call.broker, &group.group_id, items.collect(), deadline).await)
+        ids.iter().zip(ask_until(call.broker.clone(), &group.group_id, items.collect(), deadline).await)
     {
         match answer {
             Ok(state) => _ = states.insert(*id, state),

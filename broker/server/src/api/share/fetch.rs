@@ -4,11 +4,7 @@ use super::{
     acknowledge::{CLOSES, Leaders, OPENS, Outcomes, acknowledge, continue_session, lock_millis},
     admit_member, error_fields, partition_id, refusal,
 };
-use crate::{
-    api::call::Call,
-    share::{Acquisition, Delivery, Session, acquire},
-    state::metadata_view::BrokerAddress,
-};
+use crate::{api::call::Call, state::metadata_view::BrokerAddress};
 use klamm_partition::{Interest, ResponseRoom};
 use klamm_protocol::{
     ErrorCode, Records, Refused, ShareFetchRequest, ShareFetchResponse,
@@ -18,6 +14,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_share::{Acknowledgement, Acquired, Demand};
+use klamm_share_runtime::{Acquisition, Delivery, Session, acquire};
 use klamm_types::{Mono, TopicIdPartition, chunks_len};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -64,8 +61,8 @@ async fn serve(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchRes
             return invalid("a request that opens a session must not acknowledge records");
         }
         OPENS => {
-            let session = call.broker.shares.open_session(&call.broker, group, member)?;
-            call.connection.shares.add(&call.broker, &session);
+            let session = call.broker.shares.open_session(&*call.broker, group, member)?;
+            call.connection.shares.add(call.broker.clone(), &session);
             session
         }
         _ => continue_session(call, group, member, epoch)?,
@@ -77,7 +74,7 @@ async fn serve(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchRes
     let added = match epoch {
         CLOSES => Vec::new(),
         _ => session
-            .update(&call.broker, &named, &forgotten)
+            .update(&*call.broker, &named, &forgotten)
             .inspect_err(|_| call.broker.shares.close_session(&session))?,
     };
     let outcomes = acknowledge(call, &session, parsed, epoch).await;
@@ -189,8 +186,8 @@ impl<'a> Fetch<'a> {
     ) -> Result<Delivery, Refused> {
         let broker = &self.call.broker;
         self.call.check_topic_id(Operation::Read, id.topic.0).map_err(refusal)?;
-        let share = broker.shares.find_or_load(broker, self.session, id)?;
-        acquire(broker, Acquisition { share, session: Arc::clone(self.session), interest, demand, room })
+        let share = broker.shares.find_or_load(broker.clone(), self.session, id)?;
+        acquire(&**broker, Acquisition { share, session: Arc::clone(self.session), interest, demand, room })
             .await
     }
 }

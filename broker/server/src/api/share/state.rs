@@ -1,10 +1,11 @@
 //! The requests of other brokers to the share coordinators of this one (keys 83 to 87).
 
 use super::refusal;
-use crate::{api::call::Call, share::ask_here};
+use crate::api::call::Call;
 use futures::future::join_all;
 use klamm_security::acl::Operation;
 use klamm_share::{ShareKey, StateRequest};
+use klamm_share_runtime::ask_here;
 use klamm_types::Str;
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -18,7 +19,11 @@ pub async fn handle<R: StateRequest>(call: Arc<Call>, request: R) -> R::Response
             call.exempt_from_quotas();
             let mut answers = Vec::with_capacity(partitions.len());
             for (partition, operation) in operations {
-                answers.push(ask_here(&call.broker, ShareKey { group: group.clone(), partition }, operation));
+                answers.push(ask_here(
+                    &*call.broker,
+                    ShareKey { group: group.clone(), partition },
+                    operation,
+                ));
             }
             join_all(answers).await
         }

@@ -4,7 +4,7 @@
 use super::create_topics;
 use crate::{
     api::{call::Call, forward},
-    state::Broker,
+    state::{Broker, OwnTopics},
 };
 use klamm_metadata::decide::{
     NewTopic, PARTITIONS_MAX, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicDefaults, auto_topic, is_internal,
@@ -15,6 +15,7 @@ use klamm_protocol::{
     create_topics_request::{CreatableTopic, CreatableTopicConfig},
 };
 use klamm_types::Str;
+use klamm_world::BoxFuture;
 use std::{sync::Arc, time::Duration};
 
 /// The version of these CreateTopics requests. It is one in which an exceeded quota refuses a topic.
@@ -25,6 +26,27 @@ const TOPICS_MAX: usize = 1000;
 
 /// The longest wait until this broker's metadata has a topic that the active controller has created.
 const LEARN_MAX: Duration = Duration::from_secs(2);
+
+/// Sends the broker's own CreateTopics requests.
+pub struct TopicRequests;
+
+impl OwnTopics for TopicRequests {
+    fn create_internal(
+        &self,
+        broker: Arc<Broker>,
+        name: &'static str,
+    ) -> BoxFuture<'static, Result<(), ErrorCode>> {
+        Box::pin(async move { create_internal_topic(&broker, name).await })
+    }
+
+    fn create(&self, broker: Arc<Broker>, new: NewTopic) -> BoxFuture<'static, Result<(), Refused>> {
+        Box::pin(async move { create_topic(&broker, new).await })
+    }
+
+    fn learn_schemas(&self, broker: Arc<Broker>) -> BoxFuture<'static, bool> {
+        Box::pin(async move { learn_schemas_topic(&broker).await })
+    }
+}
 
 /// Creates missing topics that a client has used and may create. Failures are logged.
 pub async fn auto_create(call: &Call, topics: &[Str]) {
@@ -63,7 +85,7 @@ pub async fn create_internal_topic(broker: &Arc<Broker>, name: &str) -> Result<(
 }
 
 /// Creates a topic in the broker's own name.
-pub async fn create_topic(broker: &Arc<Broker>, new: NewTopic) -> Result<(), Refused> {
+async fn create_topic(broker: &Arc<Broker>, new: NewTopic) -> Result<(), Refused> {
     request(&forward::own_call(broker, ApiKey::CreateTopics, VERSION), vec![creatable(new)]).await
 }
 
@@ -112,17 +134,11 @@ async fn request(call: &Arc<Call>, topics: Vec<CreatableTopic>) -> Result<(), Re
     Err(Refused::new(code, format!("{topic}: {reason}")))
 }
 
-/// Creates the topic of the schema registry in the broker's own name.
-pub async fn create_schemas_topic(broker: &Arc<Broker>) -> Result<(), ErrorCode> {
-    let name = Str::from_static(klamm_metadata::decide::SCHEMAS);
-    create(&forward::own_call(broker, ApiKey::CreateTopics, VERSION), &[name]).await
-}
-
 /// Waits until this broker knows the topic of the schema registry, if it exists. Returns false if that is uncertain.
 ///
 /// It asks the active controller whether the topic could be created, which is decided on the whole metadata log. The
 /// high watermark in DescribeQuorum would not do: it may lag behind what other brokers have applied.
-pub async fn learn_schemas_topic(broker: &Arc<Broker>) -> bool {
+async fn learn_schemas_topic(broker: &Arc<Broker>) -> bool {
     let name = Str::from_static(klamm_metadata::decide::SCHEMAS);
     let topic = NewTopic { name: name.clone(), partitions: 1, replication_factor: 1, ..NewTopic::default() };
     let request =

@@ -1,6 +1,7 @@
 //! The nodes of a quorum: each runs the driver and its controller listener. Its broker only records what is published.
 
 use crate::{
+    api::TopicRequests,
     listeners,
     start::{quorum_endpoints, serve_listeners},
     state::{Broker, Node as BrokerNode, host_info::HostInfo},
@@ -170,7 +171,8 @@ impl Node {
         let shards = Shards::start(&world, settings.node_id(), LogDirs::new(vec![dir]), 1);
         let contexts = bound.iter().map(|one| Arc::clone(&one.context)).collect();
         let node = BrokerNode::new(world.clone(), settings, CLUSTER.into(), peers, std::iter::empty());
-        let broker = Arc::new(Broker::new(node, controller.clone(), shards, budget, contexts));
+        let broker =
+            Arc::new(Broker::new(node, controller.clone(), shards, budget, contexts, &TopicRequests));
         let published = Arc::new(Published::default());
         let task = tokio::spawn(driver.run(published.clone()));
         serve_listeners(&broker, bound.into_iter().filter(|one| one.controller).collect(), None);

@@ -1,0 +1,114 @@
+//! Copies a restored compacted or internal partition to the disk of its leader, before it leads. Its followers then
+//! replicate it as usual. A new leader goes on where its log ends.
+
+use super::{
+    ask,
+    error::{BucketError, Result},
+    reader::Reader,
+    reads::READ_AHEAD_BLOCKS,
+    run_all,
+    status::Task,
+};
+use crate::Host;
+use klamm_archive::{RestoredEnds, lower_group_offsets, names};
+use klamm_metadata::{Image, Resource, Topic, decide::RestoredPartition};
+use klamm_partition::ShortLog;
+use klamm_records::Batches;
+use klamm_types::{Offset, PartitionIndex, TopicIdPartition};
+use std::{collections::BTreeSet, sync::Arc};
+
+pub(super) async fn run(broker: Arc<dyn Host>) {
+    let (broker, mut waiting) = (&*broker, BTreeSet::new());
+    let requests = &broker.shards().outbox().restores;
+    loop {
+        if waiting.is_empty() {
+            requests.wait().await;
+        }
+        waiting.extend(requests.take());
+        let fills =
+            std::mem::take(&mut waiting).into_iter().map(|id| async move { (id, fill(broker, id).await) });
+        let mut result = Ok(());
+        for (id, filled) in run_all(fills).await {
+            if filled.is_err() {
+                waiting.insert(id);
+                result = filled;
+            }
+        }
+        if broker.bucket().status.report(Task::Restore, result).is_none() {
+            broker.world().sleep(broker.bucket().retry_after()).await;
+        }
+    }
+}
+
+/// Copies all that the source has now, which may be more than at the start of the restore. A source that goes on may
+/// have compacted records away because of later ones.
+async fn fill(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
+    let short_log = || ask(broker, id, move |shard| shard.short_log(id));
+    let Some(mut short) = short_log().await? else { return Ok(()) };
+    let source = broker.bucket().source_reader(id)?;
+    let head = source.fresh_head().await?;
+    if head.end < Ends(&broker.image()).by_id(id) {
+        return Err(BucketError::NotCovered {
+            url: source.store.url(&names::head(id)).await,
+            offset: head.end,
+        });
+    }
+    let (epoch, start, mut next) = (short.epoch, head.start, short.end.next);
+    while next < head.end {
+        if next < start {
+            ask(broker, id, move |shard| shard.restart_short_log(id, &short, start)).await?;
+        } else {
+            next = copy_block(broker, &source, id, short, next..head.end).await?;
+        }
+        short = short_log().await?.filter(|now| now.epoch == epoch).ok_or(BucketError::Outdated)?;
+        next = next.max(short.end.next);
+    }
+    ask(broker, id, move |shard| shard.lead_restored_log(id, epoch)).await
+}
+
+/// Returns the offset before which nothing is left to copy, if that is after the end of the log.
+async fn copy_block(
+    broker: &dyn Host,
+    source: &Reader,
+    id: TopicIdPartition,
+    short: ShortLog,
+    offsets: std::ops::Range<Offset>,
+) -> Result<Offset> {
+    let selection = source.read(offsets.clone(), usize::MAX).await?;
+    source.read_ahead(selection.next..offsets.end, READ_AHEAD_BLOCKS / 4);
+    let image = broker.image();
+    let topic = image.topic_by_id(id.topic).ok_or(BucketError::Outdated)?;
+    let batches = Batches::new(selection.records).map_while(std::result::Result::ok);
+    let batches: Vec<_> =
+        batches.map(|batch| lower_group_offsets(&topic.name, batch, &Ends(&image))).collect();
+    if batches.is_empty() {
+        return Ok(selection.next);
+    }
+    match ask(broker, id, move |shard| shard.extend_short_log(id, &short, &batches)).await? {
+        true => Ok(offsets.start),
+        false => {
+            Err(BucketError::Unavailable(format!("records of {} cannot be written to the disk", topic.name)))
+        }
+    }
+}
+
+struct Ends<'a>(&'a Image);
+
+impl Ends<'_> {
+    fn of(&self, topic: Option<&Arc<Topic>>, partition: PartitionIndex) -> Offset {
+        let settings = topic.map(|topic| self.0.config(&Resource::topic(topic.name.clone())));
+        settings
+            .and_then(|settings| RestoredPartition::of(settings, partition))
+            .map_or(Offset(0), |one| one.end)
+    }
+}
+
+impl RestoredEnds for Ends<'_> {
+    fn by_name(&self, topic: &str, partition: PartitionIndex) -> Offset {
+        self.of(self.0.topic(topic), partition)
+    }
+
+    fn by_id(&self, id: TopicIdPartition) -> Offset {
+        self.of(self.0.topic_by_id(id.topic), id.partition)
+    }
+}

@@ -1,0 +1,299 @@
+//! Schedules the uploads of the partitions that this broker leads, and computes the age of their backup.
+//!
+//! The journal does not wait for the archivers, and urgent steps do not wait for long copies. So the age stays low
+//! while a partition uploads its history.
+
+use super::{
+    LANES,
+    archiver::{Archiver, Context},
+    error::{BucketError, Result},
+    journal::{self, Round},
+    local_log::on_leader,
+    status::Task,
+    store::Store,
+};
+use crate::Host;
+use futures::{StreamExt, stream::FuturesUnordered};
+use klamm_archive::{Freshness, LogView};
+use klamm_types::{Mono, Offset, TopicIdPartition};
+use klamm_world::BoxFuture;
+use std::collections::{BTreeMap, VecDeque};
+use tokio::sync::Semaphore;
+
+/// The number of steps that run at the same time: others, and urgent ones.
+const LANES_BY_URGENCY: [usize; 2] = [2, LANES];
+
+/// The number of whole objects that are in memory for their upload.
+const OBJECTS_IN_MEMORY: usize = 4;
+
+struct Led {
+    log: LogView,
+    /// `None` while a step runs.
+    archiver: Option<Archiver>,
+    is_queued: bool,
+    /// A step was running at the last tick.
+    needs_review: bool,
+    /// The end of the head, once it is known.
+    archived: Option<Offset>,
+    /// The head reaches back to the log start.
+    is_complete: bool,
+    bytes: u64,
+    /// The journal has the records from the end of the head up to here.
+    journaled: Offset,
+    /// The last journal object had no room for all records.
+    is_behind: bool,
+    freshness: Freshness,
+    error: Option<BucketError>,
+}
+
+impl Led {
+    fn new(log: LogView, complete_at: Option<Mono>) -> Self {
+        Self {
+            log,
+            archiver: Some(Archiver::default()),
+            is_queued: false,
+            needs_review: false,
+            archived: None,
+            is_complete: true,
+            bytes: 0,
+            journaled: Offset(0),
+            is_behind: false,
+            freshness: Freshness::new(complete_at),
+            error: None,
+        }
+    }
+
+    /// The bucket has the records before this offset.
+    fn stored_end(&self) -> Option<Offset> {
+        self.archived.map(|end| end.max(self.journaled))
+    }
+}
+
+enum Done {
+    Step { log: LogView, archiver: Box<Archiver>, is_urgent: bool, result: Result<()> },
+    Journal(Round),
+}
+
+struct Leaders<'a> {
+    context: Context<'a>,
+    led: BTreeMap<TopicIdPartition, Led>,
+    queues: [VecDeque<TopicIdPartition>; 2],
+    busy_lanes: [usize; 2],
+    running: FuturesUnordered<BoxFuture<'a, Done>>,
+    sampled_at: Mono,
+    journal_at: Option<Mono>,
+    is_journal_running: bool,
+    publish_at: Option<Mono>,
+}
+
+pub(super) async fn run(broker: &dyn Host, store: &Store) {
+    let bucket = broker.bucket();
+    let memory = Semaphore::new(OBJECTS_IN_MEMORY * (bucket.limits.object_bytes >> 10));
+    let mut leaders = Leaders::new(Context { broker, store, memory: &memory });
+    let (mut tick_at, mut look_at) = (broker.now(), None);
+    let mut changed = Box::pin(broker.metadata_changed());
+    loop {
+        let now = broker.now();
+        if tick_at <= now || look_at.is_some_and(|at| at <= now) {
+            let logs =
+                broker.shards().ask_all(|shard| shard.led_logs()).await.into_iter().flatten().collect();
+            leaders.update(logs, now, tick_at <= now);
+            (tick_at, look_at) = (if tick_at <= now { now.plus(bucket.tick) } else { tick_at }, None);
+        }
+        leaders.start_work();
+        let journal_at = leaders.journal_at.filter(|_| !leaders.is_journal_running);
+        let wake_at =
+            [look_at, journal_at, leaders.publish_at].into_iter().flatten().fold(tick_at, Mono::min);
+        tokio::select! {
+            biased;
+            () = broker.world().clock.sleep_until(wake_at) => {}
+            Some(done) = leaders.running.next() => leaders.finish(done),
+            () = &mut changed => {
+                changed.set(broker.metadata_changed());
+                look_at = look_at.or(Some(leaders.soon()));
+            }
+        }
+    }
+}
+
+impl<'a> Leaders<'a> {
+    fn new(context: Context<'a>) -> Self {
+        Self {
+            context,
+            led: BTreeMap::new(),
+            queues: Default::default(),
+            busy_lanes: [0; 2],
+            running: FuturesUnordered::new(),
+            sampled_at: context.broker.now(),
+            journal_at: None,
+            is_journal_running: false,
+            publish_at: None,
+        }
+    }
+
+    fn soon(&self) -> Mono {
+        self.context.broker.now().plus(self.context.broker.bucket().tick / 20)
+    }
+
+    /// Takes the logs as they were after `now`. Between two ticks only new leaderships get work.
+    fn update(&mut self, logs: Vec<LogView>, now: Mono, is_tick: bool) {
+        let bucket = self.context.broker.bucket();
+        // The backup of the former leader is not known. Its rounds are at other times than those of this broker.
+        let margin = Mono(0).plus(2 * bucket.tick).0;
+        let inherited = bucket.status.records_at().map(|at| Mono(at.0.saturating_sub(margin)));
+        let mut before = std::mem::take(&mut self.led);
+        for log in logs.into_iter().filter(|log| bucket.limits.concerns(log)) {
+            let known = before.remove(&log.id).filter(|led| led.log.epoch == log.epoch);
+            let (id, is_new) = (log.id, known.is_none());
+            let mut led = known.unwrap_or_else(|| Led::new(log.clone(), inherited));
+            led.freshness.sample(now, log.committed);
+            led.log = log;
+            self.led.insert(id, led);
+            if is_tick || is_new {
+                self.review(id);
+            }
+        }
+        self.sampled_at = now;
+        if is_tick {
+            // transactions that are open now mostly end within a moment
+            let has_open = self.led.values().any(|led| led.log.stable < led.log.committed);
+            self.journal_at = Some(if has_open { self.soon() } else { now });
+        }
+        self.publish();
+    }
+
+    fn review(&mut self, id: TopicIdPartition) {
+        let (broker, Some(led)) = (self.context.broker, self.led.get_mut(&id)) else { return };
+        let limits = &broker.bucket().limits;
+        let is_large =
+            |end| limits.backs_up(&led.log) && led.log.stable_bytes_from(end) > limits.piece_bytes();
+        let is_behind = led.is_behind || led.stored_end().is_some_and(is_large);
+        led.needs_review = led.archiver.is_none();
+        if let Some(archiver) = &mut led.archiver {
+            archiver.review(broker, &led.log, is_behind);
+            led.is_behind = false;
+        }
+        self.enqueue(id);
+    }
+
+    fn enqueue(&mut self, id: TopicIdPartition) {
+        let Some(led) = self.led.get_mut(&id).filter(|led| !led.is_queued) else { return };
+        let Some(archiver) = &led.archiver else { return };
+        match archiver.next_action(self.context.broker, &led.log) {
+            Some(action) => {
+                self.queues[usize::from(action.is_urgent())].push_back(id);
+                led.is_queued = true;
+            }
+            None => led.error = None,
+        }
+    }
+
+    fn start_work(&mut self) {
+        let (context, now) = (self.context, self.context.broker.now());
+        if !self.is_journal_running && self.journal_at.take_if(|at| *at <= now).is_some() {
+            let logs = self.unjournaled();
+            self.is_journal_running = true;
+            self.running.push(Box::pin(async move {
+                Done::Journal(journal::write(context.broker, context.store, logs).await)
+            }));
+        }
+        for (lane, is_urgent) in [(1, true), (0, false)] {
+            while self.busy_lanes[lane] < LANES_BY_URGENCY[lane]
+                && let Some(id) = self.queues[lane].pop_front()
+            {
+                let Some(led) = self.led.get_mut(&id).filter(|led| led.is_queued) else { continue };
+                let Some(archiver) = led.archiver.take() else { continue };
+                led.is_queued = false;
+                self.busy_lanes[lane] += 1;
+                self.running.push(Box::pin(step(context, Box::new(archiver), led.log.clone(), is_urgent)));
+            }
+        }
+        if self.publish_at.is_some_and(|at| at <= now || self.running.is_empty()) {
+            self.publish();
+        }
+    }
+
+    fn unjournaled(&self) -> Vec<(LogView, Offset)> {
+        let limits = &self.context.broker.bucket().limits;
+        let unjournaled = |led: &Led| {
+            let (log, from) = (&led.log, led.stored_end()?);
+            let is_small = log.stable_bytes_from(from) <= limits.piece_bytes();
+            let has_new = (log.local_start..log.committed.max(log.stable)).contains(&from);
+            (limits.backs_up(log) && has_new && is_small).then(|| (log.clone(), from))
+        };
+        self.led.values().filter_map(unjournaled).collect()
+    }
+
+    fn finish(&mut self, done: Done) {
+        self.publish_at = self.publish_at.or(Some(self.soon()));
+        match done {
+            Done::Journal(round) => self.finish_journal(round),
+            Done::Step { log, archiver, is_urgent, result } => {
+                self.busy_lanes[usize::from(is_urgent)] -= 1;
+                self.finish_step(log, *archiver, result);
+            }
+        }
+    }
+
+    fn finish_journal(&mut self, round: Round) {
+        self.is_journal_running = false;
+        for piece in round.stored {
+            let Some(led) = self.led.get_mut(&piece.id).filter(|led| led.log.epoch == piece.writer) else {
+                continue;
+            };
+            led.journaled = led.journaled.max(piece.extent.end);
+            if piece.extent.end < led.log.stable {
+                led.is_behind = true;
+                self.review(piece.id);
+            }
+        }
+        self.context.broker.bucket().status.report(Task::Journal, round.result);
+    }
+
+    /// After an error the partition waits for the next tick.
+    fn finish_step(&mut self, log: LogView, archiver: Archiver, result: Result<()>) {
+        let (id, soon) = (log.id, self.soon());
+        let is_same = |led: &&mut Led| led.log.epoch == log.epoch && led.archiver.is_none();
+        let Some(led) = self.led.get_mut(&id).filter(is_same) else { return };
+        let is_first = led.archived.is_none() && archiver.head().is_some();
+        if let Some(head) = archiver.head() {
+            (led.archived, led.is_complete, led.bytes) = (Some(head.end), head.is_complete(), head.bytes());
+        }
+        (led.log, led.archiver) = (log, Some(archiver));
+        led.error = result.as_ref().err().filter(|error| !error.is_usual()).cloned();
+        if is_first {
+            // The predecessor has not kept up, or had no bucket, so the inherited age would be too low.
+            let limits = &self.context.broker.bucket().limits;
+            if led.archived.is_some_and(|end| led.log.stable_bytes_from(end) > limits.object_bytes) {
+                led.freshness.complete_at = None;
+            }
+            self.journal_at = Some(self.journal_at.map_or(soon, |at| at.min(soon)));
+            self.review(id);
+        } else if result.is_ok() && led.needs_review {
+            self.review(id);
+        } else if result.is_ok() {
+            self.enqueue(id);
+        }
+    }
+
+    fn publish(&mut self) {
+        self.publish_at = None;
+        let bucket = self.context.broker.bucket();
+        let mut complete_at = Some(self.sampled_at);
+        for led in self.led.values_mut().filter(|led| bucket.limits.backs_up(&led.log)) {
+            led.freshness.cover(led.stored_end().unwrap_or(Offset(0)));
+            complete_at = complete_at.min(led.freshness.complete_at.filter(|_| led.is_complete));
+        }
+        bucket.status.set_records(complete_at, self.led.values().map(|led| led.bytes).sum());
+        let error = self.led.values().find_map(|led| led.error.clone());
+        bucket.status.report(Task::Archive, error.map_or(Ok(()), Err));
+    }
+}
+
+async fn step(context: Context<'_>, mut archiver: Box<Archiver>, log: LogView, is_urgent: bool) -> Done {
+    let result = archiver.advance(context, &log).await;
+    match on_leader(context.broker, &log, |leader| leader.view()).await {
+        Ok(log) => Done::Step { log, archiver, is_urgent, result },
+        Err(error) => Done::Step { log, archiver, is_urgent, result: Err(error) },
+    }
+}

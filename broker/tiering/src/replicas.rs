@@ -1,0 +1,78 @@
+//! The work of each replica of a tiered partition. It trusts only a head that it has read itself.
+
+use super::{
+    ask,
+    error::{Result, if_present},
+    run_all,
+    status::Task,
+};
+use crate::Host;
+use klamm_log::decode_snapshot;
+use klamm_partition::{ArchiveStart, FetchPosition};
+use klamm_types::TopicIdPartition;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use tokio::sync::Notify;
+
+/// Followers whose next records the leader has only in the bucket.
+#[derive(Default)]
+pub(crate) struct LateFollowers {
+    positions: Mutex<BTreeMap<TopicIdPartition, FetchPosition>>,
+    added: Notify,
+}
+
+impl LateFollowers {
+    pub fn add(&self, id: TopicIdPartition, position: FetchPosition) {
+        self.positions.lock().insert(id, position);
+        self.added.notify_one();
+    }
+}
+
+/// Deletes the local segments beyond the local retention.
+pub(super) async fn offload(broker: &dyn Host) {
+    loop {
+        broker.world().sleep(broker.bucket().tick).await;
+        let due = broker.shards().ask_all(|shard| shard.offloadable_logs()).await;
+        let results = run_all(due.into_iter().flatten().map(|id| offload_one(broker, id))).await;
+        broker.bucket().status.report(Task::Offload, results.into_iter().collect::<Result<()>>());
+    }
+}
+
+async fn offload_one(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
+    match if_present(broker.bucket().own_reader(id)?.fresh_head().await)? {
+        Some(head) => ask(broker, id, move |shard| shard.offload(id, &head)).await,
+        None => Ok(()),
+    }
+}
+
+/// Starts late followers after the last record in the bucket (KIP-1023).
+pub(super) async fn start_followers(broker: &dyn Host) {
+    let late = &broker.bucket().late_followers;
+    loop {
+        late.added.notified().await;
+        let due = std::mem::take(&mut *late.positions.lock());
+        let results =
+            run_all(due.into_iter().map(|(id, position)| start_follower(broker, id, position))).await;
+        if broker
+            .bucket()
+            .status
+            .report(Task::Followers, results.into_iter().collect::<Result<()>>())
+            .is_none()
+        {
+            broker.world().sleep(broker.bucket().retry_after()).await;
+        }
+    }
+}
+
+async fn start_follower(broker: &dyn Host, id: TopicIdPartition, position: FetchPosition) -> Result<()> {
+    let reader = broker.bucket().own_reader(id)?;
+    let head = reader.fresh_head().await?;
+    let mut start =
+        ArchiveStart { end: head.end, epochs: head.epochs.clone(), producers: Default::default() };
+    if !head.covered().is_empty() {
+        let footer = reader.footer(reader.extent(&head, head.end.plus(-1)).await?).await?;
+        // an object that a restore has copied has no producers
+        start.producers = decode_snapshot(&footer.producers).map(|one| one.producers).unwrap_or_default();
+    }
+    ask(broker, id, move |shard| shard.begin_after_archive(id, position, start)).await.map(drop)
+}

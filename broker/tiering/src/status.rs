@@ -1,0 +1,145 @@
+//! The state of the bucket's tasks, for the operator, `/bucketz` and the metrics.
+
+use super::error::Result;
+use crate::Host;
+use klamm_metadata::decide::RestoreStage;
+use klamm_types::Mono;
+use klamm_world::World;
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, time::Duration};
+
+/// The time for which a failed read is shown, and between two lines in the log about one task.
+const REMEMBERED_FOR: Duration = Duration::from_secs(60);
+
+/// In the order in which their errors are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Task {
+    Restore,
+    Claim,
+    Journal,
+    Archive,
+    Metadata,
+    Offload,
+    Followers,
+    Reads,
+    Progress,
+    Janitor,
+}
+
+impl Task {
+    fn effect(self) -> &'static str {
+        match self {
+            Self::Restore | Self::Progress => "the restore waits",
+            Self::Claim => "the bucket is not used",
+            Self::Journal | Self::Archive => "records are not uploaded",
+            Self::Metadata => "topics, settings and users are not uploaded",
+            Self::Offload => "tiered segments stay on the disk",
+            Self::Followers => "a new replica cannot begin",
+            Self::Reads => "old records cannot be read",
+            Self::Janitor => "unused objects are not deleted",
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BucketReport {
+    /// The backup has all that this broker had acknowledged this long ago. `None` before the first backup.
+    pub backup_age: Option<Duration>,
+    /// The size of the records in the bucket of the partitions that this broker leads.
+    pub bytes: u64,
+    pub error: Option<String>,
+    /// True while the cluster needs the source of its restore.
+    pub is_restoring: bool,
+    /// False until the first attempt to use a bucket has ended.
+    pub is_tried: bool,
+}
+
+#[derive(Default)]
+struct State {
+    errors: BTreeMap<Task, (String, Mono)>,
+    logged: BTreeMap<Task, Mono>,
+    is_tried: bool,
+    records_at: Option<Mono>,
+    /// Set on the active controller.
+    metadata_at: Option<Option<Mono>>,
+    bytes: u64,
+}
+
+pub(super) struct Status {
+    world: World,
+    pub started: Mono,
+    state: Mutex<State>,
+}
+
+impl Status {
+    pub fn new(world: World) -> Self {
+        Self { started: world.clock.now().mono, world, state: Mutex::default() }
+    }
+
+    /// Notes the result of a task's last attempt, and returns its value.
+    pub fn report<T>(&self, task: Task, result: Result<T>) -> Option<T> {
+        let (mut state, now) = (self.state.lock(), self.world.clock.now().mono);
+        match &result {
+            Err(error) if error.is_usual() => return None,
+            Err(error) => {
+                if state.logged.get(&task).is_none_or(|at| now.since(*at) >= REMEMBERED_FOR) {
+                    tracing::warn!(
+                        target: "klamm_server::bucket::status",
+                        %error, "{}", task.effect()
+                    );
+                    state.logged.insert(task, now);
+                }
+                state.errors.insert(task, (format!("{}: {error}", task.effect()), now));
+            }
+            // another read may go on failing
+            Ok(_) if task == Task::Reads => {}
+            Ok(_) => drop(state.errors.remove(&task)),
+        }
+        state.is_tried = true;
+        result.ok()
+    }
+
+    pub fn records_at(&self) -> Option<Mono> {
+        self.state.lock().records_at
+    }
+
+    pub fn set_records(&self, complete_at: Option<Mono>, bytes: u64) {
+        let mut state = self.state.lock();
+        (state.records_at, state.bytes) = (complete_at, bytes);
+    }
+
+    pub fn set_metadata(&self, complete_at: Option<Option<Mono>>) {
+        self.state.lock().metadata_at = complete_at;
+    }
+
+    pub fn forget_backup(&self) {
+        let mut state = self.state.lock();
+        state.errors.retain(|task, _| *task <= Task::Claim);
+        (state.records_at, state.metadata_at, state.bytes) = (None, None, 0);
+    }
+}
+
+/// `None` if the broker neither has a bucket nor needs one.
+#[must_use]
+pub fn report(broker: &dyn Host) -> Option<BucketReport> {
+    let (bucket, image, now) = (broker.bucket(), broker.image(), broker.now());
+    let state = bucket.status.state.lock();
+    let is_recent = |(task, (_, at)): &(&Task, &(String, Mono))| {
+        !matches!(task, Task::Reads | Task::Followers) || now.since(*at) < REMEMBERED_FOR
+    };
+    let mut error = state.errors.iter().find(is_recent).map(|(_, (text, _))| text.clone());
+    let stage = RestoreStage::of(&image);
+    let is_restoring =
+        stage.map_or(super::restore::is_due(broker, &image), |stage| stage < RestoreStage::Done);
+    if is_restoring && bucket.source.is_none() {
+        error = Some("the restore waits: this cluster still needs klamm.restore.url".to_owned());
+    }
+    let complete_at = state.metadata_at.map_or(state.records_at, |at| at.min(state.records_at));
+    (bucket.own.is_some() || bucket.source.is_some() || error.is_some()).then_some(BucketReport {
+        backup_age: complete_at.filter(|_| bucket.limits.has_backup).map(|at| now.since(at)),
+        bytes: state.bytes,
+        error,
+        is_restoring,
+        is_tried: state.is_tried || bucket.own.is_none() && stage.is_some(),
+    })
+}
