@@ -1,4 +1,5 @@
 //! Import cycles between folders of the broker's server: files of different folders must not `use` each other in a circle.
+//! And `api/`, which imports nearly everything, is not named from below.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,6 +8,9 @@ use anyhow::{Context, Result};
 use crate::shell;
 
 const SOURCE: &str = "broker/server/src/";
+
+/// The files and folders that may name the module `api`.
+const ABOVE_API: &[&str] = &["lib.rs", "start/", "api/"];
 
 /// Imported files by importing file, relative to the source folder.
 type Imports = BTreeMap<String, BTreeSet<String>>;
@@ -20,7 +24,41 @@ pub fn check() -> Result<Vec<String>> {
         }
     }
     let cycles = cycles(&imports(&texts));
-    Ok(cycles.iter().map(|cycle| format!("{SOURCE}: import cycle {}", cycle.join(" → "))).collect())
+    let cycles = cycles.iter().map(|cycle| format!("{SOURCE}: import cycle {}", cycle.join(" → ")));
+
+    let below = texts.iter().filter(|(file, text)| names_api_from_below(file, text));
+    let below = below.map(|(file, _)| format!("{SOURCE}{file}: only lib.rs and start/ may name api"));
+    Ok(cycles.chain(below).collect())
+}
+
+/// Tests count too. Comments do not.
+fn names_api_from_below(file: &str, text: &str) -> bool {
+    if ABOVE_API.iter().any(|allowed| file.starts_with(allowed)) {
+        return false;
+    }
+
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+    let lines: Vec<_> = lines.map(|line| line.split_once(" // ").map_or(line, |(code, _)| code)).collect();
+    let code = lines.join("\n");
+
+    // In `use crate::{api, state}` only the tree shows that `api` is a module.
+    let mut imported = Vec::new();
+    for root in ["crate::", "super::"] {
+        for statement in code.split(&format!("use {root}")).skip(1) {
+            let tree = statement.split(';').next().unwrap_or_default().replace(" as ", "::");
+            expand(root, &tree.split_whitespace().collect::<String>(), &mut imported);
+        }
+    }
+
+    let inline = code.split(|letter: char| !letter.is_alphanumeric() && !matches!(letter, '_' | ':'));
+    inline.chain(imported.iter().map(String::as_str)).any(leads_to_api)
+}
+
+/// The server has one module with this name, so the number of `super` does not matter. A path can also begin with
+/// `api`, after `use crate::*`.
+fn leads_to_api(path: &str) -> bool {
+    let module = path.split("::").find(|name| !matches!(*name, "crate" | "super" | "self"));
+    path.contains("::") && module == Some("api")
 }
 
 fn imports(texts: &BTreeMap<String, String>) -> Imports {
@@ -148,6 +186,40 @@ mod tests {
             &[peer, ("api/mod.rs", "use crate::start::{Machine, start};"), ("start.rs", "use crate::peer;")],
             &["api/mod.rs → start.rs → peer.rs → api/mod.rs"],
         );
+    }
+
+    #[test]
+    fn only_the_start_and_the_root_name_api() {
+        for text in [
+            "use crate::api;",
+            "use crate::{\n    state::Broker,\n    api::{Scope, call::Call},\n};",
+            "use crate::{api, state};",
+            "pub use super::super::{api as handlers};",
+            "fn f() { crate::api::serve() }",
+            "fn f(scope: &super::super::api::Scope) {}",
+            "use crate::*;\nfn f() { api::serve() }",
+            "fn f() { get(\"http://host\", crate::api::SERVED) }",
+            "#[cfg(test)]\nmod tests {\n    use crate::api::Scope;\n}",
+        ] {
+            for file in ["group/mod.rs", "starter.rs"] {
+                assert!(names_api_from_below(file, text), "{file}: {text}");
+            }
+            for file in ["lib.rs", "start/mod.rs", "api/records/fetch.rs"] {
+                assert!(!names_api_from_below(file, text), "{file}: {text}");
+            }
+        }
+    }
+
+    #[test]
+    fn other_uses_of_the_word_api_are_allowed() {
+        for text in [
+            "/// See [`crate::api`].\nfn f() {} // as in crate::api::forward",
+            "fn f(api: ApiKey) -> Label { Label { api, name: api.name() } }",
+            "use crate::{apis, metrics::api_label};",
+            "const LOGGER: &str = \"klamm_server::api::authorization\";",
+        ] {
+            assert!(!names_api_from_below("group/mod.rs", text), "{text}");
+        }
     }
 
     #[test]
