@@ -2,10 +2,22 @@
 
 use crate::{Problem, Settings};
 
+const NEEDS_JAVA: &str = "needs Kafka's Java worker";
+
 impl Problem {
     #[must_use]
     pub fn needs_java(key: impl Into<String>) -> Self {
-        Self::error(key, "needs Kafka's Java worker")
+        Self::error(key, NEEDS_JAVA)
+    }
+
+    pub(crate) fn feature_needs_java(key: &str, feature: &str) -> Self {
+        Self::error(key, format!("{feature} {NEEDS_JAVA}"))
+    }
+
+    /// Returns true if the remedy is Java's worker, and not another value.
+    #[must_use]
+    pub fn is_java_only(&self) -> bool {
+        self.message.ends_with(NEEDS_JAVA)
     }
 }
 

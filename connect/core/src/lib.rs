@@ -8,6 +8,7 @@ pub mod file;
 pub mod java;
 mod java_only;
 pub mod literal;
+pub mod pattern;
 mod record;
 mod schema;
 mod settings;

@@ -11,7 +11,6 @@ mod headers;
 mod insert;
 mod mask;
 mod parts;
-mod pattern;
 mod predicates;
 mod replace;
 mod routers;

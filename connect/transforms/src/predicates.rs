@@ -1,7 +1,7 @@
 //! A predicate is a step that changes nothing, and whose result is its answer.
 
-use crate::{Class, pattern};
-use klamm_connect_core::{Key, Type};
+use crate::Class;
+use klamm_connect_core::{DataError, Key, Type, pattern::Pattern};
 
 const NAME: Key = Key::required("name", Type::String, "It names the header.");
 const PATTERN: Key = Key::required("pattern", Type::String, "It must match the whole name of the topic.");
@@ -24,8 +24,10 @@ pub const PREDICATES: &[Class] = &[
         name: "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
         keys: &[PATTERN],
         build: |settings, _| {
-            let pattern = pattern::Pattern::new(settings, &PATTERN)?;
-            Ok(Box::new(move |record, _| pattern.matches(&record.topic)))
+            let pattern = Pattern::new(PATTERN.name, settings.text(&PATTERN))?;
+            Ok(Box::new(move |record, _| {
+                pattern.matches(&record.topic).map_err(|problem| DataError(problem.to_string()))
+            }))
         },
     },
 ];

@@ -1,8 +1,12 @@
 //! RegexRouter and TimestampRouter.
 
-use crate::{Built, parts::Side, pattern::Pattern};
+use crate::{Built, parts::Side};
 use jiff::tz::TimeZone;
-use klamm_connect_core::{DataError, Key, Problem, Settings, Type, dates::DatePattern};
+use klamm_connect_core::{
+    DataError, Key, Problem, Settings, Type,
+    dates::DatePattern,
+    pattern::{Pattern, Replacement},
+};
 
 const PATTERN: Key = Key::required("regex", Type::String, "It must match the whole name of the topic.");
 const REPLACEMENT: Key =
@@ -10,13 +14,13 @@ const REPLACEMENT: Key =
 pub const REGEX: &[Key] = &[PATTERN, REPLACEMENT];
 
 pub fn regex(settings: &Settings, _: Side) -> Built {
-    let pattern = Pattern::new(settings, &PATTERN)?;
-    let replacement = pattern.replacement(settings.text(&REPLACEMENT));
-    let replacement = replacement
-        .ok_or_else(|| Problem::error(REPLACEMENT.name, "names a group that regex does not have"))?;
+    let pattern = Pattern::new(PATTERN.name, settings.text(&PATTERN))?;
+    let replacement = Replacement::new(pattern, REPLACEMENT.name, settings.text(&REPLACEMENT))?;
     Ok(Box::new(move |record, _| {
-        if pattern.matches(&record.topic)? {
-            record.topic = pattern.replace_first(&record.topic, &replacement)?.into();
+        if let Some(topic) =
+            replacement.apply(&record.topic).map_err(|problem| DataError(problem.to_string()))?
+        {
+            record.topic = topic.into();
         }
         Ok(true)
     }))

@@ -7,6 +7,7 @@ use crate::{
 };
 use klamm_connect_api::{Direction, Plugin};
 use klamm_connect_core::{Problem, Properties, Settings, Severity, common};
+use klamm_connect_transforms::Chain;
 use std::time::Duration;
 
 const PROBE_MAX: Duration = Duration::from_secs(60);
@@ -27,10 +28,7 @@ pub async fn check_connector(
     if settings.given(&common::NAME).is_some_and(|name| name.is_empty() || name.contains(char::is_control)) {
         problems.push(Problem::error(common::NAME.name, "must not be empty or contain control characters"));
     }
-    problems.extend(match plugin.about().direction {
-        Direction::Source => task::TopicRules::of(&settings).err(),
-        Direction::Sink => task::Subscription::of(&settings).err(),
-    });
+    problems.extend(check_topics(plugin.about().direction, &settings));
     problems.extend(plugin.check(&settings));
     let silent =
         |_| vec![Problem::warning(common::CLASS.name, "the other system has not answered for a minute")];
@@ -46,7 +44,22 @@ pub fn java_only(plugin: Option<&dyn Plugin>, settings: &Settings) -> Vec<Proble
     const OF_ALL_CLASSES: &[&str] =
         &["exactly.once.support=required", "offsets.storage.topic", "csfle.enabled"];
     let own = plugin.map(|plugin| plugin.java_only(settings)).unwrap_or_default();
-    [settings.java_features(OF_ALL_CLASSES), clients::java_only(settings), own].concat()
+    let patterns = java_patterns(plugin.map(|plugin| plugin.about().direction), settings);
+    [settings.java_features(OF_ALL_CLASSES), clients::java_only(settings), own, patterns].concat()
+}
+
+fn java_patterns(direction: Option<Direction>, settings: &Settings) -> Vec<Problem> {
+    let mut problems = Chain::check(settings);
+    problems.extend(direction.and_then(|direction| check_topics(direction, settings)));
+    problems.retain(Problem::is_java_only);
+    problems
+}
+
+fn check_topics(direction: Direction, settings: &Settings) -> Option<Problem> {
+    match direction {
+        Direction::Source => task::TopicRules::of(settings).err(),
+        Direction::Sink => task::Subscription::of(settings).err(),
+    }
 }
 
 fn distinct(problems: Vec<Problem>) -> Vec<Problem> {
@@ -56,4 +69,37 @@ fn distinct(problems: Vec<Problem>) -> Vec<Problem> {
 
 pub fn is_error(problem: &Problem) -> bool {
     problem.severity == Severity::Error
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_settings_take_the_same_patterns() {
+        for (pattern, refused, for_java) in [("(?!_).*", 0, 0), (r"\p{javaLowerCase}+", 3, 3), ("a)(b", 3, 0)]
+        {
+            let settings = Settings::from([
+                ("topics.regex", pattern),
+                ("topic.creation.groups", "g"),
+                ("topic.creation.g.include", pattern),
+                ("topic.creation.default.partitions", "1"),
+                ("topic.creation.default.replication.factor", "1"),
+                ("transforms", "t"),
+                ("transforms.t.type", "org.apache.kafka.connect.transforms.RegexRouter"),
+                ("transforms.t.regex", pattern),
+                ("transforms.t.replacement", "x"),
+                ("predicates", "p"),
+                ("predicates.p.type", "org.apache.kafka.connect.transforms.predicates.TopicNameMatches"),
+                ("predicates.p.pattern", pattern),
+            ]);
+
+            for direction in [Direction::Sink, Direction::Source] {
+                let mut problems = Chain::check(&settings);
+                problems.extend(check_topics(direction, &settings));
+                assert_eq!(problems.len(), refused, "{problems:?}");
+                assert_eq!(java_patterns(Some(direction), &settings).len(), for_java, "{problems:?}");
+            }
+        }
+    }
 }

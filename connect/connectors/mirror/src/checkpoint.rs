@@ -3,23 +3,22 @@
 use crate::{
     clusters::{Clusters, failed, fatal},
     formats::{self, Pair},
-    keys, names, topics,
+    keys, topics,
     translate::{History, must_commit, next_checkpoint},
 };
 use klamm_client::Position;
 use klamm_connect_api::{Context, Result, SourceRecord, SourceTask, async_trait};
-use klamm_connect_core::Settings;
+use klamm_connect_core::{Settings, pattern::Patterns};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, OffsetChange, PartitionKey, Reader, ReaderSettings, Watermarks};
 use klamm_types::{Offset, PartitionIndex, Str};
-use regex::RegexSet;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 pub struct Task {
     clusters: Clusters,
-    included: RegexSet,
-    excluded: RegexSet,
+    included: Patterns,
+    excluded: Patterns,
     commits: bool,
     interval: Duration,
     due: Instant,
@@ -37,14 +36,17 @@ impl Task {
         let clusters = Clusters::open(settings, context).await?;
         let (topic, mut checkpoints) = (clusters.names.checkpoints(), BTreeMap::new());
         topics::create_internal(&clusters.target, &topic, settings, &keys::CHECKPOINTS_REPLICATION).await?;
-        let keep = |key: &[u8], value: &[u8]| checkpoints.extend(formats::decode_checkpoint(key, value));
-        read_to_end(&clusters.target, topic, &mut Offset(0), keep).await.map_err(failed)?;
+        let keep = |key: &[u8], value: &[u8]| {
+            checkpoints.extend(formats::decode_checkpoint(key, value));
+            Ok(())
+        };
+        read_to_end(&clusters.target, topic, &mut Offset(0), keep).await?;
         let emitting = crate::plugin::interval(settings, &keys::CHECKPOINTS, &keys::CHECKPOINTS_INTERVAL);
         let committing = crate::plugin::interval(settings, &keys::COMMITS, &keys::COMMITS_INTERVAL);
         Ok(Self {
             clusters,
-            included: names::patterns(settings, &keys::GROUPS).map_err(fatal)?,
-            excluded: names::patterns(settings, &keys::GROUPS_EXCLUDE).map_err(fatal)?,
+            included: Patterns::of(settings, &keys::GROUPS).map_err(fatal)?,
+            excluded: Patterns::of(settings, &keys::GROUPS_EXCLUDE).map_err(fatal)?,
             commits: committing.is_some(),
             interval: emitting.into_iter().chain(committing).min().unwrap_or(Duration::from_secs(60)),
             due: Instant::now(),
@@ -54,30 +56,33 @@ impl Task {
         })
     }
 
-    async fn round(&mut self) -> klamm_sdk::Result<Vec<SourceRecord>> {
+    async fn round(&mut self) -> Result<Vec<SourceRecord>> {
         let Clusters { source, target, syncs, names } = &self.clusters;
         // MirrorSourceConnector creates the topic.
-        if syncs.metadata(Some(&[names.syncs()])).await?.topics.is_empty() {
+        if syncs.metadata(Some(&[names.syncs()])).await.map_err(failed)?.topics.is_empty() {
             return Ok(Vec::new());
         }
         let add = |key: &[u8], value: &[u8]| {
             if let (Some(partition), Some(sync)) = (formats::decode_partition(key), Pair::decode(value))
-                && names.is_copied(&partition.0)
+                && names.is_copied(&partition.0).map_err(fatal)?
             {
                 self.histories.entry(partition).or_default().add(sync);
             }
+            Ok(())
         };
         read_to_end(syncs, names.syncs(), &mut self.next_sync, add).await?;
         let mut remotes: Vec<Str> = self.histories.keys().map(|(topic, _)| names.remote(topic)).collect();
         remotes.dedup();
-        let existing = target.metadata(Some(&remotes)).await?.topics;
-        let ranges =
-            target.watermarks(&existing.iter().flat_map(|topic| topic.keys()).collect::<Vec<_>>()).await?;
+        let existing = target.metadata(Some(&remotes)).await.map_err(failed)?.topics;
+        let ranges = target
+            .watermarks(&existing.iter().flat_map(|topic| topic.keys()).collect::<Vec<_>>())
+            .await
+            .map_err(failed)?;
 
         let mut records = Vec::new();
-        for group in source.groups().await? {
-            if self.included.is_match(&group.id)
-                && !self.excluded.is_match(&group.id)
+        for group in source.groups().await.map_err(failed)? {
+            if self.included.matches(&group.id).map_err(fatal)?
+                && !self.excluded.matches(&group.id).map_err(fatal)?
                 && group.kind != "share"
             {
                 match self.translate(&group.id, &ranges).await {
@@ -140,7 +145,7 @@ impl SourceTask for Task {
         if Instant::now() < self.due {
             return Ok(Vec::new());
         }
-        let records = self.round().await.map_err(failed)?;
+        let records = self.round().await?;
         self.due = Instant::now() + self.interval;
         Ok(records)
     }
@@ -151,17 +156,19 @@ async fn read_to_end(
     cluster: &Cluster,
     topic: Str,
     next: &mut Offset,
-    mut take: impl FnMut(&[u8], &[u8]) + Send,
-) -> klamm_sdk::Result<()> {
+    mut take: impl FnMut(&[u8], &[u8]) -> Result<()> + Send,
+) -> Result<()> {
     let mut reader = Reader::new(cluster, ReaderSettings::default());
-    for (partition, end) in cluster.offsets(&[(topic, PartitionIndex(0))], Position::End).await? {
+    for (partition, end) in
+        cluster.offsets(&[(topic, PartitionIndex(0))], Position::End).await.map_err(failed)?
+    {
         reader.assign(partition, if *next > end { Offset(0) } else { *next }, Some(end));
     }
     while !reader.is_finished() {
-        let Some(fetched) = reader.next().await? else { continue };
+        let Some(fetched) = reader.next().await.map_err(failed)? else { continue };
         for record in fetched.records() {
-            let record = record?;
-            take(&record.key.unwrap_or_default(), &record.value.unwrap_or_default());
+            let record = record.map_err(failed)?;
+            take(&record.key.unwrap_or_default(), &record.value.unwrap_or_default())?;
         }
         *next = fetched.next;
     }

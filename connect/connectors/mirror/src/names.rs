@@ -1,17 +1,10 @@
 //! Which topics are copied, and their names in the target.
 
 use crate::keys;
-use klamm_connect_core::{Key, Problem, Settings};
+use klamm_connect_core::{Problem, Settings, pattern::Patterns};
 use klamm_types::Str;
-use regex::RegexSet;
 
 pub const HEARTBEATS: &str = "heartbeats";
-
-/// Matches whole names.
-pub fn patterns(settings: &Settings, key: &Key) -> Result<RegexSet, Problem> {
-    RegexSet::new(settings.list(key).iter().map(|pattern| format!("^(?:{pattern})$")))
-        .map_err(|error| Problem::error(key.name, format!("is no list of regular expressions: {error}")))
-}
 
 pub struct Names {
     pub source: String,
@@ -19,8 +12,8 @@ pub struct Names {
     pub is_identity: bool,
     separator: String,
     internal_separator: String,
-    included: RegexSet,
-    excluded: RegexSet,
+    included: Patterns,
+    excluded: Patterns,
     copies_heartbeats: bool,
     has_syncs_in_source: bool,
 }
@@ -35,8 +28,8 @@ impl Names {
             is_identity: settings.choice(&keys::POLICY) == keys::IDENTITY,
             internal_separator: internal.to_owned(),
             separator,
-            included: patterns(settings, &keys::TOPICS)?,
-            excluded: patterns(settings, &keys::TOPICS_EXCLUDE)?,
+            included: Patterns::of(settings, &keys::TOPICS)?,
+            excluded: Patterns::of(settings, &keys::TOPICS_EXCLUDE)?,
             copies_heartbeats: settings.flag(&keys::COPY_HEARTBEATS),
             has_syncs_in_source: settings.choice(&keys::SYNCS_LOCATION) == "source",
         })
@@ -50,15 +43,15 @@ impl Names {
         }
     }
 
-    pub fn is_copied(&self, topic: &str) -> bool {
+    pub fn is_copied(&self, topic: &str) -> Result<bool, Problem> {
         // The clusters through which it has come, and its first name.
         let mut path: Vec<&str> = match self.keeps_name(topic) || self.separator.is_empty() {
             true => vec![topic],
             false => topic.split(&self.separator).collect(),
         };
         let is_heartbeats = path.pop() == Some(HEARTBEATS) && self.copies_heartbeats;
-        let is_wanted = is_heartbeats || (self.included.is_match(topic) && !self.excluded.is_match(topic));
-        is_wanted && !self.is_internal(topic) && !path.contains(&self.target.as_str())
+        let is_wanted = is_heartbeats || (self.included.matches(topic)? && !self.excluded.matches(topic)?);
+        Ok(is_wanted && !self.is_internal(topic) && !path.contains(&self.target.as_str()))
     }
 
     pub fn syncs(&self) -> Str {
@@ -91,8 +84,17 @@ mod tests {
     fn check(settings: Settings, cases: &[(&str, Option<&str>)]) {
         let names = Names::of(&settings).unwrap();
         for (topic, expected) in cases {
-            assert_eq!(names.is_copied(topic).then(|| names.remote(topic)).as_deref(), *expected, "{topic}");
+            assert_eq!(
+                names.is_copied(topic).unwrap().then(|| names.remote(topic)).as_deref(),
+                *expected,
+                "{topic}"
+            );
         }
+    }
+
+    #[test]
+    fn patterns_can_look_ahead() {
+        check(Settings::from([("topics", "(?!_).*")]), &[("a", Some("source.a")), ("_schemas", None)]);
     }
 
     #[test]

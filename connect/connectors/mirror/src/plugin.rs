@@ -4,11 +4,11 @@ use crate::{
     checkpoint,
     clusters::{self, Clusters},
     copy, heartbeat, keys,
-    names::{self, Names},
+    names::Names,
     topics,
 };
 use klamm_connect_api::{About, Context, Direction, Plugin, Result, Task, async_trait};
-use klamm_connect_core::{Key, Problem, Properties, Settings};
+use klamm_connect_core::{Key, Problem, Properties, Settings, pattern::Patterns};
 use std::time::Duration;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,6 +42,12 @@ pub fn interval(settings: &Settings, enabled: &Key, seconds: &Key) -> Option<Dur
     Some(Duration::from_secs(seconds.max(1)))
 }
 
+fn check_patterns(settings: &Settings) -> Vec<Problem> {
+    let lists =
+        [keys::TOPICS, keys::TOPICS_EXCLUDE, keys::GROUPS, keys::GROUPS_EXCLUDE, keys::CONFIGS_EXCLUDE];
+    lists.iter().filter_map(|key| Patterns::of(settings, key).err()).collect()
+}
+
 #[async_trait]
 impl Plugin for Mirror {
     fn about(&self) -> &About {
@@ -53,10 +59,7 @@ impl Plugin for Mirror {
     }
 
     fn check(&self, settings: &Settings) -> Vec<Problem> {
-        let lists =
-            [keys::TOPICS, keys::TOPICS_EXCLUDE, keys::GROUPS, keys::GROUPS_EXCLUDE, keys::CONFIGS_EXCLUDE];
-        let mut problems: Vec<_> =
-            lists.iter().filter_map(|key| names::patterns(settings, key).err()).collect();
+        let mut problems = check_patterns(settings);
         if *self != Self::Heartbeat && settings.text(&keys::SOURCE_SERVERS).is_empty() {
             problems
                 .push(Problem::error(keys::SOURCE_SERVERS.name, "is missing. It names the cluster to read."));
@@ -81,7 +84,9 @@ impl Plugin for Mirror {
             "group.filter.class",
             "config.property.filter.class",
         ];
-        settings.foreign_classes(&classes, "org.apache.kafka.")
+        let mut problems = settings.foreign_classes(&classes, "org.apache.kafka.");
+        problems.extend(check_patterns(settings).into_iter().filter(Problem::is_java_only));
+        problems
     }
 
     async fn probe(&self, settings: &Settings) -> Vec<Problem> {
@@ -101,7 +106,15 @@ impl Plugin for Mirror {
             }
             Err(_) => return vec![Problem::warning(key, "no broker answers. The connector keeps trying.")],
         };
-        if Names::of(settings).is_ok_and(|names| !topics.iter().any(|topic| names.is_copied(&topic.name))) {
+        let Ok(names) = Names::of(settings) else { return Vec::new() };
+        let mut copies_any = false;
+        for topic in &topics {
+            match names.is_copied(&topic.name) {
+                Ok(is_copied) => copies_any |= is_copied,
+                Err(problem) => return vec![problem],
+            }
+        }
+        if !copies_any {
             let some: Vec<&str> =
                 topics.iter().filter(|topic| !topic.internal).map(|t| &*t.name).take(30).collect();
             let why = format!("matches no topic yet. The source has: {}", some.join(", "));

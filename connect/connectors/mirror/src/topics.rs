@@ -2,11 +2,11 @@
 
 use crate::{
     clusters::{Clusters, failed, fatal},
-    keys, names,
+    keys,
 };
 use klamm_client::NewTopic;
 use klamm_connect_api::{Error, Result};
-use klamm_connect_core::{Key, Properties, Settings};
+use klamm_connect_core::{Key, Problem, Properties, Settings, pattern::Patterns};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource, PartitionKey, Topic};
 use klamm_types::Str;
@@ -16,8 +16,12 @@ use std::collections::BTreeMap;
 /// retention, which could delete it.
 pub async fn prepare(settings: &Settings, clusters: &Clusters) -> Result<Vec<PartitionKey>> {
     let Clusters { source, target, names, .. } = clusters;
-    let mut topics = source.metadata(None).await.map_err(failed)?.topics;
-    topics.retain(|topic| !topic.internal && names.is_copied(&topic.name));
+    let mut topics = Vec::new();
+    for topic in source.metadata(None).await.map_err(failed)?.topics {
+        if !topic.internal && names.is_copied(&topic.name).map_err(fatal)? {
+            topics.push(topic);
+        }
+    }
     let originals: Vec<Str> = topics.iter().map(|topic| topic.name.clone()).collect();
     let remotes: Vec<Str> = originals.iter().map(|name| names.remote(name)).collect();
     let existing = target.metadata(Some(&remotes)).await.map_err(failed)?.topics;
@@ -26,14 +30,12 @@ pub async fn prepare(settings: &Settings, clusters: &Clusters) -> Result<Vec<Par
     let wanted = source.topic_configs(&originals, None).await.map_err(failed)?;
     let current = target.topic_configs(&remotes, None).await.map_err(failed)?;
     let copies_settings = settings.flag(&keys::CONFIGS) && settings.number(&keys::CONFIGS_INTERVAL) >= 0;
-    let excluded = names::patterns(settings, &keys::CONFIGS_EXCLUDE).map_err(fatal)?;
+    let excluded = Patterns::of(settings, &keys::CONFIGS_EXCLUDE).map_err(fatal)?;
     let with_defaults = settings.choice(&keys::DEFAULTS) == "source";
 
     for (topic, remote) in topics.iter().zip(&remotes) {
-        let is_copied = |entry: &&ConfigEntry| {
-            (with_defaults || entry.source == ConfigSource::Topic) && !excluded.is_match(&entry.name)
-        };
-        let config = wanted.get(&topic.name).map(|entries| values(entries.iter().filter(is_copied)));
+        let config = wanted.get(&topic.name).map(|entries| copied_values(entries, &excluded, with_defaults));
+        let config = config.transpose().map_err(fatal)?;
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         let Some(count) = existing.get(remote) else {
             let hidden = format!("cannot read the settings of {}, which needs DescribeConfigs", topic.name);
@@ -49,6 +51,20 @@ pub async fn prepare(settings: &Settings, clusters: &Clusters) -> Result<Vec<Par
         }
     }
     Ok(topics.iter().flat_map(Topic::keys).collect())
+}
+
+fn copied_values(
+    entries: &[ConfigEntry],
+    excluded: &Patterns,
+    with_defaults: bool,
+) -> Result<Properties, Problem> {
+    let mut copied = Vec::new();
+    for entry in entries {
+        if (with_defaults || entry.source == ConfigSource::Topic) && !excluded.matches(&entry.name)? {
+            copied.push(entry);
+        }
+    }
+    Ok(values(copied.into_iter()))
 }
 
 fn values<'a>(entries: impl Iterator<Item = &'a ConfigEntry>) -> Properties {

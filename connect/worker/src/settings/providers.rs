@@ -1,10 +1,10 @@
 //! `config.providers`, with the parameters that limit what the settings of a connector can read.
 
-use klamm_connect_core::{Problem, Properties, Settings};
-use regex::Regex;
+use klamm_connect_core::{Problem, Properties, Settings, pattern::Pattern};
 use std::path::Path;
 
 const SETTING: &str = "config.providers";
+const ALLOWLIST: &str = "param.allowlist.pattern";
 const CLASSES: [&str; 3] = ["EnvVarConfigProvider", "FileConfigProvider", "DirectoryConfigProvider"];
 
 /// The worker's settings that define the providers. Those of a connector do not count.
@@ -25,7 +25,12 @@ impl Providers {
         };
         let settings = names.map(|name| format!("{SETTING}.{}.class", name.trim()));
         let foreign = settings.filter(|setting| self.0.get(setting).is_some_and(|class| !is_ours(class)));
-        foreign.map(|setting| Problem::error(setting, "this provider needs Kafka's Java worker")).collect()
+        let classes =
+            foreign.map(|setting| Problem::error(setting, "this provider needs Kafka's Java worker"));
+
+        let allowlists = self.0.iter().filter(|(name, _)| name.ends_with(ALLOWLIST));
+        let refused = allowlists.filter_map(|(name, pattern)| Pattern::new(name, pattern.trim()).err());
+        classes.chain(refused.filter(Problem::is_java_only)).collect()
     }
 
     /// A value that cannot be resolved stays as it is, and gives a problem.
@@ -60,8 +65,10 @@ impl Providers {
         let setting =
             |name: &str| self.0.get(&format!("{SETTING}.{provider}.{name}")).map(|value| value.trim());
         let (path, key) = place.split_once(':').unwrap_or(("", place));
-        if let Some(pattern) = setting("param.allowlist.pattern")
-            && !Regex::new(&format!("^(?:{pattern})$")).is_ok_and(|pattern| pattern.is_match(key))
+        if let Some(pattern) = setting(ALLOWLIST)
+            && !Pattern::new(ALLOWLIST, pattern)
+                .and_then(|pattern| pattern.matches(key))
+                .map_err(|problem| format!("{SETTING}.{provider}.{problem}"))?
         {
             return Err(format!("{key} does not match allowlist.pattern of the provider {provider}"));
         }

@@ -1,6 +1,6 @@
 //! The consumer of a sink task.
 
-use super::Subscription;
+use super::{Subscription, topics::LookUpError};
 use crate::{
     heartbeat::{Heartbeat, Standing},
     job::{Run, retry},
@@ -113,7 +113,7 @@ impl Consumer {
     pub async fn join(&mut self, run: &Run) -> Result<BTreeMap<TopicPartition, Option<i64>>> {
         self.reader.clear();
         (self.rest, self.ends) = (None, Offsets::new());
-        self.topics = retry!(run, self.subscription.look_up(&self.cluster).map_err(error))?;
+        self.topics = retry!(run, self.subscription.look_up(&self.cluster).map_err(Error::from))?;
         self.looked_up_at = Instant::now();
         self.member.subscribe(self.topics.iter().map(|(name, _)| name.clone()).collect());
         if self.heartbeat.take().is_none() {
@@ -197,7 +197,11 @@ impl Consumer {
         }
         let found = timeout(LOOK_UP_MAX.max(age), self.subscription.look_up(&self.cluster)).await;
         self.looked_up_at = Instant::now();
-        Ok(matches!(found, Ok(Ok(topics)) if topics != self.topics))
+        match found {
+            Ok(Ok(topics)) => Ok(topics != self.topics),
+            Ok(Err(LookUpError::Pattern(problem))) => Err(fatal(vec![problem])),
+            Ok(Err(LookUpError::Cluster(_))) | Err(_) => Ok(false),
+        }
     }
 
     /// Waits for records for at most half a second, and adds those that have arrived with them.

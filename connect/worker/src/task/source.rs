@@ -147,8 +147,9 @@ impl Source<'_> {
 
     async fn create_topic(&mut self, topic: &Arc<str>) -> Result<()> {
         if !self.known_topics.contains(topic) {
-            if let Some(definition) =
-                self.rules.definition(topic).filter(|_| self.run.worker.settings.values.flag(&TOPIC_CREATION))
+            if self.run.worker.settings.values.flag(&TOPIC_CREATION)
+                && let Some(definition) =
+                    self.rules.definition(topic).map_err(|problem| fatal(vec![problem]))?
             {
                 retry!(self.run, create_topic(&self.admin, definition.clone()))?;
             }

@@ -1,23 +1,34 @@
 //! The topics that a sink reads, and those that a source creates.
 
-use klamm_client::NewTopic;
-use klamm_connect_core::{Problem, Properties, Settings, common};
+use crate::{settings::clients, worker::fatal};
+use klamm_client::{ClientError, NewTopic};
+use klamm_connect_api::Error;
+use klamm_connect_core::{
+    Problem, Properties, Settings, common,
+    pattern::{Pattern, Patterns},
+};
 use klamm_sdk::Cluster;
 use klamm_types::Str;
-use regex::Regex;
 
-/// As in Java, a pattern must match the whole name.
-fn pattern(setting: &str, text: &str) -> Result<Regex, Problem> {
-    Regex::new(&format!("^(?:{text})$")).map_err(|_| {
-        Problem::error(setting, "is no regular expression, or uses look-around or back references")
-    })
+pub enum LookUpError {
+    Cluster(ClientError),
+    Pattern(Problem),
+}
+
+impl From<LookUpError> for Error {
+    fn from(error: LookUpError) -> Self {
+        match error {
+            LookUpError::Cluster(cause) => clients::error(cause),
+            LookUpError::Pattern(problem) => fatal(vec![problem]),
+        }
+    }
 }
 
 pub enum Subscription {
     Names(Vec<Str>),
     /// A sink never reads its own dead letters.
     Pattern {
-        pattern: Regex,
+        pattern: Box<Pattern>,
         dead_letters: String,
     },
 }
@@ -27,21 +38,26 @@ impl Subscription {
         Ok(match settings.text(&common::TOPICS_REGEX) {
             "" => Self::Names(settings.list(&common::TOPICS).into_iter().map(Str::from).collect()),
             text => Self::Pattern {
-                pattern: pattern(common::TOPICS_REGEX.name, text)?,
+                pattern: Box::new(Pattern::new(common::TOPICS_REGEX.name, text)?),
                 dead_letters: settings.text(&common::DEAD_LETTER_TOPIC).to_owned(),
             },
         })
     }
 
     /// Returns the topics that exist, each with its number of partitions.
-    pub async fn look_up(&self, cluster: &Cluster) -> klamm_sdk::Result<Vec<(Str, usize)>> {
+    pub async fn look_up(&self, cluster: &Cluster) -> Result<Vec<(Str, usize)>, LookUpError> {
         let topics = match self {
-            Self::Names(names) => cluster.metadata(Some(names)).await?.topics,
+            Self::Names(names) => cluster.metadata(Some(names)).await.map_err(LookUpError::Cluster)?.topics,
             Self::Pattern { pattern, dead_letters } => {
-                let mut topics = cluster.metadata(None).await?.topics;
-                topics.retain(|topic| {
-                    !topic.internal && pattern.is_match(&topic.name) && topic.name != dead_letters.as_str()
-                });
+                let mut topics = Vec::new();
+                for topic in cluster.metadata(None).await.map_err(LookUpError::Cluster)?.topics {
+                    if !topic.internal
+                        && topic.name != dead_letters.as_str()
+                        && pattern.matches(&topic.name).map_err(LookUpError::Pattern)?
+                    {
+                        topics.push(topic);
+                    }
+                }
                 topics
             }
         };
@@ -58,8 +74,8 @@ impl Subscription {
 const PREFIX: &str = "topic.creation.";
 
 struct Rule {
-    include: Vec<Regex>,
-    exclude: Vec<Regex>,
+    include: Patterns,
+    exclude: Patterns,
     partitions: i32,
     replicas: i16,
     config: Properties,
@@ -85,16 +101,22 @@ impl TopicRules {
         Ok(Self(rules))
     }
 
-    pub fn definition(&self, topic: &str) -> Option<NewTopic> {
-        let matches = |patterns: &[Regex]| patterns.iter().any(|pattern| pattern.is_match(topic));
-        let rule =
-            self.0.iter().find(|rule| matches(&rule.include) && !matches(&rule.exclude)).or(self.0.last())?;
-        Some(NewTopic {
+    pub fn definition(&self, topic: &str) -> Result<Option<NewTopic>, Problem> {
+        Ok(self.rule(topic)?.map(|rule| NewTopic {
             name: topic.into(),
             partitions: rule.partitions,
             replicas: rule.replicas,
             config: rule.config.clone(),
-        })
+        }))
+    }
+
+    fn rule(&self, topic: &str) -> Result<Option<&Rule>, Problem> {
+        for rule in &self.0 {
+            if rule.include.matches(topic)? && !rule.exclude.matches(topic)? {
+                return Ok(Some(rule));
+            }
+        }
+        Ok(self.0.last())
     }
 }
 
@@ -104,7 +126,7 @@ impl Rule {
             (settings.below(&format!("{group}.")).0, |name: &str| format!("{PREFIX}{group}.{name}"));
         let mut patterns = |name: &str| {
             let list = config.remove(name).unwrap_or_default();
-            list.split(',').map(|text| pattern(&setting(name), text.trim())).collect::<Result<Vec<_>, _>>()
+            Patterns::new(&setting(name), &list.split(',').map(str::trim).collect::<Vec<_>>())
         };
         let (include, exclude) = (patterns("include")?, patterns("exclude")?);
         let mut count = |name: &str, default: Option<i32>| {
@@ -141,9 +163,10 @@ mod tests {
             ("topic.creation.wide.cleanup.policy", "compact"),
         ]))
         .unwrap();
-        let found = ["ab", "b", "ax", "bb"]
-            .map(|topic| rules.definition(topic).map(|one| (one.partitions, one.replicas, one.config.len())));
+        let found = ["ab", "b", "ax", "bb"].map(|topic| {
+            rules.definition(topic).unwrap().map(|one| (one.partitions, one.replicas, one.config.len()))
+        });
         assert_eq!(found, [(7, -1, 1), (7, -1, 1), (1, -1, 0), (1, -1, 0)].map(Some));
-        assert!(TopicRules::of(&Settings::default()).unwrap().definition("a").is_none());
+        assert!(TopicRules::of(&Settings::default()).unwrap().definition("a").unwrap().is_none());
     }
 }

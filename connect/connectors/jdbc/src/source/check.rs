@@ -7,7 +7,7 @@ use super::{
     tables::{self, Found, Input},
 };
 use crate::database::{Address, Cause, Database, Failure, URL, list_names};
-use klamm_connect_core::{Key, Problem, Settings};
+use klamm_connect_core::{Key, Problem, Settings, pattern::Pattern};
 use std::collections::BTreeMap;
 
 pub fn check(settings: &Settings) -> Vec<Problem> {
@@ -34,22 +34,31 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
     if !settings.text(&keys::PREFIX).chars().all(tables::is_legal_in_topic) {
         refuse(&keys::PREFIX, "may contain only letters, digits, '.', '_' and '-'");
     }
-    for key in [keys::INCLUDE, keys::EXCLUDE] {
-        for why in settings.list(&key).into_iter().filter_map(|pattern| tables::whole_match(pattern).err()) {
-            refuse(&key, &why);
-        }
-    }
-    for key in [keys::INCREMENTING_BY_TABLE, keys::TIMESTAMP_BY_TABLE] {
-        for entry in settings.list(&key) {
-            if entry.rsplit_once(':').is_none_or(|(pattern, _)| tables::whole_match(pattern).is_err()) {
-                refuse(&key, &format!("{entry:?} is not a regular expression, a colon and a column"));
-            }
-        }
-    }
+    problems.extend(check_patterns(settings));
     if mode == Mode::Incrementing || (mode.has_time() && settings.number(&keys::DELAY) == 0) {
         let why = "a row is skipped if its transaction commits after a later row was read. With concurrent writers, \
                    use timestamp+incrementing, and a timestamp.delay.interval.ms above the longest transaction.";
         problems.push(Problem::warning(keys::MODE.name, why));
+    }
+    problems
+}
+
+pub fn check_patterns(settings: &Settings) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for key in [keys::INCLUDE, keys::EXCLUDE] {
+        problems.extend(settings.list(&key).iter().filter_map(|text| Pattern::new(key.name, text).err()));
+    }
+
+    for key in [keys::INCREMENTING_BY_TABLE, keys::TIMESTAMP_BY_TABLE] {
+        for entry in settings.list(&key) {
+            match entry.rsplit_once(':') {
+                Some((pattern, _)) => problems.extend(Pattern::new(key.name, pattern).err()),
+                None => {
+                    let why = format!("{entry:?} is not a regular expression, a colon and a column");
+                    problems.push(Problem::error(key.name, why));
+                }
+            }
+        }
     }
     problems
 }
@@ -59,6 +68,8 @@ pub async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<P
     database.connection().await?;
     let (mut problems, inputs) = match tables::query(settings) {
         Some(query) => (Vec::new(), vec![Input::Query(query.to_owned())]),
+        // `check` reports these, and no table can be selected without them.
+        None if !check_patterns(settings).is_empty() => return Ok(Vec::new()),
         None => {
             let found = tables::find(settings, database).await?;
             (

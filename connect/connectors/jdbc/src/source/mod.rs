@@ -37,7 +37,9 @@ impl Plugin for Source {
     }
 
     fn java_only(&self, settings: &Settings) -> Vec<Problem> {
-        java_only(settings, keys::JAVA_ONLY)
+        let mut problems = java_only(settings, keys::JAVA_ONLY);
+        problems.extend(check::check_patterns(settings).into_iter().filter(Problem::is_java_only));
+        problems
     }
 
     async fn probe(&self, settings: &Settings) -> Vec<Problem> {

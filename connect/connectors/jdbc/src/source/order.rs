@@ -6,7 +6,7 @@ use super::{
     tables::{self, Input},
 };
 use crate::database::{Address, Column, SqlType, find_column, list_names};
-use klamm_connect_core::{Key, Problem, Settings};
+use klamm_connect_core::{Key, Problem, Settings, pattern::Pattern};
 
 pub struct Order<'a> {
     pub settings: &'a Settings,
@@ -22,7 +22,7 @@ impl Order<'_> {
         }
         let (key, is_timestamp) =
             (&keys::TIMESTAMP, |kind| matches!(kind, SqlType::Local | SqlType::Instant));
-        let names = self.names(key, &keys::TIMESTAMP_BY_TABLE);
+        let names = self.names(key, &keys::TIMESTAMP_BY_TABLE)?;
         let found = names.iter().map(|name| self.find(key, name, "timestamp", is_timestamp));
         let found = found.collect::<Result<Vec<_>, _>>()?;
         if found.is_empty() {
@@ -41,7 +41,7 @@ impl Order<'_> {
                 _ => None,
             });
         }
-        let index = match self.names(key, &keys::INCREMENTING_BY_TABLE).first() {
+        let index = match self.names(key, &keys::INCREMENTING_BY_TABLE)?.first() {
             Some(name) => self.find(key, name, "integer", SqlType::is_integer)?,
             None => self.columns.iter().position(|column| column.is_auto_increment).ok_or_else(|| {
                 let (input, names) = (self.input, self.names_of(SqlType::is_integer));
@@ -54,16 +54,19 @@ impl Order<'_> {
         self.refuse_null(key, &[index]).map(|()| Some(index))
     }
 
-    fn names(&self, for_all: &Key, by_table: &Key) -> Vec<&str> {
+    fn names(&self, for_all: &Key, by_table: &Key) -> Result<Vec<&str>, Problem> {
         let names =
             if let Input::Table(table) = self.input { tables::names(table, self.address) } else { vec![] };
         let entries = self.settings.list(by_table).into_iter().filter_map(|entry| entry.rsplit_once(':'));
         for (pattern, columns) in entries {
-            if tables::whole_match(pattern).is_ok_and(|regex| names.iter().any(|name| regex.is_match(name))) {
-                return columns.trim_matches(['[', ']']).split('|').map(str::trim).collect();
+            let pattern = Pattern::new(by_table.name, pattern)?;
+            for name in &names {
+                if pattern.matches(name)? {
+                    return Ok(columns.trim_matches(['[', ']']).split('|').map(str::trim).collect());
+                }
             }
         }
-        self.settings.list(for_all)
+        Ok(self.settings.list(for_all))
     }
 
     /// Users of a query qualify a name with the alias of its table.

@@ -3,8 +3,7 @@
 use super::keys;
 use crate::database::{Address, Column, Connection, Database, Dialect, Failure, TableName};
 use klamm_connect_api::Position;
-use klamm_connect_core::{Key, Properties, Settings};
-use regex::Regex;
+use klamm_connect_core::{Key, Problem, Properties, Settings, pattern::Patterns};
 
 /// The setting in which a task gets its tables, as JSON.
 const ASSIGNED: &str = "klamm.tables";
@@ -76,10 +75,6 @@ pub fn names(table: &TableName, address: &Address) -> Vec<String> {
     [table.name.clone(), table.to_string()].into_iter().chain(longest).collect()
 }
 
-pub fn whole_match(pattern: &str) -> Result<Regex, String> {
-    Regex::new(&format!("^(?:{pattern})$")).map_err(|_| format!("{pattern:?} is no regular expression"))
-}
-
 pub struct Found {
     pub selected: Vec<TableName>,
     /// With their types, whatever the lists of tables say.
@@ -97,24 +92,56 @@ pub async fn find(settings: &Settings, database: &mut Database) -> Result<Found,
         let is_named = |table: &TableName| whitelist.contains(&table.to_string().as_str());
         visible.retain(|(table, _)| table.schema.eq_ignore_ascii_case(current) || is_named(table));
     }
-    let included = patterns(settings, &keys::WHITELIST, &keys::INCLUDE)?;
-    let excluded = patterns(settings, &keys::BLACKLIST, &keys::EXCLUDE)?;
-    let types = settings.list(&keys::TABLE_TYPES);
-    let is_selected = |(table, kind): &&(TableName, String)| {
-        let names = names(table, &address);
-        let is_in = |list: &[Regex]| list.iter().any(|regex| names.iter().any(|name| regex.is_match(name)));
-        types.iter().any(|wanted| wanted.eq_ignore_ascii_case(kind))
-            && (included.is_empty() || is_in(&included))
-            && !is_in(&excluded)
-    };
-    let selected = visible.iter().filter(is_selected).map(|(table, _)| table.clone()).collect();
+    let selected =
+        select(settings, &address, &visible).map_err(|problem| Failure::other(problem.to_string()))?;
     Ok(Found { selected, visible })
 }
 
-fn patterns(settings: &Settings, literal: &Key, regular: &Key) -> Result<Vec<Regex>, Failure> {
-    let literal = settings.list(literal).into_iter().map(|name| whole_match(&regex::escape(name)));
-    let all: Result<_, _> = literal.chain(settings.list(regular).into_iter().map(whole_match)).collect();
-    all.map_err(Failure::other)
+fn select(
+    settings: &Settings,
+    address: &Address,
+    visible: &[(TableName, String)],
+) -> Result<Vec<TableName>, Problem> {
+    let included = TableList::of(settings, &keys::WHITELIST, &keys::INCLUDE)?;
+    let excluded = TableList::of(settings, &keys::BLACKLIST, &keys::EXCLUDE)?;
+    let types = settings.list(&keys::TABLE_TYPES);
+
+    let mut selected = Vec::new();
+    for (table, kind) in visible {
+        let names = names(table, address);
+        if types.iter().any(|wanted| wanted.eq_ignore_ascii_case(kind))
+            && (included.is_empty() || included.contains(&names)?)
+            && !excluded.contains(&names)?
+        {
+            selected.push(table.clone());
+        }
+    }
+    Ok(selected)
+}
+
+struct TableList<'a> {
+    names: Vec<&'a str>,
+    patterns: Patterns,
+}
+
+impl<'a> TableList<'a> {
+    fn of(settings: &'a Settings, names: &Key, patterns: &Key) -> Result<Self, Problem> {
+        Ok(Self { names: settings.list(names), patterns: Patterns::of(settings, patterns)? })
+    }
+
+    fn is_empty(&self) -> bool {
+        self.names.is_empty() && self.patterns.is_empty()
+    }
+
+    /// `names` are those of one table.
+    fn contains(&self, names: &[String]) -> Result<bool, Problem> {
+        for name in names {
+            if self.names.contains(&name.as_str()) || self.patterns.matches(name)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }
 
 pub fn divide(tables: &[TableName], most: usize) -> Vec<Properties> {
@@ -125,4 +152,23 @@ pub fn divide(tables: &[TableName], most: usize) -> Vec<Properties> {
         Properties::from([(ASSIGNED.to_owned(), json.to_string())])
     };
     (0..count).map(task).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tables_are_selected_by_names_and_by_patterns_of_java() {
+        let settings = Settings::from([
+            ("connection.url", "jdbc:mysql://localhost/shop"),
+            ("table.include.list", r"shop\.(?!_).*"),
+            ("table.blacklist", "a+"),
+        ]);
+        let visible = ["a", "_a", "a+"]
+            .map(|name| (TableName { schema: "shop".into(), name: name.into() }, "TABLE".to_owned()));
+
+        let selected = select(&settings, &Address::of(&settings).unwrap(), &visible).unwrap();
+        assert_eq!(selected, [visible[0].0.clone()]);
+    }
 }
