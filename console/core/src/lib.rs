@@ -7,7 +7,6 @@ pub mod export;
 pub mod form;
 pub mod guard;
 pub mod search;
-pub mod secrets;
 pub mod selection;
 pub mod text;
 pub mod top;

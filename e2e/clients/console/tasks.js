@@ -242,7 +242,7 @@ const tasks = {
     await browser.finds('/connectors', '1 of 2 running 1 failed')
     await browser.inspectOnce('connectors')
     await browser.follow(cluster.worker.name)
-    await browser.sees('cannot log in with (hidden) <script>', 'file.password hidden')
+    await browser.sees('cannot log in with [hidden] <script>', 'file.password hidden')
     assert(!(await browser.page.content()).includes('hunter22'))
     await browser.inspectOnce('connector')
     await browser.follow('Restart', 'Failed')

@@ -1,8 +1,9 @@
 //! The last lines of the brokers' logs.
 
-use super::secrets::Secrets;
+use super::secrets::learn_from;
 use crate::local::Folder;
 use anyhow::Context;
+use klamm_security::redaction::Secrets;
 use serde_json::{Value, json};
 use std::{
     fs::File,
@@ -19,7 +20,8 @@ pub struct Log {
 
 impl Log {
     pub fn without(&self, secrets: &Secrets) -> Value {
-        json!({"file": self.file.to_string_lossy(), "lines": secrets.remove_from(&self.text)})
+        let text = secrets.hide_all(&self.text);
+        json!({"file": self.file.to_string_lossy(), "lines": text.lines().collect::<Vec<_>>()})
     }
 }
 
@@ -53,7 +55,7 @@ pub fn of_local_cluster(data: &Path, id: Option<&str>, secrets: &mut Secrets) ->
     let in_clusters: Vec<_> =
         entries(data).into_iter().filter(is_meant).flat_map(|cluster| entries(&cluster)).collect();
     let in_brokers: Vec<_> = in_clusters.iter().flat_map(|folder| entries(folder)).collect();
-    in_clusters.iter().chain(&in_brokers).for_each(|file| secrets.learn_from(file));
+    in_clusters.iter().chain(&in_brokers).for_each(|file| learn_from(file, secrets));
     in_brokers.iter().filter(|file| file.ends_with("broker.log")).filter_map(|file| read(file).ok()).collect()
 }
 

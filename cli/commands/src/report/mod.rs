@@ -13,7 +13,7 @@ use crate::{
     output,
 };
 use clap::Args;
-use secrets::Secrets;
+use klamm_security::redaction::Secrets;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 

@@ -12,6 +12,7 @@ pub mod oauth;
 pub mod plain;
 pub mod principal;
 pub mod quota;
+pub mod redaction;
 mod sasl;
 pub mod scram;
 mod secret;

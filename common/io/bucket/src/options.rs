@@ -1,5 +1,6 @@
 //! Credentials and addresses of a store.
 
+use klamm_security::redaction::{Secrets, is_secret_name};
 use std::{collections::BTreeMap, fmt, fs, path::Path};
 
 const PREFIXES: [&str; 3] = ["AWS_", "GOOGLE_", "AZURE_"];
@@ -54,9 +55,14 @@ impl Options {
 
     /// Removes the secrets from a message of another library.
     pub(crate) fn hide_in(&self, text: String) -> String {
-        let is_secret = |name: &str| ["KEY", "SECRET", "TOKEN"].iter().any(|word| name.contains(word));
-        let secrets = self.0.iter().filter(|(name, value)| is_secret(name) && value.len() >= 8);
-        secrets.fold(text, |text, (_, secret)| text.replace(secret, "[hidden]"))
+        let mut secrets = Secrets::default();
+        for (name, value) in &self.0 {
+            // Google's variable holds a path, which the error for a missing file must name.
+            if is_secret_name(name) && value.len() >= 8 && name != "GOOGLE_APPLICATION_CREDENTIALS" {
+                secrets.add(value);
+            }
+        }
+        secrets.hide_known(&text)
     }
 }
 

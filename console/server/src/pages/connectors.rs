@@ -10,11 +10,13 @@ use crate::{
 use axum::response::Redirect;
 use hyper::Method;
 use klamm_console_core::{
-    secrets::is_secret,
     text::{self, Name},
     url,
 };
-use klamm_security::acl::Operation;
+use klamm_security::{
+    acl::Operation,
+    redaction::{Secrets, is_secret},
+};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
@@ -124,9 +126,12 @@ pub async fn page(visit: Visit) -> Answer {
 /// An exception often repeats a setting, such as the URL of a database with its password.
 fn error(title: &str, state: &State, info: &Info) -> Markup {
     let Some(trace) = &state.trace else { return html! {} };
-    let settings = info.config.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-    let secrets = settings.filter(|(name, value)| value.len() > 3 && is_secret(name, value));
-    let trace = secrets.fold(trace.clone(), |trace, (_, secret)| trace.replace(secret, "(hidden)"));
+    let mut secrets = Secrets::default();
+    for (name, value) in &info.config {
+        secrets.learn(name, value.as_deref().unwrap_or_default());
+    }
+
+    let trace = secrets.hide_all(trace);
     let shown = &trace[..trace.floor_char_boundary(TRACE_BYTES_MAX)];
     html! { h2 { (title) } pre.card.trace tabindex="0" { (text::block(shown)) } }
 }

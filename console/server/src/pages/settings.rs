@@ -10,6 +10,7 @@ use crate::{
 use axum::response::Redirect;
 use klamm_console_core::{text::Name, units};
 use klamm_sdk::{ConfigEntry, ConfigResource, ConfigSource};
+use klamm_security::redaction;
 use klamm_types::BrokerId;
 use maud::{Markup, html};
 use std::{collections::BTreeMap, time::Duration};
@@ -41,7 +42,11 @@ pub async fn of_topic(visit: Visit) -> Answer {
 
 pub async fn of_broker(visit: Visit) -> Answer {
     let id = visit.name.parse().map_err(|_| Problem::not_found("There is no such broker."))?;
-    let entries = visit.cluster().configs(&ConfigResource::Broker(BrokerId(id))).await?;
+    let mut entries = visit.cluster().configs(&ConfigResource::Broker(BrokerId(id))).await?;
+    for entry in entries.iter_mut().filter(|entry| entry.source != ConfigSource::Default) {
+        entry.value = entry.value.as_deref().map(|value| redaction::shown_value(&entry.name, value).into());
+    }
+
     let title = format!("Broker {id}");
     let body = html! {
         (ui::heading(Some(("Overview", "/")), &title, html! {})) (table(&visit, entries, |_| html! {}))

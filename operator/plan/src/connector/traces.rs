@@ -2,6 +2,7 @@
 
 use super::Observed;
 use crate::connect::{PoolNames, secrets};
+use klamm_security::redaction::Secrets;
 
 const FIRST_LINES: usize = 3;
 const LAST_CAUSES: usize = 2;
@@ -17,10 +18,10 @@ pub(super) fn redact(observed: &Observed, text: &str) -> String {
         values
             .extend(copies.into_iter().filter(|(file, _)| file.starts_with(&prefix)).map(|(_, value)| value));
     }
-    values.sort_by_key(|value| (std::cmp::Reverse(value.len()), *value)); // one value may contain another
-    values.dedup();
-    let values = values.into_iter().map(str::trim).filter(|value| !value.is_empty());
-    values.fold(text.to_owned(), |text, value| text.replace(value, "[hidden]"))
+
+    let mut known = Secrets::default();
+    values.into_iter().for_each(|value| known.add(value));
+    known.hide_known(text)
 }
 
 /// Returns the first lines of a Java stack trace and its innermost causes.
