@@ -1,12 +1,10 @@
 //! A place in a partition, as users write it.
 
-use jiff::{SignedDuration, Timestamp, civil::DateTime, tz::TimeZone};
+use jiff::Timestamp;
 use klamm_client::{Offsets, Position};
 use klamm_sdk::{Cluster, PartitionKey, ResetTo};
 use klamm_types::Offset;
-
-const TIMES: &str =
-    "a time is like 90s, 10m, 2h or 7d (ago), 2026-01-31T08:00:00Z, or @MILLISECONDS since 1970";
+use klamm_units::{TimeError, parse_time};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
@@ -23,8 +21,8 @@ impl Place {
     }
 
     /// Refuses a plain number, which could be taken for an offset.
-    pub fn parse_time(text: &str) -> Result<Self, String> {
-        time(text.trim(), Timestamp::now()).map(Self::Time).ok_or_else(|| TIMES.to_owned())
+    pub fn parse_time(text: &str) -> Result<Self, TimeError> {
+        parse_time(text, Timestamp::now().as_millisecond()).map(Self::Time)
     }
 
     fn parse_at(text: &str, now: Timestamp) -> Result<Self, String> {
@@ -32,9 +30,9 @@ impl Place {
             ("start" | "earliest" | "beginning", _) => Ok(Self::Start),
             ("end" | "latest", _) => Ok(Self::End),
             (_, Ok(offset @ 0..)) => Ok(Self::Offset(Offset(offset))),
-            _ => time(text.trim(), now)
+            _ => parse_time(text, now.as_millisecond())
                 .map(Self::Time)
-                .ok_or_else(|| format!("write start, end, an offset from 0 on, or a time; {TIMES}")),
+                .map_err(|error| format!("write start, end, an offset from 0 on, or a time; {error}")),
         }
     }
 
@@ -59,20 +57,6 @@ impl From<Place> for ResetTo {
             Place::Time(time) => Self::Time(time),
         }
     }
-}
-
-/// A time without a zone is in UTC.
-fn time(text: &str, now: Timestamp) -> Option<i64> {
-    if let Some(millis) = text.strip_prefix('@') {
-        return millis.parse().ok().filter(|millis| *millis >= 0);
-    }
-    if !text.contains(['-', '+']) {
-        let span: jiff::Span = text.parse().ok()?;
-        let ago: SignedDuration = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?;
-        return Some(now.checked_sub(ago).ok()?.as_millisecond()).filter(|_| !ago.is_negative());
-    }
-    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
-    text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond)
 }
 
 #[cfg(test)]

@@ -37,6 +37,13 @@ impl Form {
         Some(self.text(name)).filter(|text| !text.is_empty()).ok_or_else(|| missing(name))
     }
 
+    /// Returns a point in time or an age as milliseconds since the Unix epoch.
+    pub fn time(&self, name: &str, now_millis: i64) -> Result<i64, Invalid> {
+        let text = self.text(name);
+        klamm_units::parse_time_or_number(text, now_millis)
+            .map_err(|error| Invalid(format!("\"{text}\" is no time: {error}.")))
+    }
+
     /// Returns `None` for an empty field.
     pub fn number<N: FromStr>(&self, name: &str) -> Result<Option<N>, Invalid> {
         let invalid =

@@ -10,5 +10,6 @@ pub mod search;
 pub mod selection;
 pub mod text;
 pub mod top;
-pub mod units;
 pub mod url;
+
+pub use klamm_units as units;

@@ -1,9 +1,6 @@
 //! The records that the address of a page selects.
 
-use crate::{
-    form::{Form, Invalid},
-    units::parse_time,
-};
+use crate::form::{Form, Invalid};
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +32,7 @@ impl Selection {
             "" | "newest" => Start::Newest,
             "oldest" => Start::Oldest,
             "offset" => Start::Offset(query.number("at")?.unwrap_or(0)),
-            "time" => Start::Time(parse_time(query.text("at"), now_millis)?),
+            "time" => Start::Time(query.time("at", now_millis)?),
             "live" => Start::Live,
             other => {
                 return Err(Invalid(format!("\"{other}\" is not newest, oldest, offset, time or live.")));

@@ -8,6 +8,7 @@ mod table;
 
 pub use bar::Bar;
 pub use escape::{escape, escape_lines, push_escaped};
+pub use klamm_units::bytes_in_column as bytes;
 pub use table::{objects, rows, rows_in_colour};
 
 use clap::ValueEnum;
@@ -119,16 +120,6 @@ pub fn paint(colour: Colour, text: impl Display) -> String {
     }
 }
 
-/// Returns a size such as `1.5 MiB`.
-pub fn bytes(count: u64) -> String {
-    match count.checked_ilog(1024).unwrap_or(0) as usize {
-        0 => format!("{count} B"),
-        power => {
-            format!("{:.1} {}iB", count as f64 / (1u64 << (10 * power)) as f64, &"KMGTPE"[power - 1..power])
-        }
-    }
-}
-
 /// A cell with a size: a number in JSON, and with a unit in a table.
 pub fn size(format: Format, count: Option<u64>) -> Value {
     match format {
@@ -141,13 +132,4 @@ pub fn size(format: Format, count: Option<u64>) -> Value {
 pub fn counted(count: impl TryInto<u64>, noun: &str) -> String {
     let count = count.try_into().unwrap_or(0);
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn sizes_have_units() {
-        let sizes = [0, 1023, 1536, 5 << 30, u64::MAX].map(super::bytes);
-        assert_eq!(sizes, ["0 B", "1023 B", "1.5 KiB", "5.0 GiB", "16.0 EiB"]);
-    }
 }

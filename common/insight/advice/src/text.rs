@@ -1,26 +1,11 @@
 //! Numbers and names in the sentences of findings.
 
-use std::{fmt::Display, time::Duration};
+pub use klamm_units::{bytes_in_sentence as bytes, duration_in_sentence as time};
+
+use std::fmt::Display;
 
 /// A list names this many elements.
 const LISTED_MAX: usize = 5;
-
-pub fn bytes(count: u64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    match units.into_iter().find(|(shift, _)| count >> shift > 0) {
-        Some((shift, unit)) => format!("{:.1} {unit}", count as f64 / (1u64 << shift) as f64),
-        None => format!("{count} bytes"),
-    }
-}
-
-pub fn time(duration: Duration) -> String {
-    match duration.as_secs() {
-        0 => format!("{} ms", duration.as_millis()),
-        seconds @ 1..120 => format!("{seconds} s"),
-        seconds @ 120..7200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h", seconds / 3600),
-    }
-}
 
 /// Returns "1 replica" or "2 replicas".
 pub fn count(number: usize, noun: &str) -> String {

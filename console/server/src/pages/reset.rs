@@ -60,7 +60,7 @@ async fn changes(visit: &Visit) -> Answer<Vec<OffsetChange>> {
     let to = match form.text("to") {
         "start" => ResetTo::Start,
         "end" => ResetTo::End,
-        "time" => ResetTo::Time(units::parse_time(form.text("at"), visit.now_millis())?),
+        "time" => ResetTo::Time(form.time("at", visit.now_millis())?),
         "offset" => ResetTo::Offset(Offset(form.required_number("number")?)),
         "shift" => ResetTo::Shift(form.required_number("number")?),
         _ => return Err(Problem::invalid("Choose the target of the reset.")),

@@ -1,8 +1,9 @@
-//! Numbers, sizes and times as people read and type them. All times are in UTC.
+//! Numbers, sizes and times that people read. Scripts read them too, so each form stays as it is.
 
-use crate::form::Invalid;
-use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use jiff::Timestamp;
 use std::time::Duration;
+
+const SIZES: [&str; 7] = [" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
 
 /// Groups the digits by thousands.
 pub fn count(number: impl TryInto<i128>) -> String {
@@ -20,8 +21,22 @@ pub fn counted(number: impl TryInto<i128>, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
+/// Returns the shortest form of a size or a rate: `1.5 KiB`, `50 MiB`.
 pub fn bytes(bytes: f64) -> String {
-    scaled(bytes, 1024.0, &[" B", " KiB", " MiB", " GiB", " TiB", " PiB"])
+    scaled(bytes, 1024.0, &SIZES)
+}
+
+/// Always has one decimal from 1 KiB on, so that sizes line up: `12 B`, `50.0 MiB`.
+pub fn bytes_in_column(count: u64) -> String {
+    match count.checked_ilog(1024).unwrap_or(0) as usize {
+        0 => format!("{count} B"),
+        power => format!("{:.1}{}", count as f64 / (1u64 << (10 * power)) as f64, SIZES[power]),
+    }
+}
+
+/// Returns `12 bytes` or `50.0 MiB`.
+pub fn bytes_in_sentence(count: u64) -> String {
+    if count < 1024 { format!("{count} bytes") } else { bytes_in_column(count) }
 }
 
 /// Returns at most four digits and a suffix.
@@ -36,13 +51,22 @@ fn scaled(number: f64, step: f64, units: &[&str]) -> String {
     format!("{}{}", digits.trim_end_matches(".0"), units[power])
 }
 
+/// Returns a duration in one unit, from `0.2 s` to `7 days`.
 pub fn duration(time: Duration) -> String {
     match time.as_secs() {
         0..10 => format!("{} s", short(time.as_secs_f64())),
-        seconds @ 10..120 => format!("{seconds} s"),
-        seconds @ 120..7200 => format!("{} min", seconds / 60),
-        seconds @ 7200..172_800 => format!("{} h", seconds / 3600),
+        10..172_800 => duration_in_sentence(time),
         seconds => format!("{} days", count(seconds / 86_400)),
+    }
+}
+
+/// Returns a whole number of one unit, from `200 ms` to `168 h`.
+pub fn duration_in_sentence(time: Duration) -> String {
+    match time.as_secs() {
+        0 => format!("{} ms", time.as_millis()),
+        seconds @ 1..120 => format!("{seconds} s"),
+        seconds @ 120..7200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3600),
     }
 }
 
@@ -52,28 +76,6 @@ pub fn time(millis: i64) -> String {
         Ok(time) if millis >= 0 => time.strftime("%Y-%m-%d %H:%M:%S%.3f").to_string(),
         _ => millis.to_string(),
     }
-}
-
-/// Parses a date with or without a time and an offset, milliseconds since the Unix epoch, or an age such as `15m`.
-pub fn parse_time(text: &str, now_millis: i64) -> Result<i64, Invalid> {
-    let age = || {
-        let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit())?);
-        let seconds: i64 = match unit.trim() {
-            "s" => 1,
-            "m" | "min" => 60,
-            "h" => 3600,
-            "d" => 86_400,
-            _ => return None,
-        };
-        Some(now_millis.saturating_sub(number.parse::<i64>().ok()?.saturating_mul(seconds * 1000)))
-    };
-    let civil = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
-    let date = || text.parse::<Timestamp>().ok().or_else(civil).map(Timestamp::as_millisecond);
-    // negative timestamps have other meanings in ListOffsets
-    let millis = text.parse().ok().or_else(age).or_else(date).map(|millis: i64| millis.max(0));
-    millis.ok_or_else(|| {
-        Invalid(format!("\"{text}\" is no time such as 2026-01-31 14:30 (UTC), 15m, 2h or 7d."))
-    })
 }
 
 #[cfg(test)]
@@ -93,17 +95,16 @@ mod tests {
     }
 
     #[test]
-    fn times_are_read_in_each_form() {
-        let check = |text, expected| assert_eq!(parse_time(text, 7_200_000).ok(), expected, "{text}");
-        check("1234", Some(1234));
-        check("-2", Some(0));
-        check("15m", Some(6_300_000));
-        check("999999999999999999d", Some(0));
-        check("1970-01-02", Some(86_400_000));
-        check("1970-01-01 00:01", Some(60_000));
-        check("1970-01-01 00:00:01.500", Some(1500));
-        check("1970-01-01T02:00:00+01:00", Some(3_600_000));
-        check("yesterday", None);
-        check("", None);
+    fn sizes_have_units() {
+        let sizes = [0, 1023, 1536, 5 << 30, u64::MAX].map(bytes_in_column);
+        assert_eq!(sizes, ["0 B", "1023 B", "1.5 KiB", "5.0 GiB", "16.0 EiB"]);
+        assert_eq!([1023, 1024].map(bytes_in_sentence), ["1023 bytes", "1.0 KiB"]);
+    }
+
+    #[test]
+    fn durations_have_one_unit() {
+        let times = [200, 119_000, 120_000, 7_200_000, 604_800_000].map(Duration::from_millis);
+        assert_eq!(times.map(duration), ["0.2 s", "119 s", "2 min", "2 h", "7 days"]);
+        assert_eq!(times.map(duration_in_sentence), ["200 ms", "119 s", "2 min", "2 h", "168 h"]);
     }
 }
