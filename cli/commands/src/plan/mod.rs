@@ -5,7 +5,10 @@ mod manifest;
 pub mod placement;
 pub mod schemas;
 
-use crate::output::{self, Format};
+use crate::{
+    output::{self, Format},
+    resources::from_json,
+};
 use anyhow::{Context, ensure};
 use klamm_operator_api::Cluster;
 use klamm_plan::{
@@ -58,13 +61,10 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 fn effects(mut desired: Cluster, kubectl: &Kubectl) -> anyhow::Result<Vec<Effect>> {
     let kubectl = kubectl.in_namespace_of(&desired.metadata)?;
-    let current: Option<Cluster> =
-        serde_json::from_value(kubectl.get("clusters.klamm.dev", &names(&desired).cluster)?)?;
+    let current: Option<Cluster> = from_json(&kubectl.get("clusters.klamm.dev", &names(&desired).cluster)?)?;
     let config = kubectl.get("configmap", &names(&desired).config())?;
-    let accepted: Option<Accepted> = config["metadata"]["annotations"][ACCEPTED_ANNOTATION]
-        .as_str()
-        .map(serde_json::from_str)
-        .transpose()?;
+    let accepted = config["metadata"]["annotations"][ACCEPTED_ANNOTATION].as_str().unwrap_or("null");
+    let accepted: Option<Accepted> = from_json(&serde_json::from_str(accepted)?)?;
     if let Some(current) = &current {
         // `kubectl apply` keeps the annotations of `kubectl annotate`.
         let annotations = std::mem::replace(&mut desired.metadata, current.metadata.clone()).annotations;

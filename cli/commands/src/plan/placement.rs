@@ -44,8 +44,8 @@ pub(super) fn read(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<(Obse
         PartitionPlacement { topic, index: PartitionIndex(index), replicas, bytes, traffic: None }
     });
     let volumes = report.volumes.into_iter().map(|(id, volume)| (BrokerId(id), volume)).collect();
-    let topics =
-        serde_json::from_value(kubectl.json(&["get", "topics.klamm.dev", "--output=json"])?["items"].take())?;
+    let topics = kubectl.json(&["get", "topics.klamm.dev", "--output=json"])?;
+    let topics = crate::resources::from_json(&topics["items"])?;
     Ok((ObservedPlacement { reassignments: 0, volumes, partitions: partitions.collect() }, topics))
 }
 

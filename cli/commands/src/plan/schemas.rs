@@ -52,7 +52,7 @@ async fn effects(
     kubectl: &Kubectl,
 ) -> anyhow::Result<Vec<Effect>> {
     let name = &schemas[0].spec.cluster_ref.name;
-    let current: Option<Cluster> = serde_json::from_value(kubectl.get("clusters.klamm.dev", name)?)?;
+    let current: Option<Cluster> = crate::resources::from_json(&kubectl.get("clusters.klamm.dev", name)?)?;
     let refusal = |detail| Ok(vec![Effect { action: "refuse", detail }]);
     match desired.or(current.as_ref()) {
         None => return refusal(format!("the Schemas name the Cluster {name}, which does not exist")),

@@ -1,5 +1,7 @@
 //! The resources in a YAML file, read as strictly as `kubectl apply` reads them.
 
+mod lines;
+
 use anyhow::{anyhow, bail};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -10,6 +12,8 @@ const DOCUMENTS_MAX: usize = 100_000;
 
 /// The most keys and values in one file: a hundred for each resource.
 const NODES_MAX: usize = 100 * DOCUMENTS_MAX;
+
+type FieldError = serde_path_to_error::Error<serde_json::Error>;
 
 /// One document of a file.
 pub struct Resource<'a> {
@@ -34,6 +38,11 @@ pub fn parse(text: &str) -> anyhow::Result<Vec<Resource<'_>>> {
     Ok(resources)
 }
 
+/// Reads a resource, or a value that contains one. Each other way to read it compiles all its types once more.
+pub fn from_json<T: DeserializeOwned>(value: &Value) -> Result<T, FieldError> {
+    serde_path_to_error::deserialize(value)
+}
+
 fn options() -> Options {
     serde_saphyr::options! {
         budget: serde_saphyr::budget! { max_documents: DOCUMENTS_MAX, max_nodes: NODES_MAX, max_events: 2 * NODES_MAX },
@@ -55,10 +64,14 @@ impl Resource<'_> {
 
     /// Reads the resource. A field that `T` lacks is an error, since a misspelt one would silently get its default.
     pub fn read<T: DeserializeOwned + Serialize>(&self) -> anyhow::Result<T> {
-        let (kind, name) = (self.kind(), self.name());
-        let read: T = serde_json::from_value(self.value.clone())
-            .map_err(|error| anyhow!("line {}: {kind} {name}: {error}", self.line_of_error::<T>()))?;
-        let parsed = json!(read);
+        let read: T = from_json(&self.value).map_err(|error| self.locate(&error))?;
+        self.check_fields(&json!(read))?;
+        Ok(read)
+    }
+
+    fn check_fields(&self, parsed: &Value) -> anyhow::Result<()> {
+        let kind = self.kind();
+        let name = self.name();
         for (field, written) in
             self.value.as_object().into_iter().flatten().filter(|(field, _)| *field != "status")
         {
@@ -66,14 +79,19 @@ impl Resource<'_> {
                 bail!("line {}: {kind} {name}: a {kind} has no field {field}{path}", self.line);
             }
         }
-        Ok(read)
+        Ok(())
     }
 
-    /// Values have no lines, so the text is read once more, now as a `T`.
-    fn line_of_error<T: DeserializeOwned>(&self) -> usize {
-        let error = serde_saphyr::from_multiple_with_options::<T>(&self.text.join("\n"), options()).err();
-        let line = error.and_then(|error| error.location()).map_or(1, |place| place.line() as usize);
-        self.line + line.saturating_sub(1)
+    /// Values have no lines, so the text is read once more.
+    fn locate(&self, error: &FieldError) -> anyhow::Error {
+        let line = lines::find(&self.text.join("\n"), error.path()).unwrap_or(1);
+        anyhow!(
+            "line {}: {} {}: {}",
+            self.line + line.saturating_sub(1),
+            self.kind(),
+            self.name(),
+            error.inner()
+        )
     }
 }
 
