@@ -4,6 +4,8 @@
 
 #[path = "command_line/admin.rs"]
 mod admin;
+#[path = "command_line/bootstrap.rs"]
+mod bootstrap;
 #[path = "command_line/bucket.rs"]
 mod bucket;
 #[path = "command_line/cluster.rs"]

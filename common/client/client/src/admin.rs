@@ -116,7 +116,7 @@ impl Client {
                 configs: configs.collect(),
                 ..Default::default()
             }],
-            timeout_ms: self.timeout_ms(),
+            timeout_ms: self.pool.timeout_ms(),
             ..Default::default()
         };
         let response = self.ask(&request).await?;
@@ -131,7 +131,7 @@ impl Client {
     pub async fn delete_topic(&mut self, id: TopicId) -> Result<(), ClientError> {
         let request = DeleteTopicsRequest {
             topics: vec![DeleteTopicState { name: None, topic_id: id.0 }],
-            timeout_ms: self.timeout_ms(),
+            timeout_ms: self.pool.timeout_ms(),
             ..Default::default()
         };
         let response = self.ask(&request).await?;
@@ -144,7 +144,7 @@ impl Client {
     pub async fn grow_topic(&mut self, name: &Str, count: i32) -> Result<(), ClientError> {
         let request = CreatePartitionsRequest {
             topics: vec![CreatePartitionsTopic { name: name.clone(), count, assignments: None }],
-            timeout_ms: self.timeout_ms(),
+            timeout_ms: self.pool.timeout_ms(),
             ..Default::default()
         };
         let response = self.ask(&request).await?;
@@ -233,10 +233,6 @@ impl Client {
         let response = self.ask(&request).await?;
         let result = response.responses.first().ok_or_else(|| no_result(what()))?;
         check_error_code(result.error_code, result.error_message.as_ref(), what)
-    }
-
-    pub(crate) fn timeout_ms(&self) -> i32 {
-        i32::try_from(self.settings.timeout.as_millis()).unwrap_or(i32::MAX)
     }
 }
 

@@ -1,16 +1,13 @@
 //! A client of a cluster. It finds the brokers through bootstrap addresses.
 
-use crate::{ClientError, Connection, Login, connection::check_error_code};
+use crate::{ClientError, Login, Pool, connection::check_error_code};
 use klamm_net::tls::TlsConnector;
 use klamm_protocol::{
     ErrorCode, MetadataRequest, MetadataResponse, Request, metadata_request::MetadataRequestTopic,
 };
 use klamm_types::{BrokerId, PartitionIndex, Str};
 use klamm_world::World;
-use std::{collections::BTreeMap, time::Duration};
-
-/// Delay between two attempts.
-const RETRY_AFTER: Duration = Duration::from_millis(50);
+use std::time::Duration;
 
 /// Settings of a client.
 #[derive(Clone)]
@@ -43,38 +40,33 @@ impl Settings {
     }
 }
 
-/// A client of one cluster. Its methods take `&mut self`, because connections are not `Sync`: a shared reference
-/// could not live across an await in a task that moves between threads.
+/// A client of one cluster.
 pub struct Client {
-    pub(crate) world: World,
-    pub(crate) settings: Settings,
-    addresses: BTreeMap<BrokerId, (String, u16)>,
-    connections: BTreeMap<BrokerId, Connection>,
-    any: Option<Connection>,
+    pub(crate) pool: Pool,
+}
+
+impl From<Pool> for Client {
+    fn from(pool: Pool) -> Self {
+        Self { pool }
+    }
 }
 
 impl Client {
     /// Creates a client. It connects with the first request.
     #[must_use]
     pub fn new(world: World, settings: Settings) -> Self {
-        Self { world, settings, addresses: BTreeMap::new(), connections: BTreeMap::new(), any: None }
+        Pool::new(world, settings).into()
     }
 
-    /// Returns a client of the same cluster with connections of its own.
+    /// Returns a client of the same cluster, whose requests do not wait for those of this one.
     #[must_use]
     pub fn fork(&self) -> Self {
-        Self { addresses: self.addresses.clone(), ..Self::new(self.world.clone(), self.settings.clone()) }
+        self.pool.clone().into()
     }
 
     /// Sends a request to any broker.
     pub async fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, ClientError> {
-        let mut connection = match self.any.take() {
-            Some(connection) => connection,
-            None => self.open_any().await?,
-        };
-        let response = connection.call(request).await;
-        self.any = response.is_ok().then_some(connection);
-        response
+        self.pool.exchange(None, request, i16::MAX, Duration::ZERO).await
     }
 
     /// Sends a request to broker `id`. The broker may take `wait` in addition to the timeout.
@@ -95,20 +87,7 @@ impl Client {
         version_max: i16,
         wait: Duration,
     ) -> Result<R::Response, ClientError> {
-        let mut connection = match self.connections.remove(&id) {
-            Some(connection) => connection,
-            None => {
-                let (host, port) = self.address(id).await?;
-                self.open(&host, port).await?
-            }
-        };
-        let response = connection.call_with_max_version(request, version_max, wait).await;
-        if response.is_ok() {
-            self.connections.insert(id, connection);
-        } else {
-            self.addresses.remove(&id); // it may return with another address
-        }
-        response
+        self.pool.exchange(Some(id), request, version_max, wait).await
     }
 
     /// Returns the metadata of `topics`, or of all topics if this is `None`.
@@ -119,13 +98,7 @@ impl Client {
             allow_auto_topic_creation: false,
             ..Default::default()
         };
-        let response = self.ask(&request).await?;
-        self.addresses = response
-            .brokers
-            .iter()
-            .map(|broker| (BrokerId(broker.node_id), (broker.host.to_string(), broker.port as u16)))
-            .collect();
-        Ok(response)
+        self.pool.metadata(&request).await
     }
 
     /// Returns the leader of a partition. Error codes include `UNKNOWN_TOPIC_OR_PARTITION` and
@@ -153,65 +126,6 @@ impl Client {
                 message: None,
             }),
         }
-    }
-
-    /// Waits until the request may be retried. Returns false at once if `error` is not retriable, or `deadline` has
-    /// passed.
-    pub(crate) async fn wait_for_retry(&mut self, deadline: klamm_types::Mono, error: &ClientError) -> bool {
-        if !error.is_retriable() || self.world.clock.now().mono >= deadline {
-            return false;
-        }
-        self.world.sleep(RETRY_AFTER).await;
-        true
-    }
-
-    pub(crate) fn deadline(&self) -> klamm_types::Mono {
-        self.world.clock.now().mono.plus(self.settings.timeout)
-    }
-
-    async fn address(&mut self, id: BrokerId) -> Result<(String, u16), ClientError> {
-        if !self.addresses.contains_key(&id) {
-            self.metadata(Some(&[])).await?;
-        }
-        self.addresses.get(&id).cloned().ok_or_else(|| ClientError::Refused {
-            what: format!("the address of broker {id}"),
-            code: ErrorCode::BrokerNotAvailable,
-            message: None,
-        })
-    }
-
-    async fn open(&mut self, host: &str, port: u16) -> Result<Connection, ClientError> {
-        let Settings { tls, client_id, timeout, login, .. } = &self.settings;
-        let address = (host, port);
-        let mut connection =
-            Connection::open(&self.world, address, tls.as_ref(), client_id.clone(), *timeout).await?;
-        if let Some(login) = login {
-            connection.log_in(login).await?;
-        }
-        Ok(connection)
-    }
-
-    async fn open_any(&mut self) -> Result<Connection, ClientError> {
-        let mut last = None;
-        let known: Vec<_> = self.addresses.values().chain(&self.settings.bootstrap).cloned().collect();
-        for (host, port) in known {
-            match self.open(&host, port).await {
-                Ok(connection) => return Ok(connection),
-                // another broker knows the same users
-                Err(error) if !error.is_retriable() => return Err(error),
-                Err(error) => last = Some(error),
-            }
-        }
-        let brokers: Vec<_> =
-            self.settings.bootstrap.iter().map(|(host, port)| format!("{host}:{port}")).collect();
-        Err(match last {
-            Some(error) => ClientError::Unreachable { brokers: brokers.join(", "), error: Box::new(error) },
-            None => ClientError::Refused {
-                what: "connect without a bootstrap address".to_owned(),
-                code: ErrorCode::BrokerNotAvailable,
-                message: None,
-            },
-        })
     }
 }
 

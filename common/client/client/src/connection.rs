@@ -235,13 +235,13 @@ impl Connection {
         &self.broker
     }
 
-    async fn negotiate_versions(&mut self) -> Result<(), ClientError> {
+    pub(crate) async fn negotiate_versions(&mut self) -> Result<(), ClientError> {
         let request = ApiVersionsRequest {
             client_software_name: Str::from_static("klamm"),
             client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
             ..Default::default()
         };
-        let response: ApiVersionsResponse = self.call(&request).await?;
+        let response: ApiVersionsResponse = self.call_with_max_version(&request, 3, Duration::ZERO).await?;
         check_error_code(response.error_code, None, || format!("{}: ApiVersions", self.broker))?;
         let served = response
             .api_keys

@@ -48,10 +48,10 @@ impl Client {
         partition: PartitionIndex,
         position: Position,
     ) -> Result<Offset, ClientError> {
-        let deadline = self.deadline();
+        let deadline = self.pool.deadline();
         loop {
             match self.request_offset(topic, partition, position).await {
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
                 outcome => return outcome,
             }
         }
@@ -103,10 +103,10 @@ impl Client {
         offset: Offset,
         wait: Duration,
     ) -> Result<FetchResult, ClientError> {
-        let deadline = self.deadline();
+        let deadline = self.pool.deadline();
         loop {
             match self.request_records(topic, partition, offset, wait).await {
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
                 outcome => return outcome,
             }
         }

@@ -28,9 +28,23 @@ pub struct MemberInfo {
 }
 
 impl Client {
-    /// Fails with `GROUP_ID_NOT_FOUND` if there is no such group.
+    /// Fails with `GROUP_ID_NOT_FOUND` if there is no such group. Retries until the timeout.
     pub async fn describe_group(&mut self, group: &Str) -> Result<GroupDescription, ClientError> {
-        let coordinator = self.coordinator(group).await?;
+        let deadline = self.pool.deadline();
+        loop {
+            let coordinator = self.coordinator(group).await?;
+            match self.describe_any_type(coordinator, group).await {
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn describe_any_type(
+        &mut self,
+        coordinator: BrokerId,
+        group: &Str,
+    ) -> Result<GroupDescription, ClientError> {
         let not_found = match self.describe_classic(coordinator, group).await {
             Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => error,
             found => return found,

@@ -51,10 +51,10 @@ impl Client {
 
     /// Retries until the timeout.
     pub async fn committed_offsets(&mut self, group: &Str) -> Result<Offsets, ClientError> {
-        let deadline = self.deadline();
+        let deadline = self.pool.deadline();
         loop {
             match self.request_offsets(group).await {
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
                 outcome => return outcome,
             }
         }
@@ -85,8 +85,9 @@ impl Client {
         Ok(offsets)
     }
 
-    pub(crate) async fn coordinator(&mut self, group: &Str) -> Result<BrokerId, ClientError> {
-        let deadline = self.deadline();
+    /// Retries until the timeout while the group has no coordinator.
+    pub async fn coordinator(&mut self, group: &Str) -> Result<BrokerId, ClientError> {
+        let deadline = self.pool.deadline();
         let request = FindCoordinatorRequest { coordinator_keys: vec![group.clone()], ..Default::default() };
         loop {
             let response = self.ask(&request).await?;
@@ -94,7 +95,7 @@ impl Client {
             let found = response.coordinators.first().ok_or_else(|| no_result(what()))?;
             match check_error_code(found.error_code, found.error_message.as_ref(), what) {
                 Ok(()) => return Ok(BrokerId(found.node_id)),
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
                 Err(error) => return Err(error),
             }
         }

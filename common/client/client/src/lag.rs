@@ -36,10 +36,10 @@ impl Client {
 
     /// Returns the lag in all partitions of the topics in `offsets`, ordered by topic and partition. Retries until the timeout.
     pub async fn topic_lags(&mut self, offsets: &Offsets) -> Result<Vec<Lag>, ClientError> {
-        let deadline = self.deadline();
+        let deadline = self.pool.deadline();
         loop {
             match self.request_lags(offsets).await {
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
                 outcome => return outcome,
             }
         }

@@ -1,8 +1,10 @@
 //! A small Kafka client on our own codec, for replication, the operator, the command line and the simulation.
 //!
-//! A [`Connection`] is one socket, on which requests are sent one at a time. A [`Client`] finds brokers and leaders.
-//! There are no background tasks, and leaders are looked up for each request instead of being cached. The
-//! crate `klamm-sdk` adds these, for programs that are not simulated.
+//! A [`Connection`] is one socket, on which requests are sent one at a time. A [`Pool`] finds the brokers and keeps
+//! connections to them, and a [`Client`] has calls on top of it. There are no background tasks, and leaders are looked
+//! up for each request instead of being cached. The crate `klamm-sdk` adds these.
+//!
+//! Public calls return boxed futures, because the body of an `async fn` is compiled again in each crate that awaits it.
 
 mod acls;
 mod admin;
@@ -15,6 +17,7 @@ mod group_members;
 mod groups;
 mod lag;
 mod login;
+mod pool;
 mod produce;
 mod quorum;
 mod quotas;
@@ -37,6 +40,7 @@ pub use klamm_protocol::metadata_response::{MetadataResponsePartition, MetadataR
 pub use klamm_security::Mechanism;
 pub use lag::Lag;
 pub use login::{Login, SaslChannel, SaslClient};
+pub use pool::{Pool, RETRY_AFTER};
 pub use produce::Record;
 pub use quorum::{QuorumInfo, QuorumMember};
 pub use reassign::{Placement, Replicas};

@@ -44,11 +44,11 @@ impl Client {
         partition: PartitionIndex,
         batch: &Batch,
     ) -> Result<Offset, ClientError> {
-        let deadline = self.deadline();
+        let deadline = self.pool.deadline();
         loop {
             match self.send_batch(topic, partition, batch).await {
                 Ok(offset) => return Ok(offset),
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
                 Err(error) => return Err(error),
             }
         }
@@ -63,7 +63,7 @@ impl Client {
         let leader = self.leader(topic, partition).await?;
         let request = ProduceRequest {
             acks: -1,
-            timeout_ms: i32::try_from(self.settings.timeout.as_millis()).unwrap_or(i32::MAX),
+            timeout_ms: self.pool.timeout_ms(),
             topic_data: vec![TopicProduceData {
                 name: topic.clone(),
                 partition_data: vec![PartitionProduceData {

@@ -71,7 +71,7 @@ impl Client {
         let (name, host, port) = listener;
         let request = AddRaftVoterRequest {
             cluster_id: None,
-            timeout_ms: i32::try_from(self.settings.timeout.as_millis()).unwrap_or(i32::MAX),
+            timeout_ms: self.pool.timeout_ms(),
             voter_id: id.0,
             voter_directory_id: directory.0,
             listeners: vec![Listener { name: Str::from(name), host: Str::from(host), port }],

@@ -58,7 +58,7 @@ impl Client {
         let partition_indexes = partitions.keys().map(|index| index.0).collect();
         let topics = vec![ListPartitionReassignmentsTopics { name: topic.clone(), partition_indexes }];
         let request =
-            ListPartitionReassignmentsRequest { timeout_ms: self.timeout_ms(), topics: Some(topics) };
+            ListPartitionReassignmentsRequest { timeout_ms: self.pool.timeout_ms(), topics: Some(topics) };
         let response = self.ask(&request).await?;
         check_error_code(response.error_code, response.error_message.as_ref(), || {
             format!("list the reassignments of topic {topic}")
@@ -95,7 +95,7 @@ impl Client {
     /// Returns the number of partitions that are being reassigned.
     pub async fn reassignment_count(&mut self) -> Result<usize, ClientError> {
         let response = self
-            .ask(&ListPartitionReassignmentsRequest { timeout_ms: self.timeout_ms(), topics: None })
+            .ask(&ListPartitionReassignmentsRequest { timeout_ms: self.pool.timeout_ms(), topics: None })
             .await?;
         check_error_code(response.error_code, response.error_message.as_ref(), || {
             "list reassignments".to_owned()
@@ -115,7 +115,7 @@ impl Client {
         };
         let partitions = targets.iter().map(partition).collect();
         let request = AlterPartitionReassignmentsRequest {
-            timeout_ms: self.timeout_ms(),
+            timeout_ms: self.pool.timeout_ms(),
             topics: vec![ReassignableTopic { name: topic.clone(), partitions }],
             allow_replication_factor_change,
         };

@@ -33,7 +33,7 @@ pub struct RegistryReply {
 impl RegistryCall {
     pub const RESOURCE_TYPE: i8 = 98;
 
-    fn to_request(&self) -> DescribeConfigsRequest {
+    pub(crate) fn to_request(&self) -> DescribeConfigsRequest {
         let resource = DescribeConfigsResource {
             resource_type: Self::RESOURCE_TYPE,
             resource_name: format!("{} {}", self.method, self.target).into(),

@@ -28,14 +28,14 @@ impl Client {
             Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => return Err(error),
             _ => {}
         }
-        let deadline = self.deadline();
+        let deadline = self.pool.deadline();
         loop {
             match self.request_share_offsets(group).await {
                 Err(ClientError::NotServed { .. }) => return Ok(GroupProgress::default()),
                 Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => {
                     return Ok(GroupProgress::default());
                 }
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
                 outcome => return outcome,
             }
         }

@@ -39,7 +39,7 @@ impl Client {
         mechanism: Mechanism,
         password: &str,
     ) -> Result<(), ClientError> {
-        let salt = self.world.uuid().0;
+        let salt = self.pool.world().uuid().0;
         let salted_password = Bytes::from(mechanism.salted_password(password, &salt, ITERATIONS));
         let upsertion = ScramCredentialUpsertion {
             name: Str::from(name),

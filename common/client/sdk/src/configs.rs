@@ -116,7 +116,7 @@ impl Cluster {
     pub async fn configs(&self, resource: &ConfigResource) -> Result<Vec<ConfigEntry>> {
         let request =
             DescribeConfigsRequest { resources: vec![resource.describe(None)], ..Default::default() };
-        let mut response = self.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
+        let mut response = self.pool.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
         let what = || format!("settings of {resource}");
         let result = response.results.pop().ok_or_else(|| no_result(what()))?;
         check_error_code(result.error_code, result.error_message.as_ref(), what)?;
@@ -155,7 +155,7 @@ impl Cluster {
         let configs = changes.iter().map(change).collect();
         let resources = vec![AlterConfigsResource { resource_type, resource_name, configs }];
         let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
-        let response = self.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
+        let response = self.pool.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
         let what = || format!("change settings of {resource}");
         let result = response.responses.first().ok_or_else(|| no_result(what()))?;
         check_error_code(result.error_code, result.error_message.as_ref(), what)

@@ -4,8 +4,7 @@ use crate::{Cluster, PartitionKey, Result, leaders::Question, no_result};
 use futures::future::join_all;
 use klamm_client::{Backlog, GroupInfo, GroupProgress, Lag, Offsets, Position, check_error_code};
 use klamm_protocol::{
-    DeleteGroupsRequest, FindCoordinatorRequest, ListGroupsRequest, ListGroupsResponse, ListOffsetsRequest,
-    ListOffsetsResponse,
+    DeleteGroupsRequest, ListGroupsRequest, ListGroupsResponse, ListOffsetsRequest, ListOffsetsResponse,
 };
 use klamm_types::{BrokerId, PartitionIndex, Str};
 use std::{collections::BTreeMap, time::Duration};
@@ -80,7 +79,7 @@ impl Cluster {
     pub async fn group(&self, group: &Str) -> Result<Option<GroupInfo>> {
         let deadline = self.deadline();
         loop {
-            let coordinator = self.coordinator(group).await?;
+            let coordinator = self.client().coordinator(group).await?;
             let response = self.ask_broker(coordinator, &ListGroupsRequest::default()).await;
             match response.and_then(|response| listed(coordinator, response)) {
                 Err(error) if self.wait_for_retry(deadline, &error).await => {}
@@ -149,7 +148,7 @@ impl Cluster {
         let request = DeleteGroupsRequest { groups_names: vec![group.clone()] };
         let deadline = self.deadline();
         loop {
-            let response = self.ask_broker(self.coordinator(group).await?, &request).await?;
+            let response = self.ask_broker(self.reach_coordinator(group).await?, &request).await?;
             let what = || format!("delete group {group}");
             let result = response.results.first().ok_or_else(|| no_result(what()))?;
             match check_error_code(result.error_code, result.error_message.as_ref(), what) {
@@ -159,17 +158,14 @@ impl Cluster {
         }
     }
 
-    /// Retries until the timeout.
-    pub(crate) async fn coordinator(&self, group: &Str) -> Result<BrokerId> {
-        let request = FindCoordinatorRequest { coordinator_keys: vec![group.clone()], ..Default::default() };
+    /// Returns a coordinator that answers, for a request that cannot be repeated. Retries until the timeout.
+    pub(crate) async fn reach_coordinator(&self, group: &Str) -> Result<BrokerId> {
         let deadline = self.deadline();
         loop {
-            let response = self.ask(&request).await?;
-            let what = || format!("the coordinator of group {group}");
-            let found = response.coordinators.first().ok_or_else(|| no_result(what()))?;
-            match check_error_code(found.error_code, found.error_message.as_ref(), what) {
+            let coordinator = self.client().coordinator(group).await?;
+            match self.pool.probe(coordinator).await {
                 Err(error) if self.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome.map(|()| BrokerId(found.node_id)),
+                outcome => return outcome.map(|()| coordinator),
             }
         }
     }

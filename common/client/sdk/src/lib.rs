@@ -3,6 +3,9 @@
 //! A [`Cluster`] pools connections, caches the leaders and has the calls for administration. A [`Producer`] batches
 //! and pipelines, a [`Reader`] keeps one fetch in flight for each broker, and a [`GroupMember`] gets partitions from a
 //! consumer group. The number of requests depends on the number of brokers, not on that of partitions.
+//!
+//! Public calls return boxed futures, as in `klamm-client`. Those that a caller may make for each record are a small
+//! `async fn` that allocates only when it must wait.
 
 mod brokers;
 mod cluster;
@@ -19,7 +22,7 @@ mod replicas;
 mod reset;
 
 pub use brokers::{LogDir, Quorum, QuorumReplica};
-pub use cluster::{Cluster, PooledClient};
+pub use cluster::Cluster;
 pub use configs::{ConfigEntry, ConfigResource, ConfigSource};
 pub use groups::GroupLag;
 pub use member::{GroupMember, GroupProtocol};

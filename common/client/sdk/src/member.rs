@@ -11,7 +11,7 @@ use klamm_protocol::{
     join_group_request::JoinGroupRequestProtocol, leave_group_request::MemberIdentity,
     sync_group_request::SyncGroupRequestAssignment,
 };
-use klamm_types::{BrokerId, Bytes, Offset, PartitionIndex, Str};
+use klamm_types::{BrokerId, Bytes, Mutant, Offset, PartitionIndex, Str};
 use std::{collections::BTreeMap, time::Duration};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
@@ -134,7 +134,7 @@ impl GroupMember {
             ..Default::default()
         };
         let wait = REBALANCE_MAX.max(self.rebalance_timeout);
-        let response = self.cluster.exchange(Some(self.coordinator), &request, i16::MAX, wait).await?;
+        let response = self.cluster.pool.exchange(Some(self.coordinator), &request, i16::MAX, wait).await?;
         if response.error_code == ErrorCode::UnknownMemberId.code() {
             self.id = Str::default();
         } else if !response.member_id.is_empty() {
@@ -158,13 +158,13 @@ impl GroupMember {
             assignments: assignments.into_iter().map(element).collect(),
         };
         let response =
-            self.cluster.exchange(Some(self.coordinator), &request, i16::MAX, REBALANCE_MAX).await?;
+            self.cluster.pool.exchange(Some(self.coordinator), &request, i16::MAX, REBALANCE_MAX).await?;
         self.check(response.error_code, "join").map(|()| response.assignment)
     }
 
     /// Call it after a retriable error of a heartbeat or a commit.
     pub async fn find_coordinator(&mut self) -> Result<()> {
-        self.coordinator = self.cluster.coordinator(&self.group).await?;
+        self.coordinator = self.cluster.client().coordinator(&self.group).await?;
         Ok(())
     }
 
@@ -221,7 +221,8 @@ async fn assign(cluster: &Cluster, members: &[(Str, Bytes)]) -> Result<Vec<(Str,
         let Some(slots) = subscribers.get(&topic) else { continue };
         let start = |rank: usize| (rank * (count / slots.len()) + rank.min(count % slots.len())) as i32;
         for (rank, slot) in slots.iter().enumerate() {
-            let partitions = (start(rank)..start(rank + 1)).collect();
+            let overlap = i32::from(rank > 0 && Mutant::AssignOverlappingRanges.active());
+            let partitions = (start(rank) - overlap..start(rank + 1)).collect();
             assignments[*slot].assigned_partitions.push(TopicPartition { topic: topic.clone(), partitions });
         }
     }

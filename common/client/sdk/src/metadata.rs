@@ -1,10 +1,14 @@
 //! Brokers, topics and partitions.
 
-use crate::{Cluster, PartitionKey, Result, no_result};
+use crate::{Cluster, PartitionKey, Result, no_result, refused};
 use klamm_client::{MetadataResponsePartition, MetadataResponseTopic, check_error_code};
 use klamm_protocol::{ErrorCode, MetadataRequest, metadata_request::MetadataRequestTopic};
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicId};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// Kafka answers the request that creates a topic as it answers one for a topic that it does not create.
 const CREATION_MAX: Duration = Duration::from_secs(3);
@@ -141,6 +145,47 @@ impl Cluster {
         Ok(found)
     }
 
+    /// Looks up the leaders again, and checks that no replica knows a later one. A silent replica is an error too: a
+    /// broker with current metadata soon stops listing it, and one that is cut off from the cluster does not.
+    pub(crate) async fn confirm_leaders(&self, partitions: &[PartitionKey]) -> Result<()> {
+        let mut names: Vec<Str> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
+        names.dedup();
+        let metadata = self.metadata(Some(&names)).await?;
+
+        let wanted: BTreeSet<_> = partitions.iter().collect();
+        let mut epochs = BTreeMap::new();
+        let mut replicas = BTreeSet::<BrokerId>::new();
+        for (topic, partition) in metadata.partitions() {
+            if wanted.contains(&(topic.name.clone(), partition.index)) {
+                epochs.insert((topic.name.clone(), partition.index), partition.leader_epoch);
+                replicas.extend(&partition.replicas);
+            }
+        }
+
+        let request = metadata_request(Some(&names), false);
+        for broker in metadata.brokers {
+            if !replicas.contains(&broker.id) {
+                continue;
+            }
+            for topic in self.ask_broker(broker.id, &request).await?.topics.into_iter().map(Topic::of) {
+                let knows_later = topic.partitions.iter().any(|one| {
+                    epochs
+                        .get(&(topic.name.clone(), one.index))
+                        .is_some_and(|epoch| one.leader_epoch > *epoch)
+                });
+                if knows_later {
+                    self.pool.prefer(broker.id);
+                    return Err(refused(
+                        format!("the leaders of {}", topic.name),
+                        ErrorCode::NotLeaderOrFollower,
+                        None,
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) fn forget(&self, topic: &Str) {
         self.cache().topics.remove(topic);
     }
@@ -150,10 +195,8 @@ impl Cluster {
         names: Option<&[Str]>,
         allow_auto_topic_creation: bool,
     ) -> Result<(Metadata, BTreeMap<Str, i16>)> {
-        let named = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
-        let topics = names.map(|names| names.iter().map(named).collect());
-        let request = MetadataRequest { topics, allow_auto_topic_creation, ..Default::default() };
-        let response = self.ask(&request).await?;
+        let request = metadata_request(names, allow_auto_topic_creation);
+        let response = self.pool.metadata(&request).await?;
         let (found, refused): (Vec<_>, Vec<_>) =
             response.topics.into_iter().partition(|topic| topic.error_code == 0);
         let mut topics: Vec<Topic> = found.into_iter().map(Topic::of).collect();
@@ -171,7 +214,6 @@ impl Cluster {
         brokers.sort_by_key(|broker| broker.id);
 
         let mut cache = self.cache();
-        cache.addresses = brokers.iter().map(|one| (one.id, (one.host.to_string(), one.port))).collect();
         if names.is_none() {
             cache.topics.clear();
         }
@@ -179,4 +221,10 @@ impl Cluster {
         cache.topics.extend(topics.iter().map(|topic| (topic.name.clone(), Arc::new(topic.clone()))));
         Ok((Metadata { cluster_id: response.cluster_id, brokers, topics }, errors))
     }
+}
+
+fn metadata_request(names: Option<&[Str]>, allow_auto_topic_creation: bool) -> MetadataRequest {
+    let named = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
+    let topics = names.map(|names| names.iter().map(named).collect());
+    MetadataRequest { topics, allow_auto_topic_creation, ..Default::default() }
 }

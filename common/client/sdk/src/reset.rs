@@ -12,7 +12,7 @@ use klamm_protocol::{
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic},
 };
-use klamm_types::{BrokerId, Offset, Str};
+use klamm_types::{BrokerId, Mutant, Offset, Str};
 use std::time::Duration;
 
 /// Last version of OffsetCommit that has topic names instead of ids.
@@ -91,7 +91,7 @@ impl Cluster {
     pub async fn set_group_offsets(&self, group: &Str, offsets: &Offsets) -> Result<()> {
         let (is_shared, deadline) = (self.is_share_group(group).await?, self.deadline());
         loop {
-            let coordinator = self.coordinator(group).await?;
+            let coordinator = self.client().coordinator(group).await?;
             let outcome = match is_shared {
                 true => self.alter_share_offsets(coordinator, group, offsets).await,
                 false => self.commit(coordinator, group, (&Str::default(), -1), offsets).await,
@@ -131,7 +131,10 @@ impl Cluster {
             topics: by_topic(partitions, topic),
             ..Default::default()
         };
-        let response = self.exchange(Some(coordinator), &request, BY_NAME, Duration::ZERO).await?;
+        let response = self.pool.exchange(Some(coordinator), &request, BY_NAME, Duration::ZERO).await?;
+        if Mutant::IgnoreRefusedCommit.active() {
+            return Ok(());
+        }
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
         results.try_for_each(|one| {
             check_error_code(one.error_code, None, || format!("commit offsets of group {group}"))
@@ -159,7 +162,7 @@ impl Cluster {
     pub async fn delete_offsets(&self, group: &Str, topic: &Str) -> Result<()> {
         let what = || format!("delete the offsets of group {group} for topic {topic}");
         let (is_shared, group_id) = (self.is_share_group(group).await?, group.clone());
-        let coordinator = self.coordinator(group).await?;
+        let coordinator = self.client().coordinator(group).await?;
         if is_shared {
             let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: topic.clone() }];
             let request = DeleteShareGroupOffsetsRequest { group_id, topics };
@@ -175,7 +178,7 @@ impl Cluster {
     /// Deletes offsets of a consumer group.
     pub async fn delete_group_offsets(&self, group: &Str, partitions: &[PartitionKey]) -> Result<()> {
         let what = || format!("delete offsets of group {group}");
-        let (coordinator, group_id) = (self.coordinator(group).await?, group.clone());
+        let (coordinator, group_id) = (self.reach_coordinator(group).await?, group.clone());
         let partitions =
             partitions.iter().map(|key| (&key.0, OffsetDeleteRequestPartition { partition_index: key.1.0 }));
         let topics = by_topic(partitions, |name, partitions| OffsetDeleteRequestTopic { name, partitions });

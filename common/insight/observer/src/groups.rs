@@ -59,7 +59,7 @@ async fn members(cluster: &Cluster, ids: &[Str]) -> OfGroups<(String, Vec<Member
     let (mut client, mut all) = (cluster.client(), Vec::new());
     for id in ids {
         let described = client.describe_group(id).await;
-        let has_timed_out = matches!(described, Err(ClientError::TimedOut { .. }));
+        let has_timed_out = described.as_ref().is_err_and(ClientError::is_retriable);
         all.push((
             id.clone(),
             described.map(|one| (one.state.to_string(), one.members.iter().map(member).collect())),

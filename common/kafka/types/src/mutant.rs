@@ -206,6 +206,14 @@ mutants! {
     KeepOffsetsBeyondRestore,
     /// Uploaded records lack their aborted transactions.
     ArchiveWithoutAborted,
+    /// The SDK's producer sends batches without its id, so that a retry writes them twice.
+    ProduceWithoutIdentity,
+    /// The SDK's reader goes back to the end of a log without checking that its broker still leads.
+    RewindToDeposedLeader,
+    /// A group member of the SDK takes every answer to a commit for a success.
+    IgnoreRefusedCommit,
+    /// The SDK's assignor gives the partition between two ranges to both members.
+    AssignOverlappingRanges,
 }
 
 thread_local! {

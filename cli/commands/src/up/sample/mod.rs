@@ -114,7 +114,7 @@ impl<'a> Writer<'a> {
         if let Some(text) = stream.schema {
             let definition = Definition { schema: text.to_owned(), ..Definition::default() };
             let (mut client, subject) = (cluster.client(), format!("{}-value", stream.topic));
-            match Registry(&mut *client).register(&subject, definition, None, false).await {
+            match Registry(&mut client).register(&subject, definition, None, false).await {
                 Ok(registered) => schema = Some((registered.id, Schema::parse(Format::Avro, text, &[])?)),
                 Err(error) if error.is_off() => {}
                 Err(error) => return Err(error.into()),

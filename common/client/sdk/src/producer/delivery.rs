@@ -5,8 +5,8 @@ use super::{
     link::{Link, Reply},
     queue::{IN_FLIGHT_MAX, Queue, size_of},
 };
-use crate::{Cluster, Result, by_topic, cluster::RETRY_AFTER, leaders::leader_of, no_result};
-use klamm_client::{ClientError, check_error_code};
+use crate::{Cluster, Result, by_topic, leaders::leader_of, no_result};
+use klamm_client::{ClientError, RETRY_AFTER, check_error_code};
 use klamm_protocol::{
     ErrorCode, ProduceRequest, ProduceResponse,
     produce_request::{PartitionProduceData, TopicProduceData},
@@ -114,12 +114,27 @@ impl Delivery {
         }
     }
 
+    /// Does the work of [`Delivery::run_until`] if that needs no waiting. Returns false otherwise.
+    pub fn advance(&mut self, bytes: usize) -> bool {
+        self.take_replies();
+        if self.error.is_some() || self.active.iter().any(|index| self.routes[*index].leader.is_none()) {
+            return false;
+        }
+
+        while self.send_requests() {}
+        self.buffered <= bytes
+    }
+
+    fn take_replies(&mut self) {
+        while let Ok((broker, response)) = self.replies.1.try_recv() {
+            self.receive(broker, response);
+        }
+    }
+
     /// Sends what can be sent, and waits until at most `bytes` are not acknowledged. Open batches must be smaller.
     pub async fn run_until(&mut self, bytes: usize) -> Result<()> {
         loop {
-            while let Ok((broker, response)) = self.replies.1.try_recv() {
-                self.receive(broker, response);
-            }
+            self.take_replies();
             if self.links.values().all(|link| link.in_flight.is_empty())
                 && let Some(error) = self.error.take()
             {

@@ -30,7 +30,7 @@ impl Link {
         let ((requests, inbox), owned) = (unbounded_channel(), cluster.clone());
         let task = async move {
             if let Err(error) = run(&owned, broker, inbox, &replies).await {
-                owned.drop_connections(Some(broker));
+                owned.pool.report_failure(broker);
                 let _ = replies.send((broker, Err(error)));
             }
         };
@@ -50,7 +50,7 @@ async fn run(
     mut inbox: UnboundedReceiver<ProduceRequest>,
     replies: &UnboundedSender<Reply>,
 ) -> Result<()> {
-    let mut connection = cluster.connect(Some(broker)).await?;
+    let mut connection = cluster.pool.connect(broker).await?;
     // Each round lasts until the login must be renewed, which needs a connection without requests in flight.
     while let Some(first) = inbox.recv().await {
         connection.renew_login().await?;
@@ -60,7 +60,8 @@ async fn run(
         let sending = async move {
             let mut next = Some(first);
             while let Some(request) = next {
-                let _ = sent.send(sink.send(&request, THROTTLE_MAX).await?);
+                let _ =
+                    sent.send(cluster.pool.while_listed(broker, sink.send(&request, THROTTLE_MAX)).await?);
                 next = next_request(cluster, inbox, renewal).await;
             }
             Ok(())
@@ -68,7 +69,8 @@ async fn run(
         let receiving = async move {
             let mut throttle = Duration::ZERO;
             while let Some(sent) = unanswered.recv().await {
-                let response: ProduceResponse = stream.receive(sent, ANSWER_TIME + throttle).await?;
+                let response = stream.receive(sent, ANSWER_TIME + throttle);
+                let response: ProduceResponse = cluster.pool.while_listed(broker, response).await?;
                 throttle = Duration::from_millis(response.throttle_time_ms.max(0) as u64);
                 let _ = replies.send((broker, Ok(response)));
             }

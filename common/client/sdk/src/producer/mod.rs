@@ -10,7 +10,8 @@ use delivery::Delivery;
 use klamm_client::{ClientError, check_error_code};
 use klamm_protocol::{ErrorCode, InitProducerIdRequest};
 use klamm_records::Compression;
-use klamm_types::{Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Str, Wall};
+use klamm_types::{Mutant, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Str, Wall};
+use klamm_world::BoxFuture;
 use queue::Queue;
 use std::{
     collections::BTreeMap,
@@ -121,28 +122,37 @@ impl Producer {
 
     /// Looks up the partitions of a topic, once.
     pub async fn topic(&mut self, name: &Str) -> Result<TopicHandle> {
-        if let Some(handle) = self.handles.get(name) {
-            return Ok(*handle);
+        match self.handles.get(name) {
+            Some(handle) => Ok(*handle),
+            None => self.add_topic(name).await,
         }
-        let topic = match self.settings.create_topics {
-            true => self.cluster.topic_or_auto_created(name).await?,
-            false => self.cluster.topic(name).await?,
-        };
-        if topic.partitions.is_empty() {
-            return Err(crate::no_result(format!("the partitions of {name}")));
-        }
-        if self.targets.is_empty() && self.settings.acks == Acks::All {
-            self.identity = self.request_identity().await?;
-        }
-        let queue = |key| Queue::new(key, self.settings.compression, self.identity);
-        let queues = self.delivery.add(topic.keys().into_iter().map(queue));
-        let mut available: Vec<usize> =
-            (0..queues.len()).filter(|index| topic.partitions[*index].leader.is_some()).collect();
-        if available.is_empty() {
-            available.extend(0..queues.len());
-        }
-        self.targets.push(Target { name: name.clone(), queues, available, turn: 1 });
-        Ok(*self.handles.entry(name.clone()).or_insert(TopicHandle(self.targets.len() - 1)))
+    }
+
+    fn add_topic<'a>(&'a mut self, name: &'a Str) -> BoxFuture<'a, Result<TopicHandle>> {
+        Box::pin(async move {
+            let topic = match self.settings.create_topics {
+                true => self.cluster.topic_or_auto_created(name).await?,
+                false => self.cluster.topic(name).await?,
+            };
+            if topic.partitions.is_empty() {
+                return Err(crate::no_result(format!("the partitions of {name}")));
+            }
+            if self.targets.is_empty()
+                && self.settings.acks == Acks::All
+                && !Mutant::ProduceWithoutIdentity.active()
+            {
+                self.identity = self.request_identity().await?;
+            }
+            let queue = |key| Queue::new(key, self.settings.compression, self.identity);
+            let queues = self.delivery.add(topic.keys().into_iter().map(queue));
+            let mut available: Vec<usize> =
+                (0..queues.len()).filter(|index| topic.partitions[*index].leader.is_some()).collect();
+            if available.is_empty() {
+                available.extend(0..queues.len());
+            }
+            self.targets.push(Target { name: name.clone(), queues, available, turn: 1 });
+            Ok(*self.handles.entry(name.clone()).or_insert(TopicHandle(self.targets.len() - 1)))
+        })
     }
 
     async fn request_identity(&self) -> Result<Option<klamm_records::Producer>> {
@@ -223,6 +233,9 @@ impl Producer {
         self.time = None;
         if self.delivery.open_bytes() > BUFFERED_BYTES_MAX / 2 {
             self.seal();
+        }
+        if self.delivery.advance(BUFFERED_BYTES_MAX) {
+            return Ok(());
         }
         self.delivery.run_until(BUFFERED_BYTES_MAX).await
     }

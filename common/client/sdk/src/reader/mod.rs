@@ -8,14 +8,15 @@ mod fetched;
 
 pub use fetched::Fetched;
 
-use crate::{Cluster, PartitionKey, Result, by_topic, cluster::RETRY_AFTER, leaders::leader_of};
-use klamm_client::{ClientError, check_error_code};
+use crate::{Cluster, PartitionKey, Result, by_topic, leaders::leader_of};
+use klamm_client::{ClientError, RETRY_AFTER, check_error_code};
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse,
     fetch_request::{FetchPartition, FetchTopic},
     fetch_response::PartitionData,
 };
-use klamm_types::{BrokerId, Mono, Offset, PartitionIndex};
+use klamm_types::{BrokerId, Mono, Mutant, Offset, PartitionIndex};
+use klamm_world::BoxFuture;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
@@ -139,6 +140,13 @@ impl Reader {
     /// none. Fails if a partition cannot be read for the timeout. A call that is cancelled loses no record.
     pub async fn next(&mut self) -> Result<Option<Fetched>> {
         if self.ready.is_empty() && !self.cursors.is_empty() {
+            self.fetch().await?;
+        }
+        Ok(self.ready.pop_front())
+    }
+
+    fn fetch(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
             self.move_lost_offsets().await?;
             let retry_at = self.find_leaders().await?;
             self.start_fetches();
@@ -151,8 +159,8 @@ impl Reader {
                 self.receive(broker, response)?;
                 self.start_fetches();
             }
-        }
-        Ok(self.ready.pop_front())
+            Ok(())
+        })
     }
 
     fn keys_in(&self, is_wanted: impl Fn(State) -> bool) -> Vec<PartitionKey> {
@@ -168,7 +176,18 @@ impl Reader {
         if keys.is_empty() {
             return Ok(());
         }
-        for (key, range) in self.cluster.all_watermarks(&keys).await? {
+
+        // A deposed leader lacks the records of its successor. To go back to its end would repeat them.
+        let mut ranges = self.cluster.all_watermarks(&keys).await?;
+        let goes_back = ranges.iter().any(|(key, range)| self.cursors[key].next > range.end);
+        if goes_back && !Mutant::RewindToDeposedLeader.active() {
+            if let Err(error) = self.cluster.confirm_leaders(&keys).await {
+                return self.fail(&keys, error);
+            }
+            ranges = self.cluster.all_watermarks(&keys).await?;
+        }
+
+        for (key, range) in ranges {
             let Some(&Cursor { next: lost, until, .. }) = self.cursors.get(&key) else { continue };
             let next = match lost > range.end && self.settings.rewind_past_end {
                 true => range.start,
@@ -245,7 +264,7 @@ impl Reader {
             let (cluster, replies, wait) = (self.cluster.clone(), self.replies.0.clone(), self.settings.wait);
             self.busy.insert(leader);
             let fetch = async move {
-                let response = cluster.exchange(Some(leader), &request, BY_NAME, wait).await;
+                let response = cluster.pool.exchange(Some(leader), &request, BY_NAME, wait).await;
                 // A broker that enforces a quota reads no request for this time.
                 if let Ok(FetchResponse { throttle_time_ms: pause @ 1.., .. }) = &response {
                     cluster.world().sleep(Duration::from_millis(*pause as u64)).await;
