@@ -104,7 +104,7 @@ struct Cluster {
 
 impl Cluster {
     async fn brokers(&mut self) -> anyhow::Result<Vec<BrokerId>> {
-        Ok(self.client.metadata(Some(&[])).await?.brokers.iter().map(|one| BrokerId(one.node_id)).collect())
+        Ok(self.client.answering_brokers().await?)
     }
 
     /// Repeats the request while the coordinator is busy. `code` finds the error in a response.

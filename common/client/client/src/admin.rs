@@ -13,6 +13,7 @@ use klamm_protocol::{
     metadata_response::{MetadataResponsePartition, MetadataResponseTopic},
 };
 use klamm_types::{Str, TopicId};
+use klamm_world::BoxFuture;
 use std::collections::BTreeMap;
 
 /// Resource types in config requests.
@@ -72,142 +73,174 @@ impl From<&MetadataResponseTopic> for TopicInfo {
 
 impl Client {
     /// Returns all topics, ordered by name.
-    pub async fn topics(&mut self) -> Result<Vec<TopicInfo>, ClientError> {
-        let mut topics: Vec<_> = self.metadata(None).await?.topics.iter().map(TopicInfo::from).collect();
-        topics.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(topics)
+    pub fn topics(&mut self) -> BoxFuture<'_, Result<Vec<TopicInfo>, ClientError>> {
+        Box::pin(async move {
+            let mut topics: Vec<_> = self.metadata(None).await?.topics.iter().map(TopicInfo::from).collect();
+            topics.sort_by(|a, b| a.name.cmp(&b.name));
+            Ok(topics)
+        })
     }
 
     /// Returns a topic by name, or `None` if it does not exist.
-    pub async fn topic(&mut self, name: &Str) -> Result<Option<TopicInfo>, ClientError> {
-        let metadata = self.metadata(Some(std::slice::from_ref(name))).await?;
-        let Some(topic) = metadata.topics.first() else { return Ok(None) };
-        if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
-            return Ok(None);
-        }
-        check_error_code(topic.error_code, None, || format!("topic {name}"))?;
-        Ok(Some(TopicInfo::from(topic)))
+    pub fn topic<'a>(&'a mut self, name: &'a Str) -> BoxFuture<'a, Result<Option<TopicInfo>, ClientError>> {
+        Box::pin(async move {
+            let metadata = self.metadata(Some(std::slice::from_ref(name))).await?;
+            let Some(topic) = metadata.topics.first() else { return Ok(None) };
+            if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                return Ok(None);
+            }
+            check_error_code(topic.error_code, None, || format!("topic {name}"))?;
+            Ok(Some(TopicInfo::from(topic)))
+        })
     }
 
     /// Returns a topic by name. If it does not exist, creates it, provided that the cluster allows automatic
     /// creation.
-    pub async fn topic_or_auto_created(&mut self, name: &Str) -> Result<Option<TopicInfo>, ClientError> {
-        let request = MetadataRequest {
-            topics: Some(vec![MetadataRequestTopic { name: Some(name.clone()), ..Default::default() }]),
-            allow_auto_topic_creation: true,
-            ..Default::default()
-        };
-        self.ask(&request).await?;
-        self.topic(name).await
+    pub fn topic_or_auto_created<'a>(
+        &'a mut self,
+        name: &'a Str,
+    ) -> BoxFuture<'a, Result<Option<TopicInfo>, ClientError>> {
+        Box::pin(async move {
+            let request = MetadataRequest {
+                topics: Some(vec![MetadataRequestTopic { name: Some(name.clone()), ..Default::default() }]),
+                allow_auto_topic_creation: true,
+                ..Default::default()
+            };
+            self.ask(&request).await?;
+            self.topic(name).await
+        })
     }
 
     /// Creates a topic and returns its id. Error codes include `TOPIC_ALREADY_EXISTS`, `INVALID_REPLICATION_FACTOR`
     /// and `INVALID_CONFIG`.
-    pub async fn create_topic(&mut self, topic: &NewTopic) -> Result<TopicId, ClientError> {
-        let configs = topic.config.iter().map(|(name, value)| CreatableTopicConfig {
-            name: Str::from(name.as_str()),
-            value: Some(Str::from(value.as_str())),
-        });
-        let request = CreateTopicsRequest {
-            topics: vec![CreatableTopic {
-                name: topic.name.clone(),
-                num_partitions: topic.partitions,
-                replication_factor: topic.replicas,
-                configs: configs.collect(),
+    pub fn create_topic<'a>(
+        &'a mut self,
+        topic: &'a NewTopic,
+    ) -> BoxFuture<'a, Result<TopicId, ClientError>> {
+        Box::pin(async move {
+            let configs = topic.config.iter().map(|(name, value)| CreatableTopicConfig {
+                name: Str::from(name.as_str()),
+                value: Some(Str::from(value.as_str())),
+            });
+            let request = CreateTopicsRequest {
+                topics: vec![CreatableTopic {
+                    name: topic.name.clone(),
+                    num_partitions: topic.partitions,
+                    replication_factor: topic.replicas,
+                    configs: configs.collect(),
+                    ..Default::default()
+                }],
+                timeout_ms: self.pool.timeout_ms(),
                 ..Default::default()
-            }],
-            timeout_ms: self.pool.timeout_ms(),
-            ..Default::default()
-        };
-        let response = self.ask(&request).await?;
-        let what = || format!("create topic {}", topic.name);
-        let result = response.topics.first().ok_or_else(|| no_result(what()))?;
-        check_error_code(result.error_code, result.error_message.as_ref(), what)?;
-        Ok(TopicId(result.topic_id))
+            };
+            let response = self.ask(&request).await?;
+            let what = || format!("create topic {}", topic.name);
+            let result = response.topics.first().ok_or_else(|| no_result(what()))?;
+            check_error_code(result.error_code, result.error_message.as_ref(), what)?;
+            Ok(TopicId(result.topic_id))
+        })
     }
 
     /// Deletes a topic by id, so that a recreated topic of the same name is not affected. Returns `UNKNOWN_TOPIC_ID`
     /// if there is no such topic.
-    pub async fn delete_topic(&mut self, id: TopicId) -> Result<(), ClientError> {
-        let request = DeleteTopicsRequest {
-            topics: vec![DeleteTopicState { name: None, topic_id: id.0 }],
-            timeout_ms: self.pool.timeout_ms(),
-            ..Default::default()
-        };
-        let response = self.ask(&request).await?;
-        let what = || format!("delete topic {id}");
-        let result = response.responses.first().ok_or_else(|| no_result(what()))?;
-        check_error_code(result.error_code, result.error_message.as_ref(), what)
+    pub fn delete_topic(&mut self, id: TopicId) -> BoxFuture<'_, Result<(), ClientError>> {
+        Box::pin(async move {
+            let request = DeleteTopicsRequest {
+                topics: vec![DeleteTopicState { name: None, topic_id: id.0 }],
+                timeout_ms: self.pool.timeout_ms(),
+                ..Default::default()
+            };
+            let response = self.ask(&request).await?;
+            let what = || format!("delete topic {id}");
+            let result = response.responses.first().ok_or_else(|| no_result(what()))?;
+            check_error_code(result.error_code, result.error_message.as_ref(), what)
+        })
     }
 
     /// Increases the number of partitions to `count`. Returns `INVALID_PARTITIONS` if the topic already has as many.
-    pub async fn grow_topic(&mut self, name: &Str, count: i32) -> Result<(), ClientError> {
-        let request = CreatePartitionsRequest {
-            topics: vec![CreatePartitionsTopic { name: name.clone(), count, assignments: None }],
-            timeout_ms: self.pool.timeout_ms(),
-            ..Default::default()
-        };
-        let response = self.ask(&request).await?;
-        let what = || format!("grow topic {name} to {count} partitions");
-        let result = response.results.first().ok_or_else(|| no_result(what()))?;
-        check_error_code(result.error_code, result.error_message.as_ref(), what)
+    pub fn grow_topic<'a>(&'a mut self, name: &'a Str, count: i32) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let request = CreatePartitionsRequest {
+                topics: vec![CreatePartitionsTopic { name: name.clone(), count, assignments: None }],
+                timeout_ms: self.pool.timeout_ms(),
+                ..Default::default()
+            };
+            let response = self.ask(&request).await?;
+            let what = || format!("grow topic {name} to {count} partitions");
+            let result = response.results.first().ok_or_else(|| no_result(what()))?;
+            check_error_code(result.error_code, result.error_message.as_ref(), what)
+        })
     }
 
     /// Returns the settings that were set on the topic itself.
-    pub async fn topic_config(&mut self, name: &Str) -> Result<BTreeMap<String, String>, ClientError> {
-        let request = DescribeConfigsRequest {
-            resources: vec![DescribeConfigsResource {
-                resource_type: TOPIC,
-                resource_name: name.clone(),
-                configuration_keys: None,
-            }],
-            ..Default::default()
-        };
-        let response = self.ask(&request).await?;
-        let what = || format!("settings of topic {name}");
-        let result = response.results.first().ok_or_else(|| no_result(what()))?;
-        check_error_code(result.error_code, result.error_message.as_ref(), what)?;
-        let set = result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC);
-        Ok(set
-            .filter_map(|config| Some((config.name.to_string(), config.value.as_ref()?.to_string())))
-            .collect())
+    pub fn topic_config<'a>(
+        &'a mut self,
+        name: &'a Str,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, String>, ClientError>> {
+        Box::pin(async move {
+            let request = DescribeConfigsRequest {
+                resources: vec![DescribeConfigsResource {
+                    resource_type: TOPIC,
+                    resource_name: name.clone(),
+                    configuration_keys: None,
+                }],
+                ..Default::default()
+            };
+            let response = self.ask(&request).await?;
+            let what = || format!("settings of topic {name}");
+            let result = response.results.first().ok_or_else(|| no_result(what()))?;
+            check_error_code(result.error_code, result.error_message.as_ref(), what)?;
+            let set = result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC);
+            Ok(set
+                .filter_map(|config| Some((config.name.to_string(), config.value.as_ref()?.to_string())))
+                .collect())
+        })
     }
 
     /// Changes settings of a topic. `None` resets a setting to its default. Returns `INVALID_CONFIG` if a value is
     /// invalid.
-    pub async fn alter_topic_config(
-        &mut self,
-        name: &Str,
-        changes: &BTreeMap<String, Option<String>>,
-    ) -> Result<(), ClientError> {
-        self.alter_config(TOPIC, name, changes, || format!("set settings of topic {name}")).await
+    pub fn alter_topic_config<'a>(
+        &'a mut self,
+        name: &'a Str,
+        changes: &'a BTreeMap<String, Option<String>>,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            self.alter_config(TOPIC, name, changes, || format!("set settings of topic {name}")).await
+        })
     }
 
     /// Returns the dynamic default settings of all brokers. Sensitive and unknown ones have no value.
-    pub async fn broker_defaults(&mut self) -> Result<BTreeMap<String, Option<String>>, ClientError> {
-        let resource = DescribeConfigsResource {
-            resource_type: BROKER,
-            resource_name: Str::default(),
-            configuration_keys: None,
-        };
-        let response =
-            self.ask(&DescribeConfigsRequest { resources: vec![resource], ..Default::default() }).await?;
-        let what = || "settings of all brokers".to_owned();
-        let result = response.results.first().ok_or_else(|| no_result(what()))?;
-        check_error_code(result.error_code, result.error_message.as_ref(), what)?;
-        Ok(result
-            .configs
-            .iter()
-            .map(|one| (one.name.to_string(), one.value.as_ref().map(Str::to_string)))
-            .collect())
+    pub fn broker_defaults(
+        &mut self,
+    ) -> BoxFuture<'_, Result<BTreeMap<String, Option<String>>, ClientError>> {
+        Box::pin(async move {
+            let resource = DescribeConfigsResource {
+                resource_type: BROKER,
+                resource_name: Str::default(),
+                configuration_keys: None,
+            };
+            let response =
+                self.ask(&DescribeConfigsRequest { resources: vec![resource], ..Default::default() }).await?;
+            let what = || "settings of all brokers".to_owned();
+            let result = response.results.first().ok_or_else(|| no_result(what()))?;
+            check_error_code(result.error_code, result.error_message.as_ref(), what)?;
+            Ok(result
+                .configs
+                .iter()
+                .map(|one| (one.name.to_string(), one.value.as_ref().map(Str::to_string)))
+                .collect())
+        })
     }
 
     /// Changes the dynamic default settings of all brokers. `None` removes a setting.
-    pub async fn alter_broker_defaults(
-        &mut self,
-        changes: &BTreeMap<String, Option<String>>,
-    ) -> Result<(), ClientError> {
-        self.alter_config(BROKER, &Str::default(), changes, || "set settings of all brokers".to_owned()).await
+    pub fn alter_broker_defaults<'a>(
+        &'a mut self,
+        changes: &'a BTreeMap<String, Option<String>>,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            self.alter_config(BROKER, &Str::default(), changes, || "set settings of all brokers".to_owned())
+                .await
+        })
     }
 
     async fn alter_config(

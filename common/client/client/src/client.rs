@@ -6,7 +6,7 @@ use klamm_protocol::{
     ErrorCode, MetadataRequest, MetadataResponse, Request, metadata_request::MetadataRequestTopic,
 };
 use klamm_types::{BrokerId, PartitionIndex, Str};
-use klamm_world::World;
+use klamm_world::{BoxFuture, World};
 use std::time::Duration;
 
 /// Settings of a client.
@@ -91,41 +91,71 @@ impl Client {
     }
 
     /// Returns the metadata of `topics`, or of all topics if this is `None`.
-    pub async fn metadata(&mut self, topics: Option<&[Str]>) -> Result<MetadataResponse, ClientError> {
-        let named = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
-        let request = MetadataRequest {
-            topics: topics.map(|topics| topics.iter().map(named).collect()),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        };
-        self.pool.metadata(&request).await
+    pub fn metadata<'a>(
+        &'a mut self,
+        topics: Option<&'a [Str]>,
+    ) -> BoxFuture<'a, Result<MetadataResponse, ClientError>> {
+        Box::pin(async move {
+            let named = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
+            let request = MetadataRequest {
+                topics: topics.map(|topics| topics.iter().map(named).collect()),
+                allow_auto_topic_creation: false,
+                ..Default::default()
+            };
+            self.pool.metadata(&request).await
+        })
+    }
+
+    /// Returns the brokers when all that the cluster lists answer, for a question that needs each of them. So it waits
+    /// until a broker that has just failed is fenced. Retries until the timeout.
+    pub fn answering_brokers(&mut self) -> BoxFuture<'_, Result<Vec<BrokerId>, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            loop {
+                let listed = self.metadata(Some(&[])).await?.brokers;
+                let brokers: Vec<_> = listed.iter().map(|one| BrokerId(one.node_id)).collect();
+                let probes: Vec<_> = brokers.iter().map(|broker| self.pool.probe(*broker)).collect();
+                match futures::future::try_join_all(probes).await {
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome.map(|_| brokers),
+                }
+            }
+        })
     }
 
     /// Returns the leader of a partition. Error codes include `UNKNOWN_TOPIC_OR_PARTITION` and
     /// `LEADER_NOT_AVAILABLE`.
-    pub async fn leader(&mut self, topic: &Str, partition: PartitionIndex) -> Result<BrokerId, ClientError> {
-        let what = || format!("the leader of {topic}-{partition}");
-        let metadata = self.metadata(Some(std::slice::from_ref(topic))).await?;
-        let found = metadata.topics.iter().find(|one| one.name.as_ref() == Some(topic));
-        let Some(found) = found else {
-            return Err(ClientError::Refused {
-                what: what(),
-                code: ErrorCode::UnknownTopicOrPartition,
-                message: None,
-            });
-        };
-        check_error_code(found.error_code, None, what)?;
-        match found.partitions.iter().find(|one| one.partition_index == partition.0) {
-            Some(one) if one.leader_id >= 0 => Ok(BrokerId(one.leader_id)),
-            Some(_) => {
-                Err(ClientError::Refused { what: what(), code: ErrorCode::LeaderNotAvailable, message: None })
+    pub fn leader<'a>(
+        &'a mut self,
+        topic: &'a Str,
+        partition: PartitionIndex,
+    ) -> BoxFuture<'a, Result<BrokerId, ClientError>> {
+        Box::pin(async move {
+            let what = || format!("the leader of {topic}-{partition}");
+            let metadata = self.metadata(Some(std::slice::from_ref(topic))).await?;
+            let found = metadata.topics.iter().find(|one| one.name.as_ref() == Some(topic));
+            let Some(found) = found else {
+                return Err(ClientError::Refused {
+                    what: what(),
+                    code: ErrorCode::UnknownTopicOrPartition,
+                    message: None,
+                });
+            };
+            check_error_code(found.error_code, None, what)?;
+            match found.partitions.iter().find(|one| one.partition_index == partition.0) {
+                Some(one) if one.leader_id >= 0 => Ok(BrokerId(one.leader_id)),
+                Some(_) => Err(ClientError::Refused {
+                    what: what(),
+                    code: ErrorCode::LeaderNotAvailable,
+                    message: None,
+                }),
+                None => Err(ClientError::Refused {
+                    what: what(),
+                    code: ErrorCode::UnknownTopicOrPartition,
+                    message: None,
+                }),
             }
-            None => Err(ClientError::Refused {
-                what: what(),
-                code: ErrorCode::UnknownTopicOrPartition,
-                message: None,
-            }),
-        }
+        })
     }
 }
 

@@ -9,7 +9,7 @@ use klamm_protocol::{
     decode_response, encode_request,
 };
 use klamm_types::{Bytes, Mono, Str};
-use klamm_world::{ByteSink, World};
+use klamm_world::{BoxFuture, ByteSink, World};
 use std::{collections::BTreeMap, io, ops::RangeInclusive, time::Duration};
 
 /// Maximum size of a response. A broker with default settings sends less.
@@ -141,38 +141,40 @@ impl Connection {
     }
 
     /// Like [`Connection::open`], with a limit of its own for the TCP connection.
-    pub async fn open_within(
-        world: &World,
-        (host, port): (&str, u16),
-        tls: Option<&TlsConnector>,
+    pub fn open_within<'a>(
+        world: &'a World,
+        (host, port): (&'a str, u16),
+        tls: Option<&'a TlsConnector>,
         client_id: Str,
         connect_max: Duration,
         timeout: Duration,
-    ) -> Result<Self, ClientError> {
-        let broker = format!("{host}:{port}");
-        let io = |error| ClientError::Io { broker: broker.clone(), error };
-        let after = |limit| world.clock.now().mono.plus(limit);
-        let timed_out = |_| Err(io::ErrorKind::TimedOut.into());
-        let connecting = world.deadline(after(connect_max), world.network.connect(host, port));
-        let mut connection = connecting.await.unwrap_or_else(timed_out).map_err(io)?;
-        if let Some(tls) = tls {
-            let handshake = world.deadline(after(timeout), tls.connect(host, connection));
-            connection = handshake.await.unwrap_or_else(timed_out).map_err(io)?;
-        }
-        let mut this = Self {
-            world: world.clone(),
-            renewal: None,
-            broker,
-            client_id,
-            frames: FrameReader::new(connection.stream, RESPONSE_BYTES_MAX),
-            sink: connection.sink,
-            budget: Budget::new(RESPONSE_BYTES_MAX),
-            versions: BTreeMap::from([(ApiKey::ApiVersions, 0..=3)]),
-            correlation: 0,
-            timeout,
-        };
-        this.negotiate_versions().await?;
-        Ok(this)
+    ) -> BoxFuture<'a, Result<Self, ClientError>> {
+        Box::pin(async move {
+            let broker = format!("{host}:{port}");
+            let io = |error| ClientError::Io { broker: broker.clone(), error };
+            let after = |limit| world.clock.now().mono.plus(limit);
+            let timed_out = |_| Err(io::ErrorKind::TimedOut.into());
+            let connecting = world.deadline(after(connect_max), world.network.connect(host, port));
+            let mut connection = connecting.await.unwrap_or_else(timed_out).map_err(io)?;
+            if let Some(tls) = tls {
+                let handshake = world.deadline(after(timeout), tls.connect(host, connection));
+                connection = handshake.await.unwrap_or_else(timed_out).map_err(io)?;
+            }
+            let mut this = Self {
+                world: world.clone(),
+                renewal: None,
+                broker,
+                client_id,
+                frames: FrameReader::new(connection.stream, RESPONSE_BYTES_MAX),
+                sink: connection.sink,
+                budget: Budget::new(RESPONSE_BYTES_MAX),
+                versions: BTreeMap::from([(ApiKey::ApiVersions, 0..=3)]),
+                correlation: 0,
+                timeout,
+            };
+            this.negotiate_versions().await?;
+            Ok(this)
+        })
     }
 
     /// Changes the time limit of all requests.

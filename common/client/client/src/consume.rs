@@ -8,6 +8,7 @@ use klamm_protocol::{
 };
 use klamm_records::{Batches, Record};
 use klamm_types::{Offset, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::time::Duration;
 
 /// Last version of Fetch that has topic names instead of ids.
@@ -42,19 +43,21 @@ pub struct FetchResult {
 
 impl Client {
     /// Returns the offset of a position, or the end if the time is after all records. Retries until the timeout.
-    pub async fn offset(
-        &mut self,
-        topic: &Str,
+    pub fn offset<'a>(
+        &'a mut self,
+        topic: &'a Str,
         partition: PartitionIndex,
         position: Position,
-    ) -> Result<Offset, ClientError> {
-        let deadline = self.pool.deadline();
-        loop {
-            match self.request_offset(topic, partition, position).await {
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
+    ) -> BoxFuture<'a, Result<Offset, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            loop {
+                match self.request_offset(topic, partition, position).await {
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
+                }
             }
-        }
+        })
     }
 
     async fn request_offset(
@@ -96,20 +99,22 @@ impl Client {
     }
 
     /// Fetches records from `offset` on. Waits up to `wait` for the first one. Retries until the timeout.
-    pub async fn fetch(
-        &mut self,
-        topic: &Str,
+    pub fn fetch<'a>(
+        &'a mut self,
+        topic: &'a Str,
         partition: PartitionIndex,
         offset: Offset,
         wait: Duration,
-    ) -> Result<FetchResult, ClientError> {
-        let deadline = self.pool.deadline();
-        loop {
-            match self.request_records(topic, partition, offset, wait).await {
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
+    ) -> BoxFuture<'a, Result<FetchResult, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            loop {
+                match self.request_records(topic, partition, offset, wait).await {
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
+                }
             }
-        }
+        })
     }
 
     async fn request_records(

@@ -6,6 +6,7 @@ use klamm_protocol::{
     ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
 };
 use klamm_types::{BrokerId, Str};
+use klamm_world::BoxFuture;
 use std::time::Duration;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,15 +30,20 @@ pub struct MemberInfo {
 
 impl Client {
     /// Fails with `GROUP_ID_NOT_FOUND` if there is no such group. Retries until the timeout.
-    pub async fn describe_group(&mut self, group: &Str) -> Result<GroupDescription, ClientError> {
-        let deadline = self.pool.deadline();
-        loop {
-            let coordinator = self.coordinator(group).await?;
-            match self.describe_any_type(coordinator, group).await {
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
+    pub fn describe_group<'a>(
+        &'a mut self,
+        group: &'a Str,
+    ) -> BoxFuture<'a, Result<GroupDescription, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            loop {
+                let coordinator = self.coordinator(group).await?;
+                match self.describe_any_type(coordinator, group).await {
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
+                }
             }
-        }
+        })
     }
 
     async fn describe_any_type(

@@ -6,6 +6,7 @@ use klamm_protocol::{
     offset_fetch_request::OffsetFetchRequestGroup,
 };
 use klamm_types::{BrokerId, Offset, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Last version of OffsetFetch and OffsetCommit that has topic names instead of ids.
@@ -26,38 +27,47 @@ pub type Offsets = BTreeMap<(Str, PartitionIndex), Offset>;
 
 impl Client {
     /// Returns all groups, ordered by id.
-    pub async fn groups(&mut self) -> Result<Vec<GroupInfo>, ClientError> {
-        let brokers: Vec<_> =
-            self.metadata(Some(&[])).await?.brokers.iter().map(|one| BrokerId(one.node_id)).collect();
-        let mut groups = Vec::new();
-        for broker in brokers {
-            let response = self.ask_broker(broker, &ListGroupsRequest::default(), Duration::ZERO).await?;
-            check_error_code(response.error_code, None, || format!("groups of broker {broker}"))?;
-            groups.extend(response.groups.into_iter().map(|one| GroupInfo {
-                id: one.group_id,
-                kind: one.group_type,
-                state: one.group_state,
-            }));
-        }
-        groups.sort_by(|a, b| a.id.cmp(&b.id));
-        Ok(groups)
+    pub fn groups(&mut self) -> BoxFuture<'_, Result<Vec<GroupInfo>, ClientError>> {
+        Box::pin(async move {
+            let brokers: Vec<_> =
+                self.metadata(Some(&[])).await?.brokers.iter().map(|one| BrokerId(one.node_id)).collect();
+            let mut groups = Vec::new();
+            for broker in brokers {
+                let response = self.ask_broker(broker, &ListGroupsRequest::default(), Duration::ZERO).await?;
+                check_error_code(response.error_code, None, || format!("groups of broker {broker}"))?;
+                groups.extend(response.groups.into_iter().map(|one| GroupInfo {
+                    id: one.group_id,
+                    kind: one.group_type,
+                    state: one.group_state,
+                }));
+            }
+            groups.sort_by(|a, b| a.id.cmp(&b.id));
+            Ok(groups)
+        })
     }
 
     /// Returns the state of a group and the number of its members.
-    pub async fn group_size(&mut self, group: &Str) -> Result<(Str, usize), ClientError> {
-        let found = self.describe_group(group).await?;
-        Ok((found.state, found.members.len()))
+    pub fn group_size<'a>(&'a mut self, group: &'a Str) -> BoxFuture<'a, Result<(Str, usize), ClientError>> {
+        Box::pin(async move {
+            let found = self.describe_group(group).await?;
+            Ok((found.state, found.members.len()))
+        })
     }
 
     /// Retries until the timeout.
-    pub async fn committed_offsets(&mut self, group: &Str) -> Result<Offsets, ClientError> {
-        let deadline = self.pool.deadline();
-        loop {
-            match self.request_offsets(group).await {
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
+    pub fn committed_offsets<'a>(
+        &'a mut self,
+        group: &'a Str,
+    ) -> BoxFuture<'a, Result<Offsets, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            loop {
+                match self.request_offsets(group).await {
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
+                }
             }
-        }
+        })
     }
 
     async fn request_offsets(&mut self, group: &Str) -> Result<Offsets, ClientError> {
@@ -86,18 +96,21 @@ impl Client {
     }
 
     /// Retries until the timeout while the group has no coordinator.
-    pub async fn coordinator(&mut self, group: &Str) -> Result<BrokerId, ClientError> {
-        let deadline = self.pool.deadline();
-        let request = FindCoordinatorRequest { coordinator_keys: vec![group.clone()], ..Default::default() };
-        loop {
-            let response = self.ask(&request).await?;
-            let what = || format!("the coordinator of group {group}");
-            let found = response.coordinators.first().ok_or_else(|| no_result(what()))?;
-            match check_error_code(found.error_code, found.error_message.as_ref(), what) {
-                Ok(()) => return Ok(BrokerId(found.node_id)),
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                Err(error) => return Err(error),
+    pub fn coordinator<'a>(&'a mut self, group: &'a Str) -> BoxFuture<'a, Result<BrokerId, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            let request =
+                FindCoordinatorRequest { coordinator_keys: vec![group.clone()], ..Default::default() };
+            loop {
+                let response = self.ask(&request).await?;
+                let what = || format!("the coordinator of group {group}");
+                let found = response.coordinators.first().ok_or_else(|| no_result(what()))?;
+                match check_error_code(found.error_code, found.error_message.as_ref(), what) {
+                    Ok(()) => return Ok(BrokerId(found.node_id)),
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    Err(error) => return Err(error),
+                }
             }
-        }
+        })
     }
 }

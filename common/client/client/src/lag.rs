@@ -6,6 +6,7 @@ use crate::{
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, Offset, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The timestamp with which ListOffsets returns the high watermark.
@@ -27,22 +28,29 @@ pub struct Lag {
 
 impl Client {
     /// Returns the lag in the partitions for which the group has committed an offset, or has a start offset.
-    pub async fn group_lags(&mut self, group: &Str) -> Result<Vec<Lag>, ClientError> {
-        let progress = self.group_progress(group).await?;
-        let mut lags = self.lags_after(&progress).await?;
-        lags.retain(|lag| lag.committed != Offset::NONE);
-        Ok(lags)
+    pub fn group_lags<'a>(&'a mut self, group: &'a Str) -> BoxFuture<'a, Result<Vec<Lag>, ClientError>> {
+        Box::pin(async move {
+            let progress = self.group_progress(group).await?;
+            let mut lags = self.lags_after(&progress).await?;
+            lags.retain(|lag| lag.committed != Offset::NONE);
+            Ok(lags)
+        })
     }
 
     /// Returns the lag in all partitions of the topics in `offsets`, ordered by topic and partition. Retries until the timeout.
-    pub async fn topic_lags(&mut self, offsets: &Offsets) -> Result<Vec<Lag>, ClientError> {
-        let deadline = self.pool.deadline();
-        loop {
-            match self.request_lags(offsets).await {
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
+    pub fn topic_lags<'a>(
+        &'a mut self,
+        offsets: &'a Offsets,
+    ) -> BoxFuture<'a, Result<Vec<Lag>, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            loop {
+                match self.request_lags(offsets).await {
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
+                }
             }
-        }
+        })
     }
 
     async fn request_lags(&mut self, offsets: &Offsets) -> Result<Vec<Lag>, ClientError> {

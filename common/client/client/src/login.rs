@@ -97,15 +97,18 @@ impl SaslChannel<'_> {
     }
 
     /// Sends a message of the mechanism, and returns that of the broker.
-    pub async fn send(&mut self, message: Bytes) -> Result<Bytes, ClientError> {
-        let sent = self.connection.world.clock.now().mono;
-        let response = self.connection.call(&SaslAuthenticateRequest { auth_bytes: message }).await?;
-        let what = || format!("{}: authentication", self.connection.broker());
-        check_error_code(response.error_code, response.error_message.as_ref(), what)?;
-        // the upper limit keeps the sum within the range of the clock
-        let millis = response.session_lifetime_ms.clamp(0, u32::MAX.into()).unsigned_abs();
-        self.renew_at = (millis > 0).then(|| sent.plus(Duration::from_millis(millis).mul_f64(RENEWAL_SHARE)));
-        Ok(response.auth_bytes)
+    pub fn send(&mut self, message: Bytes) -> BoxFuture<'_, Result<Bytes, ClientError>> {
+        Box::pin(async move {
+            let sent = self.connection.world.clock.now().mono;
+            let response = self.connection.call(&SaslAuthenticateRequest { auth_bytes: message }).await?;
+            let what = || format!("{}: authentication", self.connection.broker());
+            check_error_code(response.error_code, response.error_message.as_ref(), what)?;
+            // the upper limit keeps the sum within the range of the clock
+            let millis = response.session_lifetime_ms.clamp(0, u32::MAX.into()).unsigned_abs();
+            self.renew_at =
+                (millis > 0).then(|| sent.plus(Duration::from_millis(millis).mul_f64(RENEWAL_SHARE)));
+            Ok(response.auth_bytes)
+        })
     }
 }
 

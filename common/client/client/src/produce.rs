@@ -7,6 +7,7 @@ use klamm_protocol::{
 };
 use klamm_records::{Batch, BatchBuilder, Compression};
 use klamm_types::{Offset, PartitionIndex, Str, Wall};
+use klamm_world::BoxFuture;
 use std::time::Duration;
 
 /// Last version of Produce that has topic names instead of ids, which saves a lookup.
@@ -38,20 +39,22 @@ impl Record {
 impl Client {
     /// Produces `batch` with `acks=all`, and returns the offset of its first record. Retries until the timeout.
     /// Without a producer id in the batch, a retry may duplicate it.
-    pub async fn produce(
-        &mut self,
-        topic: &Str,
+    pub fn produce<'a>(
+        &'a mut self,
+        topic: &'a Str,
         partition: PartitionIndex,
-        batch: &Batch,
-    ) -> Result<Offset, ClientError> {
-        let deadline = self.pool.deadline();
-        loop {
-            match self.send_batch(topic, partition, batch).await {
-                Ok(offset) => return Ok(offset),
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                Err(error) => return Err(error),
+        batch: &'a Batch,
+    ) -> BoxFuture<'a, Result<Offset, ClientError>> {
+        Box::pin(async move {
+            let deadline = self.pool.deadline();
+            loop {
+                match self.send_batch(topic, partition, batch).await {
+                    Ok(offset) => return Ok(offset),
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    Err(error) => return Err(error),
+                }
             }
-        }
+        })
     }
 
     async fn send_batch(

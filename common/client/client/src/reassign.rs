@@ -7,6 +7,7 @@ use klamm_protocol::{
     list_partition_reassignments_request::ListPartitionReassignmentsTopics,
 };
 use klamm_types::{BrokerId, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::collections::BTreeMap;
 
 /// Replica placement of a topic.
@@ -32,22 +33,24 @@ pub struct Replicas {
 
 impl Client {
     /// Returns the replica placement of a topic. It has no partitions if the topic does not exist.
-    pub async fn placement(&mut self, topic: &Str) -> Result<Placement, ClientError> {
-        let metadata = self.metadata(Some(std::slice::from_ref(topic))).await?;
-        let brokers: BTreeMap<_, _> =
-            metadata.brokers.iter().map(|one| (BrokerId(one.node_id), one.rack.clone())).collect();
-        let found = metadata.topics.iter().flat_map(|topic| &topic.partitions);
-        let mut partitions: BTreeMap<_, _> = found
-            .map(|one| {
-                let (all, leaderless) = (ids(&one.replica_nodes), one.leader_id < 0);
-                (PartitionIndex(one.partition_index), Replicas { all, leaderless, ..Replicas::default() })
-            })
-            .collect();
-        // a single broker has no reassignments
-        if brokers.len() > 1 && !partitions.is_empty() {
-            self.add_reassignments(topic, &mut partitions).await?;
-        }
-        Ok(Placement { brokers, partitions })
+    pub fn placement<'a>(&'a mut self, topic: &'a Str) -> BoxFuture<'a, Result<Placement, ClientError>> {
+        Box::pin(async move {
+            let metadata = self.metadata(Some(std::slice::from_ref(topic))).await?;
+            let brokers: BTreeMap<_, _> =
+                metadata.brokers.iter().map(|one| (BrokerId(one.node_id), one.rack.clone())).collect();
+            let found = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+            let mut partitions: BTreeMap<_, _> = found
+                .map(|one| {
+                    let (all, leaderless) = (ids(&one.replica_nodes), one.leader_id < 0);
+                    (PartitionIndex(one.partition_index), Replicas { all, leaderless, ..Replicas::default() })
+                })
+                .collect();
+            // a single broker has no reassignments
+            if brokers.len() > 1 && !partitions.is_empty() {
+                self.add_reassignments(topic, &mut partitions).await?;
+            }
+            Ok(Placement { brokers, partitions })
+        })
     }
 
     async fn add_reassignments(
@@ -75,32 +78,34 @@ impl Client {
     /// Starts to move partitions of a topic to these brokers. The first one is the preferred leader, and the number
     /// of replicas may change. The reassignment is complete when the new replicas are in sync. Returns
     /// `INVALID_REPLICA_ASSIGNMENT` if a broker is not registered.
-    pub async fn reassign(
-        &mut self,
-        topic: &Str,
-        targets: &BTreeMap<PartitionIndex, Vec<BrokerId>>,
-    ) -> Result<(), ClientError> {
-        self.alter_reassignments(topic, targets, true).await
+    pub fn reassign<'a>(
+        &'a mut self,
+        topic: &'a Str,
+        targets: &'a BTreeMap<PartitionIndex, Vec<BrokerId>>,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move { self.alter_reassignments(topic, targets, true).await })
     }
 
     /// Like [`Client::reassign`], but fails if a target has another number of replicas than its partition (KIP-860).
-    pub async fn move_replicas(
-        &mut self,
-        topic: &Str,
-        targets: &BTreeMap<PartitionIndex, Vec<BrokerId>>,
-    ) -> Result<(), ClientError> {
-        self.alter_reassignments(topic, targets, false).await
+    pub fn move_replicas<'a>(
+        &'a mut self,
+        topic: &'a Str,
+        targets: &'a BTreeMap<PartitionIndex, Vec<BrokerId>>,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move { self.alter_reassignments(topic, targets, false).await })
     }
 
     /// Returns the number of partitions that are being reassigned.
-    pub async fn reassignment_count(&mut self) -> Result<usize, ClientError> {
-        let response = self
-            .ask(&ListPartitionReassignmentsRequest { timeout_ms: self.pool.timeout_ms(), topics: None })
-            .await?;
-        check_error_code(response.error_code, response.error_message.as_ref(), || {
-            "list reassignments".to_owned()
-        })?;
-        Ok(response.topics.iter().map(|topic| topic.partitions.len()).sum())
+    pub fn reassignment_count(&mut self) -> BoxFuture<'_, Result<usize, ClientError>> {
+        Box::pin(async move {
+            let response = self
+                .ask(&ListPartitionReassignmentsRequest { timeout_ms: self.pool.timeout_ms(), topics: None })
+                .await?;
+            check_error_code(response.error_code, response.error_message.as_ref(), || {
+                "list reassignments".to_owned()
+            })?;
+            Ok(response.topics.iter().map(|topic| topic.partitions.len()).sum())
+        })
     }
 
     async fn alter_reassignments(

@@ -11,6 +11,7 @@ use klamm_protocol::{
     describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
 };
 use klamm_types::{Bytes, Str};
+use klamm_world::BoxFuture;
 
 /// The bytes of one piece. Its Base64 has 32,000 characters, and a string at most 32,767.
 const PIECE_BYTES: usize = 24_000;
@@ -75,22 +76,27 @@ impl RegistryReply {
 }
 
 impl Connection {
-    pub async fn call_registry(&mut self, call: &RegistryCall) -> Result<RegistryReply, ClientError> {
-        RegistryReply::of_response(&self.call(&call.to_request()).await?)
+    pub fn call_registry<'a>(
+        &'a mut self,
+        call: &'a RegistryCall,
+    ) -> BoxFuture<'a, Result<RegistryReply, ClientError>> {
+        Box::pin(async move { RegistryReply::of_response(&self.call(&call.to_request()).await?) })
     }
 }
 
 impl Client {
     /// Sends a request of the registry's REST API to any broker. It needs the permission `ClusterAction`.
-    pub async fn call_registry(
-        &mut self,
-        method: &str,
-        target: &str,
-        body: &[u8],
-    ) -> Result<RegistryReply, ClientError> {
-        let body = Bytes::copy_from_slice(body);
-        let call = RegistryCall { method: method.to_owned(), target: target.to_owned(), body };
-        RegistryReply::of_response(&self.ask(&call.to_request()).await?)
+    pub fn call_registry<'a>(
+        &'a mut self,
+        method: &'a str,
+        target: &'a str,
+        body: &'a [u8],
+    ) -> BoxFuture<'a, Result<RegistryReply, ClientError>> {
+        Box::pin(async move {
+            let body = Bytes::copy_from_slice(body);
+            let call = RegistryCall { method: method.to_owned(), target: target.to_owned(), body };
+            RegistryReply::of_response(&self.ask(&call.to_request()).await?)
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::{Client, ClientError};
 use klamm_protocol::DescribeLogDirsRequest;
 use klamm_types::{BrokerId, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, time::Duration};
 
 #[derive(Debug, Default)]
@@ -14,30 +15,34 @@ pub struct ReplicaSizes {
 }
 
 impl Client {
-    pub async fn replica_sizes(&mut self) -> Result<ReplicaSizes, ClientError> {
-        let (metadata, mut sizes) = (self.metadata(None).await?, ReplicaSizes::default());
-        for topic in &metadata.topics {
-            for partition in topic.partitions.iter().filter(|partition| partition.leader_id >= 0) {
-                let key = (topic.name.clone().unwrap_or_default(), PartitionIndex(partition.partition_index));
-                sizes
-                    .partitions
-                    .insert(key, (partition.replica_nodes.iter().copied().map(BrokerId).collect(), 0));
-            }
-        }
-        let bytes = |value: i64| u64::try_from(value).unwrap_or_default(); // -1 is unknown
-        for id in metadata.brokers.iter().map(|broker| BrokerId(broker.node_id)) {
-            let response =
-                self.ask_broker(id, &DescribeLogDirsRequest { topics: None }, Duration::ZERO).await?;
-            let Some(directory) = response.results.first() else { continue };
-            sizes.volumes.insert(id, (bytes(directory.total_bytes), bytes(directory.usable_bytes)));
-            for topic in &directory.topics {
-                for replica in &topic.partitions {
-                    let entry =
-                        sizes.partitions.entry((topic.name.clone(), PartitionIndex(replica.partition_index)));
-                    entry.and_modify(|(_, size)| *size = bytes(replica.partition_size).max(*size));
+    pub fn replica_sizes(&mut self) -> BoxFuture<'_, Result<ReplicaSizes, ClientError>> {
+        Box::pin(async move {
+            let (metadata, mut sizes) = (self.metadata(None).await?, ReplicaSizes::default());
+            for topic in &metadata.topics {
+                for partition in topic.partitions.iter().filter(|partition| partition.leader_id >= 0) {
+                    let key =
+                        (topic.name.clone().unwrap_or_default(), PartitionIndex(partition.partition_index));
+                    sizes
+                        .partitions
+                        .insert(key, (partition.replica_nodes.iter().copied().map(BrokerId).collect(), 0));
                 }
             }
-        }
-        Ok(sizes)
+            let bytes = |value: i64| u64::try_from(value).unwrap_or_default(); // -1 is unknown
+            for id in metadata.brokers.iter().map(|broker| BrokerId(broker.node_id)) {
+                let response =
+                    self.ask_broker(id, &DescribeLogDirsRequest { topics: None }, Duration::ZERO).await?;
+                let Some(directory) = response.results.first() else { continue };
+                sizes.volumes.insert(id, (bytes(directory.total_bytes), bytes(directory.usable_bytes)));
+                for topic in &directory.topics {
+                    for replica in &topic.partitions {
+                        let entry = sizes
+                            .partitions
+                            .entry((topic.name.clone(), PartitionIndex(replica.partition_index)));
+                        entry.and_modify(|(_, size)| *size = bytes(replica.partition_size).max(*size));
+                    }
+                }
+            }
+            Ok(sizes)
+        })
     }
 }

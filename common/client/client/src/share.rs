@@ -6,6 +6,7 @@ use klamm_protocol::{
     describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
 };
 use klamm_types::{Offset, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The progress of a group of any kind.
@@ -20,25 +21,30 @@ pub struct GroupProgress {
 
 impl Client {
     /// Retries until the timeout.
-    pub async fn group_progress(&mut self, group: &Str) -> Result<GroupProgress, ClientError> {
-        match self.committed_offsets(group).await {
-            Ok(offsets) if !offsets.is_empty() => {
-                return Ok(GroupProgress { offsets, ..GroupProgress::default() });
-            }
-            Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => return Err(error),
-            _ => {}
-        }
-        let deadline = self.pool.deadline();
-        loop {
-            match self.request_share_offsets(group).await {
-                Err(ClientError::NotServed { .. }) => return Ok(GroupProgress::default()),
-                Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => {
-                    return Ok(GroupProgress::default());
+    pub fn group_progress<'a>(
+        &'a mut self,
+        group: &'a Str,
+    ) -> BoxFuture<'a, Result<GroupProgress, ClientError>> {
+        Box::pin(async move {
+            match self.committed_offsets(group).await {
+                Ok(offsets) if !offsets.is_empty() => {
+                    return Ok(GroupProgress { offsets, ..GroupProgress::default() });
                 }
-                Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
+                Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => return Err(error),
+                _ => {}
             }
-        }
+            let deadline = self.pool.deadline();
+            loop {
+                match self.request_share_offsets(group).await {
+                    Err(ClientError::NotServed { .. }) => return Ok(GroupProgress::default()),
+                    Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => {
+                        return Ok(GroupProgress::default());
+                    }
+                    Err(error) if self.pool.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
+                }
+            }
+        })
     }
 
     async fn request_share_offsets(&mut self, group: &Str) -> Result<GroupProgress, ClientError> {
@@ -65,13 +71,18 @@ impl Client {
     }
 
     /// Like [`Client::topic_lags`], without the records that a share group has finished.
-    pub async fn lags_after(&mut self, progress: &GroupProgress) -> Result<Vec<Lag>, ClientError> {
-        let mut lags = self.topic_lags(&progress.offsets).await?;
-        for lag in &mut lags {
-            if let Some(unfinished) = progress.unfinished.get(&(lag.topic.clone(), lag.partition)) {
-                lag.messages = lag.messages.min(*unfinished);
+    pub fn lags_after<'a>(
+        &'a mut self,
+        progress: &'a GroupProgress,
+    ) -> BoxFuture<'a, Result<Vec<Lag>, ClientError>> {
+        Box::pin(async move {
+            let mut lags = self.topic_lags(&progress.offsets).await?;
+            for lag in &mut lags {
+                if let Some(unfinished) = progress.unfinished.get(&(lag.topic.clone(), lag.partition)) {
+                    lag.messages = lag.messages.min(*unfinished);
+                }
             }
-        }
-        Ok(lags)
+            Ok(lags)
+        })
     }
 }

@@ -4,9 +4,11 @@ use crate::{Client, ClientError, connection::check_error_code};
 use klamm_protocol::{
     AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest,
     alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion},
+    describe_user_scram_credentials_response::DescribeUserScramCredentialsResult,
 };
 use klamm_security::scram::Mechanism;
 use klamm_types::{Bytes, Str};
+use klamm_world::BoxFuture;
 
 /// Iterations of a new credential, as Kafka's tools use them.
 const ITERATIONS: i32 = 4096;
@@ -20,47 +22,58 @@ pub struct UserInfo {
 
 impl Client {
     /// Returns all users with SCRAM credentials, ordered by name.
-    pub async fn users(&mut self) -> Result<Vec<UserInfo>, ClientError> {
-        let response = self.ask(&DescribeUserScramCredentialsRequest { users: None }).await?;
-        check_error_code(response.error_code, response.error_message.as_ref(), || "list users".to_owned())?;
-        let user = |one: klamm_protocol::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult| {
-            let mechanisms = one.credential_infos.iter().filter_map(|info| Mechanism::from_code(info.mechanism));
-            UserInfo { name: one.user, mechanisms: mechanisms.collect() }
-        };
-        let mut users: Vec<UserInfo> = response.results.into_iter().map(user).collect();
-        users.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(users)
+    pub fn users(&mut self) -> BoxFuture<'_, Result<Vec<UserInfo>, ClientError>> {
+        Box::pin(async move {
+            let response = self.ask(&DescribeUserScramCredentialsRequest { users: None }).await?;
+            check_error_code(response.error_code, response.error_message.as_ref(), || {
+                "list users".to_owned()
+            })?;
+            let user = |one: DescribeUserScramCredentialsResult| {
+                let mechanisms =
+                    one.credential_infos.iter().filter_map(|info| Mechanism::from_code(info.mechanism));
+                UserInfo { name: one.user, mechanisms: mechanisms.collect() }
+            };
+            let mut users: Vec<UserInfo> = response.results.into_iter().map(user).collect();
+            users.sort_by(|a, b| a.name.cmp(&b.name));
+            Ok(users)
+        })
     }
 
     /// Creates a user, or changes its password.
-    pub async fn set_password(
-        &mut self,
-        name: &str,
+    pub fn set_password<'a>(
+        &'a mut self,
+        name: &'a str,
         mechanism: Mechanism,
-        password: &str,
-    ) -> Result<(), ClientError> {
-        let salt = self.pool.world().uuid().0;
-        let salted_password = Bytes::from(mechanism.salted_password(password, &salt, ITERATIONS));
-        let upsertion = ScramCredentialUpsertion {
-            name: Str::from(name),
-            mechanism: mechanism.code(),
-            iterations: ITERATIONS,
-            salt: Bytes::copy_from_slice(&salt),
-            salted_password,
-        };
-        let request = AlterUserScramCredentialsRequest { upsertions: vec![upsertion], ..Default::default() };
-        self.alter_users(&request, name).await
+        password: &'a str,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let salt = self.pool.world().uuid().0;
+            let salted_password = Bytes::from(mechanism.salted_password(password, &salt, ITERATIONS));
+            let upsertion = ScramCredentialUpsertion {
+                name: Str::from(name),
+                mechanism: mechanism.code(),
+                iterations: ITERATIONS,
+                salt: Bytes::copy_from_slice(&salt),
+                salted_password,
+            };
+            let request =
+                AlterUserScramCredentialsRequest { upsertions: vec![upsertion], ..Default::default() };
+            self.alter_users(&request, name).await
+        })
     }
 
     /// Deletes the credentials of a user.
-    pub async fn delete_user(&mut self, user: &UserInfo) -> Result<(), ClientError> {
-        for mechanism in &user.mechanisms {
-            let deletion = ScramCredentialDeletion { name: user.name.clone(), mechanism: mechanism.code() };
-            let request =
-                AlterUserScramCredentialsRequest { deletions: vec![deletion], ..Default::default() };
-            self.alter_users(&request, &user.name).await?;
-        }
-        Ok(())
+    pub fn delete_user<'a>(&'a mut self, user: &'a UserInfo) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            for mechanism in &user.mechanisms {
+                let deletion =
+                    ScramCredentialDeletion { name: user.name.clone(), mechanism: mechanism.code() };
+                let request =
+                    AlterUserScramCredentialsRequest { deletions: vec![deletion], ..Default::default() };
+                self.alter_users(&request, &user.name).await?;
+            }
+            Ok(())
+        })
     }
 
     async fn alter_users(

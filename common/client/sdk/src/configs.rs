@@ -9,6 +9,7 @@ use klamm_protocol::{
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 use klamm_types::{BrokerId, Str};
+use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 /// All settings of this many topics make a response of about 2 MB.
@@ -113,52 +114,59 @@ impl fmt::Display for ConfigResource {
 
 impl Cluster {
     /// Returns the effective settings, ordered by name.
-    pub async fn configs(&self, resource: &ConfigResource) -> Result<Vec<ConfigEntry>> {
-        let request =
-            DescribeConfigsRequest { resources: vec![resource.describe(None)], ..Default::default() };
-        let mut response = self.pool.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
-        let what = || format!("settings of {resource}");
-        let result = response.results.pop().ok_or_else(|| no_result(what()))?;
-        check_error_code(result.error_code, result.error_message.as_ref(), what)?;
-        Ok(entries(result.configs))
+    pub fn configs<'a>(&'a self, resource: &'a ConfigResource) -> BoxFuture<'a, Result<Vec<ConfigEntry>>> {
+        Box::pin(async move {
+            let request =
+                DescribeConfigsRequest { resources: vec![resource.describe(None)], ..Default::default() };
+            let mut response =
+                self.pool.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
+            let what = || format!("settings of {resource}");
+            let result = response.results.pop().ok_or_else(|| no_result(what()))?;
+            check_error_code(result.error_code, result.error_message.as_ref(), what)?;
+            Ok(entries(result.configs))
+        })
     }
 
     /// Returns these settings, or all. Topics that do not exist, or that the user may not see, are left out.
-    pub async fn topic_configs(
-        &self,
-        topics: &[Str],
-        keys: Option<&[&str]>,
-    ) -> Result<BTreeMap<Str, Vec<ConfigEntry>>> {
-        let mut configs = BTreeMap::new();
-        for topics in topics.chunks(TOPICS_PER_REQUEST) {
-            let resources =
-                topics.iter().map(|topic| ConfigResource::Topic(topic.clone()).describe(keys)).collect();
-            let response = self.ask(&DescribeConfigsRequest { resources, ..Default::default() }).await?;
-            let found = response.results.into_iter().filter(|result| result.error_code == 0);
-            configs.extend(found.map(|result| (result.resource_name, entries(result.configs))));
-        }
-        Ok(configs)
+    pub fn topic_configs<'a>(
+        &'a self,
+        topics: &'a [Str],
+        keys: Option<&'a [&'a str]>,
+    ) -> BoxFuture<'a, Result<BTreeMap<Str, Vec<ConfigEntry>>>> {
+        Box::pin(async move {
+            let mut configs = BTreeMap::new();
+            for topics in topics.chunks(TOPICS_PER_REQUEST) {
+                let resources =
+                    topics.iter().map(|topic| ConfigResource::Topic(topic.clone()).describe(keys)).collect();
+                let response = self.ask(&DescribeConfigsRequest { resources, ..Default::default() }).await?;
+                let found = response.results.into_iter().filter(|result| result.error_code == 0);
+                configs.extend(found.map(|result| (result.resource_name, entries(result.configs))));
+            }
+            Ok(configs)
+        })
     }
 
     /// Makes all changes or none. `None` resets a setting.
-    pub async fn alter_configs(
-        &self,
-        resource: &ConfigResource,
-        changes: &BTreeMap<String, Option<String>>,
-    ) -> Result<()> {
-        let change = |(name, value): (&String, &Option<String>)| AlterableConfig {
-            name: Str::from(name.as_str()),
-            config_operation: if value.is_some() { SET } else { DELETE },
-            value: value.as_deref().map(Str::from),
-        };
-        let (resource_type, resource_name) = resource.type_and_name();
-        let configs = changes.iter().map(change).collect();
-        let resources = vec![AlterConfigsResource { resource_type, resource_name, configs }];
-        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
-        let response = self.pool.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
-        let what = || format!("change settings of {resource}");
-        let result = response.responses.first().ok_or_else(|| no_result(what()))?;
-        check_error_code(result.error_code, result.error_message.as_ref(), what)
+    pub fn alter_configs<'a>(
+        &'a self,
+        resource: &'a ConfigResource,
+        changes: &'a BTreeMap<String, Option<String>>,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let change = |(name, value): (&String, &Option<String>)| AlterableConfig {
+                name: Str::from(name.as_str()),
+                config_operation: if value.is_some() { SET } else { DELETE },
+                value: value.as_deref().map(Str::from),
+            };
+            let (resource_type, resource_name) = resource.type_and_name();
+            let configs = changes.iter().map(change).collect();
+            let resources = vec![AlterConfigsResource { resource_type, resource_name, configs }];
+            let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+            let response = self.pool.exchange(resource.broker(), &request, i16::MAX, Duration::ZERO).await?;
+            let what = || format!("change settings of {resource}");
+            let result = response.responses.first().ok_or_else(|| no_result(what()))?;
+            check_error_code(result.error_code, result.error_message.as_ref(), what)
+        })
     }
 }
 

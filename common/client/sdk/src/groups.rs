@@ -7,6 +7,7 @@ use klamm_protocol::{
     DeleteGroupsRequest, ListGroupsRequest, ListGroupsResponse, ListOffsetsRequest, ListOffsetsResponse,
 };
 use klamm_types::{BrokerId, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The offsets of this many groups are read at the same time.
@@ -58,60 +59,66 @@ impl Question for Backlogs<'_> {
 
 impl Cluster {
     /// Returns the groups of the brokers that answer, ordered by id.
-    pub async fn groups(&self) -> Result<Vec<GroupInfo>> {
-        Ok(self.groups_and_silent_brokers().await?.0)
+    pub fn groups(&self) -> BoxFuture<'_, Result<Vec<GroupInfo>>> {
+        Box::pin(async move { Ok(self.groups_and_silent_brokers().await?.0) })
     }
 
     /// Also returns the brokers whose groups are missing in the list.
-    pub async fn groups_and_silent_brokers(&self) -> Result<(Vec<GroupInfo>, Vec<BrokerId>)> {
-        let (mut groups, mut silent) = (Vec::new(), Vec::new());
-        for (broker, response) in self.ask_all(&ListGroupsRequest::default()).await? {
-            match response.and_then(|response| listed(broker, response)) {
-                Err(error) if error.is_retriable() => silent.push(broker),
-                found => groups.extend(found?),
+    pub fn groups_and_silent_brokers(&self) -> BoxFuture<'_, Result<(Vec<GroupInfo>, Vec<BrokerId>)>> {
+        Box::pin(async move {
+            let (mut groups, mut silent) = (Vec::new(), Vec::new());
+            for (broker, response) in self.ask_all(&ListGroupsRequest::default()).await? {
+                match response.and_then(|response| listed(broker, response)) {
+                    Err(error) if error.is_retriable() => silent.push(broker),
+                    found => groups.extend(found?),
+                }
             }
-        }
-        groups.sort_by(|a, b| a.id.cmp(&b.id));
-        Ok((groups, silent))
+            groups.sort_by(|a, b| a.id.cmp(&b.id));
+            Ok((groups, silent))
+        })
     }
 
     /// Returns `None` if there is no such group. Retries until the timeout.
-    pub async fn group(&self, group: &Str) -> Result<Option<GroupInfo>> {
-        let deadline = self.deadline();
-        loop {
-            let coordinator = self.client().coordinator(group).await?;
-            let response = self.ask_broker(coordinator, &ListGroupsRequest::default()).await;
-            match response.and_then(|response| listed(coordinator, response)) {
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
-                found => return Ok(found?.into_iter().find(|one| one.id == *group)),
+    pub fn group<'a>(&'a self, group: &'a Str) -> BoxFuture<'a, Result<Option<GroupInfo>>> {
+        Box::pin(async move {
+            let deadline = self.deadline();
+            loop {
+                let coordinator = self.client().coordinator(group).await?;
+                let response = self.ask_broker(coordinator, &ListGroupsRequest::default()).await;
+                match response.and_then(|response| listed(coordinator, response)) {
+                    Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                    found => return Ok(found?.into_iter().find(|one| one.id == *group)),
+                }
             }
-        }
+        })
     }
 
     /// Does not wait for partitions without a leader.
-    pub async fn lags(&self, groups: &[Str]) -> Result<BTreeMap<Str, Result<GroupLag>>> {
-        let mut progresses = Vec::new();
-        for groups in groups.chunks(PARALLEL_GROUPS) {
-            let mut calls = Vec::new();
-            for group in groups {
-                calls.push(async move { (group.clone(), self.client().group_progress(group).await) });
+    pub fn lags<'a>(&'a self, groups: &'a [Str]) -> BoxFuture<'a, Result<BTreeMap<Str, Result<GroupLag>>>> {
+        Box::pin(async move {
+            let mut progresses = Vec::new();
+            for groups in groups.chunks(PARALLEL_GROUPS) {
+                let mut calls = Vec::new();
+                for group in groups {
+                    calls.push(async move { (group.clone(), self.client().group_progress(group).await) });
+                }
+                progresses.extend(join_all(calls).await);
             }
-            progresses.extend(join_all(calls).await);
-        }
-        let mut partitions = Vec::new();
-        for (_, progress) in &progresses {
-            partitions.extend(progress.iter().flat_map(|progress| progress.offsets.keys().cloned()));
-        }
-        let ends = self.ask_available_leaders(&self.list_offsets(Position::End), &partitions).await?;
-        let mut lags = BTreeMap::new();
-        for (group, progress) in progresses {
-            let lag = match progress {
-                Ok(progress) => self.lag(&progress, &ends).await,
-                Err(error) => Err(error),
-            };
-            lags.insert(group, lag);
-        }
-        Ok(lags)
+            let mut partitions = Vec::new();
+            for (_, progress) in &progresses {
+                partitions.extend(progress.iter().flat_map(|progress| progress.offsets.keys().cloned()));
+            }
+            let ends = self.ask_available_leaders(&self.list_offsets(Position::End), &partitions).await?;
+            let mut lags = BTreeMap::new();
+            for (group, progress) in progresses {
+                let lag = match progress {
+                    Ok(progress) => self.lag(&progress, &ends).await,
+                    Err(error) => Err(error),
+                };
+                lags.insert(group, lag);
+            }
+            Ok(lags)
+        })
     }
 
     async fn lag(&self, progress: &GroupProgress, ends: &Offsets) -> Result<GroupLag> {
@@ -144,18 +151,20 @@ impl Cluster {
     }
 
     /// Deletes a group with its offsets. Error codes include `GROUP_ID_NOT_FOUND` and `NON_EMPTY_GROUP`.
-    pub async fn delete_group(&self, group: &Str) -> Result<()> {
-        let request = DeleteGroupsRequest { groups_names: vec![group.clone()] };
-        let deadline = self.deadline();
-        loop {
-            let response = self.ask_broker(self.reach_coordinator(group).await?, &request).await?;
-            let what = || format!("delete group {group}");
-            let result = response.results.first().ok_or_else(|| no_result(what()))?;
-            match check_error_code(result.error_code, result.error_message.as_ref(), what) {
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
+    pub fn delete_group<'a>(&'a self, group: &'a Str) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let request = DeleteGroupsRequest { groups_names: vec![group.clone()] };
+            let deadline = self.deadline();
+            loop {
+                let response = self.ask_broker(self.reach_coordinator(group).await?, &request).await?;
+                let what = || format!("delete group {group}");
+                let result = response.results.first().ok_or_else(|| no_result(what()))?;
+                match check_error_code(result.error_code, result.error_message.as_ref(), what) {
+                    Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
+                }
             }
-        }
+        })
     }
 
     /// Returns a coordinator that answers, for a request that cannot be repeated. Retries until the timeout.

@@ -7,17 +7,22 @@ use klamm_client::{
 };
 use klamm_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, ErrorCode, HeartbeatRequest, JoinGroupRequest,
-    LeaveGroupRequest, SyncGroupRequest, consumer_protocol_assignment::TopicPartition,
+    LeaveGroupRequest, Request, SyncGroupRequest, consumer_protocol_assignment::TopicPartition,
     join_group_request::JoinGroupRequestProtocol, leave_group_request::MemberIdentity,
     sync_group_request::SyncGroupRequestAssignment,
 };
 use klamm_types::{BrokerId, Bytes, Mutant, Offset, PartitionIndex, Str};
+use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, time::Duration};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 /// A rebalance waits this long for Kafka's consumers (`max.poll.interval.ms`).
 const REBALANCE_MAX: Duration = Duration::from_secs(300);
+/// A request of a rebalance is sent again after this time in addition to the timeout.
+const REPEAT_AFTER: Duration = Duration::from_secs(10);
 const CONSUMER: GroupProtocol = GroupProtocol { kind: "consumer", name: "range" };
+
+type Assignment = Vec<(PartitionKey, Option<Offset>)>;
 
 /// All members of a group have the same.
 #[derive(Clone, Copy, Debug)]
@@ -89,18 +94,28 @@ impl GroupMember {
     }
 
     /// Joins the group. Returns the assigned partitions with their committed offsets.
-    pub async fn join(&mut self) -> Result<Vec<(PartitionKey, Option<Offset>)>> {
-        let deadline = self.cluster.deadline();
-        let partitions = loop {
-            match self.rebalance().await {
-                Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => self.id = Str::default(),
-                Err(error) if Self::must_join(&error) && !error.is_retriable() => {}
-                Err(error) if self.cluster.wait_for_retry(deadline, &error).await => {}
-                outcome => break outcome?,
-            }
-        };
-        let offsets = self.cluster.client().committed_offsets(&self.group).await?;
-        Ok(partitions.into_iter().map(|key| (key.clone(), offsets.get(&key).copied())).collect())
+    pub fn join(&mut self) -> BoxFuture<'_, Result<Assignment>> {
+        Box::pin(async move {
+            // The timeout counts from the first failure, because a rebalance may rightly take longer.
+            let mut deadline = None;
+            let partitions = loop {
+                match self.rebalance().await {
+                    Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
+                        self.id = Str::default()
+                    }
+                    Err(error) if Self::must_join(&error) && !error.is_retriable() => {}
+                    Err(error) => {
+                        let deadline = *deadline.get_or_insert(self.cluster.deadline());
+                        if !self.cluster.wait_for_retry(deadline, &error).await {
+                            return Err(error);
+                        }
+                    }
+                    Ok(partitions) => break partitions,
+                }
+            };
+            let offsets = self.cluster.client().committed_offsets(&self.group).await?;
+            Ok(partitions.into_iter().map(|key| (key.clone(), offsets.get(&key).copied())).collect())
+        })
     }
 
     async fn rebalance(&mut self) -> Result<Vec<PartitionKey>> {
@@ -116,89 +131,119 @@ impl GroupMember {
     }
 
     /// The first half of a rebalance. The leader gets the id and the metadata of each member, and the others nothing.
-    pub async fn join_group(
+    pub fn join_group(
         &mut self,
         protocol: GroupProtocol,
         metadata: Bytes,
-    ) -> Result<Vec<(Str, Bytes)>> {
-        self.find_coordinator().await?;
-        let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-        let request = JoinGroupRequest {
-            group_id: self.group.clone(),
-            session_timeout_ms: millis(self.session_timeout),
-            rebalance_timeout_ms: millis(self.rebalance_timeout),
-            member_id: self.id.clone(),
-            group_instance_id: self.instance.clone(),
-            protocol_type: protocol.kind.into(),
-            protocols: vec![JoinGroupRequestProtocol { name: protocol.name.into(), metadata }],
-            ..Default::default()
-        };
-        let wait = REBALANCE_MAX.max(self.rebalance_timeout);
-        let response = self.cluster.pool.exchange(Some(self.coordinator), &request, i16::MAX, wait).await?;
-        if response.error_code == ErrorCode::UnknownMemberId.code() {
-            self.id = Str::default();
-        } else if !response.member_id.is_empty() {
-            self.id = response.member_id;
-        }
-        self.check(response.error_code, "join")?;
-        self.generation = response.generation_id;
-        Ok(response.members.into_iter().map(|member| (member.member_id, member.metadata)).collect())
+    ) -> BoxFuture<'_, Result<Vec<(Str, Bytes)>>> {
+        Box::pin(async move {
+            self.find_coordinator().await?;
+            let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
+            let request = JoinGroupRequest {
+                group_id: self.group.clone(),
+                session_timeout_ms: millis(self.session_timeout),
+                rebalance_timeout_ms: millis(self.rebalance_timeout),
+                member_id: self.id.clone(),
+                group_instance_id: self.instance.clone(),
+                protocol_type: protocol.kind.into(),
+                protocols: vec![JoinGroupRequestProtocol { name: protocol.name.into(), metadata }],
+                ..Default::default()
+            };
+            let wait = REBALANCE_MAX.max(self.rebalance_timeout);
+            let response = self.ask_patiently(&request, wait).await?;
+            if response.error_code == ErrorCode::UnknownMemberId.code() {
+                self.id = Str::default();
+            } else if !response.member_id.is_empty() {
+                self.id = response.member_id;
+            }
+            self.check(response.error_code, "join")?;
+            self.generation = response.generation_id;
+            Ok(response.members.into_iter().map(|member| (member.member_id, member.metadata)).collect())
+        })
     }
 
     /// The second half. The leader passes the assignment of each member, and each member gets its own.
-    pub async fn sync_group(&self, protocol: GroupProtocol, assignments: Vec<(Str, Bytes)>) -> Result<Bytes> {
-        let element = |(member_id, assignment)| SyncGroupRequestAssignment { member_id, assignment };
-        let request = SyncGroupRequest {
-            group_id: self.group.clone(),
-            generation_id: self.generation,
-            member_id: self.id.clone(),
-            group_instance_id: self.instance.clone(),
-            protocol_type: Some(protocol.kind.into()),
-            protocol_name: Some(protocol.name.into()),
-            assignments: assignments.into_iter().map(element).collect(),
-        };
-        let response =
-            self.cluster.pool.exchange(Some(self.coordinator), &request, i16::MAX, REBALANCE_MAX).await?;
-        self.check(response.error_code, "join").map(|()| response.assignment)
+    pub fn sync_group(
+        &self,
+        protocol: GroupProtocol,
+        assignments: Vec<(Str, Bytes)>,
+    ) -> BoxFuture<'_, Result<Bytes>> {
+        Box::pin(async move {
+            let element = |(member_id, assignment)| SyncGroupRequestAssignment { member_id, assignment };
+            let request = SyncGroupRequest {
+                group_id: self.group.clone(),
+                generation_id: self.generation,
+                member_id: self.id.clone(),
+                group_instance_id: self.instance.clone(),
+                protocol_type: Some(protocol.kind.into()),
+                protocol_name: Some(protocol.name.into()),
+                assignments: assignments.into_iter().map(element).collect(),
+            };
+            let response = self.ask_patiently(&request, REBALANCE_MAX).await?;
+            self.check(response.error_code, "join").map(|()| response.assignment)
+        })
     }
 
     /// Call it after a retriable error of a heartbeat or a commit.
-    pub async fn find_coordinator(&mut self) -> Result<()> {
-        self.coordinator = self.cluster.client().coordinator(&self.group).await?;
-        Ok(())
+    pub fn find_coordinator(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.coordinator = self.cluster.client().coordinator(&self.group).await?;
+            Ok(())
+        })
     }
 
     /// Removes an earlier member with the same instance id, so that the group does not wait for its session to end.
-    pub async fn evict_predecessor(&mut self) -> Result<()> {
-        self.find_coordinator().await?;
-        match (Self { id: Str::default(), ..self.clone() }).leave().await {
-            Err(error) if error.is_retriable() => Err(error),
-            _ => Ok(()), // there was none, or the join will report the same error
+    pub fn evict_predecessor(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.find_coordinator().await?;
+            match (Self { id: Str::default(), ..self.clone() }).leave().await {
+                Err(error) if error.is_retriable() => Err(error),
+                _ => Ok(()), // there was none, or the join will report the same error
+            }
+        })
+    }
+
+    pub fn heartbeat(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let request = HeartbeatRequest {
+                group_id: self.group.clone(),
+                generation_id: self.generation,
+                member_id: self.id.clone(),
+                group_instance_id: self.instance.clone(),
+            };
+            self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "stay in")
+        })
+    }
+
+    pub fn commit<'a>(&'a self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            self.cluster.commit(self.coordinator, &self.group, (&self.id, self.generation), offsets).await
+        })
+    }
+
+    pub fn leave(self) -> BoxFuture<'static, Result<()>> {
+        Box::pin(async move {
+            let members = vec![MemberIdentity {
+                member_id: self.id.clone(),
+                group_instance_id: self.instance.clone(),
+                ..Default::default()
+            }];
+            let request = LeaveGroupRequest { group_id: self.group.clone(), members, ..Default::default() };
+            self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "leave")
+        })
+    }
+
+    /// Sends a request that the coordinator may hold for `wait`. A host that has lost power and is back never answers
+    /// it, and does not close the connection either. So the request is repeated: the new one takes its place.
+    async fn ask_patiently<R: Request>(&self, request: &R, wait: Duration) -> Result<R::Response> {
+        let deadline = self.cluster.deadline().plus(wait);
+        loop {
+            match self.cluster.pool.exchange(Some(self.coordinator), request, i16::MAX, REPEAT_AFTER).await {
+                Err(ClientError::TimedOut { api, .. })
+                    if api == R::KEY.name() && self.cluster.now() < deadline => {}
+                outcome => return outcome,
+            }
         }
-    }
-
-    pub async fn heartbeat(&self) -> Result<()> {
-        let request = HeartbeatRequest {
-            group_id: self.group.clone(),
-            generation_id: self.generation,
-            member_id: self.id.clone(),
-            group_instance_id: self.instance.clone(),
-        };
-        self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "stay in")
-    }
-
-    pub async fn commit(&self, offsets: &Offsets) -> Result<()> {
-        self.cluster.commit(self.coordinator, &self.group, (&self.id, self.generation), offsets).await
-    }
-
-    pub async fn leave(self) -> Result<()> {
-        let members = vec![MemberIdentity {
-            member_id: self.id.clone(),
-            group_instance_id: self.instance.clone(),
-            ..Default::default()
-        }];
-        let request = LeaveGroupRequest { group_id: self.group.clone(), members, ..Default::default() };
-        self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "leave")
     }
 
     fn check(&self, code: i16, action: &str) -> Result<()> {

@@ -4,6 +4,7 @@ use crate::{Cluster, PartitionKey, Result, no_result, refused};
 use klamm_client::{MetadataResponsePartition, MetadataResponseTopic, check_error_code};
 use klamm_protocol::{ErrorCode, MetadataRequest, metadata_request::MetadataRequestTopic};
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicId};
+use klamm_world::BoxFuture;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -93,13 +94,13 @@ pub(crate) type Lookup = BTreeMap<Str, Result<Arc<Topic>, i16>>;
 
 impl Cluster {
     /// Asks for `topics`, or for all. Those that do not exist, or that the user may not see, are left out.
-    pub async fn metadata(&self, topics: Option<&[Str]>) -> Result<Metadata> {
-        Ok(self.request_metadata(topics, false).await?.0)
+    pub fn metadata<'a>(&'a self, topics: Option<&'a [Str]>) -> BoxFuture<'a, Result<Metadata>> {
+        Box::pin(async move { Ok(self.request_metadata(topics, false).await?.0) })
     }
 
     /// Fails with `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist.
-    pub async fn topic(&self, name: &Str) -> Result<Topic> {
-        self.request_topic(name, false).await
+    pub fn topic<'a>(&'a self, name: &'a Str) -> BoxFuture<'a, Result<Topic>> {
+        Box::pin(async move { self.request_topic(name, false).await })
     }
 
     /// Creates a missing topic if the cluster has `auto.create.topics.enable=true`.

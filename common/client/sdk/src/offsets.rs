@@ -8,6 +8,7 @@ use klamm_protocol::{
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
 use klamm_types::{Offset, PartitionIndex};
+use klamm_world::BoxFuture;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,53 +98,67 @@ impl Cluster {
     }
 
     /// Returns the offset of a position, or the end if a time is after all records. Retries until the timeout.
-    pub async fn offsets(&self, partitions: &[PartitionKey], position: Position) -> Result<Offsets> {
-        if !matches!(position, Position::Since(_)) {
-            return self.ask_leaders(&self.list_offsets(position), partitions).await;
-        }
-        // The ends come first, because a record that arrives between the two questions must not be passed over.
-        let mut offsets = self.ask_leaders(&self.list_offsets(Position::End), partitions).await?;
-        let found = self.ask_leaders(&self.list_offsets(position), partitions).await?;
-        offsets.extend(found.into_iter().filter(|(_, offset)| *offset != Offset::NONE));
-        Ok(offsets)
+    pub fn offsets<'a>(
+        &'a self,
+        partitions: &'a [PartitionKey],
+        position: Position,
+    ) -> BoxFuture<'a, Result<Offsets>> {
+        Box::pin(async move {
+            if !matches!(position, Position::Since(_)) {
+                return self.ask_leaders(&self.list_offsets(position), partitions).await;
+            }
+            // The ends come first, because a record that arrives between the two questions must not be passed over.
+            let mut offsets = self.ask_leaders(&self.list_offsets(Position::End), partitions).await?;
+            let found = self.ask_leaders(&self.list_offsets(position), partitions).await?;
+            offsets.extend(found.into_iter().filter(|(_, offset)| *offset != Offset::NONE));
+            Ok(offsets)
+        })
     }
 
     /// Returns the last stable offsets: no transaction before them is open. Retries until the timeout.
-    pub async fn stable_offsets(&self, partitions: &[PartitionKey]) -> Result<Offsets> {
-        let question = ListOffsets { read_committed: true, ..self.list_offsets(Position::End) };
-        self.ask_leaders(&question, partitions).await
+    pub fn stable_offsets<'a>(&'a self, partitions: &'a [PartitionKey]) -> BoxFuture<'a, Result<Offsets>> {
+        Box::pin(async move {
+            let question = ListOffsets { read_committed: true, ..self.list_offsets(Position::End) };
+            self.ask_leaders(&question, partitions).await
+        })
     }
 
     /// Leaves out the partitions whose leader does not answer now.
-    pub async fn watermarks(
-        &self,
-        partitions: &[PartitionKey],
-    ) -> Result<BTreeMap<PartitionKey, Watermarks>> {
-        let starts = self.ask_available_leaders(&self.list_offsets(Position::Start), partitions).await?;
-        let available: Vec<PartitionKey> = starts.keys().cloned().collect();
-        let ends = self.ask_available_leaders(&self.list_offsets(Position::End), &available).await?;
-        Ok(ends
-            .into_iter()
-            .map(|(key, end)| (key.clone(), Watermarks { start: starts[&key], end }))
-            .collect())
+    pub fn watermarks<'a>(
+        &'a self,
+        partitions: &'a [PartitionKey],
+    ) -> BoxFuture<'a, Result<BTreeMap<PartitionKey, Watermarks>>> {
+        Box::pin(async move {
+            let starts = self.ask_available_leaders(&self.list_offsets(Position::Start), partitions).await?;
+            let available: Vec<PartitionKey> = starts.keys().cloned().collect();
+            let ends = self.ask_available_leaders(&self.list_offsets(Position::End), &available).await?;
+            Ok(ends
+                .into_iter()
+                .map(|(key, end)| (key.clone(), Watermarks { start: starts[&key], end }))
+                .collect())
+        })
     }
 
     /// Like [`Cluster::watermarks`], but with all partitions. Retries until the timeout.
-    pub async fn all_watermarks(
-        &self,
-        partitions: &[PartitionKey],
-    ) -> Result<BTreeMap<PartitionKey, Watermarks>> {
-        let starts = self.offsets(partitions, Position::Start).await?;
-        let ends = self.offsets(partitions, Position::End).await?;
-        Ok(ends
-            .into_iter()
-            .map(|(key, end)| (key.clone(), Watermarks { start: starts[&key], end }))
-            .collect())
+    pub fn all_watermarks<'a>(
+        &'a self,
+        partitions: &'a [PartitionKey],
+    ) -> BoxFuture<'a, Result<BTreeMap<PartitionKey, Watermarks>>> {
+        Box::pin(async move {
+            let starts = self.offsets(partitions, Position::Start).await?;
+            let ends = self.offsets(partitions, Position::End).await?;
+            Ok(ends
+                .into_iter()
+                .map(|(key, end)| (key.clone(), Watermarks { start: starts[&key], end }))
+                .collect())
+        })
     }
 
     /// Deletes the records before these offsets, and returns the new start offsets.
-    pub async fn delete_records(&self, before: &Offsets) -> Result<Offsets> {
-        let partitions: Vec<PartitionKey> = before.keys().cloned().collect();
-        self.ask_leaders(&DeleteRecords { before, timeout_ms: self.timeout_ms() }, &partitions).await
+    pub fn delete_records<'a>(&'a self, before: &'a Offsets) -> BoxFuture<'a, Result<Offsets>> {
+        Box::pin(async move {
+            let partitions: Vec<PartitionKey> = before.keys().cloned().collect();
+            self.ask_leaders(&DeleteRecords { before, timeout_ms: self.timeout_ms() }, &partitions).await
+        })
     }
 }

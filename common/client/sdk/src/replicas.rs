@@ -8,6 +8,7 @@ use klamm_protocol::{
     elect_leaders_request::TopicPartitions,
 };
 use klamm_types::{BrokerId, PartitionIndex};
+use klamm_world::BoxFuture;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,71 +29,80 @@ pub struct Reassignment {
 
 impl Cluster {
     /// A partition that already has the wanted leader fails with `ELECTION_NOT_NEEDED`.
-    pub async fn elect_leaders(
-        &self,
+    pub fn elect_leaders<'a>(
+        &'a self,
         election: Election,
-        partitions: &[PartitionKey],
-    ) -> Result<BTreeMap<PartitionKey, Result<()>>> {
-        let topics =
-            by_topic(partitions.iter().map(|(topic, index)| (topic, index.0)), |topic, partitions| {
-                TopicPartitions { topic, partitions }
-            });
-        let (election_type, timeout_ms) = (election as i8, self.timeout_ms());
-        let response = self
-            .ask(&ElectLeadersRequest { election_type, topic_partitions: Some(topics), timeout_ms })
-            .await?;
-        check_error_code(response.error_code, None, || "elect leaders".to_owned())?;
-        let mut results = BTreeMap::new();
-        for topic in response.replica_election_results {
-            self.forget(&topic.topic);
-            for one in topic.partition_result {
-                let what = || format!("elect the leader of {}-{}", topic.topic, one.partition_id);
-                let result = check_error_code(one.error_code, one.error_message.as_ref(), what);
-                results.insert((topic.topic.clone(), PartitionIndex(one.partition_id)), result);
+        partitions: &'a [PartitionKey],
+    ) -> BoxFuture<'a, Result<BTreeMap<PartitionKey, Result<()>>>> {
+        Box::pin(async move {
+            let topics =
+                by_topic(partitions.iter().map(|(topic, index)| (topic, index.0)), |topic, partitions| {
+                    TopicPartitions { topic, partitions }
+                });
+            let (election_type, timeout_ms) = (election as i8, self.timeout_ms());
+            let response = self
+                .ask(&ElectLeadersRequest { election_type, topic_partitions: Some(topics), timeout_ms })
+                .await?;
+            check_error_code(response.error_code, None, || "elect leaders".to_owned())?;
+            let mut results = BTreeMap::new();
+            for topic in response.replica_election_results {
+                self.forget(&topic.topic);
+                for one in topic.partition_result {
+                    let what = || format!("elect the leader of {}-{}", topic.topic, one.partition_id);
+                    let result = check_error_code(one.error_code, one.error_message.as_ref(), what);
+                    results.insert((topic.topic.clone(), PartitionIndex(one.partition_id)), result);
+                }
             }
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 
     /// Returns the reassignments that are in progress.
-    pub async fn reassignments(&self) -> Result<BTreeMap<PartitionKey, Reassignment>> {
-        let request = ListPartitionReassignmentsRequest { timeout_ms: self.timeout_ms(), topics: None };
-        let response = self.ask(&request).await?;
-        let what = || "list reassignments".to_owned();
-        check_error_code(response.error_code, response.error_message.as_ref(), what)?;
-        let mut running = BTreeMap::new();
-        for topic in response.topics {
-            for one in topic.partitions {
-                let reassignment = Reassignment {
-                    replicas: broker_ids(one.replicas),
-                    adding: broker_ids(one.adding_replicas),
-                    removing: broker_ids(one.removing_replicas),
-                };
-                running.insert((topic.name.clone(), PartitionIndex(one.partition_index)), reassignment);
+    pub fn reassignments(&self) -> BoxFuture<'_, Result<BTreeMap<PartitionKey, Reassignment>>> {
+        Box::pin(async move {
+            let request = ListPartitionReassignmentsRequest { timeout_ms: self.timeout_ms(), topics: None };
+            let response = self.ask(&request).await?;
+            let what = || "list reassignments".to_owned();
+            check_error_code(response.error_code, response.error_message.as_ref(), what)?;
+            let mut running = BTreeMap::new();
+            for topic in response.topics {
+                for one in topic.partitions {
+                    let reassignment = Reassignment {
+                        replicas: broker_ids(one.replicas),
+                        adding: broker_ids(one.adding_replicas),
+                        removing: broker_ids(one.removing_replicas),
+                    };
+                    running.insert((topic.name.clone(), PartitionIndex(one.partition_index)), reassignment);
+                }
             }
-        }
-        Ok(running)
+            Ok(running)
+        })
     }
 
     /// Starts to move partitions to these brokers; `None` cancels a move. If one is refused, the others still start.
-    pub async fn reassign(&self, targets: &BTreeMap<PartitionKey, Option<Vec<BrokerId>>>) -> Result<()> {
-        let partitions = targets.iter().map(|((topic, index), target)| {
-            let replicas = target.as_ref().map(|ids| ids.iter().map(|id| id.0).collect());
-            (topic, ReassignablePartition { partition_index: index.0, replicas })
-        });
-        let request = AlterPartitionReassignmentsRequest {
-            timeout_ms: self.timeout_ms(),
-            allow_replication_factor_change: true,
-            topics: by_topic(partitions, |name, partitions| ReassignableTopic { name, partitions }),
-        };
-        let response = self.ask(&request).await?;
-        check_error_code(response.error_code, response.error_message.as_ref(), || "reassign".to_owned())?;
-        for topic in &response.responses {
-            for one in &topic.partitions {
-                let what = || format!("reassign {}-{}", topic.name, one.partition_index);
-                check_error_code(one.error_code, one.error_message.as_ref(), what)?;
+    pub fn reassign<'a>(
+        &'a self,
+        targets: &'a BTreeMap<PartitionKey, Option<Vec<BrokerId>>>,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let partitions = targets.iter().map(|((topic, index), target)| {
+                let replicas = target.as_ref().map(|ids| ids.iter().map(|id| id.0).collect());
+                (topic, ReassignablePartition { partition_index: index.0, replicas })
+            });
+            let request = AlterPartitionReassignmentsRequest {
+                timeout_ms: self.timeout_ms(),
+                allow_replication_factor_change: true,
+                topics: by_topic(partitions, |name, partitions| ReassignableTopic { name, partitions }),
+            };
+            let response = self.ask(&request).await?;
+            check_error_code(response.error_code, response.error_message.as_ref(), || "reassign".to_owned())?;
+            for topic in &response.responses {
+                for one in &topic.partitions {
+                    let what = || format!("reassign {}-{}", topic.name, one.partition_index);
+                    check_error_code(one.error_code, one.error_message.as_ref(), what)?;
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }

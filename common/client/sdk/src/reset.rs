@@ -13,6 +13,7 @@ use klamm_protocol::{
     offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic},
 };
 use klamm_types::{BrokerId, Mutant, Offset, Str};
+use klamm_world::BoxFuture;
 use std::time::Duration;
 
 /// Last version of OffsetCommit that has topic names instead of ids.
@@ -60,52 +61,70 @@ impl ResetTo {
 
 impl Cluster {
     /// Returns what a reset would change. Without `partitions`, it takes all for which the group has an offset.
-    pub async fn preview_reset(
-        &self,
-        group: &Str,
-        partitions: Option<&[PartitionKey]>,
+    pub fn preview_reset<'a>(
+        &'a self,
+        group: &'a Str,
+        partitions: Option<&'a [PartitionKey]>,
         to: ResetTo,
-    ) -> Result<Vec<OffsetChange>> {
-        let current = self.client().group_progress(group).await?.offsets;
-        let partitions = partitions.map_or_else(|| current.keys().cloned().collect(), <[_]>::to_vec);
-        let at_time = match to {
-            ResetTo::Time(time) => self.offsets(&partitions, Position::Since(time)).await?,
-            _ => Offsets::new(),
-        };
-        let mut changes = Vec::new();
-        for (partition, watermarks) in self.all_watermarks(&partitions).await? {
-            let current = current.get(&partition).copied();
-            let target = to.target(current, watermarks, at_time.get(&partition).copied());
-            changes.extend(target.map(|target| OffsetChange { partition, current, target, watermarks }));
-        }
-        Ok(changes)
+    ) -> BoxFuture<'a, Result<Vec<OffsetChange>>> {
+        Box::pin(async move {
+            let current = self.client().group_progress(group).await?.offsets;
+            let partitions = partitions.map_or_else(|| current.keys().cloned().collect(), <[_]>::to_vec);
+            let at_time = match to {
+                ResetTo::Time(time) => self.offsets(&partitions, Position::Since(time)).await?,
+                _ => Offsets::new(),
+            };
+            let mut changes = Vec::new();
+            for (partition, watermarks) in self.all_watermarks(&partitions).await? {
+                let current = current.get(&partition).copied();
+                let target = to.target(current, watermarks, at_time.get(&partition).copied());
+                changes.extend(target.map(|target| OffsetChange { partition, current, target, watermarks }));
+            }
+            Ok(changes)
+        })
     }
 
     /// Creates a consumer group if none exists. Fails with `NON_EMPTY_GROUP` while the group has members.
-    pub async fn reset_offsets(&self, group: &Str, changes: &[OffsetChange]) -> Result<()> {
-        let offsets: Offsets = changes.iter().map(|one| (one.partition.clone(), one.target)).collect();
-        self.set_group_offsets(group, &offsets).await
+    pub fn reset_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        changes: &'a [OffsetChange],
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let offsets: Offsets = changes.iter().map(|one| (one.partition.clone(), one.target)).collect();
+            self.set_group_offsets(group, &offsets).await
+        })
     }
 
     /// Like [`Cluster::reset_offsets`], for offsets that need not be in their partitions.
-    pub async fn set_group_offsets(&self, group: &Str, offsets: &Offsets) -> Result<()> {
-        let (is_shared, deadline) = (self.is_share_group(group).await?, self.deadline());
-        loop {
-            let coordinator = self.client().coordinator(group).await?;
-            let outcome = match is_shared {
-                true => self.alter_share_offsets(coordinator, group, offsets).await,
-                false => self.commit(coordinator, group, (&Str::default(), -1), offsets).await,
-            };
-            match outcome {
-                // A group with members accepts commits only from them.
-                Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
-                    let what = format!("reset the offsets of group {group}");
-                    return Err(refused(what, ErrorCode::NonEmptyGroup, Some("stop its consumers first")));
+    pub fn set_group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        offsets: &'a Offsets,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let (is_shared, deadline) = (self.is_share_group(group).await?, self.deadline());
+            loop {
+                let coordinator = self.client().coordinator(group).await?;
+                let outcome = match is_shared {
+                    true => self.alter_share_offsets(coordinator, group, offsets).await,
+                    false => self.commit(coordinator, group, (&Str::default(), -1), offsets).await,
+                };
+                match outcome {
+                    // A group with members accepts commits only from them.
+                    Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
+                        let what = format!("reset the offsets of group {group}");
+                        return Err(refused(
+                            what,
+                            ErrorCode::NonEmptyGroup,
+                            Some("stop its consumers first"),
+                        ));
+                    }
+                    Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                    outcome => return outcome,
                 }
-                Err(error) if self.wait_for_retry(deadline, &error).await => {}
-                outcome => return outcome,
             }
-        }
+        })
     }
 
     async fn is_share_group(&self, group: &Str) -> Result<bool> {
@@ -159,33 +178,43 @@ impl Cluster {
     }
 
     /// Fails with `GROUP_SUBSCRIBED_TO_TOPIC` or `NON_EMPTY_GROUP` while the group reads the topic.
-    pub async fn delete_offsets(&self, group: &Str, topic: &Str) -> Result<()> {
-        let what = || format!("delete the offsets of group {group} for topic {topic}");
-        let (is_shared, group_id) = (self.is_share_group(group).await?, group.clone());
-        let coordinator = self.client().coordinator(group).await?;
-        if is_shared {
-            let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: topic.clone() }];
-            let request = DeleteShareGroupOffsetsRequest { group_id, topics };
-            let response = self.ask_broker(coordinator, &request).await?;
-            check_error_code(response.error_code, response.error_message.as_ref(), what)?;
-            let mut results = response.responses.iter();
-            return results
-                .try_for_each(|one| check_error_code(one.error_code, one.error_message.as_ref(), what));
-        }
-        self.delete_group_offsets(group, &self.topic(topic).await?.keys()).await
+    pub fn delete_offsets<'a>(&'a self, group: &'a Str, topic: &'a Str) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let what = || format!("delete the offsets of group {group} for topic {topic}");
+            let (is_shared, group_id) = (self.is_share_group(group).await?, group.clone());
+            let coordinator = self.client().coordinator(group).await?;
+            if is_shared {
+                let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: topic.clone() }];
+                let request = DeleteShareGroupOffsetsRequest { group_id, topics };
+                let response = self.ask_broker(coordinator, &request).await?;
+                check_error_code(response.error_code, response.error_message.as_ref(), what)?;
+                let mut results = response.responses.iter();
+                return results
+                    .try_for_each(|one| check_error_code(one.error_code, one.error_message.as_ref(), what));
+            }
+            self.delete_group_offsets(group, &self.topic(topic).await?.keys()).await
+        })
     }
 
     /// Deletes offsets of a consumer group.
-    pub async fn delete_group_offsets(&self, group: &Str, partitions: &[PartitionKey]) -> Result<()> {
-        let what = || format!("delete offsets of group {group}");
-        let (coordinator, group_id) = (self.reach_coordinator(group).await?, group.clone());
-        let partitions =
-            partitions.iter().map(|key| (&key.0, OffsetDeleteRequestPartition { partition_index: key.1.0 }));
-        let topics = by_topic(partitions, |name, partitions| OffsetDeleteRequestTopic { name, partitions });
-        let response = self.ask_broker(coordinator, &OffsetDeleteRequest { group_id, topics }).await?;
-        check_error_code(response.error_code, None, what)?;
-        let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
-        results.try_for_each(|one| check_error_code(one.error_code, None, what))
+    pub fn delete_group_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        partitions: &'a [PartitionKey],
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let what = || format!("delete offsets of group {group}");
+            let (coordinator, group_id) = (self.reach_coordinator(group).await?, group.clone());
+            let partitions = partitions
+                .iter()
+                .map(|key| (&key.0, OffsetDeleteRequestPartition { partition_index: key.1.0 }));
+            let topics =
+                by_topic(partitions, |name, partitions| OffsetDeleteRequestTopic { name, partitions });
+            let response = self.ask_broker(coordinator, &OffsetDeleteRequest { group_id, topics }).await?;
+            check_error_code(response.error_code, None, what)?;
+            let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
+            results.try_for_each(|one| check_error_code(one.error_code, None, what))
+        })
     }
 }
 

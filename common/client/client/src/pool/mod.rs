@@ -186,7 +186,7 @@ impl Pool {
                     (None, idle) => self.reach_any(idle).await?,
                 };
 
-                // Only the response tells the outcome of a request that cannot be repeated, so it gets the whole timeout.
+                // Only its response tells the outcome of a request that is sent once, so it gets the whole timeout.
                 let sending = call.send(&mut pooled.connection, wait);
                 let outcome = match broker {
                     Some(id) if may_repeat => self.while_listed(id, sending).await,

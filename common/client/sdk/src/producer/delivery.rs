@@ -12,6 +12,7 @@ use klamm_protocol::{
     produce_request::{PartitionProduceData, TopicProduceData},
 };
 use klamm_types::{BrokerId, Mono, Offset, Wall};
+use klamm_world::BoxFuture;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::{Range, RangeInclusive},
@@ -132,30 +133,32 @@ impl Delivery {
     }
 
     /// Sends what can be sent, and waits until at most `bytes` are not acknowledged. Open batches must be smaller.
-    pub async fn run_until(&mut self, bytes: usize) -> Result<()> {
-        loop {
-            self.take_replies();
-            if self.links.values().all(|link| link.in_flight.is_empty())
-                && let Some(error) = self.error.take()
-            {
-                return Err(error);
-            }
-            if self.error.is_none() {
-                self.find_leaders().await;
-            }
-            if self.error.is_none() {
-                while self.send_requests() {}
-                if self.buffered <= bytes {
-                    return Ok(());
+    pub fn run_until(&mut self, bytes: usize) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            loop {
+                self.take_replies();
+                if self.links.values().all(|link| link.in_flight.is_empty())
+                    && let Some(error) = self.error.take()
+                {
+                    return Err(error);
+                }
+                if self.error.is_none() {
+                    self.find_leaders().await;
+                }
+                if self.error.is_none() {
+                    while self.send_requests() {}
+                    if self.buffered <= bytes {
+                        return Ok(());
+                    }
+                }
+                let deadline = self.cluster.now().plus(RETRY_AFTER);
+                if let Ok(Some((broker, response))) =
+                    self.cluster.world().deadline(deadline, self.replies.1.recv()).await
+                {
+                    self.receive(broker, response);
                 }
             }
-            let deadline = self.cluster.now().plus(RETRY_AFTER);
-            if let Ok(Some((broker, response))) =
-                self.cluster.world().deadline(deadline, self.replies.1.recv()).await
-            {
-                self.receive(broker, response);
-            }
-        }
+        })
     }
 
     async fn find_leaders(&mut self) {

@@ -241,10 +241,12 @@ impl Producer {
     }
 
     /// Returns when all records are acknowledged.
-    pub async fn flush(&mut self) -> Result<()> {
-        self.time = None;
-        self.seal();
-        self.delivery.run_until(0).await
+    pub fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.time = None;
+            self.seal();
+            self.delivery.run_until(0).await
+        })
     }
 
     /// The number of records that the leaders have acknowledged.
@@ -273,12 +275,18 @@ fn no_such_partition(topic: &Str, index: PartitionIndex, count: usize) -> Client
 
 impl Cluster {
     /// Produces one record, and returns its place.
-    pub async fn produce(&self, topic: &Str, record: &NewRecord<'_>) -> Result<(PartitionIndex, Offset)> {
-        let mut producer = Producer::new(self, ProducerSettings::default());
-        let topic = producer.topic(topic).await?;
-        producer.targets[topic.0].turn = usize::from(self.world().random_u64() as u16);
-        let partition = producer.push(topic, record)?;
-        producer.flush().await?;
-        Ok((partition, producer.delivery.last_base_offset))
+    pub fn produce<'a>(
+        &'a self,
+        topic: &'a Str,
+        record: &'a NewRecord<'_>,
+    ) -> BoxFuture<'a, Result<(PartitionIndex, Offset)>> {
+        Box::pin(async move {
+            let mut producer = Producer::new(self, ProducerSettings::default());
+            let topic = producer.topic(topic).await?;
+            producer.targets[topic.0].turn = usize::from(self.world().random_u64() as u16);
+            let partition = producer.push(topic, record)?;
+            producer.flush().await?;
+            Ok((partition, producer.delivery.last_base_offset))
+        })
     }
 }
