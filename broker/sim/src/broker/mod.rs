@@ -28,6 +28,7 @@ mod scenarios;
 mod schemas;
 #[cfg(test)]
 mod scripted;
+mod sdk;
 mod shared_state;
 mod shares;
 mod slow;

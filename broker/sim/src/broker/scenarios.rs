@@ -132,6 +132,7 @@ pub const SCENARIOS: &[Scenario] = &[
         of_clusters: true,
         play: |simulation| Box::pin(super::slow::random(simulation)),
     },
+    Scenario { name: "sdk", of_clusters: true, play: |simulation| Box::pin(super::sdk::play(simulation)) },
 ];
 
 /// One broker with faults that lose no data: kills, torn writes, pauses, network faults, stalls and clock jumps.

@@ -98,6 +98,11 @@ fn transactions() {
 }
 
 #[test]
+fn sdk() {
+    check("sdk");
+}
+
+#[test]
 fn bucket() {
     check("bucket");
 }
@@ -213,6 +218,9 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::DeleteJournalEarly, "bucket", 0..10),
     (Mutant::KeepOffsetsBeyondRestore, "bucket", 0..10),
     (Mutant::ArchiveWithoutAborted, "tiered-transactions", 0..10),
+    (Mutant::ProduceWithoutIdentity, "sdk", 0..10),
+    (Mutant::IgnoreRefusedCommit, "sdk", 0..10),
+    (Mutant::AssignOverlappingRanges, "sdk", 0..10),
 ];
 
 #[cfg(feature = "mutants")]
