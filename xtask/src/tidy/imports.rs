@@ -13,8 +13,18 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("common/", &["common/"]),
     ("registry/", &["common/", "registry/", "broker/core/"]),
     ("broker/", &["common/", "broker/", "registry/"]),
-    ("operator/", &["common/", "operator/", "broker/core/", "broker/operator-protocol/", "registry/"]),
-    ("console/", &["common/", "console/", "registry/client/", "registry/formats/"]),
+    (
+        "operator/",
+        &[
+            "common/",
+            "operator/",
+            "broker/core/",
+            "broker/operator-protocol/",
+            "registry/",
+            "connect/client/",
+        ],
+    ),
+    ("console/", &["common/", "console/", "registry/client/", "registry/formats/", "connect/client/"]),
     ("connect/", &["common/", "connect/", "registry/client/", "registry/formats/"]),
     (
         "cli/commands/",
@@ -26,6 +36,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "registry/",
             "console/",
             "connect/core/",
+            "connect/client/",
         ],
     ),
 ];
@@ -177,11 +188,11 @@ mod tests {
         check("operator/controller/", "broker/operator-protocol/", None);
         check("common/io/net/", "broker/core/log/", Some("common/ imports only common/"));
         check("broker/server/", "operator/api/", Some("broker/ imports only common/, broker/, registry/"));
-        let operator =
-            "operator/ imports only common/, operator/, broker/core/, broker/operator-protocol/, registry/";
+        let operator = "operator/ imports only common/, operator/, broker/core/, broker/operator-protocol/, \
+                        registry/, connect/client/";
         check("operator/controller/", "broker/controller/", Some(operator));
         let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, \
-                        registry/, console/, connect/core/";
+                        registry/, console/, connect/core/, connect/client/";
         check("cli/commands/", "broker/server/", Some(commands));
     }
 

@@ -1,0 +1,24 @@
+//! HTTP for all programs (docs/adr/0061-one-http.md).
+//!
+//! - `client` has pools of connections, proxies and redirects. It uses the operating system directly.
+//! - [`exchange`] sends one request through a `World`, so it also runs in the simulation.
+//! - [`server`] accepts connections and answers their requests.
+//! - [`authorities`] decides whom a client without a trust store trusts.
+//!
+//! Functions take trait objects and return boxed futures. A generic or `async` function would be compiled again, with
+//! the parts of hyper that it calls, in each crate that uses it.
+
+pub mod authorities;
+#[cfg(feature = "client")]
+mod base_url;
+#[cfg(feature = "client")]
+pub mod client;
+mod error;
+pub mod exchange;
+pub mod server;
+mod socket;
+
+pub use error::Error;
+pub use hyper::{Method, StatusCode, header};
+
+pub const USER_AGENT: &str = concat!("klamm/", env!("CARGO_PKG_VERSION"));

@@ -1,0 +1,126 @@
+//! The requests of the REST API. One about something that does not exist fails with 404: see [`crate::optional`].
+
+use crate::{
+    Call, Client, Connector, Definition, Expand, Info, Plugin, Settings, Status, Table, Target, Validation,
+};
+use klamm_http::Method;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+#[derive(Deserialize)]
+struct Offsets {
+    offsets: Vec<Value>,
+}
+
+impl Client {
+    /// Succeeds when the worker is ready for requests.
+    pub fn check_health(&self) -> Call<'_, ()> {
+        self.tell(Method::GET, "/health".to_owned(), None)
+    }
+
+    /// Returns the connectors by their names.
+    pub fn list(&self, expand: Expand) -> Call<'_, BTreeMap<String, Connector>> {
+        let query = match expand {
+            Expand::Info => "expand=info",
+            Expand::Status => "expand=status",
+            Expand::Both => "expand=status&expand=info",
+        };
+        self.get(format!("/connectors?{query}"))
+    }
+
+    pub fn info(&self, name: &str) -> Call<'_, Info> {
+        self.get(path("connectors", name, ""))
+    }
+
+    pub fn status(&self, name: &str) -> Call<'_, Status> {
+        self.get(path("connectors", name, "/status"))
+    }
+
+    /// Fails with 409 if the connector exists, and while Java's workers rebalance.
+    pub fn create(&self, name: &str, settings: &Settings, initial_state: Option<Target>) -> Call<'_, ()> {
+        let mut body = json!({"name": name, "config": settings});
+        if let Some(state) = initial_state {
+            body["initial_state"] = json!(state);
+        }
+        self.tell(Method::POST, "/connectors".to_owned(), Some(body))
+    }
+
+    /// Replaces all settings, or creates the connector.
+    pub fn put_config(&self, name: &str, settings: &Settings) -> Call<'_, ()> {
+        self.tell(Method::PUT, path("connectors", name, "/config"), Some(json!(settings)))
+    }
+
+    /// Resumes, pauses or stops a connector. Its status follows later.
+    pub fn set_target(&self, name: &str, target: Target) -> Call<'_, ()> {
+        let action = match target {
+            Target::Running => "/resume",
+            Target::Paused => "/pause",
+            Target::Stopped => "/stop",
+        };
+        self.tell(Method::PUT, path("connectors", name, action), None)
+    }
+
+    /// Restarts a connector and its tasks.
+    pub fn restart(&self, name: &str, only_failed: bool) -> Call<'_, ()> {
+        let action = format!("/restart?includeTasks=true&onlyFailed={only_failed}");
+        self.tell(Method::POST, path("connectors", name, &action), None)
+    }
+
+    pub fn restart_task(&self, name: &str, task: u32) -> Call<'_, ()> {
+        self.tell(Method::POST, path("connectors", name, &format!("/tasks/{task}/restart")), None)
+    }
+
+    pub fn delete(&self, name: &str) -> Call<'_, ()> {
+        self.tell(Method::DELETE, path("connectors", name, ""), None)
+    }
+
+    /// Each element has a `partition` and an `offset`, whose fields the connector defines.
+    pub fn offsets(&self, name: &str) -> Call<'_, Vec<Value>> {
+        let answer = self.get::<Offsets>(path("connectors", name, "/offsets"));
+        Box::pin(async { Ok(answer.await?.offsets) })
+    }
+
+    /// `offsets` is a list like that of [`Client::offsets`]. The connector must be stopped.
+    pub fn alter_offsets(&self, name: &str, offsets: &Value) -> Call<'_, ()> {
+        self.tell(Method::PATCH, path("connectors", name, "/offsets"), Some(json!({"offsets": offsets})))
+    }
+
+    /// The connector must be stopped.
+    pub fn reset_offsets(&self, name: &str) -> Call<'_, ()> {
+        self.tell(Method::DELETE, path("connectors", name, "/offsets"), None)
+    }
+
+    /// Returns the classes of connectors.
+    pub fn plugins(&self) -> Call<'_, Vec<Plugin>> {
+        self.get("/connector-plugins".to_owned())
+    }
+
+    pub fn definitions(&self, class: &str) -> Call<'_, Vec<Definition>> {
+        self.get(path("connector-plugins", class, "/config"))
+    }
+
+    /// Stores nothing, but some connectors log in at their databases. Invalid settings are a successful answer.
+    pub fn validate(&self, class: &str, settings: &Settings) -> Call<'_, Validation> {
+        self.ask(Method::PUT, path("connector-plugins", class, "/config/validate"), Some(json!(settings)))
+    }
+
+    /// Fails with 404 until the connector has created its table, and always with Java's worker.
+    pub fn table(&self, connector: &str) -> Call<'_, Table> {
+        self.get(path("tables", connector, ""))
+    }
+
+    /// Returns the text for Prometheus. Java's worker has no such route.
+    pub fn metrics(&self) -> Call<'_, String> {
+        Box::pin(async {
+            let (_, reply) = self.send(Method::GET, "/metrics", "*/*", None).await?;
+            Ok(String::from_utf8_lossy(&reply.body).into_owned())
+        })
+    }
+}
+
+fn path(collection: &str, name: &str, rest: &str) -> String {
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+    format!("/{collection}/{}{rest}", utf8_percent_encode(name, RESERVED))
+}

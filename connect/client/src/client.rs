@@ -1,0 +1,116 @@
+//! The way to the workers.
+
+use crate::{Call, Error};
+use klamm_http::{
+    Method,
+    client::{self as http, BaseUrl, Reply, Rules},
+    header::{ACCEPT, CONTENT_TYPE},
+};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::time::Duration;
+
+const JSON: &str = "application/json";
+
+#[derive(Clone)]
+pub struct Options {
+    /// Only a GET follows redirects.
+    pub rules: Rules,
+    /// The time for a GET.
+    pub read_max: Duration,
+    /// The time for other requests. A validation may wait for a database. The worker ends a request after 90 s, with a
+    /// message that names the cause.
+    pub write_max: Duration,
+}
+
+#[derive(Clone)]
+pub struct Client {
+    workers: Vec<BaseUrl>,
+    reader: http::Client,
+    /// A redirect can turn a change into a GET, whose success would pass for that of the change.
+    writer: http::Client,
+    read_max: Duration,
+    write_max: Duration,
+}
+
+impl Client {
+    /// The workers are of one group. A request goes to the first that accepts a connection.
+    pub fn new(workers: Vec<BaseUrl>, options: Options) -> Self {
+        let Options { rules, read_max, write_max } = options;
+        let reader = http::Client::new(rules.clone());
+        let writer = http::Client::new(Rules { redirects_max: 0, ..rules });
+        Self { workers, reader, writer, read_max, write_max }
+    }
+
+    /// A client of one worker, with the limits of the command line.
+    pub fn at(url: &str) -> Result<Self, Error> {
+        let worker = BaseUrl::parse(url).map_err(Error::Invalid)?;
+        let options = Options {
+            rules: Rules { tls: Some(http::default_tls(Vec::new())), redirects_max: 5, ..Rules::default() },
+            read_max: Duration::from_secs(30),
+            write_max: Duration::from_secs(120),
+        };
+        Ok(Self::new(vec![worker], options))
+    }
+
+    pub(crate) fn get<T: DeserializeOwned>(&self, target: String) -> Call<'_, T> {
+        self.ask(Method::GET, target, None)
+    }
+
+    pub(crate) fn ask<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        target: String,
+        body: Option<Value>,
+    ) -> Call<'_, T> {
+        Box::pin(async move {
+            let (worker, reply) = self.send(method, &target, JSON, body).await?;
+            // The error of the parser would repeat a part of the answer, which can be a secret.
+            serde_json::from_slice(&reply.body).map_err(|_| Error::Foreign { url: worker.to_string() })
+        })
+    }
+
+    /// Sends a request of which only the success matters.
+    pub(crate) fn tell(&self, method: Method, target: String, body: Option<Value>) -> Call<'_, ()> {
+        Box::pin(async move { self.send(method, &target, JSON, body).await.map(drop) })
+    }
+
+    /// Returns a successful answer, and the worker that has given it.
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        target: &str,
+        accept: &str,
+        body: Option<Value>,
+    ) -> Result<(&BaseUrl, Reply), Error> {
+        let is_read = method == Method::GET;
+        let http = if is_read { &self.reader } else { &self.writer };
+        let limit = if is_read { self.read_max } else { self.write_max };
+
+        let mut failure = Error::NoWorker;
+        for worker in &self.workers {
+            let mut request = http.request_to(method.clone(), worker, target).map_err(Error::Invalid)?;
+            request = request.header(ACCEPT, accept).header(CONTENT_TYPE, JSON).timeout(limit);
+            if let Some(body) = &body {
+                request = request.body(body.to_string());
+            }
+
+            match http.send(request).await {
+                Ok(reply) if reply.status.is_success() => return Ok((worker, reply)),
+                Ok(reply) => return Err(refusal(&reply)),
+                Err(klamm_http::Error::Timeout) => return Err(Error::Timeout(limit)),
+                Err(cause @ klamm_http::Error::Connect(_)) => {
+                    failure = Error::Unreachable { url: worker.to_string(), cause };
+                }
+                Err(cause) => return Err(Error::Unreachable { url: worker.to_string(), cause }),
+            }
+        }
+        Err(failure)
+    }
+}
+
+fn refusal(reply: &Reply) -> Error {
+    let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+    let message = body["message"].as_str().map_or_else(|| reply.status.to_string(), str::to_owned);
+    Error::Refused { status: reply.status.as_u16(), message }
+}

@@ -1,0 +1,18 @@
+//! A client of Kafka Connect's REST API, for the operator, the console and the command line. It works with the native
+//! worker and with Java's.
+//!
+//! The calls return boxed futures, so that their code is compiled only in this crate.
+
+mod calls;
+mod client;
+mod error;
+mod types;
+
+pub use client::{Client, Options};
+pub use error::{Error, optional};
+pub use types::{
+    CheckedSetting, CheckedValue, Connector, Definition, Expand, Info, Plugin, Settings, State, Status,
+    Table, Target, TaskId, Validation,
+};
+
+pub type Call<'a, T> = futures::future::BoxFuture<'a, Result<T, Error>>;

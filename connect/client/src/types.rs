@@ -1,0 +1,137 @@
+//! The documents of the REST API. Workers of other versions have more or fewer fields, so most have a default.
+
+use serde::{Deserialize, Deserializer, Serialize};
+use std::collections::BTreeMap;
+
+pub type Settings = BTreeMap<String, String>;
+
+/// The parts of a [`Connector`] in a list. Java's worker leaves out a connector that lacks one of them, and a new
+/// connector has no status. So only a list with `Info` proves that a connector does not exist.
+#[derive(Clone, Copy, Debug)]
+pub enum Expand {
+    Info,
+    Status,
+    Both,
+}
+
+/// The state that a connector should have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Target {
+    Running,
+    Paused,
+    Stopped,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct Connector {
+    pub status: Status,
+    pub info: Info,
+}
+
+/// It has no `Debug`, because settings can be secrets.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct Info {
+    /// A setting that is null in Java's worker is empty here.
+    #[serde(deserialize_with = "settings")]
+    pub config: Settings,
+    #[serde(deserialize_with = "or_default")]
+    pub tasks: Vec<TaskId>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub struct TaskId {
+    pub task: i32,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Status {
+    pub connector: State,
+    pub tasks: Vec<State>,
+    /// `source`, `sink` or `unknown`.
+    #[serde(rename = "type", deserialize_with = "or_default")]
+    pub kind: String,
+}
+
+/// The state of a connector or of a task.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct State {
+    /// The number of a task.
+    pub id: i32,
+    /// Such as `UNASSIGNED`, `RUNNING`, `PAUSED`, `STOPPED`, `RESTARTING` or `FAILED`.
+    pub state: String,
+    pub worker_id: Option<String>,
+    pub trace: Option<String>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct Plugin {
+    pub class: String,
+}
+
+/// A setting that a class knows.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Definition {
+    pub name: String,
+}
+
+#[derive(Clone, Deserialize)]
+pub struct Validation {
+    pub configs: Vec<CheckedSetting>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct CheckedSetting {
+    pub definition: Option<Definition>,
+    #[serde(deserialize_with = "or_default")]
+    pub value: CheckedValue,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct CheckedValue {
+    pub name: Option<String>,
+    /// The worker has resolved the references to providers in it.
+    pub value: Option<String>,
+    #[serde(deserialize_with = "messages")]
+    pub errors: Vec<String>,
+}
+
+impl CheckedSetting {
+    pub fn name(&self) -> Option<&str> {
+        self.value.name.as_deref().or(self.definition.as_ref().map(|definition| definition.name.as_str()))
+    }
+}
+
+/// The table of a connector in the native worker.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Table {
+    pub location: String,
+    #[serde(default)]
+    pub format: String,
+    pub rows: i64,
+    pub bad_records: i64,
+    pub lag_seconds: Option<i64>,
+    pub notices: Vec<String>,
+}
+
+fn or_default<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(from: D) -> Result<T, D::Error> {
+    Option::deserialize(from).map(Option::unwrap_or_default)
+}
+
+fn settings<'de, D: Deserializer<'de>>(from: D) -> Result<Settings, D::Error> {
+    let settings: BTreeMap<String, Option<String>> = or_default(from)?;
+    Ok(settings.into_iter().map(|(name, value)| (name, value.unwrap_or_default())).collect())
+}
+
+/// The message of an exception in Java can be null.
+fn messages<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    let messages: Vec<Option<String>> = or_default(from)?;
+    Ok(messages.into_iter().map(|message| message.unwrap_or_else(|| "is invalid".to_owned())).collect())
+}
