@@ -2,7 +2,7 @@
 
 use crate::{failure::Failure, messages::rejected_count, transport};
 use bytes::Bytes;
-use hyper::{
+use http::{
     HeaderMap, Request,
     header::{CONTENT_TYPE, HOST, TE, USER_AGENT},
 };
@@ -79,20 +79,17 @@ impl Collector {
     }
 
     async fn exchange(&self, world: &World, signal: Signal, message: Bytes) -> Result<Bytes, Failure> {
-        let host = self.host.trim_matches(['[', ']']);
-        let mut connection = world.network.connect(host, self.port).await?;
-        if let Some(tls) = &self.tls {
-            connection = tls.connect(host, connection).await?;
-        }
+        let connection =
+            klamm_http::exchange::connect(world, &self.host, self.port, self.tls.as_ref()).await?;
         let head = self.request_head(signal)?;
         let now = UNIX_EPOCH + Duration::from_millis(world.clock.now().wall.0.max(0) as u64);
         match self.protocol {
             Protocol::Grpc => transport::call_grpc(connection.into(), head, message, now).await,
-            Protocol::Http => transport::post(connection.into(), head, message, now).await,
+            Protocol::Http => transport::post(connection, head, message, now).await,
         }
     }
 
-    fn request_head(&self, signal: Signal) -> hyper::http::Result<Request<()>> {
+    fn request_head(&self, signal: Signal) -> http::Result<Request<()>> {
         let Self { host, port, path, .. } = self;
         let (scheme, default_port) = if self.tls.is_some() { ("https", 443) } else { ("http", 80) };
         let authority = if *port == default_port { host.clone() } else { format!("{host}:{port}") };
@@ -106,7 +103,7 @@ impl Collector {
                 Request::post(path).header(CONTENT_TYPE, "application/x-protobuf").header(HOST, authority)
             }
         };
-        let mut head = head.header(USER_AGENT, concat!("klamm/", env!("CARGO_PKG_VERSION"))).body(())?;
+        let mut head = head.header(USER_AGENT, klamm_http::USER_AGENT).body(())?;
         head.headers_mut().extend(self.headers.clone());
         Ok(head)
     }

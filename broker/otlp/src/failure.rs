@@ -1,7 +1,7 @@
 //! The rules of OTLP for failed requests: which may be repeated, and how long the collector wants the client to wait.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
-use hyper::{
+use http::{
     HeaderMap, StatusCode,
     header::{DATE, RETRY_AFTER},
 };

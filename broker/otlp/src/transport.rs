@@ -3,10 +3,9 @@
 use crate::failure::{Failure, check_grpc_status, check_http_status};
 use bytes::Bytes;
 use futures::future::{Either, select};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::{Request, client::conn::http1};
-use hyper_util::rt::TokioIo;
+use http::Request;
 use klamm_net::Duplex;
+use klamm_world::Connection;
 use std::{pin::pin, time::SystemTime};
 
 /// Less than the first window of HTTP/2, which is never renewed.
@@ -16,20 +15,16 @@ const RESPONSE_BYTES_MAX: usize = 60 << 10;
 const GRPC_PREFIX_BYTES: usize = 5;
 
 pub async fn post(
-    stream: Duplex,
+    connection: Connection,
     head: Request<()>,
     message: Bytes,
     now: SystemTime,
 ) -> Result<Bytes, Failure> {
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let request = async {
-        let (head, body) = sender.send_request(head.map(|()| Full::new(message))).await?.into_parts();
-        check_http_status(head.status, &head.headers, now)?;
-        // The collector has accepted the request, so an unreadable body must not cause a repetition.
-        let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-        Ok(body.map(|body| body.to_bytes()).unwrap_or_default())
-    };
-    drive(connection, request).await
+    let answer = klamm_http::exchange::send(connection, head.map(|()| message)).await?;
+    check_http_status(answer.status, &answer.headers, now)?;
+
+    // The collector has accepted the request, so an unreadable body must not cause a repetition.
+    Ok(answer.read(RESPONSE_BYTES_MAX).await.unwrap_or_default())
 }
 
 pub async fn call_grpc(

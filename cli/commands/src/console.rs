@@ -24,7 +24,8 @@ pub struct Arguments {
     /// Host name under which browsers may open the console, beside localhost and IP addresses; * for any
     #[arg(long, env = "KLAMM_CONSOLE_ALLOW_HOSTS", value_name = "NAME", value_delimiter = ',')]
     allow_host: Vec<String>,
-    /// URL of the schema registry [default: schema.registry.url in --command-config, else through the brokers]
+    /// URLs of the schema registry, separated by commas [default: schema.registry.url in --command-config, else through
+    /// the brokers]
     #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL", hide_env_values = true)]
     registry: Option<String>,
     /// URL of the REST API of Kafka Connect
@@ -67,7 +68,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     tokio::select! {
         _ = terminate.recv() => Ok(()),
         _ = interrupt.recv() => Ok(()),
-        never = klamm_console::serve(listener, settings) => match never {},
+        () = klamm_console::serve(listener, settings) => Ok(()),
     }
 }
 

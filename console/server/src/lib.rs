@@ -19,13 +19,10 @@ mod visit;
 
 pub use settings::{Options, Settings};
 
-use hyper::{server::conn::http1, service::service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use klamm_http::server::{Handler, Mode, Server, Socket};
+use klamm_world::BoxFuture;
+use std::sync::Arc;
 use tokio::net::TcpListener;
-
-/// The pause after a failed accept, for example while the process has no free file descriptor.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 struct Console {
     settings: Settings,
@@ -34,21 +31,9 @@ struct Console {
 }
 
 /// Answers requests until the future is dropped.
-pub async fn serve(listener: TcpListener, settings: Settings) -> Infallible {
+pub fn serve(listener: TcpListener, settings: Settings) -> BoxFuture<'static, ()> {
+    let server = Server::new(settings.world.clone(), "console");
     let console = Arc::new(Console { users: users::Users::new(&settings), settings, routes: routes::all() });
-    loop {
-        let Ok((socket, _)) = listener.accept().await else {
-            tokio::time::sleep(ACCEPT_PAUSE).await;
-            continue;
-        };
-        let _ = socket.set_nodelay(true); // fails if the peer has gone
-        let console = console.clone();
-        let service = service_fn(move |request| {
-            let console = console.clone();
-            async move { Ok::<_, Infallible>(gate::answer(console, request).await) }
-        });
-        // with a timer, hyper closes a connection that sends no request for 30 s
-        let mut http = http1::Builder::new();
-        tokio::spawn(http.timer(TokioTimer::new()).serve_connection(TokioIo::new(socket), service));
-    }
+    let handler: Handler = Arc::new(move |request| Box::pin(gate::answer(Arc::clone(&console), request)));
+    Box::pin(async move { server.serve(&mut Socket(&listener), Mode::KeepAlive, handler).await })
 }

@@ -5,9 +5,6 @@ use klamm_protocol::ErrorCode;
 use klamm_registry_client::{Credentials, Definition, Error, Http, Reply, Transport};
 use klamm_registry_formats::{Import, Schema};
 use klamm_sdk::Cluster;
-use std::time::Duration;
-
-const IDLE_MAX: Duration = Duration::from_secs(5);
 
 pub type Registry = klamm_registry_client::Registry<Way>;
 
@@ -38,12 +35,12 @@ impl Transport for Way {
 
 pub fn open(visit: &Visit) -> Result<Registry, Problem> {
     let settings = visit.settings();
-    let Some(url) = &settings.registry else {
+    let Some(shared) = &settings.registry else {
         return Ok(klamm_registry_client::Registry(Way::Kafka(visit.cluster().clone())));
     };
     let login = visit.user.credentials.as_ref();
     let credentials = login.map(|(name, password)| Credentials::Basic(format!("{name}:{password}")));
-    let http = Http::new(url, settings.http_tls.clone(), credentials.as_ref(), IDLE_MAX)?;
+    let http = shared.for_user(credentials.as_ref());
     Ok(klamm_registry_client::Registry(Way::Http(Box::new(http))))
 }
 

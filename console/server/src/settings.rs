@@ -1,11 +1,14 @@
 //! The settings of a console, checked once at its start.
 
-use hyper::Uri;
 use klamm_auth::client_tls;
 use klamm_client::Mechanism;
+use klamm_http::client::BaseUrl;
+use klamm_registry_client::Http;
 use klamm_types::{SecurityProtocol, Str};
 use klamm_world::World;
 use std::{collections::BTreeMap, time::Duration};
+
+const REGISTRY_IDLE_MAX: Duration = Duration::from_secs(5);
 
 pub struct Options {
     /// The name of the cluster in the header of each page.
@@ -28,8 +31,9 @@ pub struct Settings {
     /// Set if people must log in.
     pub(crate) mechanism: Option<Mechanism>,
     pub(crate) http_tls: rustls::ClientConfig,
-    pub(crate) registry: Option<String>,
-    pub(crate) connect: Option<String>,
+    /// Without a login. It remembers for all users which server answers.
+    pub(crate) registry: Option<Http>,
+    pub(crate) connect: Option<BaseUrl>,
     pub(crate) allowed_hosts: Vec<String>,
     pub(crate) is_read_only: bool,
 }
@@ -49,11 +53,12 @@ impl Settings {
         let http_tls = client_tls::config(&http_properties(&properties, mechanism.is_some()), disk)?;
         let registry = registry.or_else(|| properties.get("schema.registry.url").cloned());
         let [registry, connect] = [registry, connect].map(|url| url.filter(|url| !url.trim().is_empty()));
-        registry
-            .iter()
-            .flat_map(|urls| urls.split(','))
-            .try_for_each(|url| check_url("the registry", url))?;
-        connect.iter().try_for_each(|url| check_url("Kafka Connect", url))?;
+        for url in registry.iter().flat_map(|urls| urls.split(',')).filter(|url| !url.trim().is_empty()) {
+            check_url("the registry", url)?;
+        }
+        let registry = registry.map(|urls| Http::new(&urls, http_tls.clone(), None, REGISTRY_IDLE_MAX));
+        let registry = registry.transpose().map_err(|error| error.to_string())?;
+        let connect = connect.map(|url| check_url("Kafka Connect", &url)).transpose()?;
         let client_id = Str::from_static("klamm-console");
         let client = klamm_client::Settings { bootstrap, tls, login: None, client_id, timeout };
         Ok(Self { world, name, client, mechanism, http_tls, registry, connect, allowed_hosts, is_read_only })
@@ -90,14 +95,13 @@ fn http_properties(properties: &BTreeMap<String, String>, has_logins: bool) -> B
     all
 }
 
-fn check_url(service: &str, url: &str) -> Result<(), String> {
-    let uri = url.trim().parse::<Uri>().ok().filter(|uri| matches!(uri.scheme_str(), Some("http" | "https")));
-    match uri.as_ref().and_then(Uri::authority) {
-        None => Err(format!("the URL of {service} is not like http://host:port")),
-        Some(authority) if authority.as_str().contains('@') => {
+fn check_url(service: &str, url: &str) -> Result<BaseUrl, String> {
+    match BaseUrl::parse(url) {
+        Err(_) => Err(format!("the URL of {service} is not like http://host:port")),
+        Ok(url) if url.has_credentials() => {
             Err(format!("the URL of {service} has a user, but the console has no rights of its own"))
         }
-        Some(_) => Ok(()),
+        Ok(url) => Ok(url),
     }
 }
 

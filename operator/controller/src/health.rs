@@ -1,23 +1,18 @@
 //! HTTP endpoints of the operator: /livez, /readyz, /metrics and /version.
 
 use crate::{context::Context, metrics::Metrics};
-use http_body_util::Full;
-use hyper::{
-    Method, Request, Response, StatusCode,
-    body::Bytes,
-    header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue, VARY},
-    server::conn::http1,
-    service::service_fn,
-};
-use hyper_util::rt::TokioIo;
 use klamm_exposition::MetricsFormat;
+use klamm_http::{
+    Method, StatusCode,
+    header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue, VARY},
+    server::{Handler, Mode, Request, Response, Server, Socket},
+};
 use std::{
-    convert::Infallible,
     future::ready,
     sync::{Arc, OnceLock},
     time::Duration,
 };
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 
 /// Maximum time for a request and its response.
 const REQUEST_MAX: Duration = Duration::from_secs(10);
@@ -37,32 +32,16 @@ impl Health {
 }
 
 pub(crate) async fn serve(listener: TcpListener, health: Arc<Health>) {
-    loop {
-        let connection = accept(&listener).await;
-        let health = Arc::clone(&health);
-        tokio::spawn(async move {
-            let service = service_fn(|request| ready(Ok::<_, Infallible>(answer(&request, &health))));
-            let serving =
-                http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(connection), service);
-            let _ = tokio::time::timeout(REQUEST_MAX, serving).await; // errors only concern the client
-        });
-    }
-}
-
-/// Waits for a connection, also after an error such as too many open files.
-pub(crate) async fn accept(listener: &TcpListener) -> TcpStream {
-    loop {
-        match listener.accept().await {
-            Ok((connection, _)) => return connection,
-            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
-        }
-    }
+    let server =
+        Server { connection_max: Some(REQUEST_MAX), ..Server::new(klamm_world::real::world(), "HTTP") };
+    let handler: Handler = Arc::new(move |request| Box::pin(ready(answer(&request, &health))));
+    server.serve(&mut Socket(&listener), Mode::OneRequest, handler).await;
 }
 
 /// hyper leaves out the body of the response to HEAD.
-fn answer<B>(request: &Request<B>, health: &Health) -> Response<Full<Bytes>> {
+fn answer(request: &Request, health: &Health) -> Response {
     let (status, content_type, body) = content(request, health);
-    let mut response = Response::new(Full::new(Bytes::from(body)));
+    let mut response = Response::new(body.into());
     *response.status_mut() = status;
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
@@ -74,7 +53,7 @@ fn answer<B>(request: &Request<B>, health: &Health) -> Response<Full<Bytes>> {
     response
 }
 
-fn content<B>(request: &Request<B>, health: &Health) -> (StatusCode, &'static str, String) {
+fn content(request: &Request, health: &Health) -> (StatusCode, &'static str, String) {
     let text = |status, text: &str| (status, "text/plain; charset=utf-8", format!("{text}\n"));
     match request.uri().path() {
         _ if ![Method::GET, Method::HEAD].contains(request.method()) => {
@@ -101,7 +80,10 @@ fn content<B>(request: &Request<B>, health: &Health) -> (StatusCode, &'static st
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpStream,
+    };
 
     #[tokio::test]
     async fn methods_and_formats_follow_the_request() {

@@ -3,7 +3,7 @@
 use crate::{
     broker_admin::{BrokerAdmins, ConnectionSettings},
     certificates::{self, Pair},
-    connect::rest::Rest,
+    connect::rest,
     context::Context,
     control::{self, Address},
     error::Error,
@@ -77,12 +77,12 @@ async fn requests_to_brokers_and_their_registry_end() {
 #[tokio::test]
 async fn requests_to_connect_end() {
     let (_listener, socket) = silent();
-    let rest = Rest::new(
+    let rest = rest::client(
         &[klamm_plan::connect::Worker { address: Some(socket), ..Default::default() }],
         klamm_operator_api::WorkerKind::Java,
     );
-    let error = ends(rest.get::<()>("/connectors")).await.err().unwrap();
-    assert_eq!(error.message, "the worker did not answer within 15s");
+    let error = ends(rest.plugins()).await.err().unwrap();
+    assert_eq!(error.to_string(), "the worker did not answer within 15s");
 }
 
 async fn impatient_operator() -> Operator {

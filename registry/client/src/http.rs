@@ -1,146 +1,172 @@
-//! Requests over HTTP. Redirects are not followed, so credentials reach only the given address.
+//! Requests over HTTP, to one of several servers of a registry. Redirects are not followed and no proxy is used, so
+//! credentials reach only the given addresses.
+//!
+//! 1. A GET goes to the server that has answered last.
+//! 2. If that server fails, or is silent for [`HEAD_START`], the next one is asked too. The first answer counts. No
+//!    request is given up before its time limit, so servers that are all slow still answer.
+//! 3. Any other request reaches one server at most: a stalled server could carry out its copy much later, and undo a
+//!    newer change. So a GET first finds a server that answers now.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
-use http_body_util::{BodyExt, Full};
-use hyper::body::Bytes;
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
-use hyper::{Request, Uri};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
-use tokio::time::timeout;
+use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
+use klamm_http::Method;
+use klamm_http::client::{BaseUrl, Client, Credentials, RequestBuilder, Response, Rules};
+use klamm_http::header::{ACCEPT, CONTENT_TYPE};
 
-use crate::{Error, Reply, Transport};
+use crate::{Call, Error, Reply, Transport};
 
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 const REPLY_BYTES_MAX: usize = 1 << 30;
 
-/// It has no `Debug`, because it holds a secret.
-pub enum Credentials {
-    /// `user:password`
-    Basic(String),
-    Bearer(String),
-}
+/// Enough for TCP, TLS and a request on a link of 100 ms.
+const HEAD_START: Duration = Duration::from_millis(500);
+
+/// A short answer that needs the state of the registry. A refusal also shows that the server works.
+const PROBE: &str = "/config";
+
+/// The statuses of a server that has lost its brokers, and of a gateway that has lost its server.
+const UNAVAILABLE: [u16; 4] = [500, 502, 503, 504];
 
 pub struct Http {
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
-    /// The first is the one that has answered last.
-    servers: Vec<Server>,
-    /// The time for which a server may send nothing. A slow answer has no limit.
-    idle_max: Duration,
+    client: Client,
+    rules: Rules,
+    servers: Vec<BaseUrl>,
+    /// The index of the server that has answered last.
+    preferred: Arc<AtomicUsize>,
 }
 
-struct Server {
-    /// Without the user, the password, and a slash at the end.
-    url: String,
-    authorization: Option<String>,
-}
+/// The indexes of the servers that have failed during one call, each with its cause.
+type Failures = Vec<(usize, klamm_http::Error)>;
 
 impl Http {
-    /// `urls` are separated by commas. A user and password in a URL replace `credentials`.
+    /// `urls` are separated by commas. A user and password in a URL replace `credentials`. `idle_max` is the time for
+    /// which a server may send nothing.
     pub fn new(
         urls: &str,
         tls: rustls::ClientConfig,
         credentials: Option<&Credentials>,
         idle_max: Duration,
     ) -> Result<Http, Error> {
-        let servers = urls.split(',').map(|url| Server::new(url.trim(), credentials)).collect::<Option<_>>();
-        let servers =
-            servers.ok_or_else(|| Error::Unusable("a registry's URL is like http://host:8081".into()))?;
-        let connector =
-            HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1().build();
-        Ok(Http { client: Client::builder(TokioExecutor::new()).build(connector), servers, idle_max })
+        let urls = urls.split(',').filter(|url| !url.trim().is_empty());
+        let servers: Option<Vec<_>> =
+            urls.map(|url| Some(BaseUrl::parse(url).ok()?.or_credentials(credentials))).collect();
+        let Some(servers) = servers.filter(|servers| !servers.is_empty()) else {
+            return Err(Error::Unusable("a registry's URL is like http://host:8081".into()));
+        };
+
+        let rules = Rules {
+            tls: Some(tls),
+            idle_max: Some(idle_max),
+            answer_bytes_max: Some(REPLY_BYTES_MAX),
+            ..Rules::default()
+        };
+        Ok(Http { client: Client::new(rules.clone()), rules, servers, preferred: Arc::default() })
     }
 
-    async fn exchange(&self, method: &str, target: &str, body: Bytes) -> Result<Reply, Failure> {
-        let Server { url, authorization } = &self.servers[0];
-        let request = Request::builder().method(method).uri(format!("{url}{target}"));
-        let request = request
-            .header(CONTENT_TYPE, MEDIA_TYPE)
-            .header(ACCEPT, [MEDIA_TYPE, "application/json"].join(", "));
-        let request =
-            authorization.iter().fold(request, |request, value| request.header(AUTHORIZATION, value));
-        let silent = |_| Failure::of(&std::io::Error::from(std::io::ErrorKind::TimedOut));
-        let response =
-            self.client.request(request.body(Full::new(body)).map_err(|error| Failure::of(&error))?);
-        let response = timeout(self.idle_max, response).await.map_err(silent)?;
-        let response =
-            response.map_err(|error| Failure { was_sent: !error.is_connect(), ..Failure::of(&error) })?;
-        let (mut reply, mut frames) =
-            (Reply { status: response.status().as_u16(), body: Vec::new() }, response.into_body());
-        while let Some(frame) = timeout(self.idle_max, frames.frame()).await.map_err(silent)? {
-            reply.body.extend(frame.map_err(|error| Failure::of(&error))?.into_data().unwrap_or_default());
-            if reply.body.len() > REPLY_BYTES_MAX {
-                return Err(Failure { cause: "the answer is larger than 1 GiB".into(), was_sent: true });
+    /// Adds credentials to a client that has none. The new client has its own connections, but both know which server
+    /// has answered last.
+    pub fn for_user(&self, credentials: Option<&Credentials>) -> Http {
+        Http {
+            client: Client::new(self.rules.clone()),
+            rules: self.rules.clone(),
+            servers: self.servers.iter().map(|server| server.clone().or_credentials(credentials)).collect(),
+            preferred: Arc::clone(&self.preferred),
+        }
+    }
+
+    fn call<'a>(&'a self, method: &'a str, target: &'a str, body: Vec<u8>) -> Call<'a, Reply> {
+        Box::pin(async move {
+            let method =
+                method.parse().map_err(|_| Error::Unusable(format!("{method} is no method of HTTP")))?;
+            if method == Method::GET {
+                Ok(self.get(target, &mut Failures::new()).await?.1)
+            } else {
+                self.change(method, target, body).await
+            }
+        })
+    }
+
+    /// Also returns the index of the server that has answered.
+    async fn get(&self, target: &str, failures: &mut Failures) -> Result<(usize, Reply), Error> {
+        loop {
+            let (server, response) = self.race(target, failures).await?;
+            match self.client.read(response).await {
+                Ok(reply) => {
+                    self.preferred.store(server, Ordering::Relaxed);
+                    return Ok((server, Reply { status: reply.status.as_u16(), body: reply.body.into() }));
+                }
+                Err(cause) => failures.push((server, cause)),
             }
         }
-        Ok(reply)
+    }
+
+    /// Asks the servers that have not failed. The race ends with the headers, so a large answer is loaded only once.
+    async fn race(&self, target: &str, failures: &mut Failures) -> Result<(usize, Response), Error> {
+        let first = self.preferred.load(Ordering::Relaxed);
+        let mut order: Vec<usize> = (first..self.servers.len()).chain(0..first).collect();
+        order.retain(|server| failures.iter().all(|(failed, _)| failed != server));
+
+        let mut waiting = order.into_iter();
+        let mut running = FuturesUnordered::new();
+        let mut unavailable = None;
+        loop {
+            if let Some(server) = waiting.next() {
+                let request = self.request(server, Method::GET, target)?;
+                running.push(self.client.start(request).map(move |result| (server, result)));
+            }
+
+            let Ok(ended) = tokio::time::timeout(HEAD_START, running.next()).await else { continue };
+            match ended {
+                Some((server, Ok(response))) if UNAVAILABLE.contains(&response.status().as_u16()) => {
+                    unavailable = Some((server, response));
+                }
+                Some((server, Ok(response))) => return Ok((server, response)),
+                Some((server, Err(cause))) => failures.push((server, cause)),
+                None => return unavailable.ok_or_else(|| self.unreachable(failures)),
+            }
+        }
+    }
+
+    async fn change(&self, method: Method, target: &str, body: Vec<u8>) -> Result<Reply, Error> {
+        let mut failures = Failures::new();
+        while failures.len() < self.servers.len() {
+            let server = if self.servers.len() == 1 { 0 } else { self.get(PROBE, &mut failures).await?.0 };
+
+            let request = self.request(server, method.clone(), target)?.body(body.clone());
+            match self.client.send(request).await {
+                Ok(reply) => return Ok(Reply { status: reply.status.as_u16(), body: reply.body.into() }),
+                Err(cause @ klamm_http::Error::Connect(_)) => failures.push((server, cause)),
+                Err(cause) => {
+                    // The caller's next attempt begins elsewhere, even if this server still answers a GET.
+                    self.preferred.store((server + 1) % self.servers.len(), Ordering::Relaxed);
+                    failures.push((server, cause));
+                    break;
+                }
+            }
+        }
+        Err(self.unreachable(&failures))
+    }
+
+    fn request(&self, server: usize, method: Method, target: &str) -> Result<RequestBuilder, Error> {
+        // No repetition helps, so this is reported like a registry's own refusal of the subject.
+        let request = self.client.request_to(method, &self.servers[server], target);
+        let request = request.map_err(|error| Error::Refused { status: 400, message: error.to_string() })?;
+        Ok(request.header(CONTENT_TYPE, MEDIA_TYPE).header(ACCEPT, format!("{MEDIA_TYPE}, application/json")))
+    }
+
+    fn unreachable(&self, failures: &Failures) -> Error {
+        let causes = failures.iter().map(|(server, cause)| {
+            format!("no answer from the registry at {}: {cause}", self.servers[*server])
+        });
+        Error::Unusable(causes.collect::<Vec<_>>().join("; "))
     }
 }
 
 impl Transport for Http {
-    /// Tries the next URL if a request was not sent, or changes nothing.
     async fn send(&mut self, method: &str, target: &str, body: Vec<u8>) -> Result<Reply, Error> {
-        let (body, mut causes) = (Bytes::from(body), Vec::new());
-        for _ in 0..self.servers.len() {
-            let failure = match self.exchange(method, target, body.clone()).await {
-                Ok(reply) => return Ok(reply),
-                Err(failure) => failure,
-            };
-            causes.push(format!("no answer from the registry at {}: {}", self.servers[0].url, failure.cause));
-            self.servers.rotate_left(1);
-            if failure.was_sent && method != "GET" {
-                break;
-            }
-        }
-        Err(Error::Unusable(causes.join("; ")))
-    }
-}
-
-struct Failure {
-    cause: String,
-    was_sent: bool,
-}
-
-impl Failure {
-    fn of(error: &(dyn std::error::Error + 'static)) -> Failure {
-        error.source().map_or_else(|| Failure { cause: error.to_string(), was_sent: true }, Failure::of)
-    }
-}
-
-impl Server {
-    fn new(url: &str, credentials: Option<&Credentials>) -> Option<Server> {
-        let uri: Uri = url.parse().ok()?;
-        let scheme = uri.scheme_str().filter(|scheme| ["http", "https"].contains(scheme))?;
-        let authority = uri.authority()?.as_str();
-        let (login, address) =
-            authority.rsplit_once('@').map_or((None, authority), |(login, rest)| (Some(login), rest));
-        let login =
-            login.map(|login| percent_encoding::percent_decode_str(login).decode_utf8_lossy().into_owned());
-        let authorization = login.map(Credentials::Basic).as_ref().or(credentials).map(|one| match one {
-            Credentials::Basic(login) => format!("Basic {}", BASE64_STANDARD.encode(login)),
-            Credentials::Bearer(token) => format!("Bearer {token}"),
-        });
-        Some(Server {
-            url: format!("{scheme}://{address}{}", uri.path().trim_end_matches('/')),
-            authorization,
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_password_leaves_the_url() {
-        let server = Server::new("https://ann:a%40b@registry.example:8081/api/", None).unwrap();
-        assert_eq!(server.url, "https://registry.example:8081/api");
-        assert_eq!(server.authorization.unwrap(), format!("Basic {}", BASE64_STANDARD.encode("ann:a@b")));
-        assert!(Server::new("registry.example:8081", None).is_none());
+        self.call(method, target, body).await
     }
 }

@@ -1,14 +1,17 @@
-//! A client of the schema registry's REST API, for the command line and the operator. It speaks HTTP with any
-//! registry, or reaches Klamm's through a Kafka connection.
+//! A client of the schema registry's REST API, for the command line, the console, the operator and converters. It
+//! speaks HTTP with any registry, or reaches Klamm's through a Kafka connection.
 
 mod error;
 mod http;
 mod registry;
+mod requests;
 mod types;
 
 pub use error::Error;
-pub use http::{Credentials, Http};
-pub use registry::{Registry, version_target};
+pub use http::Http;
+pub use klamm_http::client::Credentials;
+pub use registry::{Call, Registry};
+pub use requests::version_target;
 pub use types::{Definition, LATEST, Reference, Registered, context_of};
 
 pub struct Reply {

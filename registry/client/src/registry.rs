@@ -1,247 +1,94 @@
-//! The requests of the REST API.
+//! The public calls. Each returns a boxed future from a function without type parameters, so the requests and their
+//! JSON are compiled once, in this crate, and not for each transport in each crate that calls them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use futures::future::BoxFuture;
+use serde_json::Value;
 
-use crate::{Definition, Error, LATEST, Reference, Registered, Transport};
+use crate::{Definition, Error, Registered, Reply, Transport, requests::Requests};
 
-/// Ends the search in a registry whose references have no end.
-const REFERENCES_MAX: usize = 1000;
+pub type Call<'a, T> = BoxFuture<'a, Result<T, Error>>;
 
 pub struct Registry<T>(pub T);
 
-impl<T: Transport> Registry<T> {
-    /// Returns the prefixes of all contexts, with the empty one of the default context.
-    pub async fn contexts(&mut self) -> Result<Vec<String>, Error> {
-        let names: Vec<String> = self.get("/contexts").await.or_else(none_if_absent)?.unwrap_or_default();
-        let others = names.into_iter().filter(|name| name.starts_with('.') && name != ".");
-        Ok([String::new()].into_iter().chain(others.map(|name| format!(":{name}:"))).collect())
-    }
+/// [`Transport`] as a trait object.
+pub trait BoxedTransport: Send {
+    fn send_boxed<'a>(&'a mut self, method: &'a str, target: &'a str, body: Vec<u8>) -> Call<'a, Reply>;
+}
 
-    pub async fn subjects(&mut self, prefix: &str, with_deleted: bool) -> Result<Vec<String>, Error> {
-        let filter =
-            if prefix.is_empty() { String::new() } else { format!("&subjectPrefix={}", escape(prefix)) };
-        Ok(self.get(&format!("/subjects?deleted={with_deleted}{filter}")).await?.unwrap_or_default())
+impl<T: Transport> BoxedTransport for T {
+    fn send_boxed<'a>(&'a mut self, method: &'a str, target: &'a str, body: Vec<u8>) -> Call<'a, Reply> {
+        Box::pin(self.send(method, target, body))
     }
+}
+
+/// Defines methods of [`Registry`] that call those of the same name in [`Requests`].
+macro_rules! calls {
+    ($($(#[$doc:meta])* fn $name:ident($($argument:ident: $kind:ty),*) -> $answer:ty;)*) => {
+        impl<T: Transport> Registry<T> {$(
+            $(#[$doc])*
+            pub fn $name<'a>(&'a mut self, $($argument: $kind),*) -> Call<'a, $answer> {
+                fn boxed<'a>(mut requests: Requests<'a>, $($argument: $kind),*) -> Call<'a, $answer> {
+                    Box::pin(async move { requests.$name($($argument),*).await })
+                }
+                boxed(Requests(&mut self.0), $($argument),*)
+            }
+        )*}
+    };
+}
+
+calls! {
+    /// Returns the prefixes of all contexts, with the empty one of the default context.
+    fn contexts() -> Vec<String>;
+
+    fn subjects(prefix: &'a str, with_deleted: bool) -> Vec<String>;
 
     /// Returns the versions of all subjects that begin with `prefix`. The prefix `:*:` stands for all contexts.
-    pub async fn schemas(&mut self, prefix: &str, only_latest: bool) -> Result<Vec<Registered>, Error> {
-        let target = format!("/schemas?latestOnly={only_latest}&subjectPrefix={}", escape(prefix));
-        Ok(self.get(&target).await?.unwrap_or_default())
-    }
+    fn schemas(prefix: &'a str, only_latest: bool) -> Vec<Registered>;
 
     /// Returns nothing if the subject does not exist.
-    pub async fn versions(&mut self, subject: &str, with_deleted: bool) -> Result<Vec<i32>, Error> {
-        let target = format!("/subjects/{}/versions?deleted={with_deleted}", escape(subject));
-        Ok(self.get(&target).await.or_else(none_if_absent)?.unwrap_or_default())
-    }
+    fn versions(subject: &'a str, with_deleted: bool) -> Vec<i32>;
 
     /// Also finds a version that is deleted, if it has its number.
-    pub async fn version(&mut self, subject: &str, version: i32) -> Result<Option<Registered>, Error> {
-        self.get(&version_target(subject, version)).await.or_else(none_if_absent)
-    }
+    fn version(subject: &'a str, version: i32) -> Option<Registered>;
 
     /// `subject` selects the context.
-    pub async fn by_id(&mut self, id: i32, subject: Option<&str>) -> Result<Option<Definition>, Error> {
-        let query = subject.map(|subject| format!("?subject={}", escape(subject))).unwrap_or_default();
-        self.get(&format!("/schemas/ids/{id}{query}")).await.or_else(none_if_absent)
-    }
+    fn by_id(id: i32, subject: Option<&'a str>) -> Option<Definition>;
 
-    pub async fn by_guid(&mut self, guid: &str) -> Result<Option<Definition>, Error> {
-        self.get(&format!("/schemas/guids/{}", escape(guid))).await.or_else(none_if_absent)
-    }
+    fn by_guid(guid: &'a str) -> Option<Definition>;
 
     /// Returns the texts of all schemas that `definition` reaches, by the names of their references.
-    pub async fn imports(
-        &mut self,
-        subject: &str,
-        definition: &Definition,
-    ) -> Result<BTreeMap<String, String>, Error> {
-        let references = |subject: &str, definition: &Definition| -> Vec<Reference> {
-            let qualified = |one: &Reference| Reference { subject: one.subject_from(subject), ..one.clone() };
-            definition.references.iter().flatten().map(qualified).collect()
-        };
-        let (mut open, mut texts) = (VecDeque::from(references(subject, definition)), BTreeMap::new());
-        while let Some(reference) = open.pop_front() {
-            if texts.len() > REFERENCES_MAX {
-                return Err(Error::Reference(format!(
-                    "the schema has more than {REFERENCES_MAX} references"
-                )));
-            }
-            if let std::collections::btree_map::Entry::Vacant(entry) = texts.entry(reference.name.clone()) {
-                let found = self.referenced(&reference.subject, reference.version).await?;
-                open.extend(references(&reference.subject, &found.definition));
-                entry.insert(found.definition.schema);
-            }
-        }
-        Ok(texts)
-    }
+    fn imports(subject: &'a str, definition: &'a Definition) -> BTreeMap<String, String>;
 
     /// Gives each reference to the latest version its number. Fails if a referenced version does not exist.
-    pub async fn pin(&mut self, subject: &str, mut definition: Definition) -> Result<Definition, Error> {
-        for reference in definition.references.as_deref_mut().unwrap_or_default() {
-            reference.version =
-                self.referenced(&reference.subject_from(subject), reference.version).await?.version;
-        }
-        Ok(definition)
-    }
-
-    async fn referenced(&mut self, subject: &str, version: i32) -> Result<Registered, Error> {
-        let what = if version == LATEST { String::new() } else { format!("version {version} of the ") };
-        let found = self.version(subject, version).await?;
-        found
-            .ok_or_else(|| Error::Reference(format!("the referenced {what}subject {subject} does not exist")))
-    }
+    fn pin(subject: &'a str, definition: Definition) -> Definition;
 
     /// Returns the version of the subject that has this schema.
-    pub async fn find(
-        &mut self,
-        subject: &str,
-        definition: &Definition,
-        normalize: bool,
-    ) -> Result<Option<Registered>, Error> {
-        let target =
-            format!("/subjects/{}{}", escape(subject), if normalize { "?normalize=true" } else { "" });
-        self.call("POST", &target, Some(json!(definition))).await.or_else(none_if_absent)
-    }
+    fn find(subject: &'a str, definition: &'a Definition, normalize: bool) -> Option<Registered>;
 
     /// Adds a version, unless the subject has this schema. Sets the compatibility level first, if it is given.
-    pub async fn register(
-        &mut self,
-        subject: &str,
-        definition: Definition,
-        level: Option<&str>,
-        normalize: bool,
-    ) -> Result<Registered, Error> {
-        let definition = self.pin(subject, definition).await?;
-        if let Some(level) = level
-            && self.config(subject, false).await?.is_none_or(|config| config["compatibilityLevel"] != level)
-        {
-            self.set_config(subject, json!({ "compatibility": level })).await?;
-        }
-        if let Some(found) = self.find(subject, &definition, normalize).await? {
-            return Ok(found);
-        }
-        let target = format!(
-            "/subjects/{}/versions{}",
-            escape(subject),
-            if normalize { "?normalize=true" } else { "" }
-        );
-        self.call::<Value>("POST", &target, Some(json!(definition))).await?;
-        let found = self.find(subject, &definition, normalize).await?;
-        found.ok_or_else(|| Error::Unusable(format!("the new version of {subject} was deleted at once")))
-    }
+    fn register(subject: &'a str, definition: Definition, level: Option<&'a str>, normalize: bool) -> Registered;
 
     /// Adds a version with its numbers. The registry must be in the mode IMPORT.
-    pub async fn import(&mut self, version: &Registered) -> Result<(), Error> {
-        self.change("POST", &format!("/subjects/{}/versions", escape(&version.subject)), Some(json!(version)))
-            .await
-    }
+    fn import(version: &'a Registered) -> ();
 
     /// Returns the reasons why the subject would refuse the schema.
-    pub async fn refusals(&mut self, subject: &str, definition: &Definition) -> Result<Vec<String>, Error> {
-        let target = format!("/compatibility/subjects/{}/versions?verbose=true", escape(subject));
-        let answer: Value = self.call("POST", &target, Some(json!(definition))).await?;
-        let messages = answer["messages"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let mut messages: Vec<String> = messages.map(str::to_owned).collect();
-        if answer["is_compatible"] == true {
-            messages.clear();
-        } else if messages.is_empty() {
-            messages.push("the registry gives no reason".to_owned());
-        }
-        Ok(messages)
-    }
+    fn refusals(subject: &'a str, definition: &'a Definition) -> Vec<String>;
 
     /// Deletes a subject or one version. Until a deletion is `permanent`, the ids stay readable.
-    pub async fn delete(
-        &mut self,
-        subject: &str,
-        version: Option<i32>,
-        permanent: bool,
-    ) -> Result<(), Error> {
-        let version = version.map(|version| format!("/versions/{version}")).unwrap_or_default();
-        self.change("DELETE", &format!("/subjects/{}{version}?permanent={permanent}", escape(subject)), None)
-            .await
-    }
+    fn delete(subject: &'a str, version: Option<i32>, permanent: bool) -> ();
 
     /// The empty subject stands for the whole registry, here and for modes.
-    pub async fn config(&mut self, subject: &str, with_default: bool) -> Result<Option<Value>, Error> {
-        let target = format!("{}?defaultToGlobal={with_default}", of_subject("/config", subject));
-        self.get(&target).await.or_else(none_if_absent)
-    }
+    fn config(subject: &'a str, with_default: bool) -> Option<Value>;
 
     /// Returns the level that applies to the subject.
-    pub async fn level(&mut self, subject: &str) -> Result<String, Error> {
-        let config = self.config(subject, true).await?.unwrap_or_default();
-        Ok(config["compatibilityLevel"].as_str().unwrap_or("BACKWARD").to_owned())
-    }
+    fn level(subject: &'a str) -> String;
 
-    pub async fn set_config(&mut self, subject: &str, config: Value) -> Result<(), Error> {
-        self.change("PUT", &of_subject("/config", subject), Some(config)).await
-    }
+    fn set_config(subject: &'a str, config: Value) -> ();
 
-    pub async fn mode(&mut self, subject: &str) -> Result<Option<String>, Error> {
-        let answer: Option<Value> = self.get(&of_subject("/mode", subject)).await.or_else(none_if_absent)?;
-        Ok(answer.and_then(|answer| answer["mode"].as_str().map(str::to_owned)))
-    }
+    fn mode(subject: &'a str) -> Option<String>;
 
     /// `None` removes the mode of the subject.
-    pub async fn set_mode(&mut self, subject: &str, mode: Option<&str>) -> Result<(), Error> {
-        let target = of_subject("/mode", subject);
-        match mode {
-            Some(mode) => {
-                self.change("PUT", &format!("{target}?force=true"), Some(json!({ "mode": mode }))).await
-            }
-            None => self.change("DELETE", &target, None).await,
-        }
-    }
-
-    async fn get<A: DeserializeOwned>(&mut self, target: &str) -> Result<Option<A>, Error> {
-        self.call("GET", target, None).await
-    }
-
-    async fn change(&mut self, method: &str, target: &str, body: Option<Value>) -> Result<(), Error> {
-        self.call::<Value>(method, target, body).await.map(drop)
-    }
-
-    async fn call<A: DeserializeOwned>(
-        &mut self,
-        method: &str,
-        target: &str,
-        body: Option<Value>,
-    ) -> Result<A, Error> {
-        let body = body.map(|body| body.to_string().into_bytes()).unwrap_or_default();
-        let reply = self.0.send(method, target, body).await?;
-        if !(200..300).contains(&reply.status) {
-            let error: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
-            let without_text = || format!("{method} {target} was answered with the status {}", reply.status);
-            let message = error["message"].as_str().map_or_else(without_text, str::to_owned);
-            return Err(Error::Refused { status: reply.status, message });
-        }
-        let json = if reply.body.is_empty() { &b"null"[..] } else { &reply.body };
-        let unknown =
-            |_| Error::Unusable(format!("the answer to {method} {target} is not that of a schema registry"));
-        serde_json::from_slice(json).map_err(unknown)
-    }
-}
-
-pub fn version_target(subject: &str, version: i32) -> String {
-    let version = if version == LATEST { "latest".to_owned() } else { format!("{version}?deleted=true") };
-    format!("/subjects/{}/versions/{version}", escape(subject))
-}
-
-fn none_if_absent<A>(error: Error) -> Result<Option<A>, Error> {
-    if error.status() == Some(404) { Ok(None) } else { Err(error) }
-}
-
-fn of_subject(path: &str, subject: &str) -> String {
-    if subject.is_empty() { path.to_owned() } else { format!("{path}/{}", escape(subject)) }
-}
-
-fn escape(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
-    utf8_percent_encode(text, RESERVED).to_string()
+    fn set_mode(subject: &'a str, mode: Option<&'a str>) -> ();
 }

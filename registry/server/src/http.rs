@@ -1,24 +1,21 @@
 //! The HTTP listener. It has the certificate, the logins and the limits of one of the broker's Kafka listeners.
 
 use crate::{Registry, login::ConnectionLogin, refuse};
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{
-    Request, Response, StatusCode,
-    body::{Body, Incoming},
+    StatusCode,
+    body::Body,
     header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, ORIGIN, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
-    server::conn::http1,
-    service::service_fn,
 };
-use hyper_util::rt::TokioIo;
 use klamm_auth::{session::ListenerAuthentication, tls::Members};
 use klamm_client::RegistryReply;
-use klamm_net::{Duplex, ListenerContext, Peer, accept, tls::ClientNames};
+use klamm_http::server::{Capacity, Handler, Mode, Place, Request, Response, Server, Session};
+use klamm_net::{Duplex, ListenerContext, Peer, tls::ClientNames};
 use klamm_registry_core::Code;
-use klamm_types::{Bytes, Mono};
-use klamm_world::{Connection, Listener};
+use klamm_types::Mono;
+use klamm_world::{BoxFuture, Connection, Listener};
 use parking_lot::Mutex;
-use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use std::{sync::Arc, time::Duration};
 
 /// A schema of the largest size fits, with the escapes of JSON and with metadata.
 const BODY_BYTES_MAX: usize = 4 << 20;
@@ -50,41 +47,42 @@ struct HttpConnection {
     frontend: Arc<Frontend>,
     login: ConnectionLogin,
     /// The connection is closed at this time, and gives up its place among the logins with its first valid request.
-    lease: Mutex<(Mono, Option<OwnedSemaphorePermit>)>,
+    lease: Mutex<(Mono, Option<Place>)>,
 }
 
 impl Registry {
     /// Serves until the Kafka listener shuts down.
     pub async fn listen(self, mut listener: Box<dyn Listener>, frontend: Frontend) {
-        let (frontend, world) = (Arc::new(frontend), &self.state.world);
-        let (context, logins) = (&frontend.context, Arc::new(Semaphore::new(LOGINS_MAX)));
-        while let Some(connection) = accept(world, &mut *listener, "registry", &context.shutdown).await {
-            // further connections wait in the socket's queue
-            let place = Arc::clone(&logins).acquire_owned().await.ok();
-            let permit = match context.limits.connections.acquire(connection.peer.ip()) {
-                Ok(permit) => permit,
-                Err(error) => {
-                    tracing::warn!(peer = %connection.peer, %error, "a connection to the registry is refused");
-                    continue;
-                }
-            };
-            let (registry, frontend) = (self.clone(), Arc::clone(&frontend));
-            let task = async move {
-                let peer = connection.peer;
-                if let Err(reason) = registry.serve_connection(frontend, connection, place).await {
-                    tracing::debug!(%peer, reason, "a connection to the registry has ended");
-                }
-                drop(permit);
-            };
-            world.spawn.spawn("registry connection", Box::pin(task));
-        }
+        let frontend = Arc::new(frontend);
+        let server = Server {
+            capacity: Capacity::QueueAbove(LOGINS_MAX),
+            shutdown: frontend.context.shutdown.clone(),
+            ..Server::new(self.state.world.clone(), "registry")
+        };
+        let open = move |connection, place| self.clone().admit(Arc::clone(&frontend), connection, place);
+        server.accept(&mut *listener, Box::new(open)).await;
+    }
+
+    fn admit(self, frontend: Arc<Frontend>, connection: Connection, place: Place) -> BoxFuture<'static, ()> {
+        // The limits are asked before the task starts, so that they count connections in the order of their arrival.
+        let peer = connection.peer;
+        let permit = frontend.context.limits.connections.acquire(peer.ip());
+
+        Box::pin(async move {
+            if let Err(error) = &permit {
+                tracing::warn!(%peer, %error, "a connection to the registry is refused");
+            } else if let Err(reason) = self.serve_connection(frontend, connection, place).await {
+                tracing::debug!(%peer, reason, "a connection to the registry has ended");
+            }
+            drop(permit);
+        })
     }
 
     async fn serve_connection(
         self,
         frontend: Arc<Frontend>,
         connection: Connection,
-        place: Option<OwnedSemaphorePermit>,
+        place: Place,
     ) -> Result<(), String> {
         let (world, context, address) =
             (self.state.world.clone(), Arc::clone(&frontend.context), connection.peer);
@@ -103,15 +101,12 @@ impl Registry {
         let session = frontend.authentication.session(&peer, frontend.members.is_some());
         let login =
             ConnectionLogin::new(address.ip(), session.map_err(|error| error.to_string())?.client().clone());
-        let lease = Mutex::new((self.now().plus(context.limits.login.time_max), place));
-        let shared = HttpConnection { registry: self, frontend, login, lease };
+        let lease = Mutex::new((self.now().plus(context.limits.login.time_max), Some(place)));
+        let shared = Arc::new(HttpConnection { registry: self, frontend, login, lease });
 
-        let service =
-            service_fn(|request| async { Ok::<_, Infallible>(respond(shared.answer(request).await)) });
-        let mut builder = http1::Builder::new();
-        // The date would come from the system's clock, which the simulation does not control.
-        builder.max_buf_size(HEAD_BYTES_MAX).auto_date_header(false).half_close(true);
-        let mut serving = pin!(builder.serve_connection(TokioIo::new(Duplex::from(connection)), service));
+        let mode = Mode::Supervised { head_bytes_max: HEAD_BYTES_MAX };
+        let mut serving =
+            Session::new(Box::new(Duplex::from(connection)), mode, Arc::clone(&shared).into_handler());
         let expired = async {
             loop {
                 let end = shared.lease.lock().0;
@@ -123,9 +118,9 @@ impl Registry {
         };
         tokio::select! {
             biased;
-            ended = serving.as_mut() => return ended.map_err(|error| error.to_string()),
+            ended = &mut serving => return ended.map_err(|error| error.to_string()),
             () = expired => return Ok(()),
-            () = context.shutdown.wait() => serving.as_mut().graceful_shutdown(),
+            () = context.shutdown.wait() => serving.finish(),
         }
         let _ = world.deadline(shared.registry.now().plus(HANDSHAKE_MAX), serving).await;
         Ok(())
@@ -133,7 +128,14 @@ impl Registry {
 }
 
 impl HttpConnection {
-    async fn answer(&self, request: Request<Incoming>) -> RegistryReply {
+    fn into_handler(self: Arc<Self>) -> Handler {
+        Arc::new(move |request| {
+            let connection = Arc::clone(&self);
+            Box::pin(async move { respond(connection.answer(request).await) })
+        })
+    }
+
+    async fn answer(&self, request: Request) -> RegistryReply {
         let (head, body) = request.into_parts();
         let (registry, limits) = (&self.registry, &self.frontend.context.limits);
         let header = head.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes);
@@ -175,8 +177,8 @@ impl HttpConnection {
     }
 }
 
-fn respond(reply: RegistryReply) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(reply.body));
+fn respond(reply: RegistryReply) -> Response {
+    let mut response = Response::new(reply.body.into());
     *response.status_mut() = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(JSON));

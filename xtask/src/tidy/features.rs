@@ -16,6 +16,7 @@ const PROGRAMS: [&str; 2] = ["--package=klamm", "--no-default-features"];
 const ONLY_ADD: &[(&str, &[&str])] = &[
     ("ahash", &["serde", "std"]),
     ("hashbrown", &["allocator-api2", "default-hasher", "equivalent", "inline-more", "raw-entry"]),
+    ("hyper-rustls", &["log", "logging", "native-tokio", "ring", "rustls-native-certs"]),
     ("klamm", &["worker"]),
     ("kube", &["client", "config", "kube-client", "kube-runtime", "ring", "runtime", "rustls-tls"]),
     ("kube-core", &["json-patch", "jsonpatch"]),

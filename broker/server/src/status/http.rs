@@ -1,26 +1,15 @@
 //! The HTTP server for kubelets, Prometheus and people: `/livez /readyz /bucketz /metrics /version`. [`Health`] has the
 //! contents.
 
-use bytes::Bytes;
-use http_body_util::Full;
-use hyper::{
-    Method, Request, Response, StatusCode,
-    body::Incoming,
-    header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue, VARY},
-    service::service_fn,
-};
-use hyper_util::rt::TokioIo;
 use klamm_exposition::MetricsFormat;
-use klamm_net::{Duplex, ShutdownSignal, accept};
-use klamm_world::{BoxFuture, Listener, World};
-use std::{
-    convert::Infallible,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
+use klamm_http::{
+    Method, StatusCode,
+    header::{ACCEPT, ALLOW, CONTENT_TYPE, HeaderValue, VARY},
+    server::{Capacity, Handler, Mode, Request, Response, Server},
 };
+use klamm_net::ShutdownSignal;
+use klamm_world::{BoxFuture, Listener, World};
+use std::{sync::Arc, time::Duration};
 
 /// The maximum number of connections. Further ones are closed at once.
 const CONNECTIONS_MAX: usize = 64;
@@ -49,36 +38,24 @@ pub async fn serve(
     health: Arc<dyn Health>,
     shutdown: ShutdownSignal,
 ) {
-    let open = Arc::new(AtomicUsize::new(0));
-    while let Some(connection) = accept(&world, &mut *listener, "HTTP", &shutdown).await {
-        if open.fetch_add(1, Ordering::Relaxed) >= CONNECTIONS_MAX {
-            open.fetch_sub(1, Ordering::Relaxed);
-            continue;
-        }
-        let (health, open, clock) = (Arc::clone(&health), Arc::clone(&open), world.clone());
-        let task = async move {
-            let service = service_fn(|request| answer(Arc::clone(&health), request));
-            let serving = hyper::server::conn::http1::Builder::new()
-                .keep_alive(false)
-                .serve_connection(TokioIo::new(Duplex::from(connection)), service);
-            let deadline = clock.clock.now().mono.plus(REQUEST_MAX);
-            let _ = clock.deadline(deadline, serving).await; // the client is gone or too slow
-            open.fetch_sub(1, Ordering::Relaxed);
-        };
-        world.spawn.spawn("http", Box::pin(task));
-    }
+    let server = Server {
+        world,
+        name: "HTTP",
+        capacity: Capacity::CloseAbove(CONNECTIONS_MAX),
+        connection_max: Some(REQUEST_MAX),
+        shutdown,
+    };
+    let handler: Handler = Arc::new(move |request| Box::pin(answer(Arc::clone(&health), request)));
+    server.serve(&mut *listener, Mode::OneRequest, handler).await;
 }
 
-async fn answer(
-    health: Arc<dyn Health>,
-    request: Request<Incoming>,
-) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn answer(health: Arc<dyn Health>, request: Request) -> Response {
     const TEXT: &str = "text/plain; charset=utf-8";
     let state = |state: Result<String, String>| match state {
         Ok(text) => (StatusCode::OK, TEXT, text + "\n"),
         Err(text) => (StatusCode::SERVICE_UNAVAILABLE, TEXT, text + "\n"),
     };
-    let mut response = Response::new(Full::default());
+    let mut response = Response::default();
     // hyper leaves out the body of a response to HEAD, and keeps its length
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let (status, kind, body) = match request.uri().path() {
@@ -106,14 +83,15 @@ async fn answer(
         ),
     };
     *response.status_mut() = status;
-    *response.body_mut() = Full::new(Bytes::from(body));
+    *response.body_mut() = body.into();
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
-    Ok(response)
+    response
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use klamm_net::Duplex;
     use klamm_world::real;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -1,6 +1,6 @@
 //! The jars of Apache Kafka's Connect: those of an installed Kafka, or else those in `jars.txt`, which are downloaded once.
 
-use super::{VERSION, http::Http, maven};
+use super::{VERSION, maven, repository::Repository};
 use crate::output;
 use anyhow::{Context, ensure};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
@@ -127,10 +127,10 @@ async fn fetch_from(
     mut progress: Progress,
 ) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder)?;
-    let http = &Http::new();
+    let repository = &Repository::new(repository).context("KLAMM_MAVEN")?;
     let downloads = jars.iter().map(|jar| async move {
-        let url = format!("{}/{}", repository.trim_end_matches('/'), jar.path);
-        let content = http.get(&url).or_else(|_| http.get(&url)).or_else(|_| http.get(&url)).await?;
+        let get = || repository.get(jar.path);
+        let content = get().or_else(|_| get()).or_else(|_| get()).await?;
         std::fs::write(folder.join(jar.name()), content)?;
         anyhow::Ok(jar.size)
     });

@@ -1,10 +1,10 @@
 //! `klamm connect`: runs the native worker or that of Apache Kafka, and shows what the tasks of a worker do.
 
 mod choice;
-mod http;
 mod jars;
 mod java;
 mod maven;
+mod repository;
 mod settings;
 mod spelling;
 mod status;

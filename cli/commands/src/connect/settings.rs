@@ -73,7 +73,7 @@ pub fn connector_text(file: &File) -> (&'static str, String) {
 }
 
 /// The body of the request that creates the connector.
-pub fn creation(file: &File) -> String {
+fn creation(file: &File) -> String {
     let settings = &file.settings.0;
     json!({"name": settings.get("name"), "config": settings, "initial_state": file.initial_state}).to_string()
 }

@@ -1,5 +1,6 @@
 //! The tasks of a worker, from its REST API and its metrics.
 
+use klamm_connect_client::{Connector, State, Status};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -53,21 +54,19 @@ fn sample(line: &str) -> Option<(Series, f64)> {
 
 pub const HEADERS: [&str; 7] = ["CONNECTOR", "TASK", "STATE", "RECORDS/S", "LAG", "ERRORS", "MESSAGE"];
 
-/// Returns a row for each task, and for each connector that has failed or has no tasks. `status` is the answer to `/connectors?expand=status`.
-pub fn rows(status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
-    let connectors = status.as_object().into_iter().flatten();
-    connectors.flat_map(|(name, connector)| rows_of(name, &connector["status"], metrics)).collect()
+/// Returns a row for each task, and for each connector that has failed or has no tasks.
+pub fn rows(connectors: &BTreeMap<String, Connector>, metrics: &Metrics) -> Vec<Vec<Value>> {
+    connectors.iter().flat_map(|(name, connector)| rows_of(name, &connector.status, metrics)).collect()
 }
 
-fn rows_of(name: &str, status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
-    let (connector, tasks) =
-        (&status["connector"], status["tasks"].as_array().map_or(&[][..], Vec::as_slice));
-    let own = (tasks.is_empty() || connector["state"] == "FAILED").then(|| {
-        let state = connector["state"].as_str().unwrap_or_default();
+fn rows_of(name: &str, status: &Status, metrics: &Metrics) -> Vec<Vec<Value>> {
+    let Status { connector, tasks, .. } = status;
+    let own = (tasks.is_empty() || connector.state == "FAILED").then(|| {
+        let state = connector.state.as_str();
         [name, "-", state, "-", "-", "-", cause(connector)].map(Value::from).to_vec()
     });
-    let row = |task: &Value| {
-        let id = task["id"].to_string();
+    let row = |task: &State| {
+        let id = task.id.to_string();
         let value = |metric: &str| metrics.get(metric, name, &id);
         let speed = value("kafka_connect_source_task_source_record_write_rate")
             .or_else(|| value("kafka_connect_sink_task_sink_record_send_rate"));
@@ -80,7 +79,7 @@ fn rows_of(name: &str, status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
         vec![
             json!(name),
             json!(id),
-            task["state"].clone(),
+            json!(task.state),
             number(speed),
             count(lag),
             count(errors),
@@ -90,8 +89,8 @@ fn rows_of(name: &str, status: &Value, metrics: &Metrics) -> Vec<Vec<Value>> {
     own.into_iter().chain(tasks.iter().map(row)).collect()
 }
 
-fn cause(state: &Value) -> &str {
-    klamm_plan::connector::root_cause(state["trace"].as_str().unwrap_or_default())
+fn cause(state: &State) -> &str {
+    klamm_plan::connector::root_cause(state.trace.as_deref().unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -117,6 +116,7 @@ jvm_threads_current 31.0
             "new": {"status": {"connector": {"state": "FAILED", "trace": "org.Outer: b\n\tat x"}, "tasks": []}},
             "old": {"status": {"connector": {"state": "FAILED"}, "tasks": [{"id": 0, "state": "RUNNING"}]}},
         });
+        let status = serde_json::from_value(status).unwrap();
         let rows: Vec<String> =
             rows(&status, &Metrics::parse(METRICS)).iter().map(|row| json!(row).to_string()).collect();
         assert_eq!(

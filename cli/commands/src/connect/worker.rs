@@ -2,7 +2,6 @@
 
 use super::{
     choice::{self, Choice, Kind},
-    http::Http,
     jars::{self, Jars},
     java,
     settings::{self, Files},
@@ -11,7 +10,8 @@ use super::{
 use crate::{local::write_secret, output};
 use anyhow::{Context, bail, ensure};
 use futures::future::join_all;
-use hyper::{StatusCode, Uri};
+use http::Uri;
+use klamm_connect_client::Client;
 use klamm_connect_core::file::File;
 use klamm_plan::connect::properties;
 use rustix::process::{Pid, Signal, kill_process};
@@ -176,32 +176,35 @@ async fn check_brokers(servers: &str) -> anyhow::Result<()> {
 }
 
 /// Kafka's distributed worker takes connectors only through its REST API. One that exists gets the new settings.
-async fn post(http: &Http, url: &str, file: &File) -> anyhow::Result<()> {
-    let mut answer = http.send("POST", &format!("{url}/connectors"), settings::creation(file)).await?;
-    if let (StatusCode::CONFLICT, Some(name)) = (answer.0, file.settings.0.get("name")) {
-        let name: String = name.trim().bytes().map(|byte| format!("%{byte:02X}")).collect();
-        answer = http
-            .send("PUT", &format!("{url}/connectors/{name}/config"), serde_json::to_string(&file.settings.0)?)
-            .await?;
+async fn post(worker: &Client, file: &File) -> anyhow::Result<()> {
+    let settings = &file.settings.0;
+    let name = settings.get("name").map_or("", |name| name.trim());
+    let state = serde_json::from_value(file.initial_state.as_deref().map(str::to_uppercase).into());
+    let state = state.context("initial_state")?;
+
+    match worker.create(name, settings, state).await {
+        Err(error) if error.status() == Some(409) => Ok(worker.put_config(name, settings).await?),
+        created => Ok(created?),
     }
-    let body: serde_json::Value = serde_json::from_str(&answer.1).unwrap_or_default();
-    ensure!(answer.0.is_success(), "{}: {}", answer.0, body["message"].as_str().unwrap_or_default());
-    Ok(())
 }
 
 /// Creates the connectors of `posted` and prints a message when the worker answers.
 async fn report_readiness(url: &str, kind: Kind, posted: &[File]) {
-    let http = Http::new();
-    while http.get(&format!("{url}/health")).await.is_err() {
+    // `listeners` can be a reference, which only the worker resolves.
+    let worker = match Client::at(url) {
+        Ok(worker) => worker,
+        Err(error) => return output::progress(format_args!("warning: listeners: {error}")),
+    };
+    while worker.check_health().await.is_err() {
         tokio::time::sleep(READINESS_INTERVAL).await;
     }
     for file in posted {
-        if let Err(error) = post(&http, url, file).await {
+        if let Err(error) = post(&worker, file).await {
             output::progress(format_args!("{}: error: the connector does not run: {error:#}", file.name));
         }
     }
     if kind == Kind::Java {
-        spelling::report(&http, url).await;
+        spelling::report(&worker).await;
     }
     let option = if url == DEFAULT_LISTENER { String::new() } else { format!(" --url {url}") };
     output::progress(format_args!(

@@ -14,8 +14,8 @@ pub type Registry = klamm_registry_client::Registry<Way>;
 #[derive(Args)]
 #[group(id = "registry-address")]
 pub struct Address {
-    /// URL of the schema registry [default: schema.registry.url of the profile or --command-config, else through the
-    /// brokers]
+    /// URLs of the schema registry, separated by commas [default: schema.registry.url of the profile or
+    /// --command-config, else through the brokers]
     #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL", global = true, hide_env_values = true)]
     registry: Option<String>,
 }

@@ -5,10 +5,7 @@ use klamm_client::TlsConnector;
 use klamm_settings::{Layers, Values, broker_def, keys};
 use klamm_types::Str;
 use klamm_world::Disk;
-use std::{collections::BTreeMap, path::Path, sync::Arc};
-
-/// The authorities that Debian and most other distributions trust, in place of Java's own. Without this file, Mozilla's apply.
-const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
+use std::{collections::BTreeMap, sync::Arc};
 
 pub fn connector(pairs: &BTreeMap<String, String>, disk: &dyn Disk) -> Result<TlsConnector, String> {
     Ok(TlsConnector::new(Arc::new(config(pairs, disk)?)))
@@ -25,19 +22,11 @@ pub fn config(pairs: &BTreeMap<String, String>, disk: &dyn Disk) -> Result<rustl
     let has_store = [keys::SSL_TRUSTSTORE_LOCATION.name, keys::SSL_TRUSTSTORE_CERTIFICATES.name]
         .iter()
         .any(|name| file.contains_key(*name));
-    if !has_store && disk.open_to_read(Path::new(SYSTEM_AUTHORITIES)).is_ok() {
-        file.insert(Str::from_static(keys::SSL_TRUSTSTORE_TYPE.name), Str::from_static("PEM"));
-        file.insert(
-            Str::from_static(keys::SSL_TRUSTSTORE_LOCATION.name),
-            Str::from_static(SYSTEM_AUTHORITIES),
-        );
-    }
     let none = Values::new();
     let ssl = SslSettings::of(Layers { broker: &none, all_brokers: &none, file: &file }, "CLIENT");
     let made = Stores::read(disk, &ssl).and_then(|mut stores| {
-        if !has_store && stores.trusted.is_empty() {
-            stores.trusted =
-                webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().map(|one| one.to_vec()).collect();
+        if !has_store {
+            stores.trusted = klamm_http::authorities::load();
         }
         ssl_client_config(&ssl, &stores)
     });

@@ -1,8 +1,12 @@
 //! S3, Google Cloud Storage and Azure Blob Storage.
 
-use crate::{Options, check_folder, check_key, errors, http_client};
+use crate::{Options, check_folder, check_key, errors};
 use bytes::Bytes;
 use futures::TryStreamExt;
+use klamm_http::{
+    authorities,
+    client::{Client, Rules, Url},
+};
 use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
 use object_store::{
     ClientOptions, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, RetryConfig, UpdateVersion,
@@ -33,11 +37,11 @@ pub struct Cloud {
 }
 
 #[derive(Debug)]
-struct Connector(reqwest::Client);
+struct Connector(HttpClient);
 
 impl HttpConnector for Connector {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(self.0.clone()))
+        Ok(self.0.clone())
     }
 }
 
@@ -106,18 +110,18 @@ fn build(
     options: &Options,
 ) -> Result<(&'static str, Box<dyn ObjectStore>), String> {
     for name in ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT", "AZURE_STORAGE_ENDPOINT"] {
-        let is_valid =
-            |text| reqwest::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
+        let is_valid = |text| Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
         if options.get(name).is_some_and(|text| !is_valid(text) || text.contains(char::is_whitespace)) {
             return Err(format!("{name} must be a URL that begins with http:// or https://"));
         }
     }
-    let mut client = http_client().read_timeout(SILENCE_MAX);
-    if let Some(pem) = options.get("CA.CRT") {
-        let authorities = reqwest::Certificate::from_pem_bundle(pem.as_bytes());
-        client = client.tls_certs_merge(authorities.map_err(|_| "ca.crt has no certificate in PEM")?);
+    let pem = options.get("CA.CRT").unwrap_or_default();
+    let own = authorities::parse(pem.as_bytes());
+    if own.is_empty() && pem.contains("BEGIN CERTIFICATE") {
+        return Err("ca.crt has no certificate in PEM".to_owned());
     }
-    let http = Connector(client.build().map_err(|error| format!("cannot set up TLS: {error}"))?);
+    let client = Client::new(Rules { idle_max: Some(SILENCE_MAX), ..Rules::for_cloud(own) });
+    let http = Connector(HttpClient::new(client.into_reqwest()));
     // A repeated conditional write would conflict with its own first attempt.
     let once = RetryConfig { max_retries: 0, ..RetryConfig::default() };
     let failed =

@@ -4,10 +4,8 @@
 mod cloud;
 mod errors;
 mod folder;
-mod http;
 mod options;
 
-pub use http::http_client;
 pub use options::Options;
 
 use cloud::{Cloud, Service};

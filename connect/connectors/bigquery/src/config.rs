@@ -2,7 +2,7 @@
 
 use crate::keys;
 use klamm_connect_core::{DataError, Key, Problem, Settings, common};
-use reqwest::Url;
+use klamm_http::client::Url;
 use serde_json::json;
 use std::{borrow::Cow, collections::BTreeMap};
 

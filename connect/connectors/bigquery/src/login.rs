@@ -1,10 +1,11 @@
 //! Access tokens for the key of a service account (RFC 7523).
 
-use crate::{keys, rest::causes};
+use crate::keys;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use klamm_certificates::SigningKey;
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Problem, Settings};
+use klamm_http::{Method, client::Client};
 use serde::Deserialize;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -21,7 +22,7 @@ struct KeyFile {
 }
 
 pub struct Login {
-    http: reqwest::Client,
+    http: Client,
     file: KeyFile,
     key: SigningKey,
     /// With the time until which it is used.
@@ -30,7 +31,7 @@ pub struct Login {
 
 impl Login {
     /// No message repeats `keyfile`, which may be the key itself.
-    pub fn new(settings: &Settings, http: reqwest::Client) -> Result<Self, Problem> {
+    pub fn new(settings: &Settings, http: Client) -> Result<Self, Problem> {
         let problem = |message: String| Problem::error(keys::KEY.name, message);
         let given = settings.text(&keys::KEY);
         let text = if given.starts_with('{') || settings.choice(&keys::KEY_SOURCE) == "JSON" {
@@ -73,11 +74,11 @@ impl Login {
             ("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer"),
             ("assertion", &self.assertion()?),
         ];
-        let silent = |error| Error::Retriable(format!("the login does not answer: {}", causes(&error)));
-        let response = self.http.post(&self.file.token_uri).form(&form).send().await.map_err(silent)?;
-        let status = response.status().as_u16();
-        let body: serde_json::Value =
-            serde_json::from_slice(&response.bytes().await.map_err(silent)?).unwrap_or_default();
+        let silent = |error| Error::Retriable(format!("the login does not answer: {error}"));
+        let request = self.http.request(Method::POST, &self.file.token_uri).form(&form);
+        let reply = self.http.send(request).await.map_err(silent)?;
+        let status = reply.status.as_u16();
+        let body: serde_json::Value = serde_json::from_slice(&reply.body).unwrap_or_default();
         let Some(token) = body["access_token"].as_str() else {
             let reason = body["error_description"].as_str().or(body["error"].as_str()).unwrap_or_default();
             let cause = format!("the login of {} fails with {status} {reason}", self.account());

@@ -1,15 +1,19 @@
 //! The REST API: datasets and tables.
 
-use crate::{config::Config, keys, login::Login};
+use crate::{config::Config, login::Login};
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Problem, Settings};
-use reqwest::{Method, Url, header::IF_MATCH};
+use klamm_http::{
+    Method,
+    client::{Client, Rules, Url},
+    header::IF_MATCH,
+};
 use serde_json::Value;
 use std::time::Duration;
 
 pub struct Rest {
     pub login: Login,
-    http: reqwest::Client,
+    http: Client,
     base: Url,
     project: String,
 }
@@ -21,8 +25,7 @@ pub struct Reply {
 
 impl Rest {
     pub fn new(config: &Config, settings: &Settings, timeout: Duration) -> Result<Self, Problem> {
-        let http = klamm_bucket::http_client().timeout(timeout).build();
-        let http = http.map_err(|error| Problem::error(keys::REST_URL.name, causes(&error)))?;
+        let http = Client::new(Rules { request_max: Some(timeout), ..Rules::for_cloud(Vec::new()) });
         let login = Login::new(settings, http.clone())?;
         Ok(Self { login, http, base: config.rest_url.clone(), project: config.project.clone() })
     }
@@ -46,23 +49,20 @@ impl Rest {
                 .extend(["bigquery", "v2", "projects", &self.project, "datasets"])
                 .extend(path);
         }
-        let mut request = self.http.request(method, url).bearer_auth(self.login.token().await?);
+        let mut request = self.http.request(method, url.as_str()).bearer_auth(self.login.token().await?);
         if let Some(body) = body {
             request = request.json(body);
         }
         if let Some(etag) = etag {
             request = request.header(IF_MATCH, etag);
         }
-        let silent = |error| Error::Retriable(format!("BigQuery does not answer: {}", causes(&error)));
-        let response = request.send().await.map_err(silent)?;
-        let status = response.status().as_u16();
+        let silent = |error| Error::Retriable(format!("BigQuery does not answer: {error}"));
+        let response = self.http.send(request).await.map_err(silent)?;
+        let status = response.status.as_u16();
         if status == 401 {
             self.login.forget();
         }
-        Ok(Reply {
-            status,
-            body: serde_json::from_slice(&response.bytes().await.map_err(silent)?).unwrap_or_default(),
-        })
+        Ok(Reply { status, body: serde_json::from_slice(&response.body).unwrap_or_default() })
     }
 }
 
@@ -80,8 +80,4 @@ impl Reply {
             _ => Err(Error::Fatal(cause)),
         }
     }
-}
-
-pub fn causes(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {}", causes(source)))
 }

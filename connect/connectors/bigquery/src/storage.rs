@@ -1,12 +1,10 @@
 //! The two calls of the Storage Write API.
 
-use crate::{
-    messages::{AppendRowsRequest, AppendRowsResponse, COMMITTED, CreateWriteStreamRequest, WriteStream},
-    rest::causes,
+use crate::messages::{
+    AppendRowsRequest, AppendRowsResponse, COMMITTED, CreateWriteStreamRequest, WriteStream,
 };
-use base64::prelude::{BASE64_STANDARD, Engine};
 use futures::channel::mpsc::{UnboundedSender, unbounded};
-use reqwest::Url;
+use klamm_http::{authorities, client::Url};
 use std::time::Duration;
 use tonic::{
     Request, Status, Streaming,
@@ -18,7 +16,6 @@ use tonic_prost::ProstCodec;
 
 const CREATE: &str = "/google.cloud.bigquery.storage.v1.BigQueryWrite/CreateWriteStream";
 const APPEND: &str = "/google.cloud.bigquery.storage.v1.BigQueryWrite/AppendRows";
-const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 pub struct Storage {
     grpc: Grpc<Channel>,
@@ -35,7 +32,8 @@ impl Storage {
         let mut endpoint =
             Endpoint::from_shared(url.origin().ascii_serialization()).map_err(|error| causes(&error))?;
         if url.scheme() == "https" {
-            let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(authorities()));
+            let tls =
+                ClientTlsConfig::new().ca_certificate(Certificate::from_pem(authorities::load_as_pem()));
             endpoint = endpoint.tls_config(tls).map_err(|error| causes(&error))?;
         }
         let endpoint =
@@ -104,15 +102,6 @@ fn request<T>(message: T, token: &str, field: &str, resource: &str) -> Result<Re
     Ok(request)
 }
 
-/// Those of the system, or else Mozilla's.
-fn authorities() -> String {
-    std::fs::read_to_string(SYSTEM_AUTHORITIES).unwrap_or_else(|_| {
-        let pem = |der: &[u8]| {
-            format!(
-                "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
-                BASE64_STANDARD.encode(der)
-            )
-        };
-        webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().map(|der| pem(der)).collect()
-    })
+fn causes(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {}", causes(source)))
 }

@@ -6,7 +6,7 @@ use crate::{
     rest::Rest,
 };
 use klamm_connect_api::{Error, Result};
-use reqwest::Method;
+use klamm_http::Method;
 use serde_json::{Value, json};
 
 /// Returns the columns of the table after the changes that `wanted` needs and the settings allow. `wanted` has the

@@ -7,13 +7,17 @@ use crate::{
 use bytes::Bytes;
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Problem, Settings};
-use reqwest::{Method, Url, header::CONTENT_TYPE, redirect::Policy};
+use klamm_http::{
+    Method,
+    client::{self as http, Rules, Url},
+    header::CONTENT_TYPE,
+};
 use std::time::Duration;
 
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
 pub struct Client {
-    http: reqwest::Client,
+    http: http::Client,
     /// The first is in use. A node that fails goes to the end.
     nodes: Vec<Url>,
     login: Option<(String, String)>,
@@ -54,13 +58,15 @@ impl Client {
             &aiven.chain(settings.below(keys::TLS_PREFIX).0).collect(),
             klamm_world::real::world().disk.as_ref(),
         );
-        let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(tls.map_err(tls_problem)?)
-            .connect_timeout(Duration::from_secs(20))
-            .redirect(Policy::none());
+        let rules = Rules {
+            tls: Some(tls.map_err(tls_problem)?),
+            uses_proxy: true,
+            connect_max: Some(Duration::from_secs(20)),
+            ..Rules::default()
+        };
         let user = settings.get(&keys::USER).filter(|user| !user.is_empty());
         Ok(Self {
-            http: http.build().map_err(|error| tls_problem(causes(&error)))?,
+            http: http::Client::new(rules),
             nodes: nodes(settings)?,
             login: user.map(str::to_owned).zip(settings.get(&keys::PASSWORD).map(str::to_owned)),
             timeout: settings.millis(&keys::TIMEOUT).max(Duration::from_secs(1)),
@@ -91,28 +97,24 @@ impl Client {
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(path);
         }
-        let mut request = self.http.request(method, url).timeout(self.timeout);
+        let mut request = self.http.request(method, url.as_str()).timeout(self.timeout);
         if let Some((user, password)) = &self.login {
             request = request.basic_auth(user, Some(password));
         }
         if let Some((content_type, body)) = body {
             request = request.header(CONTENT_TYPE, content_type).body(body);
         }
-        let exchange = async {
-            let response = request.send().await?;
-            Ok::<_, reqwest::Error>((response.status().as_u16(), response.bytes().await?))
-        };
-        let result = exchange.await;
+        let result = self.http.send(request).await.map(|reply| (reply.status.as_u16(), reply.body));
         if !matches!(result, Ok((..500, _))) {
             self.nodes.rotate_left(1);
         }
         match result {
             Ok((status, body)) => Ok(Reply { status, body, node }),
             Err(error) => {
-                if error.is_timeout() && !error.is_connect() {
+                if error == klamm_http::Error::Timeout {
                     self.timeout = (self.timeout * 2).min(LONGEST_TIMEOUT.max(self.timeout));
                 }
-                Err(Error::Retriable(format!("{node} does not answer: {}", causes(&error.without_url()))))
+                Err(Error::Retriable(format!("{node} does not answer: {error}")))
             }
         }
     }
@@ -142,8 +144,4 @@ impl Reply {
             _ => Err(Error::Fatal(self.cause())),
         }
     }
-}
-
-fn causes(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {}", causes(source)))
 }

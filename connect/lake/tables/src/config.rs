@@ -144,7 +144,8 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
         name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
             && !name.chars().all(|c| c == '.')
     };
-    let is_http = |url: &str| reqwest::Url::parse(url).is_ok_and(|url| url.scheme().starts_with("http"));
+    let is_http =
+        |url: &str| klamm_http::client::Url::parse(url).is_ok_and(|url| url.scheme().starts_with("http"));
     let name_rule = "may have only letters, digits, `.`, `_` and `-`";
     let rules = [
         (settings.list(&TOPICS).len() != 1, TOPICS, "must name one topic: each table has its own connector"),

@@ -87,6 +87,11 @@ pub fn task(worker: &Worker, name: &str, id: &str) -> Result<Job, Failure> {
         .ok_or_else(|| Failure(404, format!("Task {name}-{id} not found")))
 }
 
+pub async fn restart_task(worker: &Worker, name: &str, id: &str) -> Answer {
+    worker.configs.write(&[Configs::restart_task(&task(worker, name, id)?)]).await?;
+    reply(204, Value::Null)
+}
+
 pub fn initial_state(state: &Value) -> Result<Option<Target>, String> {
     let invalid = |_| "must be RUNNING, PAUSED or STOPPED".to_owned();
     match state {

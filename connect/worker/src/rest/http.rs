@@ -1,26 +1,24 @@
 //! The listeners, and the translation between HTTP and the routes.
 
-use super::{Answer, Failure, Request, no_route, route};
-use crate::{metrics, settings::Address, worker::Worker};
-use futures::FutureExt;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::{
-    Method, Response, StatusCode,
-    body::{Bytes, Incoming},
-    header::{self, HeaderValue},
-    server::conn::http1,
-    service::service_fn,
+use super::{Answer, Failure, Request, no_route, routes};
+use crate::{
+    metrics,
+    settings::Address,
+    worker::{Health, Worker},
 };
-use hyper_util::rt::{TokioIo, TokioTimer};
+use axum::Router;
 use klamm_connect_api::Reply;
 use klamm_exposition::MetricsFormat;
+use klamm_http::{
+    Method, StatusCode,
+    header::{self, HeaderValue},
+    server::{self, Body, Handler, Mode, Response, Server, Socket},
+};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::json;
-use std::{convert::Infallible, sync::Arc, time::Duration};
-use tokio::{
-    net::TcpListener,
-    time::{sleep, timeout},
-};
+use std::{sync::Arc, time::Duration};
+use tokio::{net::TcpListener, time::timeout};
+use tower_service::Service;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 const REQUEST_MAX: Duration = Duration::from_secs(90);
@@ -52,41 +50,34 @@ pub async fn bind(Address { host, port }: &Address) -> Result<(TcpListener, u16)
 }
 
 pub async fn listen(listener: TcpListener, routes: Routes, worker: Arc<Worker>) {
-    loop {
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
-            Err(error) => {
-                tracing::warn!(%error, "a connection cannot be accepted");
-                sleep(Duration::from_secs(1)).await;
-                continue;
-            }
-        };
-        let worker = worker.clone();
-        let service = service_fn(move |request| respond(worker.clone(), routes, request).boxed());
-        tokio::spawn(
-            http1::Builder::new().timer(TokioTimer::new()).serve_connection(TokioIo::new(stream), service),
-        );
-    }
+    let router = (routes == Routes::All).then(routes::all);
+    let handler: Handler =
+        Arc::new(move |request| Box::pin(respond(worker.clone(), router.clone(), request)));
+    let server = Server::new(klamm_world::real::world(), "REST");
+    server.serve(&mut Socket(&listener), Mode::KeepAlive, handler).await;
 }
 
-async fn respond(
-    worker: Arc<Worker>,
-    routes: Routes,
-    request: hyper::Request<Incoming>,
-) -> Result<Response<Full<Bytes>>, Infallible> {
+/// Without a router there are only the metrics.
+async fn respond(worker: Arc<Worker>, router: Option<Router>, request: server::Request) -> Response {
     let text = |name| {
         request.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
     };
     if request.uri().path() == "/metrics" {
         let format = MetricsFormat::of(&text(header::ACCEPT));
-        return Ok(response(200, format.content_type(), format.convert(metrics::render(&worker))));
+        return response(200, format.content_type(), format.convert(metrics::render(&worker)));
     }
     let host = text(header::HOST);
     let late = |_| Err(Failure(500, "Request timed out".to_owned()));
-    let answer = match routes {
-        Routes::All => timeout(REQUEST_MAX, answer(&worker, request)).await.unwrap_or_else(late),
-        Routes::Metrics => Err(no_route()),
+    let routed = match router {
+        Some(router) => {
+            timeout(REQUEST_MAX, route(worker, router, host.clone(), request)).await.unwrap_or_else(late)
+        }
+        None => Err(no_route()),
     };
+    routed.unwrap_or_else(|failure| to_response(Err(failure), &host))
+}
+
+pub(super) fn to_response(answer: Answer, host: &str) -> Response {
     let Reply { status, body } = answer.unwrap_or_else(|Failure(status, message)| Reply {
         status,
         body: json!({"error_code": status, "message": message}),
@@ -98,15 +89,18 @@ async fn respond(
     {
         response.headers_mut().insert(header::LOCATION, location);
     }
-    Ok(response)
+    response
 }
 
-async fn answer(worker: &Worker, request: hyper::Request<Incoming>) -> Answer {
-    let (head, body) = request.into_parts();
-    let body = Limited::new(body, BODY_BYTES_MAX).collect().map(Result::ok).boxed().await;
-    let body = body
-        .ok_or_else(|| Failure(413, "The body is incomplete or has more than 1 MiB.".to_owned()))?
-        .to_bytes();
+async fn route(
+    worker: Arc<Worker>,
+    mut router: Router,
+    host: String,
+    request: server::Request,
+) -> Result<Response, Failure> {
+    let (mut head, body) = request.into_parts();
+    let body = axum::body::to_bytes(Body::new(body), BODY_BYTES_MAX).await;
+    let body = body.map_err(|_| Failure(413, "The body is incomplete or has more than 1 MiB.".to_owned()))?;
     // A page of another site can make a browser send a POST with any other type.
     let kind = head.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     if !body.is_empty()
@@ -114,16 +108,54 @@ async fn answer(worker: &Worker, request: hyper::Request<Incoming>) -> Answer {
     {
         return Err(Failure(415, format!("HTTP 415 Unsupported Media Type; send Content-Type: {JSON}")));
     }
+
     let segments = head.uri.path().split('/').filter(|segment| !segment.is_empty());
-    let path = segments.map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned()).collect();
+    let path: Vec<String> =
+        segments.map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned()).collect();
     let query =
         form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
-    route(worker, &Request { method: head.method.to_string(), path, query, body }).boxed().await
+    prepare(&worker, &head.method, &path).await?;
+
+    // axum compares the path as it is, so it gets one spelling: no empty segments, and no letters encoded.
+    let encoded: Vec<_> =
+        path.iter().map(|segment| utf8_percent_encode(segment, ESCAPED).to_string()).collect();
+    head.uri = format!("/{}", encoded.join("/")).parse().map_err(|_| no_route())?;
+    head.extensions.insert(Request {
+        worker,
+        host,
+        path,
+        name: String::new(),
+        task: String::new(),
+        query,
+        body,
+    });
+
+    let Ok(response) = router.call(axum::extract::Request::from_parts(head, Body::empty())).await;
+    Ok(response)
 }
 
-fn response(status: u16, kind: &'static str, body: String) -> Response<Full<Bytes>> {
+/// Waits until the worker knows enough to answer.
+async fn prepare(worker: &Worker, method: &Method, path: &[String]) -> Result<(), Failure> {
+    let is_read = matches!(*method, Method::GET | Method::HEAD);
+    if is_read && path == ["health"] {
+        return Ok(());
+    }
+    let _ = worker.health.subscribe().wait_for(|health| *health != Health::Starting).await;
+
+    // Another worker can have taken the last request. During an outage, a GET gives what is known.
+    if path.first().is_some_and(|first| first == "connectors") {
+        if is_read {
+            let _ = timeout(Duration::from_secs(2), worker.configs.catch_up()).await;
+        } else {
+            worker.configs.catch_up().await?;
+        }
+    }
+    Ok(())
+}
+
+fn response(status: u16, kind: &'static str, body: String) -> Response {
     let kind = (!body.is_empty()).then(|| (header::CONTENT_TYPE, HeaderValue::from_static(kind)));
-    let mut response = Response::new(Full::from(body));
+    let mut response = Response::new(Body::from(body));
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response.headers_mut().extend(kind);
     response

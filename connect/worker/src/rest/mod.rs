@@ -1,9 +1,11 @@
 //! Connect's REST API. Each worker answers all requests itself.
 
+mod action;
 mod connectors;
 mod http;
 mod offsets;
 mod plugins;
+mod routes;
 
 pub use connectors::initial_state;
 pub use http::{Routes, bind, listen};
@@ -12,18 +14,24 @@ use crate::{
     Loggers,
     worker::{Health, VERSION, Worker},
 };
-use hyper::body::Bytes;
+use bytes::Bytes;
 use klamm_connect_api::{Error, Reply};
-use klamm_connect_state::{Configs, Target};
+use klamm_connect_state::Configs;
 use serde_json::{Value, json};
-use std::time::Duration;
+use std::sync::Arc;
 
 /// The version of Connect whose API this is.
 const API_VERSION: &str = "4.3.1";
 
+#[derive(Clone)]
 struct Request {
-    method: String,
+    worker: Arc<Worker>,
+    host: String,
+    /// The decoded segments.
     path: Vec<String>,
+    /// The segments for `{name}` and `{task}` in the route.
+    name: String,
+    task: String,
     query: Vec<(String, String)>,
     body: Bytes,
 }
@@ -61,88 +69,10 @@ fn reply(status: u16, body: Value) -> Answer {
     Ok(Reply { status, body })
 }
 
-async fn route(worker: &Worker, request: &Request) -> Answer {
-    let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
-    let method = if request.method == "HEAD" { "GET" } else { &request.method };
-    if (method, &path[..]) == ("GET", &["health"][..]) {
-        return health(*worker.health.borrow());
-    }
-    let _ = worker.health.subscribe().wait_for(|health| *health != Health::Starting).await;
-    match (method, &path[..]) {
-        ("GET", []) => {
-            let (commit, id) = (format!("klamm-{VERSION}"), worker.cluster_id.get());
-            reply(
-                200,
-                json!({"version": API_VERSION, "commit": commit, "kafka_cluster_id": id, "worker": "klamm"}),
-            )
-        }
-        (_, ["connectors", rest @ ..]) => {
-            // Another worker can have taken the last request. During an outage, a GET gives what is known.
-            match method {
-                "GET" => drop(tokio::time::timeout(Duration::from_secs(2), worker.configs.catch_up()).await),
-                _ => worker.configs.catch_up().await?,
-            }
-            route_connectors(worker, request, method, rest).await
-        }
-        ("GET", ["connector-plugins"]) => plugins::list(worker, !request.has("connectorsOnly", "false")),
-        ("GET", ["connector-plugins", class, "config"]) => plugins::definitions(worker, class),
-        ("PUT", ["connector-plugins", class, "config", "validate"]) => {
-            plugins::validate(worker, class, &request.json()?).await
-        }
-        ("GET", ["admin", "loggers"]) => reply(200, json!(worker.loggers.levels())),
-        ("GET", ["admin", "loggers", name]) => match worker.loggers.levels().get(*name) {
-            Some(level) => reply(200, json!(level)),
-            None => Err(Failure(404, format!("Logger {name} not found."))),
-        },
-        ("PUT", ["admin", "loggers", name]) => set_level(worker, request, name).await,
-        (_, [] | ["health" | "connector-plugins"] | ["admin", "loggers", ..]) => Err(wrong_method()),
-        ("GET", path) => plugins::get(worker, path).await.ok_or_else(no_route),
-        _ => Err(no_route()),
-    }
-}
-
-async fn route_connectors(worker: &Worker, request: &Request, method: &str, path: &[&str]) -> Answer {
-    use connectors as to;
-    match (method, path) {
-        ("GET", []) => to::list(worker, &request.values("expand").collect::<Vec<_>>()),
-        ("POST", []) => to::create(worker, &request.json()?).await,
-        ("GET", [name]) => reply(200, to::info(worker, name)?),
-        ("DELETE", [name]) => to::delete(worker, name).await,
-        ("GET", [name, "config"]) => reply(200, json!(*to::config(worker, name)?)),
-        ("PUT", [name, "config"]) => to::replace(worker, name, &request.json()?).await,
-        ("PATCH", [name, "config"]) => to::patch(worker, name, &request.json()?).await,
-        ("GET", [name, "status"]) => reply(200, to::status(worker, name)?),
-        ("PUT", [name, "pause"]) => to::set_target(worker, name, Target::Paused).await,
-        ("PUT", [name, "resume"]) => to::set_target(worker, name, Target::Started).await,
-        ("PUT", [name, "stop"]) => to::set_target(worker, name, Target::Stopped).await,
-        ("POST", [name, "restart"]) => {
-            to::restart(worker, name, request.has("includeTasks", "true"), request.has("onlyFailed", "true"))
-                .await
-        }
-        ("GET", [name, "tasks"]) => to::tasks(worker, name),
-        ("GET", [name, "tasks", task, "status"]) => {
-            reply(200, to::job_status(worker, &to::task(worker, name, task)?))
-        }
-        ("POST", [name, "tasks", task, "restart"]) => {
-            worker.configs.write(&[Configs::restart_task(&to::task(worker, name, task)?)]).await?;
-            reply(204, Value::Null)
-        }
-        ("GET", [name, "topics"]) => to::topics(worker, name),
-        ("PUT", [name, "topics", "reset"]) => to::reset_topics(worker, name).await,
-        ("GET", [name, "offsets"]) => offsets::get(worker, name).await,
-        ("PATCH", [name, "offsets"]) => offsets::alter(worker, name, &request.json()?).await,
-        ("DELETE", [name, "offsets"]) => offsets::reset(worker, name).await,
-        (_, [] | [_] | [_, "tasks", _, "status" | "restart"] | [_, "topics", "reset"])
-        | (
-            _,
-            [
-                _,
-                "config" | "status" | "pause" | "resume" | "stop" | "restart" | "tasks" | "topics"
-                | "offsets",
-            ],
-        ) => Err(wrong_method()),
-        _ => Err(no_route()),
-    }
+fn about(worker: &Worker) -> Answer {
+    let commit = format!("klamm-{VERSION}");
+    let id = worker.cluster_id.get();
+    reply(200, json!({"version": API_VERSION, "commit": commit, "kafka_cluster_id": id, "worker": "klamm"}))
 }
 
 fn no_route() -> Failure {
@@ -160,6 +90,13 @@ fn health(health: Health) -> Answer {
         Health::Isolated => (500, "unhealthy", "The worker cannot reach its group."),
     };
     reply(code, json!({"status": status, "message": message}))
+}
+
+fn level(worker: &Worker, logger: &str) -> Answer {
+    match worker.loggers.levels().get(logger) {
+        Some(level) => reply(200, json!(level)),
+        None => Err(Failure(404, format!("Logger {logger} not found."))),
+    }
 }
 
 async fn set_level(worker: &Worker, request: &Request, logger: &str) -> Answer {

@@ -1,18 +1,15 @@
 //! The connectors of Kafka Connect, with their tasks and errors.
 
 use crate::{
-    connect::{Connect, Connector, Info, State, Status},
+    connect,
     layout::{Answer, Done, Page},
     problem::Problem,
     ui::{self, Listing, Tone},
     visit::Visit,
 };
 use axum::response::Redirect;
-use hyper::Method;
-use klamm_console_core::{
-    text::{self, Name},
-    url,
-};
+use klamm_connect_client::{Connector, Expand, Info, State, Target};
+use klamm_console_core::text::{self, Name};
 use klamm_security::{
     acl::Operation,
     redaction::{Secrets, is_secret},
@@ -25,7 +22,7 @@ const TRACE_BYTES_MAX: usize = 8 << 10;
 pub async fn list(visit: Visit) -> Answer {
     let heading = ui::heading(None, "Connectors", html! {});
     let all = async {
-        Connect::open(&visit, Operation::Describe).await?.get("/connectors?expand=status&expand=info").await
+        connect::open(&visit, Operation::Describe).await?.list(Expand::Both).await.map_err(Problem::from)
     };
     let all: BTreeMap<String, Connector> = match all.await {
         Err(problem) if problem.status.is_server_error() => {
@@ -62,7 +59,7 @@ pub async fn list(visit: Visit) -> Answer {
 }
 
 fn class(info: &Info) -> &str {
-    let class = info.config.get("connector.class").and_then(Option::as_deref);
+    let class = info.config.get("connector.class");
     class.and_then(|class| class.rsplit('.').next()).unwrap_or(ui::UNKNOWN)
 }
 
@@ -76,14 +73,9 @@ fn badge(state: &State) -> Markup {
     }
 }
 
-fn target(visit: &Visit) -> String {
-    format!("/connectors/{}", url::escape(&visit.name))
-}
-
 pub async fn page(visit: Visit) -> Answer {
-    let connect = Connect::open(&visit, Operation::Describe).await?;
-    let (info, status) = (target(&visit), format!("{}/status", target(&visit)));
-    let (info, status): (Info, Status) = tokio::try_join!(connect.get(&info), connect.get(&status))?;
+    let worker = connect::open(&visit, Operation::Describe).await?;
+    let (info, status) = tokio::try_join!(worker.info(&visit.name), worker.status(&visit.name))?;
     let act =
         |label, verb, task: &str| ui::action(&visit, label, &visit.path, &[("do", verb), ("task", task)], "");
     let is_halted = matches!(status.connector.state.as_str(), "PAUSED" | "STOPPED");
@@ -98,7 +90,6 @@ pub async fn page(visit: Visit) -> Answer {
         td.buttons { (act("Restart", "restart", &task.id.to_string())) }
     } } };
     let settings = html! { @for (name, value) in &info.config {
-        @let value = value.as_deref().unwrap_or_default();
         tr {
             td.code { (Name(name)) }
             td.name { @if is_secret(name, value) { span.muted { "hidden" } } @else { span.code { (Name(value)) } } }
@@ -128,7 +119,7 @@ fn error(title: &str, state: &State, info: &Info) -> Markup {
     let Some(trace) = &state.trace else { return html! {} };
     let mut secrets = Secrets::default();
     for (name, value) in &info.config {
-        secrets.learn(name, value.as_deref().unwrap_or_default());
+        secrets.learn(name, value);
     }
 
     let trace = secrets.hide_all(trace);
@@ -137,15 +128,13 @@ fn error(title: &str, state: &State, info: &Info) -> Markup {
 }
 
 pub async fn act(visit: Visit) -> Answer<Redirect> {
-    let (method, verb) = match (visit.form.text("do"), visit.form.number::<u32>("task")?) {
-        ("restart", Some(task)) => (Method::POST, format!("tasks/{task}/restart")),
-        ("restart", None) => (Method::POST, "restart?includeTasks=true".to_owned()),
-        (verb @ ("pause" | "resume"), None) => (Method::PUT, verb.to_owned()),
+    let worker = connect::open(&visit, Operation::Alter).await?;
+    match (visit.form.text("do"), visit.form.number::<u32>("task")?) {
+        ("restart", Some(task)) => worker.restart_task(&visit.name, task).await?,
+        ("restart", None) => worker.restart(&visit.name, false).await?,
+        ("pause", None) => worker.set_target(&visit.name, Target::Paused).await?,
+        ("resume", None) => worker.set_target(&visit.name, Target::Running).await?,
         _ => return Err(Problem::invalid("A connector can be restarted, paused and resumed.")),
-    };
-    Connect::open(&visit, Operation::Alter)
-        .await?
-        .send(method, &format!("{}/{verb}", target(&visit)))
-        .await?;
+    }
     Done::Requested.at(&visit.path)
 }

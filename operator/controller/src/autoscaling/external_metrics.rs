@@ -6,34 +6,26 @@ use super::{
 };
 use crate::{
     certificates::{self, Pair},
-    health::accept,
     managers,
 };
 use anyhow::{Context, Result};
-use futures::{StreamExt, stream};
-use http_body_util::Full;
-use hyper::{
-    Method, Request, Response, StatusCode,
-    body::{Bytes, Incoming},
-    header::CONTENT_TYPE,
-    server::conn::http1,
-    service::service_fn,
-};
-use hyper_util::rt::TokioIo;
+use futures::FutureExt;
 use k8s_openapi::{
     api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec},
     apimachinery::pkg::apis::meta::v1::Time,
     jiff::Timestamp,
 };
+use klamm_http::{
+    Method, StatusCode,
+    header::{CONTENT_TYPE, HeaderValue},
+    server::{Capacity, Duplex, Handler, Mode, Request, Response, Server, Session, Socket},
+};
 use klamm_plan::autoscaling::{LAG_SECONDS, METRICS, Query};
+use klamm_world::Connection;
 use kube::{Api, Client};
 use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::Mutex,
-    time::timeout,
-};
+use tokio::{net::TcpListener, sync::Mutex};
 
 pub(super) const GROUP: &str = "external.metrics.k8s.io";
 pub(super) const VERSION: &str = "v1beta1";
@@ -54,9 +46,9 @@ pub(super) struct ExternalMetrics {
 }
 
 impl ExternalMetrics {
-    pub(super) fn new(client: Client, host: &str, source: Arc<dyn LagSource>) -> Result<Self> {
+    pub(super) fn new(client: Client, host: &str, source: Arc<dyn LagSource>) -> Result<Arc<Self>> {
         let (authority, identity) = certificates::service(host)?;
-        Ok(Self { client, source, authority, identity, proxy: Mutex::default() })
+        Ok(Arc::new(Self { client, source, authority, identity, proxy: Mutex::default() }))
     }
 
     /// Connections are closed until this has succeeded once.
@@ -66,21 +58,28 @@ impl ExternalMetrics {
         Ok(())
     }
 
-    pub(super) async fn serve(&self, listener: &TcpListener) {
-        let serve = async |connection| {
-            if let Ok(Err(error)) = timeout(CONNECTION_MAX, self.serve_connection(connection)).await {
-                tracing::debug!("a request for external metrics has failed: {error:#}");
-            }
+    pub(super) async fn serve(self: &Arc<Self>, listener: &TcpListener) {
+        let server = Server {
+            capacity: Capacity::QueueAbove(CONNECTIONS_MAX),
+            connection_max: Some(CONNECTION_MAX),
+            ..Server::new(klamm_world::real::world(), "external metrics")
         };
-        stream::repeat(listener)
-            .then(accept)
-            .for_each_concurrent(CONNECTIONS_MAX, |one| Box::pin(serve(one)))
-            .await;
+        let open = |connection, place| {
+            let serving = Arc::clone(self).serve_connection(connection);
+            async move {
+                if let Err(error) = serving.await {
+                    tracing::debug!("a request for external metrics has failed: {error:#}");
+                }
+                drop(place);
+            }
+            .boxed()
+        };
+        server.accept(&mut Socket(listener), Box::new(open)).await;
     }
 
-    async fn serve_connection(&self, connection: TcpStream) -> Result<()> {
+    async fn serve_connection(self: Arc<Self>, connection: Connection) -> Result<()> {
         let proxy = self.proxy.lock().await.clone().context("no autoscaler uses the metrics")?;
-        let connection = proxy.tls.accept(connection).await?;
+        let connection = proxy.tls.accept(Duplex::from(connection)).await?;
         let certificate = connection
             .get_ref()
             .1
@@ -88,19 +87,17 @@ impl ExternalMetrics {
             .and_then(<[_]>::first)
             .context("no certificate")?
             .to_vec();
-        let service = service_fn(|request: Request<Incoming>| {
+        let handler: Handler = Arc::new(move |request| {
             let user = proxy.authenticate(&certificate, request.headers());
-            async move { response(self.answer(&request, user).await) }
+            let this = Arc::clone(&self);
+            Box::pin(async move { response(this.answer(&request, user).await) })
         });
-        Ok(http1::Builder::new()
-            .keep_alive(false)
-            .serve_connection(TokioIo::new(connection), service)
-            .await?)
+        Ok(Session::new(Box::new(connection), Mode::OneRequest, handler).await?)
     }
 
     async fn answer(
         &self,
-        request: &Request<Incoming>,
+        request: &Request,
         user: Option<SubjectAccessReviewSpec>,
     ) -> Result<Value, Failure> {
         let user = user
@@ -171,7 +168,7 @@ fn discovery() -> Value {
     json!({ "apiVersion": "v1", "kind": "APIResourceList", "groupVersion": format!("{GROUP}/{VERSION}"), "resources": resources })
 }
 
-fn response(answer: Result<Value, Failure>) -> hyper::http::Result<Response<Full<Bytes>>> {
+fn response(answer: Result<Value, Failure>) -> Response {
     let (code, body) = match answer {
         Ok(body) => (StatusCode::OK, body),
         Err((code, message)) => {
@@ -183,5 +180,8 @@ fn response(answer: Result<Value, Failure>) -> hyper::http::Result<Response<Full
             (code, status)
         }
     };
-    Response::builder().status(code).header(CONTENT_TYPE, "application/json").body(body.to_string().into())
+    let mut response = Response::new(body.to_string().into());
+    *response.status_mut() = code;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
 }

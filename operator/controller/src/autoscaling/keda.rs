@@ -7,14 +7,13 @@ use super::{
     },
     readings::{LagSource, ReadError, Reading},
 };
-use crate::health::accept;
 use futures::{
     StreamExt,
     stream::{self, BoxStream},
 };
 use klamm_plan::autoscaling::{CONSUMERS_WANTED, Query};
 use std::{convert::Infallible, sync::Arc, time::Duration};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tonic::{Request, Response, Status, transport::Server};
 
 const STREAM_INTERVAL: Duration = Duration::from_secs(5);
@@ -31,6 +30,16 @@ pub(super) async fn serve(listener: &TcpListener, source: Arc<dyn LagSource>) {
     let server = Server::builder().http2_keepalive_interval(Some(KEEP_ALIVE));
     if let Err(error) = server.serve_with_incoming(service, incoming).await {
         tracing::error!(%error, "KEDA's external scaler has ended");
+    }
+}
+
+/// Waits for a connection, also after an error such as too many open files.
+async fn accept(listener: &TcpListener) -> TcpStream {
+    loop {
+        match listener.accept().await {
+            Ok((connection, _)) => return connection,
+            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+        }
     }
 }
 

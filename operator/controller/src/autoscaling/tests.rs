@@ -81,7 +81,7 @@ fn authority() -> Pair {
     Pair { certificate: certificates::authority_certificate("proxies", &key, None).unwrap(), key }
 }
 
-fn server(api: &FakeApi, proxies: &Pair) -> ExternalMetrics {
+fn server(api: &FakeApi, proxies: &Pair) -> Arc<ExternalMetrics> {
     let flags = json!({ "data": {
         "requestheader-client-ca-file": proxies.certificate,
         "requestheader-allowed-names": r#"["proxy"]"#,
@@ -94,7 +94,12 @@ fn server(api: &FakeApi, proxies: &Pair) -> ExternalMetrics {
 }
 
 /// Returns the status of the response, or `None` if the connection fails.
-async fn get(server: &ExternalMetrics, identity: Option<&Pair>, path: &str, headers: &str) -> Option<u16> {
+async fn get(
+    server: &Arc<ExternalMetrics>,
+    identity: Option<&Pair>,
+    path: &str,
+    headers: &str,
+) -> Option<u16> {
     let der = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).expect("it is PEM");
     let mut roots = RootCertStore::empty();
     roots.add(der(&server.authority)).unwrap();

@@ -1,12 +1,9 @@
 //! Reconciles a Connector.
 
-use super::{
-    NOT_IN_CHARGE, cluster_of, read_secrets, responses,
-    rest::{Rest, RestError, path},
-    steps, workers,
-};
+use super::{NOT_IN_CHARGE, cluster_of, read_secrets, responses, rest, steps, workers};
 use crate::{apply, context::Context, error::Error, observe};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use klamm_connect_client::{Client, Error as RestError, optional};
 use klamm_operator_api::{Connector, WorkerKind};
 use klamm_plan::{
     cluster::is_labelled,
@@ -14,7 +11,6 @@ use klamm_plan::{
     connector::{Instance, Observed, Outcome, next_step, report},
 };
 use kube::{ResourceExt, runtime::controller::Action};
-use serde_json::Value;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tracing::info;
 
@@ -49,8 +45,8 @@ async fn read(context: &Context, names: &PoolNames, connector: &Connector) -> Re
     let mut instances = BTreeMap::new();
     for kind in WorkerKind::ALL {
         if recorded_pool(connector).map_or_else(|| exists(kind), |recorded| recorded == kind) {
-            let answer = instance(&Rest::new(&workers, kind), &connector.name_any()).await;
-            instances.insert(kind, answer.map_err(|error| error.message));
+            let answer = instance(&rest::client(&workers, kind), &connector.name_any()).await;
+            instances.insert(kind, answer.map_err(|error| error.to_string()));
         }
     }
     Ok(Observed {
@@ -64,8 +60,8 @@ async fn read(context: &Context, names: &PoolNames, connector: &Connector) -> Re
     })
 }
 
-async fn instance(rest: &Rest, name: &str) -> Result<Option<Instance>, RestError> {
-    let Some(info) = rest.get_optional(&path("connectors", name, "")).await? else { return Ok(None) };
-    let status: Option<Value> = rest.get_optional(&path("connectors", name, "/status")).await?;
+async fn instance(rest: &Client, name: &str) -> Result<Option<Instance>, RestError> {
+    let Some(info) = optional(rest.info(name).await)? else { return Ok(None) };
+    let status = optional(rest.status(name).await)?;
     Ok(Some(responses::instance(&info, &status.unwrap_or_default())))
 }

@@ -1,25 +1,20 @@
 //! Reconciles the pools of a Cluster.
 
-use super::{
-    NOT_IN_CHARGE, connectors_of, objects, read_secrets, responses,
-    rest::{Rest, path},
-    workers,
-};
+use super::{NOT_IN_CHARGE, connectors_of, objects, read_secrets, rest, workers};
 use crate::{
     apply,
     context::Context,
     error::{During, Error},
     managers, observe, reconcile,
 };
-use hyper::Method;
 use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use klamm_connect_client::Expand;
 use klamm_operator_api::{Cluster, ClusterStatus, ConnectStatus, WorkerKind, annotation};
 use klamm_plan::{
     cluster::Names,
     connect::{Observed, Plan, PoolNames, Step, plan, requested_pools},
 };
 use kube::{Api, runtime::controller::Action};
-use serde_json::Value;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tracing::{info, warn};
 
@@ -51,12 +46,13 @@ pub(crate) async fn reconcile(cluster: Arc<Cluster>, context: Arc<Context>) -> R
 async fn read(context: &Context, names: &PoolNames, cluster: &Cluster) -> Result<Observed, Error> {
     // The Connectors are read after the workers' list, so that a new connector is never taken for an unwanted one.
     let (mut running, mut warnings) = (BTreeMap::new(), BTreeMap::new());
-    let settings =
-        |(name, connector): (String, Value)| (name, responses::settings(&connector["info"]["config"]));
     for kind in WorkerKind::ALL {
-        let rest = Rest::new(&workers::of(context, names), kind);
-        if let Ok(all) = rest.get::<BTreeMap<String, Value>>("/connectors?expand=info").await {
-            running.insert(kind, all.into_iter().map(settings).collect());
+        let rest = rest::client(&workers::of(context, names), kind);
+        if let Ok(all) = rest.list(Expand::Info).await {
+            running.insert(
+                kind,
+                all.into_iter().map(|(name, connector)| (name, connector.info.config)).collect(),
+            );
         }
         warnings.extend(workers::warning(context, names, kind).await.map(|warning| (kind, warning)));
     }
@@ -98,9 +94,14 @@ async fn carry_out(context: &Context, names: &Names, observed: &Observed, plan: 
                 objects::delete(api, name, uid).await.during(|| format!("delete pod {name}"))?;
             }
             Step::DeleteConnector(kind, name) => {
-                let (rest, path) = (Rest::new(&observed.workers, *kind), path("connectors", name, ""));
-                if let Err(error) = rest.send(Method::DELETE, &path, Value::Null).await {
-                    warn!(namespace = names.namespace, connector = name, status = ?error.status, "cannot delete the connector yet");
+                if let Err(error) = rest::client(&observed.workers, *kind).delete(name).await {
+                    let status = error.status();
+                    warn!(
+                        namespace = names.namespace,
+                        connector = name,
+                        ?status,
+                        "cannot delete the connector yet"
+                    );
                 }
             }
         }

@@ -1,40 +1,31 @@
 //! Carries out the step of a Connector.
 
-use super::{
-    responses::{self, elements, text},
-    rest::{Rest, RestError, path},
-};
-use hyper::{Method, StatusCode};
-use klamm_operator_api::{OffsetsAction, OffsetsRequest, PartitionOffset, TargetState, WorkerKind};
+use super::{responses, rest};
+use klamm_connect_client::{self as client, Client, Error as RestError};
+use klamm_operator_api::{OffsetsAction, OffsetsRequest, TargetState, WorkerKind};
 use klamm_plan::{
     connect::{Settings, Worker, index_reference},
     connector::{Observed, Outcome, Step, pool},
 };
 use kube::ResourceExt;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 pub(super) async fn carry_out(observed: &Observed, step: &Step) -> Outcome {
     let kind = pool(observed).unwrap_or_default(); // the plan has no step without a pool
     let target =
-        Target { kind, rest: Rest::new(&observed.workers, kind), name: observed.connector.name_any() };
+        Target { kind, rest: rest::client(&observed.workers, kind), name: observed.connector.name_any() };
     match target.carry_out(observed, step).await {
         Ok(outcome) => outcome,
-        Err(RestError { status: Some(StatusCode::BAD_REQUEST), message }) => Outcome::Refusal(message),
-        Err(RestError { message, .. }) => Outcome::Failure(message),
+        Err(RestError::Refused { status: 400, message }) => Outcome::Refusal(message),
+        Err(error) => Outcome::Failure(error.to_string()),
     }
 }
 
 /// A connector in the REST API.
 struct Target {
     kind: WorkerKind,
-    rest: Rest,
+    rest: Client,
     name: String,
-}
-
-#[derive(Deserialize)]
-struct Offsets {
-    offsets: Vec<PartitionOffset>,
 }
 
 impl Target {
@@ -50,25 +41,21 @@ impl Target {
             Step::Leave { to, settings, secret_files, has_ended, restore } => {
                 let verdict = check(observed, *to, settings, secret_files).await;
                 match (verdict.as_ref().is_ok_and(is_accepted), has_ended, restore) {
-                    (true, true, _) => self.send(Method::DELETE, "", Value::Null).await?,
+                    (true, true, _) => self.rest.delete(&self.name).await?,
                     (true, false, _) => self.change_state(TargetState::Stopped).await?,
                     (false, _, Some(state)) => self.change_state(*state).await?,
-                    (false, _, None) => Outcome::Done,
-                };
+                    (false, _, None) => {}
+                }
                 verdict
             }
             Step::Enter(_) => Ok(Outcome::Done),
-            Step::ChangeState(state) => self.change_state(*state).await,
+            Step::ChangeState(state) => self.change_state(*state).await.map(|()| Outcome::Done),
             Step::Restart { only_failed, state } => {
                 if let Some(state) = state {
                     self.change_state(*state).await?;
                 }
-                self.send(
-                    Method::POST,
-                    &format!("/restart?includeTasks=true&onlyFailed={only_failed}"),
-                    Value::Null,
-                )
-                .await
+                self.rest.restart(&self.name, *only_failed).await?;
+                Ok(Outcome::Done)
             }
             Step::Offsets(request) => self.offsets(request).await,
         }
@@ -76,38 +63,33 @@ impl Target {
 
     async fn configure(&self, settings: &Settings, initial: Option<TargetState>) -> Result<(), RestError> {
         match initial {
-            Some(state) => {
-                let body = json!({ "name": self.name, "config": settings, "initial_state": format!("{state:?}").to_uppercase() });
-                self.rest.send(Method::POST, "/connectors", body).await?;
-            }
-            None => drop(self.send(Method::PUT, "/config", json!(settings)).await?),
+            Some(state) => self.rest.create(&self.name, settings, Some(target_of(state))).await,
+            None => self.rest.put_config(&self.name, settings).await,
         }
-        Ok(())
     }
 
-    async fn change_state(&self, state: TargetState) -> Result<Outcome, RestError> {
-        let action = match state {
-            TargetState::Running => "/resume",
-            TargetState::Paused => "/pause",
-            TargetState::Stopped => "/stop",
-        };
-        self.send(Method::PUT, action, Value::Null).await
+    async fn change_state(&self, state: TargetState) -> Result<(), RestError> {
+        self.rest.set_target(&self.name, target_of(state)).await
     }
 
     async fn offsets(&self, request: &OffsetsRequest) -> Result<Outcome, RestError> {
         match request.action {
             OffsetsAction::Read => {}
-            OffsetsAction::Reset => drop(self.send(Method::DELETE, "/offsets", Value::Null).await?),
-            OffsetsAction::Set => {
-                drop(self.send(Method::PATCH, "/offsets", json!({ "offsets": request.values })).await?)
-            }
+            OffsetsAction::Reset => self.rest.reset_offsets(&self.name).await?,
+            OffsetsAction::Set => self.rest.alter_offsets(&self.name, &json!(request.values)).await?,
         }
-        let Offsets { offsets } = self.rest.get(&path("connectors", &self.name, "/offsets")).await?;
-        Ok(Outcome::Offsets(offsets))
+        Ok(match serde_json::from_value(self.rest.offsets(&self.name).await?.into()) {
+            Ok(offsets) => Outcome::Offsets(offsets),
+            Err(_) => Outcome::Failure("the offsets have an unknown format".to_owned()),
+        })
     }
+}
 
-    async fn send(&self, method: Method, action: &str, body: Value) -> Result<Outcome, RestError> {
-        self.rest.send(method, &path("connectors", &self.name, action), body).await.map(|()| Outcome::Done)
+fn target_of(state: TargetState) -> client::Target {
+    match state {
+        TargetState::Running => client::Target::Running,
+        TargetState::Paused => client::Target::Paused,
+        TargetState::Stopped => client::Target::Stopped,
     }
 }
 
@@ -121,22 +103,17 @@ async fn check(
     if !have_files(&observed.workers, kind, secret_files).await? {
         return Ok(Outcome::SecretsPending);
     }
-    let rest = Rest::new(&observed.workers, kind);
-    match validate(&rest, &observed.connector.spec.class, json!(settings)).await {
-        Err(error) if error.message.contains("Failed to find any class that implements Connector") => {
-            let plugins: Value = rest.get("/connector-plugins").await?;
-            Ok(Outcome::UnknownClass(elements(&plugins).filter_map(|one| text(&one["class"])).collect()))
+    let rest = rest::client(&observed.workers, kind);
+    match rest.validate(&observed.connector.spec.class, settings).await {
+        Err(error) if error.to_string().contains("Failed to find any class that implements Connector") => {
+            Ok(Outcome::UnknownClass(rest.plugins().await?.into_iter().map(|plugin| plugin.class).collect()))
         }
-        response => Ok(Outcome::Validation(responses::validation(&response?))),
+        response => Ok(Outcome::Validation(responses::validation(response?))),
     }
 }
 
 fn is_accepted(verdict: &Outcome) -> bool {
     matches!(verdict, Outcome::Validation(validation) if validation.is_valid())
-}
-
-async fn validate(rest: &Rest, class: &str, settings: Value) -> Result<Value, RestError> {
-    rest.call(Method::PUT, &path("connector-plugins", class, "/config/validate"), settings).await
 }
 
 /// Returns true if all ready workers have these files of the pool's Secret. A worker would use a reference to a missing file as the value.
@@ -146,10 +123,14 @@ async fn have_files(workers: &[Worker], kind: WorkerKind, files: &[String]) -> R
     for worker in
         workers.iter().filter(|worker| worker.kind == kind && worker.address.is_some() && !files.is_empty())
     {
-        let probe = json!({ "connector.class": CLASS, "file": index_reference() });
-        let response =
-            validate(&Rest::new(std::slice::from_ref(worker), kind), CLASS, probe).await?.to_string();
-        if !files.iter().all(|file| response.contains(file)) {
+        let probe = Settings::from([
+            ("connector.class".to_owned(), CLASS.to_owned()),
+            ("file".to_owned(), index_reference()),
+        ]);
+        let response = rest::client(std::slice::from_ref(worker), kind).validate(CLASS, &probe).await?;
+        let setting = response.configs.into_iter().find(|setting| setting.name() == Some("file"));
+        let index = setting.and_then(|setting| setting.value.value).unwrap_or_default();
+        if !files.iter().all(|file| index.contains(file)) {
             return Ok(false);
         }
     }

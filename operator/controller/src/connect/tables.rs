@@ -1,10 +1,6 @@
 //! Reconciles the tables of a Cluster's Topics.
 
-use super::{
-    NOT_IN_CHARGE, objects,
-    rest::{Rest, path},
-    workers,
-};
+use super::{NOT_IN_CHARGE, objects, responses, rest, workers};
 use crate::{
     apply::patch_status,
     context::Context,
@@ -13,6 +9,7 @@ use crate::{
 };
 use futures::{StreamExt, stream};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use klamm_connect_client::optional;
 use klamm_operator_api::{Cluster, Connector, RunState, TopicStatus, WorkerKind, annotation};
 use klamm_plan::{
     cluster::{Names, names},
@@ -102,10 +99,11 @@ async fn readings(
     let running: Vec<String> = connectors.values().filter(is_running).map(ResourceExt::name_any).collect();
     let (mut all, now) = (context.replace_readings(names, Readings::new()), context.now());
     all.retain(|name, (time, _)| running.contains(name) && now.since(*time) < READING_MAX);
-    let rest = &Rest::new(&workers::of(context, &PoolNames(names.clone())), WorkerKind::Native);
+    let rest = &rest::client(&workers::of(context, &PoolNames(names.clone())), WorkerKind::Native);
     let due: Vec<String> = running.into_iter().filter(|name| !all.contains_key(name)).collect();
     let requests = stream::iter(due).map(|name| async move {
-        let reading = rest.get_optional(&path("tables", &name, "")).await.map_err(|error| error.message);
+        let reading =
+            optional(rest.table(&name).await.map(responses::figures)).map_err(|error| error.to_string());
         (name, (context.now(), reading))
     });
     all.extend(requests.buffer_unordered(CONCURRENT_READINGS).collect::<Vec<_>>().await);

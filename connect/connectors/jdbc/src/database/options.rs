@@ -1,6 +1,7 @@
 //! From the parameters of the JDBC drivers to those of sqlx.
 
 use super::{Address, Dialect};
+use klamm_http::authorities;
 use sqlx::{
     ConnectOptions,
     mysql::{MySqlConnectOptions, MySqlSslMode},
@@ -47,6 +48,11 @@ impl Address {
         options = with(options, self.password.as_deref(), MySqlConnectOptions::password);
         options = with(options, self.database.as_deref(), MySqlConnectOptions::database);
         let authority = self.parameter("sslrootcert").or(self.parameter("serverSslCert"));
+        let verifies =
+            matches!(options.get_ssl_mode(), MySqlSslMode::VerifyCa | MySqlSslMode::VerifyIdentity);
+        if verifies && authority.is_none() {
+            options = options.ssl_ca_from_pem(authorities::load_as_pem().into_bytes());
+        }
         options = with(options, authority, MySqlConnectOptions::ssl_ca);
         options = with(options, self.parameter("sslcert"), MySqlConnectOptions::ssl_client_cert);
         options = with(options, self.parameter("sslkey"), MySqlConnectOptions::ssl_client_key);
@@ -60,7 +66,13 @@ impl Address {
         options = with(options, self.user.as_deref(), PgConnectOptions::username);
         options = with(options, self.password.as_deref(), PgConnectOptions::password);
         options = with(options, self.database.as_deref(), PgConnectOptions::database);
-        options = with(options, self.parameter("sslrootcert"), PgConnectOptions::ssl_root_cert);
+        let authority = self.parameter("sslrootcert");
+        let verifies = matches!(options.get_ssl_mode(), PgSslMode::VerifyCa | PgSslMode::VerifyFull);
+        // sqlx has taken the file in the variable already.
+        if verifies && authority.is_none() && std::env::var_os("PGSSLROOTCERT").is_none() {
+            options = options.ssl_root_cert_from_pem(authorities::load_as_pem().into_bytes());
+        }
+        options = with(options, authority, PgConnectOptions::ssl_root_cert);
         options = with(options, self.parameter("sslcert"), PgConnectOptions::ssl_client_cert);
         options = with(options, self.parameter("sslkey"), PgConnectOptions::ssl_client_key);
         Ok(options.disable_statement_logging())

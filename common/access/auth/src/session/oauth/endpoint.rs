@@ -1,10 +1,8 @@
 //! A URL of the issuer of tokens: `https:`, `http:` or `file:`. Redirections are not followed.
 
 use crate::{client_tls, session::Options};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::{Method, Request, Uri, client::conn::http1, header};
-use hyper_util::rt::TokioIo;
-use klamm_net::Duplex;
+use http::{Method, Request, Uri, header};
+use klamm_http::exchange;
 use klamm_security::{
     Secret,
     oauth::{TokenRequest, refusal_code},
@@ -113,46 +111,42 @@ impl Endpoint {
     }
 
     async fn connect(&self, world: &World, uri: &Uri) -> Result<Connection, Failure> {
-        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let host = uri.host().unwrap_or_default();
         if uri.scheme_str() == Some("http") {
-            return Ok(world.network.connect(host, uri.port_u16().unwrap_or(80)).await?);
+            return Ok(exchange::connect(world, host, uri.port_u16().unwrap_or(80), None).await?);
         }
         // the stores are read for each request, so that they can be replaced
         let (disk, ssl) = (Arc::clone(&world.disk), self.ssl.clone());
         let tls = world.blocking(move || client_tls::connector(ssl.expose(), disk.as_ref())).await?;
-        let connection = world.network.connect(host, uri.port_u16().unwrap_or(443)).await?;
-        Ok(tls.connect(host, connection).await?)
+        Ok(exchange::connect(world, host, uri.port_u16().unwrap_or(443), Some(&tls)).await?)
     }
 }
 
-fn request(uri: &Uri, post: Option<&TokenRequest>) -> hyper::http::Result<Request<Full<Bytes>>> {
+fn request(uri: &Uri, post: Option<&TokenRequest>) -> http::Result<Request<Bytes>> {
     let request = Request::get(uri.path_and_query().map_or("/", |path| path.as_str()))
         .header(header::HOST, uri.authority().map_or("", |authority| authority.as_str()))
         .header(header::ACCEPT, "application/json, application/jwk-set+json")
-        .header(header::USER_AGENT, concat!("klamm/", env!("CARGO_PKG_VERSION")));
-    let Some(post) = post else { return request.body(Full::default()) };
+        .header(header::USER_AGENT, klamm_http::USER_AGENT);
+    let Some(post) = post else { return request.body(Bytes::new()) };
     let request =
         request.method(Method::POST).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
     let request = match &post.authorization {
         Some(value) => request.header(header::AUTHORIZATION, value.expose()),
         None => request,
     };
-    request.body(Full::from(post.form.expose().clone()))
+    request.body(Bytes::from(post.form.expose().clone()))
 }
 
-async fn exchange(connection: Connection, request: Request<Full<Bytes>>) -> Result<String, Failure> {
-    let (mut sender, driver) = http1::handshake(TokioIo::new(Duplex::from(connection))).await?;
-    let asking = async move {
-        let (head, body) = sender.send_request(request).await?.into_parts();
-        let body = Limited::new(body, CONTENT_BYTES_MAX).collect().await?.to_bytes();
-        if !head.status.is_success() {
-            let code = refusal_code(&body).map(|code| format!(" ({code})")).unwrap_or_default();
-            return Err(format!("the response has the status {}{code}", head.status).into());
-        }
-        decode(&body)
-    };
-    // the driver ends with the sender, which also receives its errors
-    futures::future::join(asking, driver).await.0
+async fn exchange(connection: Connection, request: Request<Bytes>) -> Result<String, Failure> {
+    let answer = exchange::send(connection, request).await?;
+    let status = answer.status;
+    let body = answer.read(CONTENT_BYTES_MAX).await?;
+
+    if !status.is_success() {
+        let code = refusal_code(&body).map(|code| format!(" ({code})")).unwrap_or_default();
+        return Err(format!("the response has the status {status}{code}").into());
+    }
+    decode(&body)
 }
 
 pub fn read_text(disk: &dyn Disk, path: &Path) -> Result<String, String> {

@@ -4,10 +4,12 @@ use super::catalog::{Catalog, Loaded, first_properties};
 use crate::error::{Failure, Result};
 use async_trait::async_trait;
 use iceberg::spec::TableMetadataBuildResult;
-use reqwest::{Method, RequestBuilder, StatusCode, Url};
+use klamm_http::{
+    Method, StatusCode,
+    client::{Client, RequestBuilder, Rules, Url},
+};
 use serde_json::{Value, json};
 use std::{
-    error::Error,
     hash::{DefaultHasher, Hash, Hasher},
     time::Duration,
 };
@@ -28,7 +30,7 @@ pub struct RestSettings {
 
 pub struct Rest {
     settings: RestSettings,
-    client: reqwest::Client,
+    client: Client,
     token: Mutex<Option<String>>,
     prefix: String,
     namespace: String,
@@ -57,23 +59,17 @@ impl Answer {
     }
 }
 
-fn unreachable(error: reqwest::Error) -> Failure {
-    let error = error.without_url();
-    let cause = std::iter::successors(Some(&error as &dyn Error), |error| (*error).source()).last();
-    Failure::Restart(format!("the catalog does not answer: {}", cause.unwrap_or(&error)))
-}
-
-async fn send(request: RequestBuilder) -> Result<Answer> {
-    let response = request.timeout(TIMEOUT).send().await.map_err(unreachable)?;
-    let (status, bytes) = (response.status(), response.bytes().await.map_err(unreachable)?);
-    Ok(Answer { status, body: serde_json::from_slice(&bytes).unwrap_or_default() })
+async fn send(client: &Client, request: RequestBuilder) -> Result<Answer> {
+    let reply = client.send(request).await;
+    let reply = reply.map_err(|cause| Failure::Restart(format!("the catalog does not answer: {cause}")))?;
+    Ok(Answer { status: reply.status, body: serde_json::from_slice(&reply.body).unwrap_or_default() })
 }
 
 impl Rest {
     pub async fn connect(settings: &RestSettings, namespace: &str, table: &str) -> Result<Self> {
         let mut rest = Self {
             settings: settings.clone(),
-            client: klamm_bucket::http_client().build().map_err(unreachable)?,
+            client: Client::new(Rules { request_max: Some(TIMEOUT), ..Rules::for_cloud(Vec::new()) }),
             token: Mutex::new(settings.token.clone()),
             prefix: String::new(),
             namespace: namespace.to_owned(),
@@ -114,7 +110,7 @@ impl Rest {
             ("client_secret", secret),
             ("scope", &self.settings.scope),
         ];
-        let answer = send(self.client.post(url).form(&form)).await?;
+        let answer = send(&self.client, self.client.request(Method::POST, &url).form(&form)).await?;
         answer.body["access_token"].as_str().map(str::to_owned).ok_or_else(|| answer.failure())
     }
 
@@ -125,9 +121,9 @@ impl Rest {
             if let (None, Some(credential)) = (&*token, &self.settings.credential) {
                 *token = Some(self.log_in(credential).await?);
             }
-            let mut request = self.client.request(method.clone(), url.clone());
+            let mut request = self.client.request(method.clone(), url.as_str());
             request = token.iter().fold(request, RequestBuilder::bearer_auth);
-            let answer = send(body.into_iter().fold(request, RequestBuilder::json)).await?;
+            let answer = send(&self.client, body.into_iter().fold(request, RequestBuilder::json)).await?;
             let has_expired =
                 matches!(answer.status.as_u16(), 401 | 419) && self.settings.credential.is_some();
             if is_fresh || !has_expired {
