@@ -6,6 +6,7 @@
 
 mod classes;
 mod escapes;
+mod perl;
 mod reader;
 mod replacement;
 #[cfg(test)]
@@ -52,7 +53,12 @@ pub struct Pattern {
 impl Pattern {
     /// Problems, also those of later matches, name `setting`.
     pub fn new(setting: &str, text: &str) -> Result<Self, Problem> {
-        let translation = translate::translate(text).map_err(|refusal| refusal.problem(setting, text))?;
+        let translation = match translate::translate(text) {
+            Err(invalid @ Refusal::Invalid(_)) => perl::read(text).ok_or(invalid),
+            java if perl::has_posix_class(text) => perl::read(text).map_or(java, Ok),
+            java => java,
+        };
+        let translation = translation.map_err(|refusal| refusal.problem(setting, text))?;
 
         // A final `$` adds nothing to a whole match, and its look-ahead would select the slower engine.
         let source = translation.source.strip_suffix(escapes::END_OF_TEXT).unwrap_or(&translation.source);

@@ -39,6 +39,20 @@ fn valid_patterns_without_an_exact_translation_need_java() {
 }
 
 #[test]
+fn spellings_that_earlier_versions_took_keep_their_meaning() {
+    for (pattern, name, replacement, expected) in [
+        ("db-(?P<x>.*)", "db-a", "${x}$1", "=aa"),
+        ("(?<a_b>a)", "a", "${a_b}!", "=a!"),
+        ("[[:alpha:]]", "b", "", "yes"),
+        ("[[:alpha:]]", ":", "", "no"),
+        (r"\u{61}\p{Greek}\p{lower}", "aαb", "", "yes"),
+        ("a**", "aa", "", "yes"),
+    ] {
+        assert_eq!(answer(pattern, name, replacement).as_deref(), Ok(expected), "{pattern}");
+    }
+}
+
+#[test]
 fn deep_nesting_does_not_overflow_the_stack() {
     for opening in ["(", "["] {
         assert!(Pattern::new("regex", &opening.repeat(100_000)).is_err());
