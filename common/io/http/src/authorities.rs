@@ -3,8 +3,8 @@
 //! 1. those of the distribution, or Mozilla's on a machine without any, and
 //! 2. those in the file `SSL_CERT_FILE` and in the folders `SSL_CERT_DIR`.
 //!
-//! The variables add and do not replace, because one process has many peers: the private authority of a store must not
-//! end the trust in a public issuer of tokens.
+//! One variable alone adds, because one process has many peers: the private authority of a store must not end the trust
+//! in a public issuer of tokens. Both together replace the first kind, as they do in OpenSSL.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use klamm_certificates::{StoreType, read_trusted};
@@ -39,12 +39,17 @@ const BUNDLES: [&str; 6] =
 pub fn load() -> Vec<Vec<u8>> {
     static WARNING: Once = Once::new();
 
-    let mut added = Vec::from_iter(env::var_os("SSL_CERT_FILE").map(PathBuf::from));
-    added.extend(env::split_paths(&env::var_os("SSL_CERT_DIR").unwrap_or_default()));
+    let file = env::var_os("SSL_CERT_FILE").unwrap_or_default();
+    let folders = env::var_os("SSL_CERT_DIR").unwrap_or_default();
+    let distribution = DISTRIBUTIONS.map(PathBuf::from);
+    let distribution = (file.is_empty() || folders.is_empty()).then_some(&distribution[..]);
+
+    let mut added = vec![PathBuf::from(file)];
+    added.extend(env::split_paths(&folders));
     added.retain(|path| !path.as_os_str().is_empty());
 
     // A wrong variable is no error, because the client may need neither these authorities nor TLS.
-    let found = find(&DISTRIBUTIONS.map(PathBuf::from), &added);
+    let found = find(distribution, &added);
     if !found.unusable.is_empty() {
         WARNING.call_once(|| {
             tracing::warn!(paths = ?found.unusable, "SSL_CERT_FILE or SSL_CERT_DIR has no readable certificate in PEM");
@@ -97,14 +102,15 @@ impl Found {
     }
 }
 
-fn find(distribution: &[PathBuf], added: &[PathBuf]) -> Found {
+/// Without `distribution`, Mozilla's authorities are left out too.
+fn find(distribution: Option<&[PathBuf]>, added: &[PathBuf]) -> Found {
     let mut found = Found::default();
 
     let mut has_bundle = false;
-    for file in distribution.iter().flat_map(|place| files_of(place)) {
+    for file in distribution.into_iter().flatten().flat_map(|place| files_of(place)) {
         has_bundle |= found.add(&file) && BUNDLES.iter().any(|name| file.ends_with(name));
     }
-    if !has_bundle {
+    if distribution.is_some() && !has_bundle {
         found.certificates.extend(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().map(|der| der.to_vec()));
     }
 
@@ -162,10 +168,11 @@ mod tests {
                 expected.extend(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().map(|der| der.to_vec()));
             }
 
-            let found = find(&[root.join(distribution)], &[root.join(added)]);
+            let found = find(Some(&[root.join(distribution)]), &[root.join(added)]);
             assert!(found.certificates == expected, "{distribution} and {added}");
             assert_eq!(found.unusable.is_empty(), is_usable, "{distribution} and {added}");
         }
+        assert_eq!(find(None, &[root.join("own")]).certificates, [b"own".to_vec()].into());
         fs::remove_dir_all(root).unwrap();
     }
 
