@@ -7,7 +7,7 @@ use crate::{
     worker::{Health, Worker},
 };
 use axum::Router;
-use klamm_connect_api::Reply;
+use klamm_connect_api::{Reply, panics};
 use klamm_exposition::MetricsFormat;
 use klamm_http::{
     Method, StatusCode,
@@ -130,7 +130,9 @@ async fn route(
         body,
     });
 
-    let Ok(response) = router.call(axum::extract::Request::from_parts(head, Body::empty())).await;
+    // Checks of settings and the routes of tables run the code of connectors.
+    let call = router.call(axum::extract::Request::from_parts(head, Body::empty()));
+    let Ok(response) = panics::catch(call).await.map_err(|panicked| Failure(500, panicked.to_string()))?;
     Ok(response)
 }
 
