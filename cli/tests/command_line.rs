@@ -18,6 +18,10 @@ mod records;
 mod schemas;
 #[path = "command_line/up.rs"]
 mod up;
+#[path = "command_line/up_brokers.rs"]
+mod up_brokers;
+#[path = "command_line/up_changes.rs"]
+mod up_changes;
 
 use klamm_world::real::unused_port;
 use std::{
@@ -102,11 +106,14 @@ impl Drop for Home {
 #[test]
 fn detached_cluster_runs_until_down() {
     let home = Home::start("detached");
+    let pid = home.pid("0");
+    assert!(home.succeed("up -f cluster.yaml", b"").contains("The cluster small is ready"));
+    assert_eq!(home.pid("0"), pid, "an unchanged file restarts nothing");
+
+    // as if an older version had started the cluster
+    std::fs::remove_file(home.path.join(".klamm/small/applied.json")).unwrap();
     let error = home.fail("up -f cluster.yaml", b"");
-    assert!(
-        error.contains("the cluster small is already running") && error.contains("`klamm down`"),
-        "{error}"
-    );
+    assert!(error.contains("is already running") && error.contains("`klamm down`"), "{error}");
 
     let data = home.path.join(".klamm").canonicalize().unwrap();
     let down = format!("`klamm down --data {}`", data.display());

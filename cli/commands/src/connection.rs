@@ -14,13 +14,16 @@ use std::{
     time::Duration,
 };
 
+/// The first three brokers of `klamm up`, of which any may be stopped.
+const DEFAULT_BOOTSTRAP: &str = "localhost:9092,localhost:9192,localhost:9292";
+
 pub type Properties = BTreeMap<String, String>;
 
 // The variables are not read by clap, because `--profile` ranks between them and the other options.
 #[derive(Args)]
 pub struct Connection {
     /// Addresses of one or more brokers: host:port, separated by commas [env: KLAMM_BOOTSTRAP] [default:
-    /// localhost:9092]
+    /// localhost:9092,localhost:9192,localhost:9292]
     #[arg(long, short = 'b', aliases = ["bootstrap-server", "brokers"], value_name = "ADDRESSES", global = true)]
     bootstrap: Option<String>,
     /// Time in seconds after which a request fails
@@ -109,7 +112,7 @@ impl Connection {
     /// Addresses such as `a:9092,b:9092`.
     pub fn bootstrap(&self) -> anyhow::Result<String> {
         let named = self.source().bootstrap.clone().or(self.properties()?.remove("bootstrap.servers"));
-        Ok(named.unwrap_or_else(|| "localhost:9092".to_owned()))
+        Ok(named.unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()))
     }
 
     pub fn timeout(&self) -> Duration {

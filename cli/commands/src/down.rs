@@ -1,12 +1,14 @@
-//! `klamm down`: stops the clusters that `klamm up` has started, and deletes their data on request.
+//! `klamm down`: stops the clusters that `klamm up` has started or one of their brokers, and can delete their data.
 
 use crate::{
-    local::{DataFolder, Folder, down_command, running_brokers, stop_brokers, stop_companions},
+    local::{DataFolder, Folder, Lock, down_command, running_brokers, stop_brokers, stop_companions},
     output,
 };
-use anyhow::Context;
+use anyhow::{Context, bail, ensure};
 use clap::Args;
-use std::collections::BTreeSet;
+use klamm_plan::cluster::choose_voters;
+use klamm_types::BrokerId;
+use std::{collections::BTreeSet, path::Path};
 
 #[derive(Args)]
 pub struct Arguments {
@@ -15,24 +17,24 @@ pub struct Arguments {
     /// Also delete all records
     #[arg(long)]
     delete_data: bool,
+    /// Stop only the broker with this id; `klamm up` brings it back
+    #[arg(long, value_name = "ID", conflicts_with = "delete_data")]
+    broker: Option<i32>,
 }
 
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let data = &arguments.data.path;
-    let mut folders = Vec::new();
-    match std::fs::read_dir(data) {
-        Ok(entries) => {
-            for entry in entries {
-                folders.extend(Folder::read(&entry?.path())?); // other folders are never touched
-            }
-        }
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-        Err(error) => return Err(error).with_context(|| data.display().to_string()),
+    let mut folders = Folder::all_in(data)?;
+    if let Some(id) = arguments.broker {
+        return stop_broker(folders, BrokerId(id), data).await;
     }
+
     let mut stopped = false;
-    for folder in &folders {
-        let had_companions = stop_companions(folder)?;
-        if stop_brokers(folder)? || had_companions {
+    for folder in &mut folders {
+        let _lock = Lock::acquire(&folder.path).await?;
+        folder.reload()?;
+        let had_companions = stop_companions(folder, None)?;
+        if stop_brokers(folder, None)? || had_companions {
             stopped = true;
             output::line(format_args!("stopped {}", folder.path.display()))?;
         }
@@ -52,4 +54,46 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     others
         .iter()
         .try_for_each(|other| output::line(format_args!("`{}` stops the cluster there", down_command(other))))
+}
+
+async fn stop_broker(mut folders: Vec<Folder>, id: BrokerId, data: &Path) -> anyhow::Result<()> {
+    folders.retain(|folder| !folder.running().is_empty());
+    let folder = match folders.as_mut_slice() {
+        [folder] => folder,
+        [] => bail!("no cluster is running with its data in {}", data.display()),
+        _ => {
+            bail!("several clusters run in {}; --broker needs one with its own --data folder", data.display())
+        }
+    };
+    let _lock = Lock::acquire(&folder.path).await?;
+    folder.reload()?;
+
+    let ids: Vec<String> = folder.state.brokers.keys().map(i32::to_string).collect();
+    ensure!(folder.node(id).is_ok(), "the cluster has no broker {id}, only {}", ids.join(", "));
+    ensure!(
+        folder.running().into_keys().ne([id.0]),
+        "broker {id} is the only one that runs; `{}` stops the cluster",
+        down_command(data)
+    );
+
+    let was_running = stop_brokers(folder, Some(id))?;
+    if !has_majority(folder) {
+        output::progress(
+            "warning: the metadata quorum has no majority now, so no leader is elected and writes can fail",
+        );
+    }
+    let state = if was_running { "stopped" } else { "was already stopped" };
+    let up = down_command(data).replacen("down", "up", 1);
+    output::line(format_args!("broker {id} {state}; `{up}` brings it back"))
+}
+
+/// Judges by the voters that `klamm up` chooses, because a quorum without a majority does not answer.
+fn has_majority(folder: &Folder) -> bool {
+    let brokers = &folder.state.brokers;
+    let eligible = brokers.keys().map(|id| (BrokerId(*id), None)).collect();
+    let initial = brokers.iter().filter(|(_, node)| node.votes).map(|(id, _)| BrokerId(*id)).collect();
+    let voters = choose_voters(&eligible, &initial);
+
+    let stopped = folder.stopped().iter().filter(|id| voters.contains(id)).count();
+    2 * stopped < voters.len()
 }

@@ -48,12 +48,12 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start a cluster on this machine
+    /// Start a cluster on this machine, or change the running one
     Up(up::Arguments),
     /// Keep the sample data of `klamm up` moving
     #[command(hide = true)]
     SampleData(up::sample::Arguments),
-    /// Stop the cluster that `klamm up` started
+    /// Stop the cluster that `klamm up` started, or one of its brokers
     Down(down::Arguments),
     /// Show what a changed Cluster will restart and move on Kubernetes, and whether changed Schemas are compatible
     Plan(plan::Arguments),
@@ -124,7 +124,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Up(arguments) => up::run(arguments).await,
         Command::SampleData(arguments) => up::sample::run(arguments).await,
-        Command::Down(arguments) => down::run(&arguments),
+        Command::Down(arguments) => down::run(&arguments).await,
         Command::Plan(arguments) => plan::run(&arguments).await,
         Command::ReadRegistry(arguments) => plan::schemas::read_registry(arguments).await,
         Command::Placement(arguments) => plan::placement::run(arguments).await,

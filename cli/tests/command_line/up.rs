@@ -19,13 +19,13 @@ pub(super) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
 }
 
 impl Home {
-    fn pid(&self, broker: &str) -> String {
+    pub(super) fn pid(&self, broker: &str) -> String {
         let state = std::fs::read(self.path.join(".klamm/small/klamm-up.json")).unwrap();
         serde_json::from_slice::<Value>(&state).unwrap()["brokers"][broker]["pid"].to_string()
     }
 }
 
-fn is_running(pid: &str) -> bool {
+pub(super) fn is_running(pid: &str) -> bool {
     std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty())
 }
 
@@ -108,7 +108,7 @@ fn a_worker_that_cannot_start_does_not_stop_the_cluster() {
         let up = format!("up --detach -f cluster.yaml --brokers 1 --no-registry --connect-port {port}");
         let output = home.command(&up).env("JAVA_HOME", &home.path).output().unwrap();
         assert!(
-            output.status.success() && String::from_utf8_lossy(&output.stderr).contains(expected),
+            output.status.code() == Some(1) && String::from_utf8_lossy(&output.stderr).contains(expected),
             "{output:?}"
         );
         assert!(home.succeed("topics", b"").contains("lines"));

@@ -3,7 +3,7 @@
 //! Each has the files `NAME.pid` and `NAME.log` in the cluster's folder. The state file does not list them, because
 //! older versions refuse unknown fields in it.
 
-use super::processes::start_time;
+use super::processes::{arguments, start_time};
 use anyhow::Context;
 use std::{
     ffi::OsStr,
@@ -22,16 +22,18 @@ pub struct Companion {
 }
 
 impl Companion {
-    /// Starts `klamm` with these arguments. The process outlives this one.
-    pub fn start(
-        folder: &Path,
-        name: &str,
-        arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
-    ) -> anyhow::Result<Self> {
+    /// `klamm` with these arguments.
+    pub fn command(arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> anyhow::Result<Command> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args(arguments);
+        Ok(command)
+    }
+
+    /// Starts a process that outlives this one.
+    pub fn start(folder: &Path, name: &str, command: &mut Command) -> anyhow::Result<Self> {
         let log = folder.join(format!("{name}.log"));
         let output = File::create(&log).with_context(|| log.display().to_string())?;
-        let mut command = Command::new(std::env::current_exe()?);
-        command.args(arguments).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
+        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
         // Ctrl-C reaches `klamm up` only, which then stops all processes in order.
         let pid = command.process_group(0).spawn().with_context(|| format!("cannot start {name}"))?.id();
         let (file, started) = (log.with_extension("pid"), start_time(pid));
@@ -56,6 +58,15 @@ impl Companion {
         let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
         let files = files.filter(|file| file.extension().is_some_and(|extension| extension == "pid"));
         files.filter_map(read).filter(Self::is_running).collect()
+    }
+
+    /// The companion with this name, if it is running.
+    pub fn find(folder: &Path, name: &str) -> Option<Self> {
+        Self::running(folder).into_iter().find(|companion| companion.name == name)
+    }
+
+    pub fn has_arguments_of(&self, command: &Command) -> bool {
+        arguments(self.pid).iter().skip(1).map(|argument| argument.as_os_str()).eq(command.get_args())
     }
 
     pub fn is_running(&self) -> bool {

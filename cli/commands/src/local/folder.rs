@@ -1,6 +1,6 @@
 //! The folder of a cluster: ids, ports and processes of its brokers, which a later start must reuse.
 
-use super::{down_command, processes::broker_arguments};
+use super::processes::{broker_arguments, is_exiting_broker};
 use anyhow::{Context, anyhow, bail};
 use klamm_plan::cluster::choose_voters;
 use klamm_types::{BrokerId, DirectoryId, Uuid};
@@ -54,8 +54,8 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Opens the folder of a cluster with these brokers, or creates it. Brokers that are added later have no vote in the
-    /// metadata quorum.
+    /// Opens the folder of a cluster with these brokers, or creates it. Brokers that are added later
+    /// begin without a vote in the metadata quorum.
     pub fn open(world: &World, path: &Path, brokers: &BTreeSet<BrokerId>) -> anyhow::Result<Self> {
         std::fs::create_dir_all(path).with_context(|| format!("cannot create {}", path.display()))?;
         let path = path.canonicalize()?;
@@ -65,13 +65,7 @@ impl Folder {
             let state = State { cluster_id: random_id(world).to_string(), brokers: BTreeMap::new() };
             Self { path, state }
         });
-        if let Some(removed) = folder.state.brokers.keys().find(|id| !brokers.contains(&BrokerId(**id))) {
-            let path = folder.path.display();
-            bail!(
-                "{path} also has the data of broker {removed}, and `klamm up` cannot remove brokers; \
-                 `klamm down --delete-data` deletes the data of all brokers"
-            );
-        }
+        folder.check_keeps_brokers(brokers)?;
         let eligible = brokers.iter().map(|id| (*id, None)).collect();
         let voters = choose_voters(&eligible, &BTreeSet::new());
         for id in brokers {
@@ -84,6 +78,38 @@ impl Folder {
         }
         folder.write()?;
         Ok(folder)
+    }
+
+    pub fn check_keeps_brokers(&self, brokers: &BTreeSet<BrokerId>) -> anyhow::Result<()> {
+        if let Some(removed) = self.state.brokers.keys().find(|id| !brokers.contains(&BrokerId(**id))) {
+            let path = self.path.display();
+            bail!(
+                "{path} also has the data of broker {removed}, and `klamm up` cannot remove brokers; \
+                 `klamm down --delete-data` deletes the data of all brokers"
+            );
+        }
+        Ok(())
+    }
+
+    /// The clusters of a data folder, by name. Its other folders are never touched.
+    pub fn all_in(data: &Path) -> anyhow::Result<Vec<Self>> {
+        let entries = match std::fs::read_dir(data) {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(error) => return Err(error).with_context(|| data.display().to_string()),
+        };
+
+        let mut folders = Vec::new();
+        for entry in entries {
+            folders.extend(Self::read(&entry?.path())?);
+        }
+        folders.sort_by(|one, other| one.path.cmp(&other.path));
+        Ok(folders)
+    }
+
+    /// The folder with the configuration, the data and the log of a broker.
+    pub fn home(&self, id: BrokerId) -> PathBuf {
+        self.path.join(format!("broker-{id}"))
     }
 
     /// Reads the folder at `path`. Returns none if `klamm up` has not created it.
@@ -146,29 +172,23 @@ impl Folder {
     /// Process ids of the running brokers, by broker id.
     pub fn running(&self) -> BTreeMap<i32, u32> {
         let pids = self.state.brokers.iter().filter_map(|(id, node)| Some((*id, node.pid?)));
-        // After a reboot, the id may belong to a broker of another cluster.
-        let name = Path::new(self.path.file_name().unwrap_or_default());
-        let is_own = |(id, pid): &(i32, u32)| {
-            let file = name.join(format!("broker-{id}/broker.yaml"));
-            broker_arguments(*pid).is_some_and(|arguments| arguments.iter().any(|one| one.ends_with(&file)))
-        };
-        pids.filter(is_own).collect()
+        pids.filter(|(id, pid)| self.is_process_of(BrokerId(*id), *pid) || is_exiting_broker(*pid)).collect()
     }
 
-    /// The brokers that have ended while others run. Fails if all run.
-    pub fn lost_brokers(&self) -> anyhow::Result<Vec<BrokerId>> {
+    /// After a reboot, or in a copy of the folder, the process id may belong to a broker of another cluster.
+    fn is_process_of(&self, id: BrokerId, pid: u32) -> bool {
+        let name =
+            Path::new(self.path.file_name().unwrap_or_default()).join(format!("broker-{id}/broker.yaml"));
+        let own = self.home(id).join("broker.yaml").canonicalize().ok();
+        // A file that does not exist is from before a move or the deletion of this folder.
+        let mut arguments = broker_arguments(pid).into_iter().flatten();
+        arguments.any(|file| Some(&file) == own.as_ref() || (file.ends_with(&name) && !file.exists()))
+    }
+
+    /// The brokers that do not run.
+    pub fn stopped(&self) -> Vec<BrokerId> {
         let running = self.running();
-        let Some((id, pid)) = running.first_key_value() else { return Ok(Vec::new()) };
-        let lost = self.state.brokers.keys().filter(|id| !running.contains_key(id));
-        let lost: Vec<_> = lost.copied().map(BrokerId).collect();
-        if lost.is_empty() {
-            let cluster = self.path.file_name().unwrap_or_default().display();
-            let down = down_command(self.path.parent().unwrap_or(&self.path));
-            bail!(
-                "the cluster {cluster} is already running (broker {id} is process {pid}); `{down}` stops it"
-            );
-        }
-        Ok(lost)
+        self.state.brokers.keys().filter(|id| !running.contains_key(id)).copied().map(BrokerId).collect()
     }
 }
 

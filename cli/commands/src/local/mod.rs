@@ -2,11 +2,13 @@
 
 mod companion;
 mod folder;
+mod lock;
 mod processes;
 
 pub use companion::Companion;
 pub use folder::Folder;
-pub use processes::{running_brokers, stop_brokers, stop_companions};
+pub use lock::Lock;
+pub use processes::{broker_arguments, kill_brokers, running_brokers, stop_brokers, stop_companions};
 
 use anyhow::Context;
 use clap::Args;
@@ -38,4 +40,14 @@ pub fn down_command(data: &Path) -> String {
 pub fn write_secret(file: &Path, text: &str) -> anyhow::Result<()> {
     let opened = OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(file);
     opened.and_then(|mut file| file.write_all(text.as_bytes())).with_context(|| file.display().to_string())
+}
+
+/// Like [`write_secret`], but a reader finds the old text or the new one, also after a crash.
+pub fn replace_secret(file: &Path, text: &str) -> anyhow::Result<()> {
+    let partial = file.with_extension("partial");
+    write_secret(&partial, text)?;
+    std::fs::File::open(&partial)
+        .and_then(|written| written.sync_all())
+        .and_then(|()| std::fs::rename(&partial, file))
+        .with_context(|| file.display().to_string())
 }

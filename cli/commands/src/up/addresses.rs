@@ -5,12 +5,13 @@ use anyhow::anyhow;
 use clap::Args;
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
+use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// Distance between the ports of one advertised host and those of the next.
 const HOSTS_APART: i32 = 10_000;
 
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Serialize, Deserialize)]
 pub struct Addresses {
     /// IP address on which the brokers accept clients; 0.0.0.0 for all
     #[arg(long, env = "KLAMM_UP_LISTEN", value_name = "ADDRESS", default_value = "127.0.0.1")]

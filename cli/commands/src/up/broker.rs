@@ -1,35 +1,37 @@
 //! A broker as a process of this machine.
 
-use super::settings::{Access, broker_settings};
 use crate::{
-    local::{Folder, write_secret},
+    local::{Folder, broker_arguments, replace_secret},
     output,
 };
 use anyhow::{Context, anyhow, bail};
-use klamm_plan::cluster::ValidatedCluster;
-use klamm_types::BrokerId;
-use rustix::process::{Pid, Signal, kill_process};
-use std::{
-    path::{Path, PathBuf},
-    process::{ExitStatus, Stdio},
-    time::{Duration, Instant},
+use klamm_http::{
+    Method,
+    client::{Client, Rules},
 };
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    process::{Child, Command},
+use klamm_plan::connect::Settings;
+use klamm_types::BrokerId;
+use std::{
+    os::unix::process::CommandExt,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    time::{Duration, Instant},
 };
 
 /// Interval between two readiness checks.
 const READINESS_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A broker that takes longer to stop is killed. Its next start recovers the logs.
-const STOP_MAX: Duration = Duration::from_secs(60);
+/// A start can take long: a broker that was killed recovers its logs first.
+const START_MAX: Duration = Duration::from_secs(120);
+
+/// The time for a new process to appear in `/proc` as a broker.
+const EXEC_MAX: Duration = Duration::from_secs(5);
 
 const CANNOT_START: &str = "cannot start klamm-broker, which must be in the folder of klamm or in the PATH";
 
+/// A broker that this process has started. It runs on when this value is dropped.
 pub struct Broker {
-    pub id: BrokerId,
+    id: BrokerId,
     /// Folder with its configuration, data and log.
     home: PathBuf,
     http_port: u16,
@@ -38,31 +40,21 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Writes the configuration, formats the data folder if it is new, and starts the process.
-    pub async fn start(
-        folder: &mut Folder,
-        cluster: &ValidatedCluster,
-        id: BrokerId,
-        access: &Access,
-    ) -> anyhow::Result<Self> {
-        let home = folder.path.join(format!("broker-{id}"));
-        std::fs::create_dir_all(&home).with_context(|| home.display().to_string())?;
-        let settings = broker_settings(cluster, id, folder, &home, access)?;
-        let file = home.join("broker.yaml");
-        write_secret(&file, &klamm_plan::cluster::yaml(&settings))?; // it may contain passwords
-        if !home.join("data/meta.properties").exists() {
-            format(folder, id, &file).await?;
+    /// Formats the data folder if it is new, and starts the process.
+    pub async fn start(folder: &mut Folder, id: BrokerId) -> anyhow::Result<Self> {
+        if !is_formatted(folder, id) {
+            format(folder, id, &folder.home(id).join("broker.yaml")).await?;
         }
         Self::spawn(folder, id)
     }
 
     /// Starts the process with the configuration of its last start.
     pub fn spawn(folder: &mut Folder, id: BrokerId) -> anyhow::Result<Self> {
-        let home = folder.path.join(format!("broker-{id}"));
+        let home = folder.home(id);
         let log_file = home.join("broker.log");
         let log = std::fs::OpenOptions::new().create(true).append(true).open(&log_file)?;
         output::progress(format_args!("starting broker {id}, log in {}", log_file.display()));
-        let child = program()
+        let mut child = program()
             .arg("--config")
             .arg(home.join("broker.yaml"))
             .stdin(Stdio::null())
@@ -71,60 +63,69 @@ impl Broker {
             .process_group(0) // Ctrl-C reaches `klamm up` only, which then stops the brokers
             .spawn()
             .context(CANNOT_START)?;
-        folder.set_pid(id, child.id())?;
+        folder.set_pid(id, Some(child.id()))?;
+
+        // The folder knows its brokers by their arguments, which the kernel sets a moment after the start.
+        let started = Instant::now();
+        while broker_arguments(child.id()).is_none()
+            && child.try_wait()?.is_none()
+            && started.elapsed() < EXEC_MAX
+        {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+
         let http_port = folder.node(id)?.ports.http;
-        Ok(Self { id, home, http_port, started: Instant::now(), child })
+        Ok(Self { id, home, http_port, started, child })
     }
 
-    /// Waits until `/readyz` answers 200. Fails `most` after the start of the process.
-    pub async fn wait_until_ready(&mut self, most: Duration) -> anyhow::Result<()> {
+    /// Waits until `/readyz` answers 200.
+    pub async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
         let id = self.id;
         loop {
             if let Some(status) = self.child.try_wait()? {
-                return Err(self.unexpected_exit(status));
+                bail!("{}; {status}", unexpected_exit(id, &self.home));
             }
-            let late = self.started.elapsed() > most;
+            let late = self.started.elapsed() > START_MAX;
             match ask(self.http_port, "/readyz").await {
                 Some((200, _)) => return Ok(()),
-                Some((_, reason)) if late => bail!("broker {id} is not ready after {most:?}: {reason}"),
-                None if late => bail!("broker {id} does not answer after {most:?}"),
+                Some((_, reason)) if late => bail!("broker {id} is not ready after {START_MAX:?}: {reason}"),
+                None if late => bail!("broker {id} does not answer after {START_MAX:?}"),
                 _ => tokio::time::sleep(READINESS_INTERVAL).await,
             }
         }
     }
 
-    /// Time since the start of the process.
-    pub fn age(&self) -> Duration {
-        self.started.elapsed()
+    pub fn pid(&self) -> u32 {
+        self.child.id()
     }
+}
 
-    pub async fn wait(&mut self) -> anyhow::Result<ExitStatus> {
-        Ok(self.child.wait().await?)
-    }
+pub fn write_settings(folder: &Folder, id: BrokerId, settings: &Settings) -> anyhow::Result<()> {
+    let home = folder.home(id);
+    std::fs::create_dir_all(&home).with_context(|| home.display().to_string())?;
+    replace_secret(&home.join("broker.yaml"), &klamm_plan::cluster::yaml(settings)) // it may contain passwords
+}
 
-    /// An error with the last line of the broker's log.
-    pub fn unexpected_exit(&self, status: ExitStatus) -> anyhow::Error {
-        let log = self.home.join("broker.log");
-        anyhow!("broker {} has exited ({status}): {} (log: {})", self.id, last_line(&log), log.display())
-    }
+pub fn read_settings(folder: &Folder, id: BrokerId) -> anyhow::Result<Settings> {
+    let file = folder.home(id).join("broker.yaml");
+    let text = std::fs::read_to_string(&file).with_context(|| file.display().to_string())?;
+    // The parser's message would quote lines, which may have passwords.
+    serde_saphyr::from_str(&text).map_err(|_| anyhow!("{} is not a list of settings", file.display()))
+}
 
-    pub fn send_terminate(&self) {
-        if let Some(pid) = self.child.id().and_then(|pid| Pid::from_raw(pid as i32)) {
-            let _ = kill_process(pid, Signal::TERM); // fails if the process has just exited
-        }
-    }
+pub fn is_formatted(folder: &Folder, id: BrokerId) -> bool {
+    folder.home(id).join("data/meta.properties").exists()
+}
 
-    /// Waits for the exit after [`Broker::send_terminate`].
-    pub async fn wait_until_stopped(mut self) -> anyhow::Result<()> {
-        if tokio::time::timeout(STOP_MAX, self.child.wait()).await.is_err() {
-            self.child.kill().await?;
-            let id = self.id;
-            output::progress(format_args!(
-                "broker {id} did not stop within {STOP_MAX:?} and was killed; its next start recovers the logs"
-            ));
-        }
-        Ok(())
-    }
+/// A broker writes this file at the end of its shutdown, and removes it at its start.
+pub fn has_stopped_cleanly(folder: &Folder, id: BrokerId) -> bool {
+    folder.home(id).join("data/.kafka_cleanshutdown").exists()
+}
+
+/// An error with the last line of the broker's log.
+pub fn unexpected_exit(id: BrokerId, home: &Path) -> anyhow::Error {
+    let log = home.join("broker.log");
+    anyhow!("broker {id} has exited: {} (log: {})", last_line(&log), log.display())
 }
 
 pub fn last_line(log: &Path) -> String {
@@ -134,7 +135,7 @@ pub fn last_line(log: &Path) -> String {
 }
 
 async fn format(folder: &Folder, id: BrokerId, config: &Path) -> anyhow::Result<()> {
-    let mut format = program();
+    let mut format = tokio::process::Command::from(program());
     format.arg("format").arg("--config").arg(config).args(["--cluster-id", &folder.state.cluster_id]);
     match folder.node(id)?.votes {
         true => format.arg("--initial-controllers").arg(folder.voters()),
@@ -155,11 +156,9 @@ fn program() -> Command {
 
 /// Returns the status and the text of a broker's page, or none if no broker listens.
 pub async fn ask(port: u16, path: &str) -> Option<(u16, String)> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.ok()?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.ok()?;
-    let body = answer.split("\r\n\r\n").nth(1).unwrap_or_default().trim().to_owned();
-    Some((answer.split(' ').nth(1)?.parse().ok()?, body))
+    let client = Client::new(Rules::default());
+    let request = client.request(Method::GET, &format!("http://127.0.0.1:{port}{path}"));
+    let reply = client.send(request).await.ok()?;
+
+    Some((reply.status.as_u16(), String::from_utf8_lossy(&reply.body).trim().to_owned()))
 }

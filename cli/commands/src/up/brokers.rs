@@ -1,103 +1,85 @@
-//! All brokers of the cluster: start, supervision and stop.
+//! All brokers of a cluster: their start, and the wait until they are in sync.
 
-use super::{broker::Broker, settings::Access};
-use crate::{
-    local::{Folder, stop_brokers, stop_companions},
-    output,
+use super::{
+    admin_settings,
+    broker::{self, Broker},
+    deployment::Deployment,
 };
-use futures::future::{join_all, select_all, try_join_all};
-use klamm_plan::cluster::ValidatedCluster;
+use crate::{local::Folder, output};
+use anyhow::{Context, bail};
+use futures::future::try_join_all;
+use klamm_client::{Client, Settings};
 use klamm_types::BrokerId;
-use std::{process::ExitStatus, time::Duration};
+use std::time::{Duration, Instant};
 
-/// A start can take long: a broker that was killed recovers its logs first.
-const START_MAX: Duration = Duration::from_secs(120);
+const WAIT_MAX: Duration = Duration::from_secs(120);
+const INTERVAL: Duration = Duration::from_millis(200);
+/// A member of the quorum fetches twice a second.
+const BEHIND_MILLIS_MAX: u64 = 2000;
 
-/// A broker that fails sooner after its start is not started again.
-const LIFETIME_MIN: Duration = Duration::from_secs(5);
-
-pub struct Brokers {
-    folder: Folder,
-    access: Access,
-    running: Vec<Broker>,
+/// Starts the brokers of the Cluster that do not run, with new settings.
+pub async fn start_missing(deployment: &mut Deployment) -> anyhow::Result<Vec<Broker>> {
+    let running = deployment.folder.running();
+    let mut started = Vec::new();
+    for id in deployment.wanted.broker_ids().into_iter().filter(|id| !running.contains_key(&id.0)) {
+        broker::write_settings(&deployment.folder, id, &deployment.broker_settings(id)?)?;
+        started.push(Broker::start(&mut deployment.folder, id).await?);
+    }
+    Ok(started)
 }
 
-impl Brokers {
-    pub fn new(folder: Folder, access: Access) -> Self {
-        Self { folder, access, running: Vec::new() }
-    }
-
-    pub async fn start(&mut self, cluster: &ValidatedCluster) -> anyhow::Result<()> {
-        stop_companions(&self.folder)?; // of a run whose brokers were killed
-        for (_, id) in cluster.brokers() {
-            self.running.push(Broker::start(&mut self.folder, cluster, id, &self.access).await?);
-        }
-        Ok(())
-    }
-
-    pub async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
-        try_join_all(self.running.iter_mut().map(|broker| broker.wait_until_ready(START_MAX))).await.map(drop)
-    }
-
-    /// Starts brokers again that have crashed while others run, as Kubernetes would. Returns once all brokers have been stopped.
-    pub async fn supervise(&mut self, cluster: &ValidatedCluster) -> anyhow::Result<()> {
-        while !self.running.is_empty() {
-            let (status, index, _) =
-                select_all(self.running.iter_mut().map(|broker| Box::pin(broker.wait()))).await;
-            let broker = self.running.remove(index);
-            self.folder.set_pid(broker.id, None)?;
-            let status = status?;
-            if status.success() {
-                output::progress(format_args!("broker {} was stopped", broker.id));
-            } else {
-                self.restart(&broker, status, cluster).await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn restart(
-        &mut self,
-        broker: &Broker,
-        status: ExitStatus,
-        cluster: &ValidatedCluster,
-    ) -> anyhow::Result<()> {
-        let error = broker.unexpected_exit(status);
-        let was_killed = status.code().is_none();
-        if self.running.is_empty() || (!was_killed && broker.age() < LIFETIME_MIN) {
-            return Err(error);
-        }
-        output::progress(format_args!("{error}; starting it again"));
-        self.running.push(Broker::start(&mut self.folder, cluster, broker.id, &self.access).await?);
-        Ok(())
-    }
-
-    pub async fn stop(mut self) -> anyhow::Result<()> {
-        if !self.running.is_empty() {
-            output::progress("\nstopping the cluster");
-        }
-        let companions = stop_companions(&self.folder);
-        self.running.iter().for_each(Broker::send_terminate);
-        let ids: Vec<_> = self.running.iter().map(|broker| broker.id).collect();
-        let stopped = join_all(self.running.into_iter().map(Broker::wait_until_stopped)).await;
-        ids.into_iter().try_for_each(|id| self.folder.set_pid(id, None))?;
-        self.folder.reload()?;
-        stop_brokers(&self.folder).and(companions)?; // those that `revive` has started
-        stopped.into_iter().collect()
-    }
+pub async fn wait_until_ready(brokers: &mut [Broker]) -> anyhow::Result<()> {
+    try_join_all(brokers.iter_mut().map(Broker::wait_until_ready)).await.map(drop)
 }
 
-/// Starts the brokers that a running cluster has lost, and leaves them running.
-pub async fn revive(mut folder: Folder, lost: &[BrokerId]) -> anyhow::Result<()> {
-    folder.path = folder.path.canonicalize()?;
-    let mut brokers =
-        lost.iter().map(|id| Broker::spawn(&mut folder, *id)).collect::<anyhow::Result<Vec<_>>>()?;
-    for broker in &mut brokers {
-        broker.wait_until_ready(START_MAX).await?;
-        output::line(format_args!(
-            "broker {} has joined the running cluster, with its earlier settings",
-            broker.id
-        ))?;
+/// Starts the brokers that a running cluster has lost, with the settings of their last start.
+pub async fn revive(folder: &mut Folder) -> anyhow::Result<()> {
+    let mut lost: Vec<BrokerId> = folder.stopped();
+    lost.retain(|id| broker::is_formatted(folder, *id));
+    if lost.is_empty() {
+        return Ok(());
+    }
+
+    let mut brokers = lost.iter().map(|id| Broker::spawn(folder, *id)).collect::<anyhow::Result<Vec<_>>>()?;
+    wait_until_ready(&mut brokers).await?;
+    wait_until_in_sync(folder).await?;
+    lost.iter().try_for_each(|id| output::line(format_args!("broker {id} has joined the running cluster")))
+}
+
+/// Returns when any one broker can stop without taking the only current copy of records or metadata with it.
+pub async fn wait_until_in_sync(folder: &Folder) -> anyhow::Result<()> {
+    let admin = admin_settings(folder)?;
+    // Each broker is asked, because one may not know yet that a replica has left the ISR.
+    for id in folder.running().into_keys() {
+        let bootstrap = vec![("127.0.0.1".to_owned(), folder.node(BrokerId(id))?.ports.brokers)];
+        let mut client = Client::new(klamm_world::real::world(), Settings { bootstrap, ..admin.clone() });
+        retry(async || check_in_sync(&mut client).await)
+            .await
+            .context("the brokers run, but are not in sync")?;
     }
     Ok(())
+}
+
+async fn check_in_sync(client: &mut Client) -> anyhow::Result<()> {
+    let topics = client.topics().await?;
+    if let Some(topic) = topics.iter().find(|topic| topic.offline > 0 || topic.under_replicated > 0) {
+        bail!("replicas of topic {} are behind", topic.name);
+    }
+
+    let voters = client.quorum().await?.voters;
+    match voters.iter().find(|voter| voter.behind_millis.is_none_or(|millis| millis > BEHIND_MILLIS_MAX)) {
+        Some(voter) => bail!("voter {} is behind", voter.id),
+        None => Ok(()),
+    }
+}
+
+/// Repeats a step until it succeeds. Returns its last error after [`WAIT_MAX`].
+pub async fn retry(mut step: impl AsyncFnMut() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    let began = Instant::now();
+    loop {
+        match step().await {
+            Err(_) if began.elapsed() < WAIT_MAX => tokio::time::sleep(INTERVAL).await,
+            outcome => return outcome,
+        }
+    }
 }

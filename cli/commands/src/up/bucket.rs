@@ -9,6 +9,7 @@ use anyhow::{Context, bail, ensure};
 use clap::Args;
 use futures::future::join_all;
 use klamm_operator_api::{Bucket, ClusterSpec};
+use serde::{Deserialize, Serialize};
 use std::{
     path::Path,
     time::{Duration, Instant},
@@ -25,7 +26,7 @@ const FIRST_ANSWER_INTERVAL: Duration = Duration::from_millis(50);
 /// A restore that fails for this time ends the start.
 const FAILURE_MAX: Duration = Duration::from_secs(15);
 
-#[derive(Args)]
+#[derive(Args, Clone, Serialize, Deserialize)]
 #[group(id = "bucket-options")]
 pub struct Options {
     /// Bucket or folder for the backup, tiered storage and tables, such as s3://acme/orders or ./lake
@@ -34,6 +35,18 @@ pub struct Options {
     /// Start a new cluster with the backup in this bucket or folder, which stays unchanged
     #[arg(long, env = "KLAMM_UP_RESTORE_FROM", value_name = "URL|FOLDER")]
     restore_from: Option<String>,
+}
+
+impl Options {
+    /// Makes folders absolute, so that they mean the same to a later call in another folder.
+    pub fn resolve(&mut self) -> anyhow::Result<()> {
+        for place in
+            self.bucket.iter_mut().chain(&mut self.restore_from).filter(|text| !text.trim().is_empty())
+        {
+            *place = absolute(place)?;
+        }
+        Ok(())
+    }
 }
 
 /// Puts the buckets into the spec: those of the options, else those of the file, else those of the last start.
@@ -93,6 +106,10 @@ fn check_restore(source: &str, data: &Path, path: &Path) -> anyhow::Result<()> {
         "{source} has no backup; --restore-from takes the folder that --bucket has named"
     );
     Ok(())
+}
+
+pub fn is_remembered(folder: &Folder) -> bool {
+    folder.path.join(BUCKET_FILE).exists()
 }
 
 pub fn remember(spec: &ClusterSpec, folder: &Folder) -> anyhow::Result<()> {

@@ -3,10 +3,11 @@
 use super::{addresses::Addresses, security::Security};
 use crate::{
     console::READY,
-    local::{Companion, Folder, write_secret},
+    local::{Companion, Folder, stop_companions, write_secret},
     output,
 };
 use clap::Args;
+use serde::{Deserialize, Serialize};
 use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener},
     path::{Path, PathBuf},
@@ -16,10 +17,12 @@ use std::{
 /// The worker of `klamm connect`, which may start after the cluster.
 const DEFAULT_CONNECT: &str = "http://localhost:8083";
 
+const COMPANION: &str = "console";
+
 const START_MAX: Duration = Duration::from_secs(60);
 const READINESS_INTERVAL: Duration = Duration::from_millis(5);
 
-#[derive(Args)]
+#[derive(Args, Clone, Serialize, Deserialize)]
 #[group(id = "console-options")]
 pub struct Options {
     /// Port of the web console
@@ -36,13 +39,15 @@ pub struct Targets<'a> {
     pub bootstrap: &'a [String],
     /// The file with the security settings of clients.
     pub settings: Option<&'a Path>,
-    pub registry: Option<&'a str>,
+    /// The addresses of the registry that this machine reaches.
+    pub registry: Option<String>,
     pub connect: Option<&'a str>,
     /// `spec.console.readOnly` of the Cluster.
     pub is_read_only: bool,
 }
 
-/// Starts the console and returns its URL. A console that cannot start is reported, and does not stop the cluster.
+/// Starts the console, unless it runs with these targets, and returns its URL.
+/// A console that cannot start is reported, and does not stop the cluster.
 pub async fn start(
     options: &Options,
     folder: &Folder,
@@ -53,14 +58,7 @@ pub async fn start(
     if options.no_console {
         return Ok(None);
     }
-    if TcpListener::bind(listen).is_err() {
-        output::progress(format_args!(
-            "port {port} is not free, so the cluster has no console; --console-port sets another port"
-        ));
-        return Ok(None);
-    }
-    let connect = targets.connect.map(str::to_owned).or_else(|| std::env::var("KLAMM_CONNECT").ok());
-    let Route { bootstrap, settings, registry } = route(folder, addresses, &targets)?;
+    let Route { bootstrap, settings } = route(folder, addresses, &targets)?;
     // Each option is given, because the variables and the profile of this shell may name another cluster.
     let arguments = [
         "console".to_owned(),
@@ -69,11 +67,26 @@ pub async fn start(
         format!("--name={}", folder.path.file_name().unwrap_or_default().display()),
         format!("--bootstrap={}", bootstrap.join(",")),
         format!("--command-config={}", settings.display()),
-        format!("--registry={registry}"),
-        format!("--connect={}", connect.as_deref().unwrap_or(DEFAULT_CONNECT)),
+        format!("--registry={}", targets.registry.unwrap_or_default()),
+        format!("--connect={}", targets.connect.unwrap_or(DEFAULT_CONNECT)),
     ];
     let arguments = arguments.into_iter().chain(targets.is_read_only.then(|| "--read-only".to_owned()));
-    let (console, began) = (Companion::start(&folder.path, "console", arguments)?, Instant::now());
+    let mut command = Companion::command(arguments)?;
+    let url = format!("http://{}", addresses.advertised(port));
+    if Companion::find(&folder.path, COMPANION).is_some_and(|console| console.has_arguments_of(&command)) {
+        return Ok(Some(url));
+    }
+
+    stop_companions(folder, Some(COMPANION))?;
+    if TcpListener::bind(listen).is_err() {
+        output::progress(format_args!(
+            "port {port} is not free, so the cluster has no console; --console-port sets another port"
+        ));
+        return Ok(None);
+    }
+
+    let console = Companion::start(&folder.path, COMPANION, &mut command)?;
+    let began = Instant::now();
     while !std::fs::read_to_string(&console.log)?.contains(READY) && began.elapsed() < START_MAX {
         if !console.is_running() {
             output::progress(format_args!(
@@ -84,34 +97,26 @@ pub async fn start(
         }
         tokio::time::sleep(READINESS_INTERVAL).await;
     }
-    Ok(Some(format!("http://{}", addresses.advertised(port))))
+    Ok(Some(url))
 }
 
 struct Route {
     bootstrap: Vec<String>,
     settings: PathBuf,
-    /// Empty if the registry is off.
-    registry: String,
 }
 
 /// An advertised name may lead here only from elsewhere, as behind NAT or a container's published ports. The console
-/// then uses the listeners between the brokers, which know the same users, and the registry on localhost.
+/// then uses the listeners between the brokers, which know the same users.
 fn route(folder: &Folder, addresses: &Addresses, targets: &Targets<'_>) -> anyhow::Result<Route> {
     let mut route = Route {
         bootstrap: targets.bootstrap.to_vec(),
         settings: targets.settings.unwrap_or(Path::new("/dev/null")).to_owned(),
-        registry: targets.registry.unwrap_or_default().to_owned(),
     };
     let is_on_localhost = addresses.listen.is_unspecified() || addresses.listen == Ipv4Addr::LOCALHOST;
     if !is_on_localhost || addresses.hosts()[0] == "localhost" {
         return Ok(route);
     }
     route.bootstrap = folder.internal_addresses().map(|(host, port)| format!("{host}:{port}")).collect();
-    if let Some(((scheme, _), (_, port))) =
-        route.registry.split_once(':').zip(route.registry.rsplit_once(':'))
-    {
-        route.registry = format!("{scheme}://localhost:{port}");
-    }
     if let Some(file) = targets.settings {
         let of_clients = std::fs::read_to_string(file)?;
         let is_kept =

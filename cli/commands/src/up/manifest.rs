@@ -1,15 +1,21 @@
 //! The resources that `klamm up` takes: one Cluster, its Topics, Schemas and Connectors.
 
 use crate::resources;
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use klamm_operator_api::{AuthenticationType, Cluster, ClusterSpec, Connector, GROUP, Pool, Schema, Topic};
 use klamm_plan::tenancy::Tenancy;
 use klamm_types::decode_text;
-use std::{collections::BTreeSet, path::Path};
+use std::{collections::BTreeSet, io::Read, path::Path};
 
 const QUICKSTART: &str = include_str!("../../../../manifests/examples/quickstart.yaml");
 
 pub struct Manifest {
+    /// The text of the file. `None` for the quickstart.
+    pub text: Option<String>,
+    /// The same for the file from which `cluster` is.
+    pub cluster_text: Option<String>,
+    /// False if the file only names its Cluster.
+    pub has_cluster: bool,
     pub cluster: Cluster,
     pub topics: Vec<Topic>,
     pub schemas: Vec<Schema>,
@@ -23,18 +29,43 @@ pub struct Manifest {
 impl Manifest {
     /// The Cluster that starts without a file.
     pub fn quickstart() -> anyhow::Result<Self> {
-        Self::parse(QUICKSTART)
+        Ok(Self { text: None, cluster_text: None, ..Self::parse(QUICKSTART)? })
     }
 
+    /// `-` is standard input.
     pub fn read(file: &Path) -> anyhow::Result<Self> {
-        let bytes =
-            std::fs::read(file).with_context(|| format!("cannot read {} (--file)", file.display()))?;
-        let manifest = decode_text(&bytes).map_err(Into::into).and_then(|text| Self::parse(&text));
-        manifest.with_context(|| file.display().to_string())
+        let mut bytes = Vec::new();
+        let (name, outcome) = match file == Path::new("-") {
+            true => ("standard input".to_owned(), std::io::stdin().read_to_end(&mut bytes)),
+            false => (
+                file.display().to_string(),
+                std::fs::File::open(file).and_then(|mut file| file.read_to_end(&mut bytes)),
+            ),
+        };
+        outcome.with_context(|| format!("cannot read {name} (--file)"))?;
+
+        decode_text(&bytes).map_err(Into::into).and_then(|text| Self::parse(&text)).context(name)
+    }
+
+    /// The name of the Cluster.
+    pub fn name(&self) -> &str {
+        self.cluster.metadata.name.as_deref().unwrap_or_default()
+    }
+
+    pub fn with_cluster_of(mut self, other: Self) -> Self {
+        self.notes.remove(&default_cluster_note(self.name()));
+        Self { cluster: other.cluster, cluster_text: other.cluster_text, is_secure: other.is_secure, ..self }
+    }
+
+    /// The number of brokers in the Cluster. It is 0 if the pools are invalid, which the validation explains.
+    pub fn broker_count(&self) -> usize {
+        let spec = ClusterSpec { pools: self.cluster.spec.pools.clone(), ..ClusterSpec::default() };
+        super::validate_cluster(&Cluster::new(self.name(), spec))
+            .map_or(0, |cluster| cluster.brokers().count())
     }
 
     /// Parses YAML documents. Resources that only Kubernetes can run are left out with a note.
-    fn parse(text: &str) -> anyhow::Result<Self> {
+    pub fn parse(text: &str) -> anyhow::Result<Self> {
         let (mut cluster, mut topics, mut notes) = (None, Vec::<Topic>::new(), BTreeSet::new());
         let (mut schemas, mut connectors) = (Vec::<Schema>::new(), Vec::<Connector>::new());
         for resource in resources::parse(text)? {
@@ -68,17 +99,20 @@ impl Manifest {
             notes.insert(format!("resources of the kind {kind} have no effect here; {remark}"));
         }
         let has_cluster = cluster.is_some();
-        let mut cluster = match (cluster, topics.first()) {
+        let named = (topics.iter().map(|topic| &topic.spec.cluster_ref.name))
+            .chain(schemas.iter().map(|schema| &schema.spec.cluster_ref.name))
+            .chain(connectors.iter().map(|connector| &connector.spec.cluster_ref.name))
+            .next();
+        let mut cluster = match (cluster, named) {
             (Some(cluster), _) => cluster,
-            (None, Some(topic)) => {
-                let name = &topic.spec.cluster_ref.name;
-                notes.insert(format!("the file has no Cluster, so {name} starts with the default settings"));
+            (None, Some(name)) => {
+                notes.insert(default_cluster_note(name));
                 Cluster::new(name, ClusterSpec::default())
             }
             (None, None) => bail!("the file has neither a Cluster nor a Topic"),
         };
         let has_tables = topics.iter().any(|topic| topic.spec.table.is_some());
-        select_connectors(&cluster, has_tables, &mut connectors, &mut notes)?;
+        check_connectors(&cluster, has_tables, &connectors, &mut notes)?;
         let is_secure = take_security(&mut cluster);
         if is_secure {
             notes.insert(
@@ -93,7 +127,18 @@ impl Manifest {
         if has_cluster {
             topics.iter().try_for_each(|topic| check_tenant(&cluster, topic))?;
         }
-        Ok(Self { cluster, topics, schemas, connectors, is_secure, notes })
+        let text = Some(text.to_owned());
+        Ok(Self {
+            cluster_text: text.clone(),
+            text,
+            has_cluster,
+            cluster,
+            topics,
+            schemas,
+            connectors,
+            is_secure,
+            notes,
+        })
     }
 
     /// Adds a note for each Topic that asks for more replicas than there are `brokers`.
@@ -119,26 +164,26 @@ impl Manifest {
     }
 }
 
-/// Keeps the Connectors that a local worker can run.
-fn select_connectors(
+fn default_cluster_note(name: &str) -> String {
+    format!("the file has no Cluster, so {name} starts with the default settings")
+}
+
+fn check_connectors(
     cluster: &Cluster,
     has_tables: bool,
-    connectors: &mut Vec<Connector>,
+    connectors: &[Connector],
     notes: &mut BTreeSet<String>,
 ) -> anyhow::Result<()> {
     let own = cluster.metadata.name.as_deref().unwrap_or_default();
-    for connector in std::mem::take(connectors) {
+    let mut names = BTreeSet::new();
+    for connector in connectors {
         let (name, of) =
             (connector.metadata.name.as_deref().unwrap_or_default(), &connector.spec.cluster_ref.name);
         if of != own {
             bail!("Connector {name}: spec.clusterRef.name is {of}, but the Cluster is {own}");
         }
-        super::connect::connector(&connector, Default::default())?;
-        if connector.spec.secret_config.iter().flatten().next().is_some() {
-            notes.insert(format!("Connector {name} does not run here; spec.secretConfig needs Kubernetes"));
-        } else {
-            connectors.push(connector);
-        }
+        ensure!(names.insert(name), "the file has two Connectors named {name}");
+        super::connect::Definition::new(connector, Default::default())?;
     }
     let note = match &cluster.spec.connect {
         Some(_) if connectors.is_empty() && !has_tables => {

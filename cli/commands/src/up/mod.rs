@@ -1,208 +1,129 @@
 //! `klamm up`: runs the brokers of a Cluster resource as processes of this machine.
 //!
 //! The operator's plan (`klamm-plan`) validates the resources and decides about settings and topics, as on Kubernetes.
+//! A call takes the lock of the cluster's folder, and then starts the cluster or changes the running one (ADR 60).
 
 mod addresses;
 mod broker;
 mod brokers;
 mod bucket;
+mod change;
 mod connect;
 mod console;
+mod deployment;
 mod features;
+mod growth;
 mod manifest;
+mod options;
 mod ports;
 mod ready;
+mod record;
 mod registry;
+mod rollout;
 pub mod sample;
 mod schemas;
 mod security;
 mod settings;
-mod tables;
+mod start;
+mod supervisor;
 mod topics;
+mod wanted;
 
 use crate::{
-    local::{DataFolder, Folder},
+    local::{DataFolder, Folder, Lock},
     output,
 };
-use addresses::Addresses;
 use anyhow::anyhow;
-use brokers::Brokers;
 use clap::Args;
-use klamm_client::{Client, Login, Settings};
+use klamm_client::Settings;
+use klamm_operator_api::{Cluster, ClusterSpec};
 use klamm_plan::cluster::{Defaults, ValidatedCluster};
-use klamm_types::Str;
+use klamm_types::{BrokerId, Str};
 use manifest::Manifest;
-use registry::Registry;
 use security::Security;
-use settings::Access;
-use std::{path::PathBuf, time::Duration};
-use tokio::signal::unix::{SignalKind, signal};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 const BROKERS_MAX: u8 = 9;
 
+/// The first port of the cluster that starts without a file.
+const DEFAULT_PORT: u16 = 9092;
+
 #[derive(Args)]
 pub struct Arguments {
-    /// YAML file with a Cluster, its Topics, Schemas and Connectors, as for `kubectl apply` [default: three brokers and the topic hello]
+    // It comes first, because the other fields take their values out of clap's matches.
+    #[command(flatten)]
+    given: options::Given,
+    /// YAML file with a Cluster, its Topics, Schemas and Connectors, as for `kubectl apply`; - is standard input. A
+    /// running cluster takes its changes [default: the last file, else three brokers and the topic hello]
     #[arg(long, short, value_name = "FILE")]
     file: Option<PathBuf>,
     /// Return as soon as the cluster is ready, and leave it running until `klamm down`
     #[arg(long, short)]
     detach: bool,
-    /// Number of brokers, instead of the number in the file
-    #[arg(long, env = "KLAMM_UP_BROKERS", value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=i64::from(BROKERS_MAX)))]
-    brokers: Option<u8>,
     #[command(flatten)]
-    addresses: Addresses,
-    /// Add topics named sample-…, with a schema, consumer groups and records that keep arriving
-    #[arg(long, env = "KLAMM_UP_SAMPLE_DATA", value_parser = clap::builder::FalseyValueParser::new())]
-    sample_data: bool,
-    /// Clients connect over TLS and authenticate; the settings for them are printed
-    #[arg(long)]
-    secure: bool,
+    options: options::Options,
     /// Leave the feature levels of existing data as they are, so that an older version can still open it
     #[arg(long)]
     keep_features: bool,
-    #[command(flatten)]
-    bucket: bucket::Options,
-    #[command(flatten)]
-    registry: registry::Options,
-    #[command(flatten)]
-    connect: connect::Options,
-    #[command(flatten)]
-    console: console::Options,
     #[command(flatten)]
     data: DataFolder,
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let mut manifest = match &arguments.file {
-        Some(file) => Manifest::read(file)?,
-        None => Manifest::quickstart()?,
-    };
-    if let Some(count) = arguments.brokers {
-        manifest.set_broker_count(count)?;
-    }
-    bucket::select(&arguments.bucket, &mut manifest, &arguments.data.path)?;
-    let (cluster, spec) = (validate(&manifest)?, &manifest.cluster.spec.clone());
-    schemas::check(&manifest.schemas, &manifest.cluster)?;
-    manifest.note_missing_replicas(cluster.brokers().count());
-    manifest.notes.iter().for_each(output::progress);
-    let path = arguments.data.path.join(&cluster.names.cluster);
-    if let Some(folder) = Folder::read(&path)? {
-        let lost = folder.lost_brokers()?;
-        if !lost.is_empty() {
-            return brokers::revive(folder, &lost).await;
+    note_ignored_variables();
+    let file = arguments.file.as_deref().map(Manifest::read).transpose()?;
+    let path = match &file {
+        Some(manifest) => {
+            validate_cluster(&Cluster::new(manifest.name(), ClusterSpec::default()))?; // the name becomes a path
+            arguments.data.path.join(manifest.name())
         }
-    }
-    let addresses = &arguments.addresses;
-    ports::check_free(&cluster, addresses)?;
-    addresses.unreachable().iter().for_each(output::progress);
+        None => default_folder(&arguments.data.path)?,
+    };
 
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let ids = cluster.brokers().map(|(_, id)| id).collect();
-    let folder = Folder::open(&klamm_world::real::world(), &path, &ids)?;
-    let path = folder.path.clone();
-    bucket::remember(spec, &folder)?;
-    let wants_security = arguments.secure || manifest.is_secure;
-    let keeps_security = !wants_security && Security::is_in(&path);
-    if keeps_security {
-        output::progress(
-            "this data belongs to a cluster with --secure, so it keeps TLS, logins and permissions",
-        );
+    let lock = Lock::acquire(&path).await?;
+    match Folder::read(&path)?.filter(|folder| !folder.running().is_empty()) {
+        Some(folder) => change::run(&arguments, file, folder).await,
+        None => start::run(&arguments, file, &path, lock).await,
     }
-    let is_secure = wants_security || keeps_security;
-    let registry = Registry::new(&arguments.registry, &cluster, addresses, is_secure);
-    let registry_url = registry.as_ref().map(Registry::url);
-    let security =
-        is_secure.then(|| Security::open(&path, &addresses.hosts(), registry_url.as_deref())).transpose()?;
-    let client_settings = security.as_ref().map(|security| security.client_settings.clone());
-    let mut brokers = Brokers::new(
-        folder.clone(),
-        Access { addresses: addresses.clone(), security: security.clone(), registry: registry.clone() },
-    );
-    let serving = async {
-        brokers.start(&cluster).await?;
-        tokio::select! {
-            ready = brokers.wait_until_ready() => ready?,
-            failed = bucket::failed_restore(spec, &folder, &arguments.data.path) => failed?,
-        }
-        let admin = admin_settings(&folder, Security::login_in(&path)?);
-        if let Some(security) = &security {
-            security.create_admin(&admin).await?;
-        }
-        let mut client = Client::new(klamm_world::real::world(), admin.clone());
-        if !arguments.keep_features {
-            features::raise(&mut client).await?;
-        }
-        for topic in &manifest.topics {
-            topics::reconcile(&mut client, topic).await?;
-        }
-        schemas::register(&mut client, &manifest.schemas).await?;
-        if arguments.sample_data {
-            sample::start(&folder, admin).await?;
-        }
-        let local = connect::Local {
-            manifest: &manifest,
-            folder: &folder,
-            security: security.as_ref(),
-            registry: registry.as_ref().map(|registry| registry.local_url.clone()),
-        };
-        let workers = connect::start(&arguments.connect, &local).await?;
-        let hosts = addresses.bootstrap(&cluster)?;
-        let targets = console::Targets {
-            bootstrap: &hosts[0],
-            settings: client_settings.as_deref(),
-            registry: registry_url.as_deref(),
-            connect: workers.connectors.as_deref(),
-            is_read_only: manifest
-                .cluster
-                .spec
-                .console
-                .as_ref()
-                .is_some_and(|one| one.read_only == Some(true)),
-        };
-        let console_url = console::start(&arguments.console, &folder, addresses, targets).await?;
-        let message = ready::message(
-            &manifest,
-            &hosts,
-            arguments.detach,
-            &path,
-            client_settings.as_deref(),
-            &[
-                ("console", console_url),
-                ("schema registry", registry_url.clone()),
-                ("Connect worker", workers.connectors),
-                ("worker for tables", workers.tables),
-                ("bucket", spec.bucket.clone().map(|bucket| bucket.url)),
-                ("restored backup", spec.restore_from.clone().map(|bucket| bucket.url)),
-            ],
-        );
-        output::write(message.as_bytes())?;
-        let watch = bucket::Watch::start(spec, &folder);
-        if arguments.detach {
-            watch.await;
-            return Ok(());
-        }
-        tokio::select! {
-            stopped = brokers.supervise(&cluster) => stopped?,
-            never = async { watch.await.follow().await } => never?,
-        }
-        Ok(())
-    };
-    let result = tokio::select! {
-        biased;
-        _ = terminate.recv() => None,
-        _ = interrupt.recv() => None,
-        result = serving => Some(result),
-    };
-    if arguments.detach && matches!(result, Some(Ok(()))) {
-        return Ok(());
+}
+
+/// Without a file, a call means the running cluster that has lost a broker, else the one on the default port.
+fn default_folder(data: &Path) -> anyhow::Result<PathBuf> {
+    // A neighbour that cannot be read, such as lost+found of a volume, must not prevent the start.
+    let mut running = Folder::all_in(data).unwrap_or_default();
+    running.retain(|folder| !folder.running().is_empty());
+
+    let incomplete = running.iter().find(|folder| !folder.stopped().is_empty());
+    match incomplete
+        .or_else(|| running.iter().find(|folder| ports::is_own(folder, BrokerId(0), DEFAULT_PORT)))
+    {
+        Some(folder) => Ok(folder.path.clone()),
+        None => Ok(data.join(Manifest::quickstart()?.name())),
     }
-    brokers.stop().await?;
-    result.unwrap_or(Ok(()))
+}
+
+/// People who come from another image expect its variables to work. Their values may be secrets.
+fn note_ignored_variables() {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let mut names: Vec<String> = names.filter(|name| name.starts_with("KAFKA_")).collect();
+    names.sort();
+    if !names.is_empty() && std::env::var_os("KLAMM_IN_IMAGE").is_some() {
+        output::progress(format_args!(
+            "warning: `klamm up` ignores {}; put settings into spec.config of a file (-f), or start the image \
+             without a command",
+            names.join(", ")
+        ));
+    }
 }
 
 fn validate(manifest: &Manifest) -> anyhow::Result<ValidatedCluster> {
+    validate_cluster(&manifest.cluster)
+}
+
+fn validate_cluster(cluster: &Cluster) -> anyhow::Result<ValidatedCluster> {
     let defaults = Defaults {
         assigned_ids: false,
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -210,18 +131,18 @@ fn validate(manifest: &Manifest) -> anyhow::Result<ValidatedCluster> {
         namespace: String::new(),
         brokers_max: BROKERS_MAX.into(),
     };
-    let cluster = ValidatedCluster::new(&manifest.cluster, &manifest.cluster.spec, None, &defaults)
+    let cluster = ValidatedCluster::new(cluster, &cluster.spec, None, &defaults)
         .map_err(|refusal| anyhow!("{}", refusal.message))?;
     settings::check_local(&cluster)?;
     Ok(cluster)
 }
 
-fn admin_settings(folder: &Folder, login: Option<Login>) -> Settings {
-    Settings {
+fn admin_settings(folder: &Folder) -> anyhow::Result<Settings> {
+    Ok(Settings {
         bootstrap: folder.internal_addresses().collect(),
         tls: None,
-        login,
+        login: Security::login_in(&folder.path)?,
         client_id: Str::from_static("klamm-up"),
         timeout: Duration::from_secs(15),
-    }
+    })
 }

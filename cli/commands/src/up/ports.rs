@@ -1,7 +1,7 @@
 //! Ports of the listeners for clients.
 
-use super::addresses::Addresses;
-use crate::local::{down_command, running_brokers};
+use super::{addresses::Addresses, broker::read_settings};
+use crate::local::{Folder, down_command, running_brokers};
 use anyhow::{Context, anyhow, bail};
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
@@ -19,10 +19,23 @@ pub fn local_port(port: i32, id: BrokerId) -> anyhow::Result<u16> {
     u16::try_from(port).map_err(|_| anyhow!("the port {port} of broker {id} is above 65535"))
 }
 
-/// Fails if another program uses one of the ports.
-pub fn check_free(cluster: &ValidatedCluster, addresses: &Addresses) -> anyhow::Result<()> {
+/// True if the port is among the listeners of the broker's last start.
+pub fn is_own(folder: &Folder, id: BrokerId, port: u16) -> bool {
+    let listeners = read_settings(folder, id).ok().and_then(|mut settings| settings.remove("listeners"));
+    listeners.is_some_and(|list| list.split(',').any(|listener| listener.ends_with(&format!(":{port}"))))
+}
+
+/// Fails if another program uses one of the ports. `running` is the folder of the cluster, if that runs.
+pub fn check_free(
+    cluster: &ValidatedCluster,
+    addresses: &Addresses,
+    running: Option<&Folder>,
+) -> anyhow::Result<()> {
     for (_, id) in cluster.brokers() {
         for endpoint in addresses.endpoints(cluster, id)? {
+            if running.is_some_and(|folder| is_own(folder, id, endpoint.port)) {
+                continue;
+            }
             let address = SocketAddr::new(addresses.listen, endpoint.port);
             match TcpListener::bind(address) {
                 Ok(_) => {}
@@ -39,7 +52,9 @@ pub fn check_free(cluster: &ValidatedCluster, addresses: &Addresses) -> anyhow::
 fn port_in_use(port: u16) -> String {
     match running_brokers().find(|broker| broker.serves(port)) {
         Some(broker) => format!(
-            "port {port} is in use by a cluster with its data in {}; `{}` stops it",
+            "port {port} is in use by the cluster {} with its data in {}; a file with that name changes it, \
+             and `{}` stops it",
+            broker.cluster,
             broker.data.display(),
             down_command(&broker.data)
         ),

@@ -1,16 +1,16 @@
 //! The message of `klamm up` when the cluster is ready.
 
-use super::manifest::Manifest;
+use super::{manifest::Manifest, security::Security};
 use std::path::Path;
 
-/// `hosts` has the addresses of the brokers for each advertised host, and `settings` is the file with the security
-/// settings of clients. `services` are the names and URLs of those that run.
+/// `hosts` has the addresses of the brokers for each advertised host. `services` are the names and URLs of
+/// those that run.
 pub fn message(
     manifest: &Manifest,
     hosts: &[Vec<String>],
     detached: bool,
     path: &Path,
-    settings: Option<&Path>,
+    security: Option<&Security>,
     services: &[(&str, Option<String>)],
 ) -> String {
     let addresses = &hosts[0];
@@ -22,10 +22,14 @@ pub fn message(
     let has_other_default =
         is_set("KLAMM_BOOTSTRAP") || is_set("KLAMM_PROFILE") || crate::profiles::current().is_some();
     let is_default = addresses[0] == "localhost:9092" && !has_other_default;
-    let bootstrap = if is_default { String::new() } else { format!(" -b {}", addresses[0]) };
-    let commands = match settings {
-        Some(settings) => secure_commands(&klamm, &addresses[0], &bootstrap, &topic, settings),
-        None => commands(&klamm, &addresses[0], &bootstrap, &topic),
+    let all = addresses.join(",");
+    let bootstrap = if is_default { String::new() } else { format!(" -b {all}") };
+    let commands = match security {
+        Some(security) => {
+            secure_commands(&klamm, &all, &bootstrap, &topic, &security.client_settings)
+                + &logins(&all, &topic, security)
+        }
+        None => commands(&klamm, &all, &bootstrap, &topic),
     };
     let others = hosts[1..].iter().map(|addresses| format!("It is also at {}\n", addresses.join(",")));
     let services =
@@ -55,7 +59,7 @@ fn commands(klamm: &str, address: &str, bootstrap: &str, topic: &str) -> String 
 
 /// Like [`commands`], with the user admin.
 fn secure_commands(klamm: &str, address: &str, bootstrap: &str, topic: &str, settings: &Path) -> String {
-    let settings = settings.display();
+    let settings = shell_word(settings);
     format!(
         "  export KLAMM_COMMAND_CONFIG={settings}
   date | {klamm} produce {topic}{bootstrap}
@@ -67,14 +71,39 @@ fn secure_commands(klamm: &str, address: &str, bootstrap: &str, topic: &str, set
     )
 }
 
+/// The login of the admin for the console and librdkafka. It names the file of the password, since output gets logged.
+fn logins(addresses: &str, topic: &str, security: &Security) -> String {
+    let password = shell_word(&security.admin_password_file);
+    let certificate = shell_word(&security.certificate);
+    let password_text = serde_json::Value::from(security.admin_password_file.to_string_lossy());
+    let certificate_text = serde_json::Value::from(security.certificate.to_string_lossy());
+    format!(
+        r#"
+  kcat -C -b {addresses} -t {topic} -e -X security.protocol=SASL_SSL -X sasl.mechanism=SCRAM-SHA-512 \
+    -X sasl.username=admin -X sasl.password="$(cat {password})" -X ssl.ca.location={certificate}
+
+The settings for Python's confluent-kafka:
+
+  {{"bootstrap.servers": "{addresses}", "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
+   "sasl.username": "admin", "sasl.password": open({password_text}).read(),
+   "ssl.ca.location": {certificate_text}}}
+
+Log in to the console and the schema registry as admin, with the password in {password}
+"#
+    )
+}
+
 /// The command that runs this program in any folder.
 fn program() -> String {
     let typed = std::env::args().next().unwrap_or_default();
     let path = std::env::current_exe().ok().filter(|_| typed.contains('/'));
-    let Some(path) = path else { return "klamm".to_owned() };
+    path.map_or_else(|| "klamm".to_owned(), |path| shell_word(&path))
+}
+
+fn shell_word(path: &Path) -> String {
     let path = path.display().to_string();
     let is_plain = path.chars().all(|letter| letter.is_alphanumeric() || "/._-+".contains(letter));
-    if is_plain { path } else { format!("'{path}'") }
+    if is_plain { path } else { format!("'{}'", path.replace('\'', r"'\''")) }
 }
 
 #[cfg(test)]

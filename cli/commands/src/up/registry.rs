@@ -1,10 +1,15 @@
 //! The schema registry of a local cluster.
 
-use super::{addresses::Addresses, ports::local_port};
-use crate::output;
+use super::{
+    addresses::{Addresses, address},
+    broker::{is_formatted, read_settings},
+    ports::local_port,
+};
+use crate::{local::Folder, output};
 use clap::Args;
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
+use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
     io::{self, ErrorKind},
@@ -16,7 +21,7 @@ use std::{
     sync::Arc,
 };
 
-#[derive(Args)]
+#[derive(Args, Clone, Serialize, Deserialize)]
 #[group(id = "registry-options")]
 pub struct Options {
     /// Port of the schema registry on the first broker; each further broker adds 100
@@ -30,10 +35,8 @@ pub struct Options {
 
 #[derive(Clone, Debug)]
 pub struct Registry {
-    /// The address at the first broker.
-    url: String,
-    /// The same for programs on this machine, which may not reach the advertised host.
-    pub local_url: String,
+    addresses: Addresses,
+    has_tls: bool,
     ports: BTreeMap<BrokerId, u16>,
     _claim: Option<Arc<UnixListener>>,
 }
@@ -56,34 +59,80 @@ impl Registry {
         if options.no_registry {
             return None;
         }
-        let endpoints = cluster.brokers().flat_map(|(_, id)| addresses.endpoints(cluster, id)).flatten();
-        let (of_listeners, listen): (Vec<u16>, _) =
-            (endpoints.map(|one| one.port).collect(), addresses.listen);
-        let is_free = |port: &u16| !of_listeners.contains(port) && TcpListener::bind((listen, *port)).is_ok();
         let claim = claim(options.registry_port);
         let port = options.registry_port;
-        if claim.as_ref().is_err_and(|error| error.kind() == ErrorKind::AddrInUse) || !is_free(&port) {
+        if claim.as_ref().is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
+            || !is_free(port, cluster, addresses)
+        {
             output::progress(format_args!(
                 "port {port} is not free, so the cluster has no schema registry; --registry-port sets another port"
             ));
             return None;
         }
-        // Each broker needs the registry, since any may lead its topic. Port 0 is one that the system chooses.
-        let port_of = |index| local_port(port.into(), BrokerId(index)).ok().filter(is_free).unwrap_or(0);
-        let ports = cluster.brokers().zip(0..).map(|((_, id), index)| (id, port_of(index))).collect();
-        let scheme = if has_tls { "https" } else { "http" };
-        let url = format!("{scheme}://{}", addresses.advertised(port));
-        let is_on_localhost = listen.is_unspecified() || listen == Ipv4Addr::LOCALHOST;
-        let local_url = if is_on_localhost { format!("{scheme}://localhost:{port}") } else { url.clone() };
-        Some(Self { url, local_url, ports, _claim: claim.ok().map(Arc::new) })
+        let ports = free_ports(options, cluster, addresses);
+        Some(Self { addresses: addresses.clone(), has_tls, ports, _claim: claim.ok().map(Arc::new) })
     }
 
-    pub fn url(&self) -> String {
-        self.url.clone()
+    /// The registry of a running cluster. Its brokers keep their ports, and new ones get free ports.
+    pub fn of_running(
+        folder: &Folder,
+        options: &super::options::Options,
+        cluster: &ValidatedCluster,
+    ) -> anyhow::Result<Option<Self>> {
+        let mut ports = free_ports(&options.registry, cluster, &options.addresses);
+        for (id, port) in ports.iter_mut().filter(|(id, _)| is_formatted(folder, **id)) {
+            let Some(listener) = read_settings(folder, *id)?.remove("klamm.registry.listener") else {
+                return Ok(None);
+            };
+            *port = listener.parse::<SocketAddr>()?.port();
+        }
+        Ok(Some(Self { addresses: options.addresses.clone(), has_tls: options.secure, ports, _claim: None }))
+    }
+
+    /// The addresses at all brokers, separated by commas.
+    pub fn urls(&self) -> String {
+        self.urls_at(&self.addresses.hosts()[0])
+    }
+
+    /// The same for programs on this machine, which may not reach the advertised host.
+    pub fn local_urls(&self) -> String {
+        let listen = self.addresses.listen;
+        if listen.is_unspecified() || listen == Ipv4Addr::LOCALHOST {
+            self.urls_at("localhost")
+        } else {
+            self.urls()
+        }
+    }
+
+    /// The same with the last advertised host, which in compose is the one for other containers.
+    pub fn remote_urls(&self) -> String {
+        self.urls_at(&self.addresses.hosts().pop().unwrap_or_default())
+    }
+
+    fn urls_at(&self, host: &str) -> String {
+        let scheme = if self.has_tls { "https" } else { "http" };
+        let known = self.ports.values().filter(|port| **port != 0);
+        known.map(|port| format!("{scheme}://{}", address(host, *port))).collect::<Vec<_>>().join(",")
     }
 
     /// The value of `klamm.registry.listener`.
     pub fn address(&self, listen: IpAddr, id: BrokerId) -> String {
         SocketAddr::new(listen, self.ports.get(&id).copied().unwrap_or(0)).to_string()
     }
+}
+
+/// Each broker needs the registry, since any may lead its topic. Port 0 is one that the system chooses.
+fn free_ports(
+    options: &Options,
+    cluster: &ValidatedCluster,
+    addresses: &Addresses,
+) -> BTreeMap<BrokerId, u16> {
+    let ports = (0..).map(|index| local_port(options.registry_port.into(), BrokerId(index)).ok());
+    let ports = ports.map(|port| port.filter(|port| is_free(*port, cluster, addresses)).unwrap_or(0));
+    cluster.brokers().map(|(_, id)| id).zip(ports).collect()
+}
+
+fn is_free(port: u16, cluster: &ValidatedCluster, addresses: &Addresses) -> bool {
+    let mut endpoints = cluster.brokers().flat_map(|(_, id)| addresses.endpoints(cluster, id)).flatten();
+    endpoints.all(|endpoint| endpoint.port != port) && TcpListener::bind((addresses.listen, port)).is_ok()
 }

@@ -1,10 +1,11 @@
 //! Registers the Schemas of the file, as the operator does.
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use klamm_client::Client;
 use klamm_operator_api::{Cluster, Schema};
 use klamm_plan::schema::{Wanted, conflicts, in_order};
-use klamm_registry_client::Registry;
+use klamm_registry_client::{Definition, Error, Registry};
+use std::collections::BTreeSet;
 
 /// Finds the errors that need no broker.
 pub fn check(schemas: &[Schema], cluster: &Cluster) -> anyhow::Result<()> {
@@ -16,6 +17,57 @@ pub fn check(schemas: &[Schema], cluster: &Cluster) -> anyhow::Result<()> {
     let conflict = conflicts(&all).into_iter().next();
     conflict
         .map_or(Ok(()), |(name, refusal)| Err(anyhow::Error::new(refusal).context(format!("Schema {name}"))))
+}
+
+/// Fails for a Schema that the registry would refuse. The registry cannot tell that in advance if the same file changes
+/// the level of its subject, or a subject that it references.
+pub async fn check_changes(client: &mut Client, schemas: &[Schema]) -> anyhow::Result<()> {
+    let mut changing = BTreeSet::new();
+    for schema in in_order(&Vec::from_iter(schemas)) {
+        let Wanted { subject, definition, level } = Wanted::of(schema);
+        let definition: Definition = serde_json::from_value(definition)?;
+        let mut references = definition.references.iter().flatten();
+        if !references.any(|reference| changing.contains(reference.subject.as_str())) {
+            match preview(client, subject, definition, level).await {
+                Ok(Preview::Registered) => continue,
+                Ok(Preview::New) => {}
+                Ok(Preview::Refused(reasons)) => bail!("Schema {}: {}", name(schema), reasons.join("; ")),
+                Err(error) if error.is_off() => {
+                    bail!("Schema {}: the cluster runs without a registry", name(schema))
+                }
+                Err(error) => return Err(error).with_context(|| format!("Schema {}", name(schema))),
+            }
+        }
+        changing.insert(subject);
+    }
+    Ok(())
+}
+
+enum Preview {
+    Registered,
+    New,
+    Refused(Vec<String>),
+}
+
+async fn preview(
+    client: &mut Client,
+    subject: &str,
+    definition: Definition,
+    level: Option<&str>,
+) -> Result<Preview, Error> {
+    let mut registry = Registry(client);
+    let definition = registry.pin(subject, definition).await?;
+    if registry.find(subject, &definition, false).await?.is_some() {
+        return Ok(Preview::Registered);
+    }
+
+    let reasons = match registry.refusals(subject, &definition).await {
+        Err(error) if error.status() == Some(404) => Vec::new(),
+        reasons => reasons?,
+    };
+    let current = registry.level(subject).await?;
+    let is_refused = !reasons.is_empty() && level.is_none_or(|level| level == current);
+    Ok(if is_refused { Preview::Refused(reasons) } else { Preview::New })
 }
 
 pub async fn register(client: &mut Client, schemas: &[Schema]) -> anyhow::Result<()> {

@@ -1,6 +1,10 @@
 //! `klamm up --secure`: clients authenticate over TLS, and need permissions.
 
-use crate::{local::write_secret, output, users::random_password};
+use crate::{
+    local::{replace_secret, write_secret},
+    output,
+    users::random_password,
+};
 use anyhow::Context;
 use klamm_client::{Client, Login, Mechanism, Settings};
 use klamm_security::scram;
@@ -28,19 +32,20 @@ const LOGIN_INTERVAL: Duration = Duration::from_millis(20);
 /// The files with the certificate and the passwords. A later start uses them again.
 #[derive(Clone, Debug)]
 pub struct Security {
-    certificate: PathBuf,
+    pub certificate: PathBuf,
     /// The key with its certificate.
     key_store: PathBuf,
     /// The password of the brokers.
     broker_password: String,
     admin_password: String,
+    pub admin_password_file: PathBuf,
     /// The settings of a client that connects as the admin.
     pub client_settings: PathBuf,
 }
 
 impl Security {
     /// Reads the files in `folder`, or creates them.
-    pub fn open(folder: &Path, hosts: &[String], registry_url: Option<&str>) -> anyhow::Result<Self> {
+    pub fn open(folder: &Path, hosts: &[String]) -> anyhow::Result<Self> {
         let certificate = folder.join("certificate.pem");
         let key_store = folder.join("key.pem");
         let list = folder.join("certificate.names");
@@ -62,16 +67,19 @@ impl Security {
             write_secret(&key_store, &(text + &pair.serialize_pem()))?;
             write_secret(&list, &names.join(" "))?;
         }
-        let this = Self {
+        Ok(Self {
+            admin_password_file: folder.join(ADMIN_PASSWORD_FILE),
             broker_password: password(&folder.join(BROKER_PASSWORD_FILE))?,
             admin_password: password(&folder.join(ADMIN_PASSWORD_FILE))?,
             client_settings: folder.join("client.properties"),
             certificate,
             key_store,
-        };
-        let registry = registry_url.map(|url| this.registry_text(url)).unwrap_or_default();
-        write_secret(&this.client_settings, &(this.client_text() + &registry))?;
-        Ok(this)
+        })
+    }
+
+    pub fn write_client_settings(&self, registry_urls: Option<&str>) -> anyhow::Result<()> {
+        let registry = registry_urls.map(|urls| self.registry_text(urls)).unwrap_or_default();
+        replace_secret(&self.client_settings, &(self.client_text() + &registry))
     }
 
     /// Returns true if a cluster has run in `folder` with these files.
@@ -155,18 +163,26 @@ impl Security {
         }
     }
 
+    /// The settings of a connector for the registry. They contain the certificate, since its worker may run elsewhere.
+    pub fn registry_client(&self) -> anyhow::Result<[(&'static str, String); 4]> {
+        let text = std::fs::read_to_string(&self.certificate)
+            .with_context(|| self.certificate.display().to_string())?;
+        Ok(self.registry_login(("schema.registry.ssl.truststore.certificates", text.trim().to_owned())))
+    }
+
     /// The settings with which Confluent's serializers log in to the registry as the admin.
-    pub fn registry_client(&self) -> [(&'static str, String); 4] {
+    fn registry_login(&self, trust: (&'static str, String)) -> [(&'static str, String); 4] {
         [
             ("basic.auth.credentials.source", "USER_INFO".to_owned()),
             ("basic.auth.user.info", format!("{ADMIN}:{}", self.admin_password)),
             ("schema.registry.ssl.truststore.type", "PEM".to_owned()),
-            ("schema.registry.ssl.truststore.location", self.certificate.display().to_string()),
+            trust,
         ]
     }
 
     fn registry_text(&self, url: &str) -> String {
-        let login = self.registry_client().map(|(name, value)| format!("{name}={value}\n"));
+        let trust = ("schema.registry.ssl.truststore.location", self.certificate.display().to_string());
+        let login = self.registry_login(trust).map(|(name, value)| format!("{name}={value}\n"));
         format!("schema.registry.url={url}\n{}", login.concat())
     }
 

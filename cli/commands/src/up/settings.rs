@@ -2,6 +2,7 @@
 
 use super::{
     addresses::{Addresses, Endpoint, address},
+    options::Options,
     registry::Registry,
     security::Security,
 };
@@ -20,6 +21,22 @@ pub struct Access {
     pub security: Option<Security>,
     pub registry: Option<Registry>,
 }
+
+impl Access {
+    pub fn open(folder: &Folder, options: &Options, registry: Option<Registry>) -> anyhow::Result<Self> {
+        let security =
+            options.secure.then(|| Security::open(&folder.path, &options.addresses.hosts())).transpose()?;
+        Ok(Self { addresses: options.addresses.clone(), security, registry })
+    }
+
+    /// Writes the file for the clients of a secured cluster.
+    pub fn write_client_settings(&self) -> anyhow::Result<()> {
+        let urls = self.registry.as_ref().map(Registry::urls);
+        self.security.iter().try_for_each(|security| security.write_client_settings(urls.as_deref()))
+    }
+}
+
+pub const QUORUM_SERVERS: &str = "controller.quorum.bootstrap.servers";
 
 /// Settings that only brokers on Kubernetes have.
 const KUBERNETES_ONLY: [&str; 5] = [
@@ -90,14 +107,15 @@ pub fn broker_settings(
     listeners.extend([between_brokers, format!("CONTROLLER://127.0.0.1:{}", ports.controller)]);
     protocols.extend([format!("BROKERS:{brokers}"), format!("CONTROLLER:{brokers}")]);
 
-    let voters = folder.state.brokers.values().filter(|node| node.votes);
-    let voters: Vec<_> = voters.map(|node| format!("127.0.0.1:{}", node.ports.controller)).collect();
+    // Any broker may become a voter later.
+    let nodes = folder.state.brokers.values();
+    let controllers: Vec<_> = nodes.map(|node| format!("127.0.0.1:{}", node.ports.controller)).collect();
 
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
     set("listeners", listeners.join(","));
     set("advertised.listeners", advertised.join(","));
     set("listener.security.protocol.map", protocols.join(","));
-    set("controller.quorum.bootstrap.servers", voters.join(","));
+    set(QUORUM_SERVERS, controllers.join(","));
     set("klamm.http.listener", format!("127.0.0.1:{}", ports.http));
     set("log.dirs", home.join("data").display().to_string());
     if let Some(registry) = &access.registry {

@@ -5,7 +5,7 @@ use anyhow::{Context, anyhow, bail};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_client::{Client, ClientError, NewTopic};
-use klamm_operator_api::Topic;
+use klamm_operator_api::{Topic, TopicStatus};
 use klamm_plan::topic::{ClusterState, Observed, ObservedTopic, Owner, Replicas, Step, kafka_name, plan};
 use klamm_protocol::ErrorCode;
 use klamm_types::Str;
@@ -14,10 +14,47 @@ use std::collections::BTreeMap;
 /// Far more than a topic needs. It only ends a loop in the plan.
 const STEPS_MAX: usize = 8;
 
-/// Creates the topic, or changes it to match its resource.
-pub async fn reconcile(client: &mut Client, topic: &Topic) -> anyhow::Result<()> {
+/// Finds the errors that need no broker.
+pub fn check(topic: &Topic) -> anyhow::Result<()> {
+    let observed = Observed {
+        topic: Topic { status: None, ..topic.clone() },
+        now: Time(Timestamp::now()),
+        cluster: ClusterState::Available { brokers: 1 },
+        owner: None,
+        older: None,
+        younger: None,
+        actual: None,
+        racks: BTreeMap::new(),
+        leaving: [].into(),
+        failed: None,
+    };
+    check_status(&Str::from(kafka_name(topic)), plan(&observed).status)
+}
+
+/// Fails for a Topic that its existing topic cannot follow.
+pub async fn check_changes(client: &mut Client, topics: &[Topic]) -> anyhow::Result<()> {
+    let existing = client.topics().await?;
+    let counts: BTreeMap<_, _> =
+        existing.iter().map(|topic| (topic.name.as_str(), topic.partitions)).collect();
+    for topic in topics {
+        let name = kafka_name(topic);
+        if let (Some(wanted), Some(&current)) = (topic.spec.partitions, counts.get(name.as_str()))
+            && wanted < current
+        {
+            bail!(
+                "topic {name}: spec.partitions is {wanted}, but it has {current} and Kafka cannot remove any"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Creates the topic, or changes it to match its resource. Of the settings that the resource lacks, those in
+/// `set_before` return to their defaults.
+pub async fn reconcile(client: &mut Client, topic: &Topic, set_before: &[String]) -> anyhow::Result<()> {
     let name = Str::from(kafka_name(topic));
     let mut topic = topic.clone();
+    topic.status = Some(TopicStatus { config_keys: Some(set_before.to_vec()), ..TopicStatus::default() });
     let mut owner = Some(Owner::new(&topic)); // `klamm up` has created all topics here
     for _ in 0..STEPS_MAX {
         let observed = observe(client, &topic, &owner, &name).await?;
@@ -113,7 +150,7 @@ async fn execute(client: &mut Client, name: &Str, step: Step) -> anyhow::Result<
     Ok(())
 }
 
-fn check_status(name: &Str, status: Option<klamm_operator_api::TopicStatus>) -> anyhow::Result<()> {
+fn check_status(name: &Str, status: Option<TopicStatus>) -> anyhow::Result<()> {
     let conditions = status.and_then(|status| status.conditions).unwrap_or_default();
     match conditions.into_iter().find(|condition| condition.type_ == "Stalled" && condition.status == "True")
     {

@@ -33,12 +33,16 @@ const OWN: [&str; 5] = [
     "listeners",
 ];
 
-fn is_live(key: &str) -> bool {
+/// Returns true if a dynamic setting of all brokers can take the place of this one in their files.
+#[must_use]
+pub fn is_live(key: &str) -> bool {
     let definition = broker_def(key).ok().filter(|one| one.name == key && !one.is_sensitive());
     definition.is_some_and(|one| one.scope == Scope::ClusterWide) && !OWN.contains(&key)
 }
 
-fn default_value(key: &str) -> Option<String> {
+/// Returns the default of a broker setting.
+#[must_use]
+pub fn default_value(key: &str) -> Option<String> {
     broker_def(key).ok()?.default.map(str::to_owned)
 }
 

@@ -6,7 +6,7 @@
 mod consumers;
 mod records;
 
-use super::{admin_settings, security::Security};
+use super::admin_settings;
 use crate::{
     local::{Companion, Folder},
     output,
@@ -14,13 +14,15 @@ use crate::{
 use anyhow::Context;
 use clap::Args;
 use futures::future::{join, join_all};
-use klamm_client::{NewTopic, Settings};
+use klamm_client::NewTopic;
 use klamm_registry_client::{Definition, Registry};
 use klamm_registry_formats::{Format, Schema, framing};
 use klamm_sdk::{Cluster, NewRecord, Producer, ProducerSettings};
 use klamm_types::{Str, Wall};
 use records::{STREAMS, Stream};
 use std::{path::PathBuf, time::Duration};
+
+pub const COMPANION: &str = "sample-data";
 
 const HISTORY_MS: i64 = 3_600_000;
 const TICK: Duration = Duration::from_secs(1);
@@ -33,13 +35,22 @@ pub struct Arguments {
     folder: PathBuf,
 }
 
-/// Creates what is missing, and starts the process that keeps the data moving.
-pub async fn start(folder: &Folder, settings: Settings) -> anyhow::Result<()> {
-    let cluster = Cluster::new(klamm_world::real::world(), settings);
+pub fn topics() -> impl Iterator<Item = &'static str> {
+    STREAMS.iter().map(|stream| stream.topic)
+}
+
+/// Creates what is missing, and starts the process that keeps the data moving, unless that runs.
+pub async fn start(folder: &Folder) -> anyhow::Result<()> {
+    if Companion::find(&folder.path, COMPANION).is_some() {
+        return Ok(());
+    }
+
+    let cluster = Cluster::new(klamm_world::real::world(), admin_settings(folder)?);
     for stream in &STREAMS {
         create(&cluster, stream).await.with_context(|| format!("topic {}", stream.topic))?;
     }
-    Companion::start(&folder.path, "sample-data", ["sample-data".as_ref(), folder.path.as_os_str()]).map(drop)
+    Companion::start(&folder.path, COMPANION, Companion::command(["sample-data"])?.arg(&folder.path))
+        .map(drop)
 }
 
 async fn create(cluster: &Cluster, stream: &Stream) -> anyhow::Result<()> {
@@ -65,8 +76,7 @@ async fn create(cluster: &Cluster, stream: &Stream) -> anyhow::Result<()> {
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let path = &arguments.folder;
     let folder = Folder::read(path)?.with_context(|| format!("{} has no cluster", path.display()))?;
-    let cluster =
-        Cluster::new(klamm_world::real::world(), admin_settings(&folder, Security::login_in(path)?));
+    let cluster = Cluster::new(klamm_world::real::world(), admin_settings(&folder)?);
     let producers = STREAMS.iter().map(|stream| repeat(stream.topic, || produce(&cluster, stream)));
     let members =
         consumers::GROUPS.iter().map(|group| repeat(group.name, || consumers::consume(&cluster, group)));

@@ -1,0 +1,101 @@
+//! `klamm up` for a running cluster: starts what it has lost, and applies a changed file.
+
+use super::{
+    Arguments, brokers, bucket, connect, deployment::Deployment, growth, manifest::Manifest, ports,
+    record::Record, registry::Registry, rollout, sample, schemas, settings::Access, topics, wanted::Wanted,
+};
+use crate::{
+    local::{Folder, down_command, stop_companions},
+    output,
+};
+use anyhow::{Context, ensure};
+
+const REFUSED: &str = "nothing was applied";
+
+/// The caller has the lock of the folder.
+pub async fn run(arguments: &Arguments, file: Option<Manifest>, mut folder: Folder) -> anyhow::Result<()> {
+    folder.path = folder.path.canonicalize()?;
+    let Some(record) = Record::read(&folder.path)? else {
+        return revive_only(arguments, folder).await;
+    };
+    let had_bucket = bucket::is_remembered(&folder);
+    let mut deployment = prepare(arguments, file, folder, record).context(REFUSED)?;
+
+    brokers::revive(&mut deployment.folder).await?; // the checks need their answers
+    check(&deployment).await.context(REFUSED)?;
+
+    let is_growing = deployment.wanted.broker_ids().len() > deployment.folder.running().len();
+    if is_growing {
+        add_brokers(&mut deployment).await?;
+    }
+    growth::complete(&deployment).await?;
+
+    bucket::remember(&deployment.wanted.manifest.cluster.spec, &deployment.folder)?;
+    let has_new_bucket = !had_bucket && bucket::is_remembered(&deployment.folder);
+    if deployment.wanted.is_new || is_growing || has_new_bucket {
+        rollout::run(&mut deployment).await?;
+    }
+
+    deployment.apply_resources().await?;
+    let failed = deployment.serve(true).await?;
+    bucket::Watch::start(&deployment.wanted.manifest.cluster.spec, &deployment.folder).await;
+    if deployment.wanted.is_new || arguments.detach { failed.into_result() } else { Ok(()) }
+}
+
+/// Older versions kept no record of their options and file, so any change could undo one of them.
+async fn revive_only(arguments: &Arguments, mut folder: Folder) -> anyhow::Result<()> {
+    let limit = format!(
+        "the cluster is already running, and an older version has started it; it takes a changed file or options \
+         after `{}`",
+        down_command(&arguments.data.path)
+    );
+    ensure!(!folder.stopped().is_empty(), limit);
+    output::progress(limit);
+    brokers::revive(&mut folder).await
+}
+
+/// Makes the checks that need no broker.
+fn prepare(
+    arguments: &Arguments,
+    file: Option<Manifest>,
+    folder: Folder,
+    mut record: Record,
+) -> anyhow::Result<Deployment> {
+    let wanted = Wanted::while_running(arguments, file, &mut record)?;
+    ensure!(
+        folder.path.ends_with(wanted.manifest.name()),
+        "the first start of {} was interrupted; -f must name its file",
+        folder.path.display()
+    );
+    folder.check_keeps_brokers(&wanted.broker_ids())?;
+
+    let options = &record.options;
+    ports::check_free(&wanted.cluster, &options.addresses, Some(&folder))?;
+    let registry = Registry::of_running(&folder, options, &wanted.cluster)?;
+    let access = Access::open(&folder, options, registry)?;
+    Ok(Deployment { wanted, record, folder, access })
+}
+
+async fn check(deployment: &Deployment) -> anyhow::Result<()> {
+    if !deployment.wanted.is_new {
+        return Ok(());
+    }
+    let manifest = &deployment.wanted.manifest;
+    let mut client = deployment.client()?;
+    topics::check_changes(&mut client, &manifest.topics).await?;
+    schemas::check_changes(&mut client, &manifest.schemas).await?;
+    connect::check(deployment).await
+}
+
+async fn add_brokers(deployment: &mut Deployment) -> anyhow::Result<()> {
+    // Brokers are never removed, so later calls must know of the new ones even if this call fails.
+    deployment.record.applied.cluster_file = deployment.wanted.manifest.cluster_text.clone();
+    deployment.save()?;
+
+    let ids = deployment.wanted.broker_ids();
+    deployment.folder = Folder::open(&klamm_world::real::world(), &deployment.folder.path, &ids)?;
+    brokers::wait_until_ready(&mut brokers::start_missing(deployment).await?).await?;
+
+    deployment.access.write_client_settings()?;
+    stop_companions(&deployment.folder, Some(sample::COMPANION)).map(drop) // it returns with all addresses
+}

@@ -1,0 +1,154 @@
+//! Creates, changes and removes the connectors of the file, and no others. A worker keeps their offsets by name.
+
+use super::{
+    definition::{Definition, Entry},
+    rest::{Found, Rest},
+    worker::Worker,
+};
+use crate::{output, up::deployment::Deployment};
+use anyhow::{Context, ensure};
+use klamm_operator_api::TargetState;
+use std::collections::BTreeMap;
+
+/// Fails for a connector that the worker would refuse.
+pub async fn check(deployment: &Deployment, worker: &Worker, rest: &Rest) -> anyhow::Result<()> {
+    let all = rest.connectors().await?;
+    let applied = deployment.record.applied.connect.get(worker.name);
+    for entry in &worker.entries {
+        let found = all.get(&entry.name);
+        let last = applied.and_then(|applied| applied.connectors.get(&entry.name));
+        check_owner(entry, found, last).with_context(|| entry.title.clone())?;
+
+        let is_changed = found.is_none_or(|found| found.definition.config != entry.definition.config);
+        // New settings of the worker may be what makes the connector valid.
+        if is_changed && !worker.must_start(deployment) {
+            rest.validate(&entry.definition.config).await.with_context(|| entry.title.clone())?;
+        }
+    }
+    Ok(())
+}
+
+fn check_owner(entry: &Entry, found: Option<&Found>, last: Option<&Definition>) -> anyhow::Result<()> {
+    ensure!(
+        last.is_some() || found.is_none_or(|found| found.definition.config == entry.definition.config),
+        "the worker has a connector {} that is not from `klamm up`; delete it there, or take another name",
+        entry.name
+    );
+    Ok(())
+}
+
+/// Returns a message for each connector whose change has failed, by its name.
+pub async fn apply(
+    deployment: &mut Deployment,
+    worker: &Worker,
+    rest: &Rest,
+) -> anyhow::Result<BTreeMap<String, String>> {
+    let mut failures = restore(deployment, worker, rest).await?;
+    let all = rest.connectors().await?;
+
+    // Removals come first, so that a renamed connector never runs twice.
+    let mut removed = worker.applied(deployment).connectors.clone();
+    for entry in Entry::all(deployment)? {
+        removed.remove(&entry.name);
+    }
+    for (name, last) in removed {
+        match remove(rest, &name, all.get(&name), &last).await {
+            Ok(()) => drop(worker.applied(deployment).connectors.remove(&name)),
+            Err(error) => {
+                drop(failures.insert(name.clone(), format!("connector {name} is not removed: {error:#}")))
+            }
+        }
+    }
+
+    let is_new_file = deployment.wanted.is_new;
+    for entry in &worker.entries {
+        let sent = &mut worker.applied(deployment).connectors;
+        match send(rest, entry, all.get(&entry.name), sent.get(&entry.name), is_new_file).await {
+            Ok(()) => drop(sent.insert(entry.name.clone(), entry.definition.clone())),
+            Err(error) => drop(failures.insert(entry.name.clone(), entry.failure(error))),
+        }
+    }
+    deployment.save()?;
+    Ok(failures)
+}
+
+/// Gives a restarted worker its connectors again. One that it refuses stays in the record for the next call.
+async fn restore(
+    deployment: &mut Deployment,
+    worker: &Worker,
+    rest: &Rest,
+) -> anyhow::Result<BTreeMap<String, String>> {
+    let is_new_file = deployment.wanted.is_new;
+    let applied = worker.applied(deployment);
+    let existing = rest.connectors().await?;
+    let mut failures = BTreeMap::new();
+
+    for (name, definition) in std::mem::take(&mut applied.carried) {
+        // What the new file replaces or removes must not run again in between.
+        let is_in_file = worker.entries.iter().any(|entry| entry.name == name);
+        let is_own =
+            applied.connectors.get(&name).is_some_and(|last| is_in_file || last.config == definition.config);
+        if existing.contains_key(&name) || (is_new_file && is_own) {
+            continue;
+        }
+        if let Err(error) = rest.create(&name, &definition).await {
+            failures.insert(
+                name.clone(),
+                format!("connector {name} does not run on the restarted worker: {error:#}"),
+            );
+            applied.carried.insert(name, definition);
+        }
+    }
+    Ok(failures)
+}
+
+async fn remove(rest: &Rest, name: &str, found: Option<&Found>, last: &Definition) -> anyhow::Result<()> {
+    match found {
+        Some(found) if found.definition.config == last.config => {
+            rest.delete(name).await?;
+            output::progress(format_args!("connector {name} removed; its offsets and its data stay"));
+        }
+        Some(_) => output::progress(format_args!(
+            "connector {name} is not in the file, but stays, because it was changed through the REST API"
+        )),
+        None => {}
+    }
+    Ok(())
+}
+
+async fn send(
+    rest: &Rest,
+    entry: &Entry,
+    found: Option<&Found>,
+    last: Option<&Definition>,
+    is_new_file: bool,
+) -> anyhow::Result<()> {
+    check_owner(entry, found, last)?;
+    let Entry { name, definition: wanted, .. } = entry;
+    let Some(found) = found else { return rest.create(name, wanted).await };
+    let actual = &found.definition;
+
+    // Without a file, only what `klamm up` itself adds can be new, such as the registry of a further broker.
+    if !is_new_file {
+        let is_untouched = last.is_some_and(|last| last.config == actual.config);
+        return if is_untouched && actual.config != wanted.config {
+            rest.configure(name, &wanted.config).await
+        } else {
+            Ok(())
+        };
+    }
+
+    // The state is always sent, because a failed connector does not show it. It never runs with unwanted settings.
+    if wanted.state != TargetState::Running {
+        rest.set_state(name, wanted.state).await?;
+    }
+    if actual.config != wanted.config {
+        rest.configure(name, &wanted.config).await?;
+    } else if found.has_failed() {
+        rest.restart_failed(name).await?;
+    }
+    if wanted.state == TargetState::Running {
+        rest.set_state(name, wanted.state).await?;
+    }
+    Ok(())
+}

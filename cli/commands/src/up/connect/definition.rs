@@ -1,0 +1,100 @@
+//! The Connectors and tables of the file, as a worker takes them.
+
+use super::tables;
+use crate::up::deployment::Deployment;
+use anyhow::{Context, bail};
+use klamm_operator_api::{Config, Connector, TargetState, WorkerKind};
+use klamm_plan::{connect::Settings, table, topic::kafka_name};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Definition {
+    pub config: Settings,
+    pub state: TargetState,
+}
+
+impl Definition {
+    /// The settings of the Connector override those in `config`.
+    pub fn new(connector: &Connector, mut config: Settings) -> anyhow::Result<Self> {
+        let name = connector.metadata.name.as_deref().unwrap_or_default();
+        let spec = &connector.spec;
+        config
+            .extend(as_text(spec.config.as_ref()).with_context(|| format!("Connector {name}: spec.config"))?);
+        config.insert("name".to_owned(), name.to_owned());
+        config.insert("connector.class".to_owned(), spec.class.clone());
+        config.extend(spec.tasks_max.map(|count| ("tasks.max".to_owned(), count.to_string())));
+
+        if !config.contains_key("topics") && !config.contains_key("topics.regex") {
+            // As on Kubernetes, a source creates its topics with the defaults of the brokers.
+            for key in ["partitions", "replication.factor"] {
+                config.entry(format!("topic.creation.default.{key}")).or_insert_with(|| "-1".to_owned());
+            }
+        }
+        Ok(Self { config, state: spec.state.unwrap_or_default() })
+    }
+
+    /// The connector as a worker reads it from a file.
+    pub fn to_json(&self, name: &str) -> Value {
+        json!({"name": name, "config": self.config})
+    }
+}
+
+/// A Connector or a table of the file.
+pub struct Entry {
+    pub name: String,
+    /// Its name in messages, such as `the table of topic orders`.
+    pub title: String,
+    /// Where the table of a Topic is.
+    pub place: Option<String>,
+    pub definition: Definition,
+    pub worker: Option<WorkerKind>,
+    pub is_table: bool,
+    /// The reason why it cannot run here.
+    pub obstacle: Option<&'static str>,
+}
+
+impl Entry {
+    pub fn all(deployment: &Deployment) -> anyhow::Result<Vec<Self>> {
+        let manifest = &deployment.wanted.manifest;
+        let mut all = Vec::new();
+        for connector in &manifest.connectors {
+            all.push(Self::new(deployment, connector)?);
+        }
+        for topic in &manifest.topics {
+            let Some((connector, place)) = tables::connector(deployment, topic) else { continue };
+            all.push(Self {
+                title: format!("the table of topic {}", kafka_name(topic)),
+                place: Some(place),
+                obstacle: tables::obstacle(deployment, topic),
+                ..Self::new(deployment, &connector)?
+            });
+        }
+        Ok(all)
+    }
+
+    fn new(deployment: &Deployment, connector: &Connector) -> anyhow::Result<Self> {
+        let name = connector.metadata.name.clone().unwrap_or_default();
+        let has_secrets = connector.spec.secret_config.iter().flatten().next().is_some();
+        Ok(Self {
+            title: format!("Connector {name}"),
+            name,
+            place: None,
+            definition: Definition::new(connector, tables::defaults(deployment, connector)?)?,
+            worker: connector.spec.worker,
+            is_table: table::is_class(&connector.spec.class),
+            obstacle: has_secrets.then_some("spec.secretConfig needs Kubernetes"),
+        })
+    }
+
+    pub fn failure(&self, cause: impl std::fmt::Display) -> String {
+        format!("{} does not run: {cause:#}", self.title)
+    }
+}
+
+pub fn as_text(config: Option<&Config>) -> anyhow::Result<Settings> {
+    match config.map(Config::values_as_text).transpose() {
+        Ok(settings) => Ok(settings.unwrap_or_default()),
+        Err(error) => bail!("{} must be text, a number or a boolean", error.key),
+    }
+}

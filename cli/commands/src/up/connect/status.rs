@@ -1,0 +1,133 @@
+//! Tells from a worker's status which connectors run.
+
+use super::{
+    definition::Entry,
+    rest::{Found, Job, Rest},
+};
+use crate::output;
+use klamm_operator_api::TargetState;
+use std::time::{Duration, Instant};
+
+const INTERVAL: Duration = Duration::from_millis(200);
+/// A task is `RUNNING` before it has touched its system, and keeps its old status for a moment after a change.
+const STEADY_MIN: Duration = Duration::from_secs(2);
+/// The time for a task to get over an error that it retries.
+const RETRY_MAX: Duration = Duration::from_secs(10);
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    Reached(TargetState),
+    Starting(&'static str),
+    Retrying(String),
+    Failed(String),
+}
+
+/// `jobs` has the connector and then its tasks.
+fn judge(jobs: &[Job], target: TargetState) -> Verdict {
+    if let Some(job) = jobs.iter().find(|job| job.has_failed) {
+        return Verdict::Failed(cause(job.trace.as_deref().unwrap_or("it has failed")));
+    }
+    // The native worker shows why a running job makes no progress.
+    if let Some(trace) = jobs.iter().find_map(|job| job.trace.as_deref()) {
+        return Verdict::Retrying(cause(trace));
+    }
+    match jobs {
+        [] => Verdict::Starting("the worker has no status of it"),
+        _ if jobs.iter().any(|job| job.state != Some(target)) => {
+            Verdict::Starting("it has not reached its state")
+        }
+        [_] if target == TargetState::Running => Verdict::Starting("it has no task"),
+        _ => Verdict::Reached(target),
+    }
+}
+
+/// The first line of a trace, and the deepest cause in one of Java.
+fn cause(trace: &str) -> String {
+    let first = trace.lines().next().unwrap_or_default();
+    match trace.lines().rev().find_map(|line| line.strip_prefix("Caused by: ")) {
+        Some(deepest) => format!("{first}: {deepest}"),
+        None => first.to_owned(),
+    }
+}
+
+fn verdict(entry: &Entry, found: Option<&Found>, is_new_file: bool) -> Verdict {
+    // Without a new file, a connector that somebody has paused stays so.
+    let definition = found.filter(|_| !is_new_file).map_or(&entry.definition, |found| &found.definition);
+    judge(found.map_or(&[], |found| &found.jobs), definition.state)
+}
+
+/// Waits until the status is steady. Prints the connectors that are in their state, and returns the failures.
+pub async fn report(rest: &Rest, entries: &[&Entry], is_new_file: bool) -> anyhow::Result<Vec<String>> {
+    let began = Instant::now();
+    let mut changed = began;
+    let mut verdicts = Vec::new();
+    loop {
+        let all = rest.connectors().await?;
+        let current: Vec<_> =
+            entries.iter().map(|entry| verdict(entry, all.get(&entry.name), is_new_file)).collect();
+        if !current.iter().map(std::mem::discriminant).eq(verdicts.iter().map(std::mem::discriminant)) {
+            changed = Instant::now();
+        }
+        verdicts = current;
+
+        let is_steady = verdicts.iter().all(|verdict| match verdict {
+            Verdict::Reached(_) | Verdict::Failed(_) => changed.elapsed() > STEADY_MIN,
+            Verdict::Retrying(_) => began.elapsed() > RETRY_MAX && changed.elapsed() > STEADY_MIN,
+            Verdict::Starting(_) => false,
+        });
+        if is_steady || began.elapsed() > WAIT_MAX {
+            break;
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+
+    let mut failures = Vec::new();
+    for (entry, verdict) in entries.iter().zip(verdicts) {
+        match verdict {
+            Verdict::Reached(state) => output::progress(success(entry, state)),
+            Verdict::Starting(reason) => {
+                failures.push(entry.failure(format_args!("after {WAIT_MAX:?}, {reason}")))
+            }
+            Verdict::Retrying(cause) => {
+                failures.push(entry.failure(format_args!("{cause}; the worker keeps trying")))
+            }
+            Verdict::Failed(cause) => failures.push(entry.failure(cause)),
+        }
+    }
+    Ok(failures)
+}
+
+fn success(entry: &Entry, state: TargetState) -> String {
+    match (state, &entry.place) {
+        (TargetState::Running, Some(place)) => format!("{} is in {place}", entry.title),
+        (TargetState::Running, None) => format!("{} runs", entry.title),
+        (TargetState::Paused, _) => format!("{} is paused", entry.title),
+        (TargetState::Stopped, _) => format!("{} is stopped", entry.title),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use TargetState::{Paused, Running, Stopped};
+
+    #[test]
+    fn a_connector_runs_only_with_tasks_that_make_progress() {
+        let job = |state| Job { state, has_failed: false, trace: None };
+        let running = || job(Some(Running));
+        assert_eq!(judge(&[running(), running()], Running), Verdict::Reached(Running));
+        assert_eq!(judge(&[job(Some(Stopped))], Stopped), Verdict::Reached(Stopped));
+        for jobs in
+            [&[][..], &[running()], &[running(), running(), job(None)], &[running(), job(Some(Paused))]]
+        {
+            assert!(matches!(judge(jobs, Running), Verdict::Starting(_)));
+        }
+
+        let waiting = Job { trace: Some("refused".into()), ..running() };
+        assert_eq!(judge(&[running(), waiting], Running), Verdict::Retrying("refused".into()));
+        let trace = Some("A\n\tat x\nCaused by: B\nCaused by: C\n\tat y".into());
+        let failed = Job { state: None, has_failed: true, trace };
+        assert_eq!(judge(&[running(), failed], Running), Verdict::Failed("A: C".into()));
+    }
+}

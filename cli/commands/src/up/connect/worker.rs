@@ -1,0 +1,242 @@
+//! A worker of a local cluster: a standalone process of `klamm connect`, or the worker of `--connect-url`.
+
+use super::{
+    definition::{Definition, Entry, as_text},
+    rest::Rest,
+};
+use crate::{
+    local::{Companion, stop_companions, write_secret},
+    output,
+    up::{broker::last_line, deployment::Deployment, security::Security},
+};
+use anyhow::{Context, bail, ensure};
+use klamm_operator_api::WorkerKind;
+use klamm_plan::connect::{Settings, properties};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, TcpListener},
+    path::PathBuf,
+    process::Stdio,
+    time::{Duration, Instant},
+};
+
+/// The first start of Java's worker downloads it.
+const OWN_START_MAX: Duration = Duration::from_secs(600);
+/// In compose, the worker starts after the brokers.
+const OTHER_START_MAX: Duration = Duration::from_secs(120);
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// What `klamm up` has set in one worker.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Applied {
+    /// How its process was last started.
+    pub process: Option<Process>,
+    /// The connectors of the file, as they were last sent.
+    pub connectors: BTreeMap<String, Definition>,
+    /// The connectors that a standalone worker had before its restart, until it has them again.
+    pub carried: BTreeMap<String, Definition>,
+}
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Process {
+    pub kind: WorkerKind,
+    port: u16,
+    settings: Settings,
+}
+
+impl Process {
+    pub fn new(deployment: &Deployment, name: &str, kind: WorkerKind, port: u16) -> anyhow::Result<Self> {
+        let mut settings = Settings::new();
+        for part in ["key", "value"] {
+            settings.insert(
+                format!("{part}.converter"),
+                "org.apache.kafka.connect.json.JsonConverter".to_owned(),
+            );
+            settings.insert(format!("{part}.converter.schemas.enable"), "false".to_owned());
+        }
+        let connect = deployment.wanted.manifest.cluster.spec.connect.as_ref();
+        settings.extend(as_text(connect.and_then(|one| one.config.as_ref())).context("spec.connect.config")?);
+
+        let folder = &deployment.folder;
+        let servers: Vec<_> =
+            folder.internal_addresses().map(|(host, port)| format!("{host}:{port}")).collect();
+        let offsets = folder.path.join(format!("{name}.offsets")).display().to_string();
+        settings.insert("bootstrap.servers".to_owned(), servers.join(","));
+        settings.insert("offset.storage.file.filename".to_owned(), offsets);
+        // The REST API has no login and connectors read files, so it stays on the loopback interface.
+        settings.insert("listeners".to_owned(), format!("http://127.0.0.1:{port}"));
+
+        for (name, value) in deployment.access.security.iter().flat_map(Security::internal_client) {
+            for prefix in ["", "producer.", "consumer.", "admin."] {
+                settings.insert(format!("{prefix}{name}"), value.clone());
+            }
+        }
+        Ok(Self { kind, port, settings })
+    }
+
+    /// The worker of this name, if it runs.
+    pub fn running<'a>(deployment: &'a Deployment, name: &str) -> Option<&'a Self> {
+        Companion::find(&deployment.folder.path, name)?;
+        deployment.record.applied.connect.get(name)?.process.as_ref()
+    }
+
+    fn rest(&self) -> anyhow::Result<Rest> {
+        Rest::new(&format!("http://127.0.0.1:{}", self.port))
+    }
+
+    /// Writes the files with which `klamm connect` checks this worker and its connectors.
+    pub fn draft(&self, deployment: &Deployment, entries: &[Entry]) -> anyhow::Result<Vec<PathBuf>> {
+        let folder = deployment.folder.path.join("checked");
+        let _ = std::fs::remove_dir_all(&folder); // missing at first
+        std::fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
+
+        let mut files = vec![folder.join("spec.connect.config.properties")];
+        write_secret(&files[0], &properties(&self.settings))?;
+        for entry in entries {
+            let name: String = entry.name.replace('/', "-").chars().take(60).collect();
+            let file = folder.join(format!("{}-{name}.json", files.len()));
+            write_secret(&file, &entry.definition.to_json(&entry.name).to_string())?;
+            files.push(file);
+        }
+        Ok(files)
+    }
+
+    fn check_port(&self) -> anyhow::Result<()> {
+        let is_free = TcpListener::bind((Ipv4Addr::LOCALHOST, self.port)).is_ok();
+        ensure!(is_free, "port {} is not free; --connect-port sets another port", self.port);
+        Ok(())
+    }
+
+    fn command(&self, deployment: &Deployment) -> anyhow::Result<std::process::Command> {
+        let mut command = Companion::command(["connect".to_owned(), format!("--worker={:?}", self.kind)])?;
+        if deployment.record.origin.directory.is_dir() {
+            command.current_dir(&deployment.record.origin.directory);
+        }
+        Ok(command)
+    }
+}
+
+pub enum Place {
+    Own(Process),
+    Url(String),
+}
+
+pub struct Worker {
+    /// Its key in the record. For a process, also the name of its files.
+    pub name: &'static str,
+    pub place: Place,
+    pub entries: Vec<Entry>,
+}
+
+impl Worker {
+    pub fn url(&self) -> String {
+        match &self.place {
+            Place::Own(process) => format!("http://localhost:{}", process.port),
+            Place::Url(url) => url.clone(),
+        }
+    }
+
+    pub fn applied<'a>(&self, deployment: &'a mut Deployment) -> &'a mut Applied {
+        deployment.record.applied.connect.entry(self.name.to_owned()).or_default()
+    }
+
+    /// True if [`Worker::open`] will start a process.
+    pub fn must_start(&self, deployment: &Deployment) -> bool {
+        matches!(&self.place, Place::Own(process) if Process::running(deployment, self.name) != Some(process))
+    }
+
+    /// The worker as it runs now. `None` for a process that does not run.
+    pub async fn current(&self, deployment: &Deployment) -> anyhow::Result<Option<Rest>> {
+        match &self.place {
+            Place::Own(_) => Process::running(deployment, self.name).map(Process::rest).transpose(),
+            Place::Url(url) => reach(url).await.map(Some),
+        }
+    }
+
+    /// Finds out whether a process would start and take its connectors.
+    pub async fn check_start(&self, deployment: &Deployment) -> anyhow::Result<()> {
+        let Place::Own(process) = &self.place else { return Ok(()) };
+        if Process::running(deployment, self.name).is_none_or(|running| running.port != process.port) {
+            process.check_port()?;
+        }
+
+        let mut command = tokio::process::Command::from(process.command(deployment)?);
+        command.arg("--check").args(process.draft(deployment, &self.entries)?).stdin(Stdio::null());
+        let output = command.output().await?;
+        ensure!(output.status.success(), "{}", errors_in(&String::from_utf8_lossy(&output.stderr)));
+        Ok(())
+    }
+
+    /// Returns when the worker answers. A process is started, or restarted if its settings have changed.
+    pub async fn open(&self, deployment: &mut Deployment) -> anyhow::Result<Rest> {
+        let process = match &self.place {
+            Place::Own(process) => process,
+            Place::Url(url) => return reach(url).await,
+        };
+        if self.must_start(deployment) {
+            self.stop(deployment).await?;
+            self.start(deployment, process)?;
+        }
+
+        let rest = process.rest()?;
+        let log = deployment.folder.path.join(format!("{}.log", self.name));
+        let began = Instant::now();
+        while !rest.is_ready().await {
+            if Companion::find(&deployment.folder.path, self.name).is_none() {
+                bail!("{}", errors_in(&std::fs::read_to_string(&log).unwrap_or_default()));
+            }
+            ensure!(began.elapsed() < OWN_START_MAX, "the worker is still starting: {}", last_line(&log));
+            tokio::time::sleep(INTERVAL).await;
+        }
+        Ok(rest)
+    }
+
+    /// A standalone worker has its connectors only in memory, so they are saved first.
+    async fn stop(&self, deployment: &mut Deployment) -> anyhow::Result<()> {
+        let Some(rest) = self.current(deployment).await? else { return Ok(()) };
+        let found =
+            rest.connectors().await.context("cannot save the connectors before a restart of the worker")?;
+        self.applied(deployment).carried.extend(found.into_iter().map(|(name, one)| (name, one.definition)));
+        deployment.save()?;
+
+        output::progress("stopping Kafka Connect, whose settings have changed");
+        stop_companions(&deployment.folder, Some(self.name)).map(drop)
+    }
+
+    fn start(&self, deployment: &mut Deployment, process: &Process) -> anyhow::Result<()> {
+        process.check_port()?;
+        let file = deployment.folder.path.join(format!("{}.properties", self.name));
+        write_secret(&file, &properties(&process.settings))?;
+        self.applied(deployment).process = Some(process.clone());
+        deployment.save()?;
+
+        let worker =
+            Companion::start(&deployment.folder.path, self.name, process.command(deployment)?.arg(file))?;
+        output::progress(format_args!("starting Kafka Connect, log in {}", worker.log.display()));
+        Ok(())
+    }
+}
+
+async fn reach(url: &str) -> anyhow::Result<Rest> {
+    let rest = Rest::new(url)?;
+    let began = Instant::now();
+    if !rest.is_ready().await {
+        output::progress(format_args!("waiting for the worker at {url}"));
+        while !rest.is_ready().await && began.elapsed() < OTHER_START_MAX {
+            tokio::time::sleep(INTERVAL).await;
+        }
+        rest.connectors().await.with_context(|| format!("the worker at {url} (--connect-url)"))?;
+    }
+    Ok(rest)
+}
+
+/// The errors about files in the output of `klamm connect`, or else its last line.
+fn errors_in(text: &str) -> String {
+    let errors: Vec<&str> = text.lines().filter(|line| line.contains(": error: ")).collect();
+    match errors.is_empty() {
+        true => text.trim_end().lines().last().unwrap_or("the worker has ended").replacen("klamm: ", "", 1),
+        false => errors.join("\n"),
+    }
+}

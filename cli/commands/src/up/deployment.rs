@@ -1,0 +1,117 @@
+//! A cluster that one call of `klamm up` works on, and the steps that a start and a change have in common.
+
+use super::{
+    admin_settings, connect, console, ready,
+    record::Record,
+    registry::Registry,
+    sample, schemas,
+    settings::{Access, broker_settings},
+    topics,
+    wanted::Wanted,
+};
+use crate::{local::Folder, output};
+use anyhow::ensure;
+use klamm_client::Client;
+use klamm_plan::{connect::Settings, topic::kafka_name};
+use klamm_types::BrokerId;
+
+pub struct Deployment {
+    pub wanted: Wanted,
+    pub record: Record,
+    pub folder: Folder,
+    pub access: Access,
+}
+
+impl Deployment {
+    pub fn client(&self) -> anyhow::Result<Client> {
+        Ok(Client::new(klamm_world::real::world(), admin_settings(&self.folder)?))
+    }
+
+    pub fn save(&self) -> anyhow::Result<()> {
+        self.record.write(&self.folder.path)
+    }
+
+    pub fn broker_settings(&self, id: BrokerId) -> anyhow::Result<Settings> {
+        broker_settings(&self.wanted.cluster, id, &self.folder, &self.folder.home(id), &self.access)
+    }
+
+    /// Records the file, whose Cluster the brokers now have, and applies its Topics and Schemas.
+    pub async fn apply_resources(&mut self) -> anyhow::Result<()> {
+        let manifest = &self.wanted.manifest;
+        self.record.applied.cluster_file = manifest.cluster_text.clone();
+        self.record.applied.file = manifest.text.clone();
+        self.save()?;
+        if !self.wanted.is_new {
+            return Ok(());
+        }
+
+        let mut client = self.client()?;
+        let mut outcome = Ok(());
+        for topic in &manifest.topics {
+            let keys = self.record.applied.topic_settings.entry(kafka_name(topic)).or_default();
+            outcome = topics::reconcile(&mut client, topic, keys).await;
+            if outcome.is_err() {
+                break;
+            }
+            *keys = topic.spec.config.iter().flat_map(|config| config.0.keys().cloned()).collect();
+        }
+        self.save().and(outcome)?;
+
+        schemas::register(&mut client, &manifest.schemas).await
+    }
+
+    /// Starts what runs beside the brokers, and prints the addresses. Returns the connectors that do not run.
+    pub async fn serve(&mut self, is_detached: bool) -> anyhow::Result<Failed> {
+        if self.record.options.sample_data {
+            sample::start(&self.folder).await?;
+        }
+        let workers = connect::apply(self).await?;
+
+        let spec = &self.wanted.manifest.cluster.spec;
+        let hosts = self.access.addresses.bootstrap(&self.wanted.cluster)?;
+        let security = self.access.security.as_ref();
+        let registry = self.access.registry.as_ref();
+        let options = &self.record.options;
+        let targets = console::Targets {
+            bootstrap: &hosts[0],
+            settings: security.map(|security| security.client_settings.as_path()),
+            registry: registry.map(Registry::local_urls),
+            connect: options.connect.url().or(workers.connectors.as_deref()).or(self
+                .record
+                .origin
+                .connect
+                .as_deref()),
+            is_read_only: spec.console.as_ref().is_some_and(|console| console.read_only == Some(true)),
+        };
+        let console = console::start(&options.console, &self.folder, &self.access.addresses, targets).await?;
+
+        let services = [
+            ("console", console),
+            ("schema registry", registry.map(Registry::urls)),
+            ("Connect worker", workers.connectors),
+            ("worker for tables", workers.tables),
+            ("bucket", spec.bucket.clone().map(|bucket| bucket.url)),
+            ("restored backup", spec.restore_from.clone().map(|bucket| bucket.url)),
+        ];
+        let manifest = &self.wanted.manifest;
+        output::write(
+            ready::message(manifest, &hosts, is_detached, &self.folder.path, security, &services).as_bytes(),
+        )?;
+        workers.failures.iter().for_each(output::progress);
+        Ok(Failed(workers.failures.len()))
+    }
+}
+
+/// The number of connectors and tables that are not as the file says.
+pub struct Failed(usize);
+
+impl Failed {
+    pub fn into_result(self) -> anyhow::Result<()> {
+        ensure!(
+            self.0 == 0,
+            "the cluster runs, with {} in its connectors and tables",
+            output::counted(self.0, "error")
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,107 @@
+//! The options of `klamm up` that describe a cluster, and how a later call changes them.
+
+use super::{BROKERS_MAX, addresses::Addresses, bucket, connect, console, registry};
+use anyhow::ensure;
+use clap::{ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Clients and the other brokers depend on these, so they cannot change one broker at a time.
+const FIXED: [&str; 5] = ["listen", "advertise", "secure", "registry_port", "no_registry"];
+
+/// In JSON this is one flat object, whose keys are clap's ids of the options.
+#[derive(Args, Clone, Serialize, Deserialize)]
+pub struct Options {
+    /// Number of brokers, instead of the number in the file
+    #[arg(long, env = "KLAMM_UP_BROKERS", value_name = "COUNT")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=i64::from(BROKERS_MAX)))]
+    pub brokers: Option<u8>,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub addresses: Addresses,
+    /// Add topics named sample-…, with a schema, consumer groups and records that keep arriving
+    #[arg(long, env = "KLAMM_UP_SAMPLE_DATA", value_parser = clap::builder::FalseyValueParser::new())]
+    pub sample_data: bool,
+    /// Clients connect over TLS and authenticate; the settings for them are printed
+    #[arg(long)]
+    pub secure: bool,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub bucket: bucket::Options,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub registry: registry::Options,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub connect: connect::Options,
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub console: console::Options,
+}
+
+impl Options {
+    /// Returns the options of this running cluster, with the values of `call` for the ids in `chosen`.
+    pub fn updated(&self, call: &Self, chosen: &BTreeSet<String>) -> anyhow::Result<Self> {
+        let mut all = json!(self);
+        let call = json!(call);
+        for id in chosen {
+            let Some(value) = call.get(id).filter(|value| **value != all[id]) else { continue };
+            ensure!(
+                !FIXED.contains(&id.as_str()),
+                "--{} cannot change while the cluster runs; `klamm down` stops it",
+                id.replace('_', "-")
+            );
+            all[id] = value.clone();
+        }
+        Ok(serde_json::from_value(all)?)
+    }
+}
+
+/// The ids of the options that do not have their value by default.
+#[derive(Default)]
+pub struct Given {
+    typed: BTreeSet<String>,
+    /// The text of their environment variables, also where the command line overrides it.
+    pub variables: BTreeMap<String, String>,
+}
+
+impl Given {
+    /// The options that this call asks a running cluster to take. A variable that the first call also had is no
+    /// request: the image has `KLAMM_UP_BROKERS=1`, whatever `--brokers` has started the container.
+    pub fn chosen(&self, first: &BTreeMap<String, String>) -> BTreeSet<String> {
+        let changed = self.variables.iter().filter(|(id, text)| first.get(*id) != Some(text));
+        changed.map(|(id, _)| id).chain(&self.typed).cloned().collect()
+    }
+}
+
+impl FromArgMatches for Given {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut given = Self::default();
+        given.update_from_arg_matches(matches)?;
+        Ok(given)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        for id in matches.ids().map(|id| id.as_str()) {
+            if matches.value_source(id) == Some(ValueSource::CommandLine) {
+                self.typed.insert(id.to_owned());
+            }
+            if let Ok(text) = std::env::var(format!("KLAMM_UP_{}", id.to_uppercase())) {
+                self.variables.insert(id.to_owned(), text);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// It adds no option.
+impl Args for Given {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}

@@ -1,0 +1,108 @@
+//! `klamm up` for a cluster of which no broker runs.
+
+use super::{
+    Arguments, admin_settings, brokers, bucket,
+    deployment::{Deployment, Failed},
+    features, growth,
+    manifest::Manifest,
+    ports,
+    registry::Registry,
+    rollout,
+    settings::Access,
+    supervisor::Supervisor,
+    wanted::Wanted,
+};
+use crate::{
+    local::{Folder, Lock, stop_companions},
+    output,
+};
+use std::path::Path;
+use tokio::signal::unix::{SignalKind, signal};
+
+pub async fn run(
+    arguments: &Arguments,
+    file: Option<Manifest>,
+    path: &Path,
+    lock: Lock,
+) -> anyhow::Result<()> {
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut deployment = prepare(arguments, file, path)?;
+    let mut supervisor = Supervisor::new(deployment.folder.clone())?;
+    let mut lock = Some(lock);
+    crate::optimisation::note_if_missing();
+
+    let serving = async {
+        let failed = start(&mut deployment, arguments).await?;
+        let watch = bucket::Watch::start(&deployment.wanted.manifest.cluster.spec, &deployment.folder);
+        if arguments.detach {
+            watch.await;
+            return anyhow::Ok(End::Detach(failed));
+        }
+
+        lock = None;
+        tokio::select! {
+            stopped = supervisor.watch() => stopped?,
+            never = async { watch.await.follow().await } => never?,
+        }
+        Ok(End::Stop)
+    };
+    let end = tokio::select! {
+        biased;
+        _ = terminate.recv() => Ok(End::Stop),
+        _ = interrupt.recv() => Ok(End::Stop),
+        end = serving => end,
+    };
+
+    if let Ok(End::Detach(failed)) = end {
+        return failed.into_result();
+    }
+    supervisor.stop(lock).await?;
+    end.map(drop)
+}
+
+enum End {
+    Detach(Failed),
+    Stop,
+}
+
+fn prepare(arguments: &Arguments, file: Option<Manifest>, path: &Path) -> anyhow::Result<Deployment> {
+    let (wanted, record) = Wanted::at_start(arguments, file, path)?;
+    let options = &record.options;
+    ports::check_free(&wanted.cluster, &options.addresses, None)?;
+    options.addresses.unreachable().iter().for_each(output::progress);
+
+    let mut folder = Folder::open(&klamm_world::real::world(), path, &wanted.broker_ids())?;
+    stop_companions(&folder, None)?; // of a run whose brokers were killed
+    for id in folder.stopped() {
+        folder.set_pid(id, None)?; // a restarted container gives the same ids to other processes
+    }
+    bucket::remember(&wanted.manifest.cluster.spec, &folder)?;
+
+    let registry = Registry::new(&options.registry, &wanted.cluster, &options.addresses, options.secure);
+    let access = Access::open(&folder, options, registry)?;
+    access.write_client_settings()?;
+    record.write(&folder.path)?;
+    Ok(Deployment { wanted, record, folder, access })
+}
+
+async fn start(deployment: &mut Deployment, arguments: &Arguments) -> anyhow::Result<Failed> {
+    let mut started = brokers::start_missing(deployment).await?;
+    let spec = &deployment.wanted.manifest.cluster.spec;
+    tokio::select! {
+        ready = brokers::wait_until_ready(&mut started) => ready?,
+        failed = bucket::failed_restore(spec, &deployment.folder, &arguments.data.path) => failed?,
+    }
+
+    if let Some(security) = &deployment.access.security {
+        security.create_admin(&admin_settings(&deployment.folder)?).await?;
+    }
+    if !arguments.keep_features {
+        features::raise(&mut deployment.client()?).await?;
+    }
+    growth::complete(deployment).await?;
+    rollout::run(deployment).await?; // dynamic settings of an earlier file would override the new one
+
+    deployment.apply_resources().await?;
+    deployment.serve(arguments.detach).await
+}

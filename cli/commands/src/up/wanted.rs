@@ -1,0 +1,143 @@
+//! The cluster that a call asks for: its file and options, completed by those of earlier calls.
+
+use super::{
+    Arguments, bucket,
+    manifest::Manifest,
+    options::Options,
+    record::{Applied, Origin, Record},
+    schemas,
+    security::Security,
+    topics, validate,
+};
+use crate::{local::Folder, output};
+use anyhow::{Context, ensure};
+use klamm_plan::cluster::ValidatedCluster;
+use klamm_types::BrokerId;
+use std::{collections::BTreeSet, path::Path};
+
+pub struct Wanted {
+    pub manifest: Manifest,
+    pub cluster: ValidatedCluster,
+    /// False if the manifest is that of an earlier call. What people have changed since then stays.
+    pub is_new: bool,
+}
+
+impl Wanted {
+    /// For a cluster that does not run. It takes the options of this call, and without a file the last one.
+    pub fn at_start(
+        arguments: &Arguments,
+        file: Option<Manifest>,
+        path: &Path,
+    ) -> anyhow::Result<(Self, Record)> {
+        let applied = Record::read(path)?.map(|record| record.applied).unwrap_or_default();
+        let is_new = file.is_some() || applied.file.is_none();
+        let manifest = file.map_or_else(|| last_manifest(&applied), Ok)?;
+
+        let mut options = arguments.options.clone();
+        if !is_new {
+            output::progress("starting with the file of the last `klamm up -f`; -f names another one");
+            // A container starts with the same command after a file has added brokers.
+            let existing = Folder::read(path)?.map_or(0, |folder| folder.state.brokers.len());
+            if options.brokers.map_or_else(|| manifest.broker_count(), usize::from) < existing {
+                output::progress(format_args!("the cluster keeps its {existing} brokers"));
+                options.brokers = Some(u8::try_from(existing)?);
+            }
+        }
+
+        options.secure |= manifest.is_secure;
+        if !options.secure && Security::is_in(path) {
+            output::progress(
+                "this data belongs to a cluster with --secure, so it keeps TLS, logins and permissions",
+            );
+            options.secure = true;
+        }
+
+        let origin = Origin {
+            directory: std::env::current_dir()?.to_string_lossy().into_owned().into(), // JSON has only UTF-8
+            variables: arguments.given.variables.clone(),
+            connect: std::env::var("KLAMM_CONNECT").ok(),
+        };
+        let wanted = Self::new(manifest, &mut options, &arguments.data.path, is_new)?;
+        Ok((wanted, Record { options, origin, applied }))
+    }
+
+    /// For a running cluster. It keeps what this call does not name. `record` gets the new options.
+    pub fn while_running(
+        arguments: &Arguments,
+        file: Option<Manifest>,
+        record: &mut Record,
+    ) -> anyhow::Result<Self> {
+        let chosen = arguments.given.chosen(&record.origin.variables);
+        let mut options = record.options.updated(&arguments.options, &chosen)?;
+        let last = last_manifest(&record.applied)?;
+        let is_new = file.is_some();
+        let manifest = match file {
+            Some(manifest) if manifest.has_cluster => {
+                if !chosen.contains("brokers") {
+                    options.brokers = options.brokers.filter(|count| outlasts_file(*count, &last, &manifest));
+                }
+                manifest
+            }
+            Some(manifest) => manifest.with_cluster_of(last),
+            None => last,
+        };
+
+        ensure!(
+            options.secure || !manifest.is_secure,
+            "TLS, logins and permissions (spec.listeners, spec.authorization) cannot begin while the cluster runs; \
+             `klamm down` stops it"
+        );
+        options.connect.check_change(&record.options.connect, &record.applied.connect)?;
+        record.options = options;
+
+        Self::new(manifest, &mut record.options, &arguments.data.path, is_new)
+    }
+
+    fn new(mut manifest: Manifest, options: &mut Options, data: &Path, is_new: bool) -> anyhow::Result<Self> {
+        if let Some(count) = options.brokers {
+            manifest.set_broker_count(count)?;
+        }
+        options.bucket.resolve()?;
+        bucket::select(&options.bucket, &mut manifest, data)?;
+
+        let cluster = validate(&manifest)?;
+        schemas::check(&manifest.schemas, &manifest.cluster)?;
+        manifest.topics.iter().try_for_each(topics::check)?;
+
+        manifest.note_missing_replicas(cluster.brokers().count());
+        manifest.notes.iter().for_each(output::progress);
+        Ok(Self { manifest, cluster, is_new })
+    }
+
+    pub fn broker_ids(&self) -> BTreeSet<BrokerId> {
+        self.cluster.brokers().map(|(_, id)| id).collect()
+    }
+}
+
+/// `--brokers` of an earlier call holds until a file changes its own number to one that is at least as high.
+fn outlasts_file(count: u8, last: &Manifest, new: &Manifest) -> bool {
+    let in_file = new.broker_count();
+    let holds = in_file == last.broker_count() || in_file < count.into();
+    if holds && in_file != usize::from(count) {
+        output::progress(format_args!(
+            "the cluster keeps --brokers {count}, although the file has {in_file}"
+        ));
+    }
+    holds
+}
+
+fn last_manifest(applied: &Applied) -> anyhow::Result<Manifest> {
+    let mut manifest = stored(applied.file.as_deref())?;
+    if applied.cluster_file != applied.file {
+        manifest = manifest.with_cluster_of(stored(applied.cluster_file.as_deref())?);
+    }
+
+    // The folder has the buckets, also those that were relative to the folder of that call.
+    manifest.cluster.spec.bucket = None;
+    manifest.cluster.spec.restore_from = None;
+    Ok(manifest)
+}
+
+fn stored(text: Option<&str>) -> anyhow::Result<Manifest> {
+    text.map_or_else(Manifest::quickstart, Manifest::parse).context("the file of the last `klamm up -f`")
+}
