@@ -72,6 +72,7 @@ fn secure_commands(klamm: &str, address: &str, bootstrap: &str, topic: &str, set
 }
 
 /// The login of the admin for the console and librdkafka. It names the file of the password, since output gets logged.
+/// The mechanism is PLAIN, because librdkafka before 2.6.1 cannot log in with SCRAM.
 fn logins(addresses: &str, topic: &str, security: &Security) -> String {
     let password = shell_word(&security.admin_password_file);
     let certificate = shell_word(&security.certificate);
@@ -79,12 +80,12 @@ fn logins(addresses: &str, topic: &str, security: &Security) -> String {
     let certificate_text = serde_json::Value::from(security.certificate.to_string_lossy());
     format!(
         r#"
-  kcat -C -b {addresses} -t {topic} -e -X security.protocol=SASL_SSL -X sasl.mechanism=SCRAM-SHA-512 \
+  kcat -C -b {addresses} -t {topic} -e -X security.protocol=SASL_SSL -X sasl.mechanism=PLAIN \
     -X sasl.username=admin -X sasl.password="$(cat {password})" -X ssl.ca.location={certificate}
 
 The settings for Python's confluent-kafka:
 
-  {{"bootstrap.servers": "{addresses}", "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
+  {{"bootstrap.servers": "{addresses}", "security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN",
    "sasl.username": "admin", "sasl.password": open({password_text}).read(),
    "ssl.ca.location": {certificate_text}}}
 

@@ -140,7 +140,8 @@ async fn serve(deployment: &mut Deployment, worker: &Worker) -> anyhow::Result<V
 
     let accepted: Vec<&Entry> =
         worker.entries.iter().filter(|entry| !refused.contains_key(&entry.name)).collect();
-    let failed = status::report(&rest, &accepted, deployment.wanted.is_new).await?;
+    let failed =
+        status::report(&rest, &mut deployment.client()?, &accepted, deployment.wanted.is_new).await?;
     Ok(refused.into_values().chain(failed).collect())
 }
 

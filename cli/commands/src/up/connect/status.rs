@@ -5,14 +5,20 @@ use super::{
     rest::{Found, Job, Rest},
 };
 use crate::output;
+use klamm_client::Client;
 use klamm_operator_api::TargetState;
-use std::time::{Duration, Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, Instant},
+};
 
 const INTERVAL: Duration = Duration::from_millis(200);
 /// A task is `RUNNING` before it has touched its system, and keeps its old status for a moment after a change.
 const STEADY_MIN: Duration = Duration::from_secs(2);
 /// The time for a task to get over an error that it retries.
 const RETRY_MAX: Duration = Duration::from_secs(10);
+/// After this time, the status alone decides about a sink without a group here. It may read another cluster.
+const JOIN_MAX: Duration = Duration::from_secs(30);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Debug, PartialEq, Eq)]
@@ -57,15 +63,49 @@ fn verdict(entry: &Entry, found: Option<&Found>, is_new_file: bool) -> Verdict {
     judge(found.map_or(&[], |found| &found.jobs), definition.state)
 }
 
+/// A sink may first touch its system when it gets partitions. Until then it is `RUNNING` without an error, also in each
+/// new attempt after one.
+fn is_joining(entry: &Entry, stable_groups: &BTreeSet<String>) -> bool {
+    let config = &entry.definition.config;
+    let is_sink = config.contains_key("topics") || config.contains_key("topics.regex");
+    let group = config.get("consumer.override.group.id").cloned();
+    is_sink && !stable_groups.contains(&group.unwrap_or_else(|| format!("connect-{}", entry.name)))
+}
+
+async fn stable_groups(client: &mut Client) -> BTreeSet<String> {
+    let groups = client.groups().await.unwrap_or_default(); // fails while a coordinator loads
+    groups.iter().filter(|group| group.state.as_str() == "Stable").map(|group| group.id.to_string()).collect()
+}
+
 /// Waits until the status is steady. Prints the connectors that are in their state, and returns the failures.
-pub async fn report(rest: &Rest, entries: &[&Entry], is_new_file: bool) -> anyhow::Result<Vec<String>> {
+pub async fn report(
+    rest: &Rest,
+    client: &mut Client,
+    entries: &[&Entry],
+    is_new_file: bool,
+) -> anyhow::Result<Vec<String>> {
     let began = Instant::now();
     let mut changed = began;
     let mut verdicts = Vec::new();
+    let mut causes = BTreeMap::<&str, String>::new();
     loop {
         let all = rest.connectors().await?;
-        let current: Vec<_> =
-            entries.iter().map(|entry| verdict(entry, all.get(&entry.name), is_new_file)).collect();
+        let groups = stable_groups(client).await;
+        let mut current = Vec::new();
+        for entry in entries {
+            let mut verdict = verdict(entry, all.get(&entry.name), is_new_file);
+            if let Verdict::Retrying(cause) = &verdict {
+                causes.insert(&entry.name, cause.clone());
+            } else if verdict == Verdict::Reached(TargetState::Running) && is_joining(entry, &groups) {
+                match causes.get(entry.name.as_str()) {
+                    Some(cause) => verdict = Verdict::Retrying(cause.clone()),
+                    None if began.elapsed() < JOIN_MAX => verdict = Verdict::Starting("it has no partitions"),
+                    None => {}
+                }
+            }
+            current.push(verdict);
+        }
+
         if !current.iter().map(std::mem::discriminant).eq(verdicts.iter().map(std::mem::discriminant)) {
             changed = Instant::now();
         }
