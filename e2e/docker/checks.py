@@ -153,7 +153,7 @@ def compose_has_a_cluster_with_logins():
         compose(f"cp secure:/data/secure/certificate.pem {WORK}")
         password = compose("exec secure cat data/secure/admin.password")
         kcat = f"kcat -b localhost:9094 -X security.protocol=SASL_SSL -X ssl.ca.location={WORK}/certificate.pem"
-        kcat += " -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=admin -X sasl.password="
+        kcat += " -X sasl.mechanism=PLAIN -X sasl.username=admin -X sasl.password="
 
         run(f"echo one | {kcat}{password} -P -t hello")
         assert compose("exec secure klamm consume hello --from-beginning --max 1") == "one\n"
