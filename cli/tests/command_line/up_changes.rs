@@ -89,7 +89,7 @@ fn settings_topics_and_schemas_follow_the_file() {
 fn connectors_follow_the_file_and_others_stay() {
     let port = unused_port().unwrap();
     let home = Home::start_with("connectors", &format!(" --no-registry --connect-port {port}"));
-    home.write("in.txt", "a\n");
+    std::fs::write(home.path.join("in.txt"), "a\n").unwrap();
     has(&home.apply("", &[&reader("Running", "1")], 0), "Connector reader runs");
     assert_eq!(home.succeed("consume lines -f -n 1 -e 120", b""), "a\n");
 
@@ -106,7 +106,7 @@ fn connectors_follow_the_file_and_others_stay() {
     assert_eq!(rest(port, "GET /connectors", ""), json!(["own"]));
 
     // New settings restart the worker. A file is in the way of the table.
-    home.write("in.txt", "a\nb\n");
+    std::fs::write(home.path.join("in.txt"), "a\nb\n").unwrap();
     home.write(".klamm/small/tables", "");
     let table = resource("Topic", "sales", "table: {format: Delta}");
     let notes = home.apply(
