@@ -29,7 +29,7 @@ x-healthcheck: &healthcheck
 services:
   lake:
     <<: *stack
-    user: root
+    user: "0"
     command: [prepare-lake]
     network_mode: none
     volumes: [data:/data, *lake]
@@ -72,7 +72,7 @@ services:
     ports: [127.0.0.1:8083:8083]
     healthcheck:
       <<: *healthcheck
-      test: [CMD, wget, -q, -Y, "off", -O, /dev/null, http://127.0.0.1:8083/health]
+      test: [CMD, wget, -q, -Y, "off", -O, /dev/null, http://connect:8083/health]
 
   console:
     <<: [*stack, *after-brokers]
