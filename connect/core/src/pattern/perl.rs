@@ -13,6 +13,8 @@ pub fn has_posix_class(pattern: &str) -> bool {
 /// Takes a pattern as it is. The grammar of `regex` decides, because `fancy-regex` also takes mistakes such as `a{`.
 pub fn read(pattern: &str) -> Option<Translation> {
     let regex = regex::Regex::new(pattern).ok()?;
+    super::compile(pattern).ok()?; // only `regex` takes `a**`
+
     let named = regex.capture_names().zip(0..).filter_map(|(name, number)| Some((name?.to_owned(), number)));
     let groups = Groups { count: regex.captures_len() - 1, names: named.collect(), ..Groups::default() };
 

@@ -46,7 +46,6 @@ fn spellings_that_earlier_versions_took_keep_their_meaning() {
         ("[[:alpha:]]", "b", "", "yes"),
         ("[[:alpha:]]", ":", "", "no"),
         (r"\u{61}\p{Greek}\p{lower}", "aαb", "", "yes"),
-        ("a**", "aa", "", "yes"),
     ] {
         assert_eq!(answer(pattern, name, replacement).as_deref(), Ok(expected), "{pattern}");
     }
