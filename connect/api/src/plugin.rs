@@ -84,7 +84,8 @@ pub trait Plugin: Send + Sync {
     }
 
     /// Reports what the other system says about the settings: a wrong password, a missing table. It changes nothing
-    /// there. It too runs in spite of other problems, and leaves out what it cannot try.
+    /// there. It too runs in spite of other problems, and leaves out what it cannot try. A system that it cannot
+    /// reach is a [`Problem::outage`].
     async fn probe(&self, settings: &Settings) -> Vec<Problem>;
 
     /// Divides the work among at most `most` tasks. Each element has what a task gets in addition to the connector's

@@ -82,6 +82,8 @@ pub struct Definition {
 #[derive(Clone, Deserialize)]
 pub struct Validation {
     pub configs: Vec<CheckedSetting>,
+    /// What the connector would wait for. `None` from a worker that does not tell, such as Java's.
+    pub outages: Option<Vec<String>>,
 }
 
 #[derive(Clone, Default, Deserialize)]

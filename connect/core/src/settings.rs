@@ -77,6 +77,8 @@ pub enum Severity {
     /// The connector does not start.
     Error,
     Warning,
+    /// A warning that the other system cannot be used now. The connector starts, and waits for it.
+    Outage,
 }
 
 /// Shown as `key: message`.
@@ -96,6 +98,11 @@ impl Problem {
     #[must_use]
     pub fn warning(key: impl Into<String>, message: impl Into<String>) -> Self {
         Self { severity: Severity::Warning, ..Self::error(key, message) }
+    }
+
+    #[must_use]
+    pub fn outage(key: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { severity: Severity::Outage, ..Self::error(key, message) }
     }
 }
 

@@ -31,7 +31,7 @@ pub async fn check_connector(
     problems.extend(check_topics(plugin.about().direction, &settings));
     problems.extend(plugin.check(&settings));
     let silent =
-        |_| vec![Problem::warning(common::CLASS.name, "the other system has not answered for a minute")];
+        |_| vec![Problem::outage(common::CLASS.name, "the other system has not answered for a minute")];
     problems.extend(tokio::time::timeout(PROBE_MAX, plugin.probe(&settings)).await.unwrap_or_else(silent));
     // The other checks take a feature of Java for a wrong value or an unknown setting.
     let java = java_only(Some(plugin.as_ref()), &settings);

@@ -69,7 +69,7 @@ impl Plugin for BigQuerySink {
 async fn probe(rest: &mut Rest, config: &Config, settings: &Settings) -> Result<(), Problem> {
     let problem = |key: &'static str| {
         move |error| match error {
-            Error::Retriable(cause) => Problem::warning(key, cause),
+            Error::Retriable(cause) => Problem::outage(key, cause),
             other => Problem::error(key, other.to_string()),
         }
     };

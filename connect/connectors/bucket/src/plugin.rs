@@ -92,7 +92,7 @@ impl Plugin for BucketSink {
                 vec![Problem::error(key.name, format!("{}: {cause}", objects.url()))]
             }
             Err(ObjectError::Unavailable(cause)) => {
-                vec![Problem::warning(key.name, format!("{} does not answer: {cause}", objects.url()))]
+                vec![Problem::outage(key.name, format!("{} does not answer: {cause}", objects.url()))]
             }
             _ => Vec::new(),
         }

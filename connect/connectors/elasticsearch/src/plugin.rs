@@ -73,19 +73,22 @@ impl Plugin for IndexSink {
         for _ in 0..client.node_count() {
             client.timeout = PROBE_TIMEOUT;
             match client.get(&[]).await {
-                Err(error) => problems.push(Problem::warning(keys::URL.name, error.to_string())),
+                Err(error) => problems.push(Problem::outage(keys::URL.name, error.to_string())),
                 Ok(reply) if reply.status == 401 => {
                     let message = format!("the user or the password is wrong or missing: {}", reply.cause());
                     return vec![Problem::error(keys::PASSWORD.name, message)];
                 }
                 // A user who may only write gets 403.
                 Ok(reply) if reply.status == 403 || reply.json()["version"].is_object() => {
+                    // One node is enough to work.
+                    problems =
+                        problems.into_iter().map(|one| Problem::warning(one.key, one.message)).collect();
                     problems.extend(self.missing_resources(&mut client, settings).await);
                     break;
                 }
                 Ok(reply) => {
                     let message = format!("{}, but not as Elasticsearch or OpenSearch does", reply.cause());
-                    problems.push(Problem::warning(keys::URL.name, message));
+                    problems.push(Problem::outage(keys::URL.name, message));
                 }
             }
         }

@@ -50,7 +50,7 @@ impl Plugin for FileSource {
         match settings.text(&FILE) {
             file if Path::new(file).is_dir() => vec![Problem::error(FILE.name, "is a folder; name a file")],
             file if file.is_empty() || Path::new(file).exists() => Vec::new(),
-            _ => vec![Problem::warning(FILE.name, "does not exist; the source waits for it")],
+            _ => vec![Problem::outage(FILE.name, "does not exist; the source waits for it")],
         }
     }
 

@@ -102,9 +102,9 @@ impl Plugin for Mirror {
             Ok(Ok(metadata)) => metadata.topics,
             Ok(Err(error)) if !error.is_retriable() => return vec![Problem::error(key, error.to_string())],
             Ok(Err(error)) => {
-                return vec![Problem::warning(key, format!("{error}. The connector keeps trying."))];
+                return vec![Problem::outage(key, format!("{error}. The connector keeps trying."))];
             }
-            Err(_) => return vec![Problem::warning(key, "no broker answers. The connector keeps trying.")],
+            Err(_) => return vec![Problem::outage(key, "no broker answers. The connector keeps trying.")],
         };
         let Ok(names) = Names::of(settings) else { return Vec::new() };
         let mut copies_any = false;

@@ -40,7 +40,7 @@ impl Plugin for TableSink {
         };
         let key = if matches!(config.home, Home::Bucket(_)) { config::BUCKET } else { config::CATALOG };
         let failure = routes::read(&config, &config.name).await.err();
-        failure.map(|failure| Problem::warning(key.name, failure.to_string())).into_iter().collect()
+        failure.map(|failure| Problem::outage(key.name, failure.to_string())).into_iter().collect()
     }
 
     /// A table has one writer.

@@ -7,7 +7,7 @@ use crate::{
 };
 use klamm_connect_api::{About, Context, Direction, Plugin, Reply};
 use klamm_connect_converters::{CONVERTERS, HEADER_CONVERTERS};
-use klamm_connect_core::{Fallback, Key, Settings, Type, common, resolve_class};
+use klamm_connect_core::{Fallback, Key, Settings, Severity, Type, common, resolve_class};
 use klamm_connect_transforms::{PREDICATES, TRANSFORMATIONS};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, sync::Arc};
@@ -104,6 +104,9 @@ pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
         return Err(Failure(400, format!("connector.class differs from the class in the path, {class}")));
     }
     let (settings, mut problems) = check_connector(&worker.settings, &worker.plugins, &config).await;
+    let outages = problems.iter().filter(|problem| problem.severity == Severity::Outage);
+    let outages: Vec<String> = outages.map(ToString::to_string).collect();
+
     problems.retain(is_error);
     let value = |name: &str, value: Option<&str>, recommended: &[&str]| {
         let errors: Vec<_> =
@@ -128,7 +131,7 @@ pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
         200,
         json!({
             "name": plugin.about().classes[0], "error_count": problems.len(),
-            "groups": ["Common", "Connector"], "configs": configs,
+            "groups": ["Common", "Connector"], "configs": configs, "outages": outages,
         }),
     )
 }

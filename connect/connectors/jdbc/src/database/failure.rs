@@ -40,7 +40,7 @@ impl Failure {
     pub fn problem(self) -> Problem {
         match self.cause {
             Cause::Outage => {
-                Problem::warning(URL.name, format!("{}. The connector keeps trying.", self.message))
+                Problem::outage(URL.name, format!("{}. The connector keeps trying.", self.message))
             }
             Cause::Login => Problem::error(PASSWORD.name, self.message),
             _ => Problem::error(URL.name, self.message),
