@@ -22,6 +22,10 @@ mod up;
 mod up_brokers;
 #[path = "command_line/up_changes.rs"]
 mod up_changes;
+#[path = "command_line/up_connectors.rs"]
+mod up_connectors;
+#[path = "command_line/up_failures.rs"]
+mod up_failures;
 
 use klamm_world::real::unused_port;
 use std::{

@@ -7,7 +7,7 @@ use super::{
 use std::{collections::BTreeSet, fs, process::Command};
 
 /// A port with those that `klamm up` derives from it for three brokers.
-fn three_ports() -> u16 {
+pub(super) fn three_ports() -> u16 {
     let mut drawn = BTreeSet::new();
     let last = std::iter::repeat_with(|| unused_port().unwrap()).find(|port| {
         drawn.insert(*port);

@@ -10,32 +10,40 @@ use std::{
 
 impl Home {
     /// Applies a Cluster with more fields, and resources. Returns standard error.
-    fn apply(&self, fields: &str, resources: &[&str], code: i32) -> String {
+    pub(super) fn apply(&self, fields: &str, resources: &[&str], code: i32) -> String {
+        self.up(" -f -", &self.file(fields, resources), code)
+    }
+
+    pub(super) fn file(&self, fields: &str, resources: &[&str]) -> String {
         let port = self.address.replace("localhost:", "");
-        let file = format!(
+        format!(
             "apiVersion: klamm.dev/v1alpha1\nkind: Cluster\nmetadata: {{name: small}}\nspec: {{\
              pools: [{{name: brokers, replicas: 1}}], listeners: [{{name: plain, port: {port}}}], {fields}}}\n{}",
             resources.concat()
-        );
-        let output = self.run("up --detach -f -", file.as_bytes());
+        )
+    }
+
+    /// Returns standard error.
+    pub(super) fn up(&self, options: &str, input: &str, code: i32) -> String {
+        let output = self.run(&format!("up --detach{options}"), input.as_bytes());
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         String::from_utf8_lossy(&output.stderr).into_owned()
     }
 }
 
-fn resource(kind: &str, name: &str, fields: &str) -> String {
+pub(super) fn resource(kind: &str, name: &str, fields: &str) -> String {
     format!(
         "---\napiVersion: klamm.dev/v1alpha1\nkind: {kind}\nmetadata: {{name: {name}}}\n\
          spec: {{clusterRef: {{name: small}}, {fields}}}\n"
     )
 }
 
-fn reader(state: &str, batch: &str) -> String {
+pub(super) fn reader(state: &str, batch: &str) -> String {
     let config = format!("file: in.txt, topic: lines, value.converter: StringConverter, batch.size: {batch}");
     resource("Connector", "reader", &format!("class: FileStreamSource, state: {state}, config: {{{config}}}"))
 }
 
-fn rest(port: u16, request: &str, body: &str) -> Value {
+pub(super) fn rest(port: u16, request: &str, body: &str) -> Value {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     let head = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
     write!(stream, "{request} HTTP/1.0\r\n{head}\r\n\r\n{body}").unwrap();
@@ -45,7 +53,7 @@ fn rest(port: u16, request: &str, body: &str) -> Value {
 }
 
 #[track_caller]
-fn has(text: &str, part: &str) {
+pub(super) fn has(text: &str, part: &str) {
     assert!(text.contains(part), "{text}");
 }
 
@@ -112,10 +120,10 @@ fn connectors_follow_the_file_and_others_stay() {
     let notes = home.apply(
         "connect: {config: {offset.flush.interval.ms: 500}}",
         &[&reader("Running", "2"), &table],
-        1,
+        0,
     );
     has(&notes, "stopping Kafka Connect");
-    has(&notes, "the table of topic sales does not run: ");
+    has(&notes, "the table of topic sales waits: ");
     assert!(!notes.contains("the table of topic sales is in"), "{notes}");
     assert_eq!(rest(port, "GET /connectors", ""), json!(["own", "reader", "small-table-sales"]));
     assert_eq!(home.succeed("consume lines -f -n 2 -e 120", b""), "a\nb\n");

@@ -1,9 +1,9 @@
 //! Further processes of `klamm` that belong to a local cluster, such as its Connect worker.
 //!
 //! Each has the files `NAME.pid` and `NAME.log` in the cluster's folder. The state file does not list them, because
-//! older versions refuse unknown fields in it.
+//! older versions refuse unknown fields in it. A stop removes `NAME.pid`, so one without a process marks a crash.
 
-use super::processes::{arguments, start_time};
+use super::processes::{arguments, heir, start_time};
 use anyhow::Context;
 use std::{
     ffi::OsStr,
@@ -44,6 +44,19 @@ impl Companion {
 
     /// The companions of the cluster in `folder` that are running.
     pub fn running(folder: &Path) -> Vec<Self> {
+        Self::all(folder).into_iter().filter(Self::is_running).collect()
+    }
+
+    /// Those that have ended, and are not forgotten yet.
+    pub fn ended(folder: &Path) -> Vec<Self> {
+        Self::all(folder).into_iter().filter(|one| !one.is_running()).collect()
+    }
+
+    pub fn forget(self) {
+        let _ = fs::remove_file(self.log.with_extension("pid")); // a file that stays only causes a warning
+    }
+
+    fn all(folder: &Path) -> Vec<Self> {
         let read = |file: PathBuf| {
             let text = fs::read_to_string(&file).ok()?;
             let (pid, started) = text.split_once(' ')?;
@@ -57,7 +70,18 @@ impl Companion {
         };
         let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
         let files = files.filter(|file| file.extension().is_some_and(|extension| extension == "pid"));
-        files.filter_map(read).filter(Self::is_running).collect()
+        files.filter_map(read).map(Self::or_heir).collect()
+    }
+
+    /// A killed `klamm connect` leaves its worker running, which then stands for it.
+    fn or_heir(self) -> Self {
+        if self.is_running() {
+            return self;
+        }
+        match heir(self.pid, &self.log) {
+            Some(pid) => Self { pid, started: start_time(pid), ..self },
+            None => self,
+        }
     }
 
     /// The companion with this name, if it is running.

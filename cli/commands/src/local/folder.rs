@@ -55,7 +55,7 @@ pub struct Folder {
 
 impl Folder {
     /// Opens the folder of a cluster with these brokers, or creates it. Brokers that are added later
-    /// begin without a vote in the metadata quorum.
+    /// begin without a vote in the metadata quorum, and only [`Folder::write`] makes them part of the cluster.
     pub fn open(world: &World, path: &Path, brokers: &BTreeSet<BrokerId>) -> anyhow::Result<Self> {
         std::fs::create_dir_all(path).with_context(|| format!("cannot create {}", path.display()))?;
         let path = path.canonicalize()?;
@@ -76,7 +76,9 @@ impl Folder {
                 place.insert(Node { directory, votes: is_new && voters.contains(id), ports, pid: None });
             }
         }
-        folder.write()?;
+        if is_new {
+            folder.write()?;
+        }
         Ok(folder)
     }
 
@@ -126,7 +128,7 @@ impl Folder {
         Ok(Some(Self { path: path.to_owned(), state }))
     }
 
-    fn write(&self) -> anyhow::Result<()> {
+    pub fn write(&self) -> anyhow::Result<()> {
         let file = self.path.join(STATE_FILE);
         let partial = file.with_extension(std::process::id().to_string()); // other processes read the file meanwhile
         std::fs::write(&partial, serde_json::to_string_pretty(&self.state)?)

@@ -5,9 +5,10 @@ use anyhow::bail;
 use klamm_types::BrokerId;
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
+    collections::BTreeSet,
     ffi::OsStr,
     os::unix::ffi::OsStrExt,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -21,6 +22,25 @@ pub fn start_time(pid: u32) -> Option<u64> {
     fields.nth(18)?.parse().ok()
 }
 
+/// A process in the group of `leader` that writes to its log. The id of the group alone may have passed to others.
+pub fn heir(leader: u32, log: &Path) -> Option<u32> {
+    let log = log.canonicalize().ok()?;
+    all_pids().find(|pid| {
+        group(*pid) == Some(leader)
+            && std::fs::read_link(format!("/proc/{pid}/fd/2")).is_ok_and(|file| file == log)
+    })
+}
+
+fn group(pid: u32) -> Option<u32> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    status.rsplit_once(") ")?.1.split(' ').nth(2)?.parse().ok()
+}
+
+fn all_pids() -> impl Iterator<Item = u32> {
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
 /// True for a broker that has given up its memory, but perhaps not yet its ports and the lock of its data.
 pub fn is_exiting_broker(pid: u32) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
@@ -31,10 +51,17 @@ pub fn is_exiting_broker(pid: u32) -> bool {
 /// Stops all companions, or `only` one. Returns true if one was running. They stop before the brokers, which they need
 /// to save their progress.
 pub fn stop_companions(folder: &Folder, only: Option<&str>) -> anyhow::Result<bool> {
-    stop(folder, Signal::TERM, || {
-        let all = Companion::running(&folder.path).into_iter();
-        all.filter(|one| only.is_none_or(|name| name == one.name)).map(|one| (one.name, one.pid)).collect()
-    })
+    let is_chosen = |one: &Companion| only.is_none_or(|name| name == one.name);
+    let was_running = stop(folder, Signal::TERM, || {
+        Companion::running(&folder.path)
+            .into_iter()
+            .filter(is_chosen)
+            .map(|one| (one.name, one.pid))
+            .collect()
+    })?;
+
+    Companion::ended(&folder.path).into_iter().filter(is_chosen).for_each(Companion::forget);
+    Ok(was_running)
 }
 
 /// Stops all brokers, or `only` one, so that no supervisor starts them again. Returns true if one was running.
@@ -56,20 +83,24 @@ fn brokers(folder: &Folder, only: Option<BrokerId>) -> Vec<(String, u32)> {
     chosen.map(|(id, pid)| (format!("broker {id}"), pid)).collect()
 }
 
-/// Sends the signal to the processes, and waits until `running` lists none.
+/// Sends the signal once to each process that `running` lists, until it lists none.
 fn stop(folder: &Folder, signal: Signal, running: impl Fn() -> Vec<(String, u32)>) -> anyhow::Result<bool> {
-    let (processes, started) = (running(), Instant::now());
-    for process in processes.iter().filter_map(|(_, pid)| Pid::from_raw(*pid as i32)) {
-        let _ = kill_process(process, signal); // fails if the process has just exited
-    }
-    while let Some((name, pid)) = running().first() {
+    let started = Instant::now();
+    let mut signalled = BTreeSet::new();
+    loop {
+        let processes = running();
+        let Some((name, pid)) = processes.first() else { return Ok(!signalled.is_empty()) };
+        let new = processes.iter().filter(|(_, pid)| signalled.insert(*pid));
+        for process in new.filter_map(|(_, pid)| Pid::from_raw(*pid as i32)) {
+            let _ = kill_process(process, signal); // fails if the process has just exited
+        }
+
         if started.elapsed() > STOP_MAX {
             let path = folder.path.display();
             bail!("{name} (process {pid}) has not stopped within {STOP_MAX:?}; its log is in {path}");
         }
         std::thread::sleep(Duration::from_millis(20));
     }
-    Ok(!processes.is_empty())
 }
 
 /// The program and its arguments. Empty once the process has ended, even if nobody has waited for it.
@@ -105,9 +136,7 @@ impl RunningBroker {
 
 /// Finds the brokers of all clusters that `klamm up` runs on this machine.
 pub fn running_brokers() -> impl Iterator<Item = RunningBroker> {
-    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let arguments = pids.filter_map(broker_arguments).flatten();
+    let arguments = all_pids().filter_map(broker_arguments).flatten();
     arguments.filter(|path| path.ends_with("broker.yaml")).filter_map(|configuration| {
         let cluster = configuration.parent()?.parent()?; // DATA/CLUSTER/broker-ID/broker.yaml
         let data = cluster.join(STATE_FILE).exists().then(|| cluster.parent())??.to_owned();

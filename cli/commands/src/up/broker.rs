@@ -27,6 +27,8 @@ const START_MAX: Duration = Duration::from_secs(120);
 /// The time for a new process to appear in `/proc` as a broker.
 const EXEC_MAX: Duration = Duration::from_secs(5);
 
+const ANSWER_MAX: Duration = Duration::from_secs(10);
+
 const CANNOT_START: &str = "cannot start klamm-broker, which must be in the folder of klamm or in the PATH";
 
 /// A broker that this process has started. It runs on when this value is dropped.
@@ -40,15 +42,7 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Formats the data folder if it is new, and starts the process.
-    pub async fn start(folder: &mut Folder, id: BrokerId) -> anyhow::Result<Self> {
-        if !is_formatted(folder, id) {
-            format(folder, id, &folder.home(id).join("broker.yaml")).await?;
-        }
-        Self::spawn(folder, id)
-    }
-
-    /// Starts the process with the configuration of its last start.
+    /// Starts the process with the configuration in its folder.
     pub fn spawn(folder: &mut Folder, id: BrokerId) -> anyhow::Result<Self> {
         let home = folder.home(id);
         let log_file = home.join("broker.log");
@@ -134,7 +128,8 @@ pub fn last_line(log: &Path) -> String {
     text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("its log is empty").to_owned()
 }
 
-async fn format(folder: &Folder, id: BrokerId, config: &Path) -> anyhow::Result<()> {
+pub async fn format(folder: &Folder, id: BrokerId) -> anyhow::Result<()> {
+    let config = folder.home(id).join("broker.yaml");
     let mut format = tokio::process::Command::from(program());
     format.arg("format").arg("--config").arg(config).args(["--cluster-id", &folder.state.cluster_id]);
     match folder.node(id)?.votes {
@@ -154,9 +149,9 @@ fn program() -> Command {
     Command::new(if own.exists() { own } else { PathBuf::from("klamm-broker") })
 }
 
-/// Returns the status and the text of a broker's page, or none if no broker listens.
+/// Returns the status and the text of a broker's page, or none if no broker answers.
 pub async fn ask(port: u16, path: &str) -> Option<(u16, String)> {
-    let client = Client::new(Rules::default());
+    let client = Client::new(Rules { request_max: Some(ANSWER_MAX), ..Rules::default() });
     let request = client.request(Method::GET, &format!("http://127.0.0.1:{port}{path}"));
     let reply = client.send(request).await.ok()?;
 

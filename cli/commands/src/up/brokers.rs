@@ -4,6 +4,7 @@ use super::{
     admin_settings,
     broker::{self, Broker},
     deployment::Deployment,
+    retention,
 };
 use crate::{local::Folder, output};
 use anyhow::{Context, bail};
@@ -19,13 +20,23 @@ const BEHIND_MILLIS_MAX: u64 = 2000;
 
 /// Starts the brokers of the Cluster that do not run, with new settings.
 pub async fn start_missing(deployment: &mut Deployment) -> anyhow::Result<Vec<Broker>> {
-    let running = deployment.folder.running();
-    let mut started = Vec::new();
-    for id in deployment.wanted.broker_ids().into_iter().filter(|id| !running.contains_key(&id.0)) {
-        broker::write_settings(&deployment.folder, id, &deployment.broker_settings(id)?)?;
-        started.push(Broker::start(&mut deployment.folder, id).await?);
+    let missing = deployment.folder.stopped();
+    for id in &missing {
+        configure(deployment, *id)?;
+        if !broker::is_formatted(&deployment.folder, *id) {
+            broker::format(&deployment.folder, *id).await?;
+        }
     }
-    Ok(started)
+
+    deployment.folder.write()?; // from here on, added brokers may get records
+    missing.into_iter().map(|id| Broker::spawn(&mut deployment.folder, id)).collect()
+}
+
+/// Writes the settings for the next start of a broker.
+pub fn configure(deployment: &Deployment, id: BrokerId) -> anyhow::Result<()> {
+    let mut settings = deployment.broker_settings(id)?;
+    retention::keep_defaults(&deployment.folder, id, &mut settings);
+    broker::write_settings(&deployment.folder, id, &settings)
 }
 
 pub async fn wait_until_ready(brokers: &mut [Broker]) -> anyhow::Result<()> {
@@ -53,9 +64,10 @@ pub async fn wait_until_in_sync(folder: &Folder) -> anyhow::Result<()> {
     for id in folder.running().into_keys() {
         let bootstrap = vec![("127.0.0.1".to_owned(), folder.node(BrokerId(id))?.ports.brokers)];
         let mut client = Client::new(klamm_world::real::world(), Settings { bootstrap, ..admin.clone() });
-        retry(async || check_in_sync(&mut client).await)
-            .await
-            .context("the brokers run, but are not in sync")?;
+        retry(folder, async || {
+            check_in_sync(&mut client).await.context("the brokers run, but are not in sync")
+        })
+        .await?;
     }
     Ok(())
 }
@@ -74,12 +86,33 @@ async fn check_in_sync(client: &mut Client) -> anyhow::Result<()> {
 }
 
 /// Repeats a step until it succeeds. Returns its last error after [`WAIT_MAX`].
-pub async fn retry(mut step: impl AsyncFnMut() -> anyhow::Result<()>) -> anyhow::Result<()> {
+pub async fn retry(folder: &Folder, mut step: impl AsyncFnMut() -> anyhow::Result<()>) -> anyhow::Result<()> {
     let began = Instant::now();
+    unless_one_exits(folder, async {
+        loop {
+            match step().await {
+                Err(_) if began.elapsed() < WAIT_MAX => tokio::time::sleep(INTERVAL).await,
+                outcome => return outcome,
+            }
+        }
+    })
+    .await
+}
+
+/// Ends a wait when a broker exits. Nobody else can start it, because this call has the lock.
+pub async fn unless_one_exits(
+    folder: &Folder,
+    wait: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<()> {
+    let mut wait = std::pin::pin!(wait);
     loop {
-        match step().await {
-            Err(_) if began.elapsed() < WAIT_MAX => tokio::time::sleep(INTERVAL).await,
-            outcome => return outcome,
+        for id in folder.stopped() {
+            if folder.node(id)?.pid.is_some() && broker::is_formatted(folder, id) {
+                return Err(broker::unexpected_exit(id, &folder.home(id)));
+            }
+        }
+        if let Ok(outcome) = tokio::time::timeout(INTERVAL, &mut wait).await {
+            return outcome;
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use super::{
     Arguments, brokers, bucket, connect, deployment::Deployment, growth, manifest::Manifest, ports,
-    record::Record, registry::Registry, rollout, sample, schemas, settings::Access, topics, wanted::Wanted,
+    record::Record, registry::Registry, retention, rollout, sample, schemas, settings::Access, topics,
+    unfinished, wanted::Wanted,
 };
 use crate::{
     local::{Folder, down_command, stop_companions},
@@ -18,28 +19,40 @@ pub async fn run(arguments: &Arguments, file: Option<Manifest>, mut folder: Fold
     let Some(record) = Record::read(&folder.path)? else {
         return revive_only(arguments, folder).await;
     };
-    let had_bucket = bucket::is_remembered(&folder);
     let mut deployment = prepare(arguments, file, folder, record).context(REFUSED)?;
 
+    if !deployment.record.applied.unfinished.is_empty() {
+        // That call may have left a broker with settings with which it cannot start.
+        deployment.folder.stopped().into_iter().try_for_each(|id| brokers::configure(&deployment, id))?;
+    }
     brokers::revive(&mut deployment.folder).await?; // the checks need their answers
     check(&deployment).await.context(REFUSED)?;
 
-    let is_growing = deployment.wanted.broker_ids().len() > deployment.folder.running().len();
-    if is_growing {
-        add_brokers(&mut deployment).await?;
-    }
-    growth::complete(&deployment).await?;
-
-    bucket::remember(&deployment.wanted.manifest.cluster.spec, &deployment.folder)?;
-    let has_new_bucket = !had_bucket && bucket::is_remembered(&deployment.folder);
-    if deployment.wanted.is_new || is_growing || has_new_bucket {
-        rollout::run(&mut deployment).await?;
-    }
-
-    deployment.apply_resources().await?;
+    apply(&mut deployment).await.inspect_err(|_| unfinished::report(&deployment.record.applied))?;
     let failed = deployment.serve(true).await?;
     bucket::Watch::start(&deployment.wanted.manifest.cluster.spec, &deployment.folder).await;
     if deployment.wanted.is_new || arguments.detach { failed.into_result() } else { Ok(()) }
+}
+
+async fn apply(deployment: &mut Deployment) -> anyhow::Result<()> {
+    let had_bucket = bucket::is_remembered(&deployment.folder);
+    deployment.begin()?;
+    let has_new_bucket = !had_bucket && bucket::is_remembered(&deployment.folder);
+
+    let is_growing = deployment.wanted.broker_ids().len() > deployment.folder.running().len();
+    if is_growing {
+        add_brokers(deployment).await?;
+    }
+
+    let needs_rollout = deployment.wanted.is_new || is_growing || has_new_bucket;
+    if needs_rollout {
+        retention::suspend(deployment).await?;
+    }
+    growth::complete(deployment).await?;
+    if needs_rollout {
+        rollout::run(deployment).await?;
+    }
+    deployment.apply_resources().await
 }
 
 /// Older versions kept no record of their options and file, so any change could undo one of them.
@@ -61,7 +74,7 @@ fn prepare(
     folder: Folder,
     mut record: Record,
 ) -> anyhow::Result<Deployment> {
-    let wanted = Wanted::while_running(arguments, file, &mut record)?;
+    let wanted = Wanted::while_running(arguments, file, &folder, &mut record)?;
     ensure!(
         folder.path.ends_with(wanted.manifest.name()),
         "the first start of {} was interrupted; -f must name its file",
@@ -88,13 +101,13 @@ async fn check(deployment: &Deployment) -> anyhow::Result<()> {
 }
 
 async fn add_brokers(deployment: &mut Deployment) -> anyhow::Result<()> {
-    // Brokers are never removed, so later calls must know of the new ones even if this call fails.
-    deployment.record.applied.cluster_file = deployment.wanted.manifest.cluster_text.clone();
-    deployment.save()?;
-
     let ids = deployment.wanted.broker_ids();
     deployment.folder = Folder::open(&klamm_world::real::world(), &deployment.folder.path, &ids)?;
     brokers::wait_until_ready(&mut brokers::start_missing(deployment).await?).await?;
+
+    // Brokers are never removed, so later calls need the Cluster that has them even if this call fails.
+    deployment.record.applied.cluster_file = deployment.wanted.manifest.cluster_text.clone();
+    deployment.save()?;
 
     deployment.access.write_client_settings()?;
     stop_companions(&deployment.folder, Some(sample::COMPANION)).map(drop) // it returns with all addresses

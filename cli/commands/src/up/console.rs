@@ -56,6 +56,7 @@ pub async fn start(
 ) -> anyhow::Result<Option<String>> {
     let (port, listen) = (options.console_port, SocketAddr::new(addresses.listen, options.console_port));
     if options.no_console {
+        stop_companions(folder, Some(COMPANION))?;
         return Ok(None);
     }
     let Route { bootstrap, settings } = route(folder, addresses, &targets)?;
@@ -93,6 +94,7 @@ pub async fn start(
                 "the cluster has no console: {}",
                 super::broker::last_line(&console.log)
             ));
+            console.forget();
             return Ok(None);
         }
         tokio::time::sleep(READINESS_INTERVAL).await;

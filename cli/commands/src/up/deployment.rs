@@ -1,12 +1,12 @@
 //! A cluster that one call of `klamm up` works on, and the steps that a start and a change have in common.
 
 use super::{
-    admin_settings, connect, console, ready,
+    admin_settings, bucket, connect, console, ready,
     record::Record,
     registry::Registry,
     sample, schemas,
     settings::{Access, broker_settings},
-    topics,
+    topics, unfinished,
     wanted::Wanted,
 };
 use crate::{local::Folder, output};
@@ -35,6 +35,15 @@ impl Deployment {
         broker_settings(&self.wanted.cluster, id, &self.folder, &self.folder.home(id), &self.access)
     }
 
+    /// Stores what a later call must know if this one ends halfway.
+    pub fn begin(&mut self) -> anyhow::Result<()> {
+        if !bucket::is_remembered(&self.folder) {
+            self.record.applied.local_tables = connect::local_tables(&self.folder)?;
+        }
+        unfinished::begin(self)?;
+        bucket::remember(&self.wanted.manifest.cluster.spec, &self.folder)
+    }
+
     /// Records the file, whose Cluster the brokers now have, and applies its Topics and Schemas.
     pub async fn apply_resources(&mut self) -> anyhow::Result<()> {
         let manifest = &self.wanted.manifest;
@@ -42,7 +51,7 @@ impl Deployment {
         self.record.applied.file = manifest.text.clone();
         self.save()?;
         if !self.wanted.is_new {
-            return Ok(());
+            return unfinished::finish(self).await;
         }
 
         let mut client = self.client()?;
@@ -57,10 +66,12 @@ impl Deployment {
         }
         self.save().and(outcome)?;
 
-        schemas::register(&mut client, &manifest.schemas).await
+        schemas::register(&mut client, &manifest.schemas).await?;
+        self.record.applied.declared = self.wanted.declared.clone();
+        unfinished::finish(self).await
     }
 
-    /// Starts what runs beside the brokers, and prints the addresses. Returns the connectors that do not run.
+    /// Starts what runs beside the brokers, and prints the addresses.
     pub async fn serve(&mut self, is_detached: bool) -> anyhow::Result<Failed> {
         if self.record.options.sample_data {
             sample::start(&self.folder).await?;
@@ -98,19 +109,28 @@ impl Deployment {
             ready::message(manifest, &hosts, is_detached, &self.folder.path, security, &services).as_bytes(),
         )?;
         workers.failures.iter().for_each(output::progress);
-        Ok(Failed(workers.failures.len()))
+        unfinished::report(&self.record.applied);
+
+        // A call with a file answers only for that file.
+        let is_unfinished = !self.wanted.is_new && !self.record.applied.unfinished.is_empty();
+        Ok(Failed { connectors: workers.failures.len(), is_unfinished })
     }
 }
 
-/// The number of connectors and tables that are not as the file says.
-pub struct Failed(usize);
+/// What is not as the file says, in a cluster that serves.
+pub struct Failed {
+    /// The number of connectors and tables that have failed or were refused.
+    connectors: usize,
+    is_unfinished: bool,
+}
 
 impl Failed {
     pub fn into_result(self) -> anyhow::Result<()> {
+        ensure!(!self.is_unfinished, "the cluster runs, with a file that is applied only in part");
         ensure!(
-            self.0 == 0,
+            self.connectors == 0,
             "the cluster runs, with {} in its connectors and tables",
-            output::counted(self.0, "error")
+            output::counted(self.connectors, "error")
         );
         Ok(())
     }

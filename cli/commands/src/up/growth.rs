@@ -17,7 +17,9 @@ pub async fn complete(deployment: &Deployment) -> anyhow::Result<()> {
         return Ok(()); // all brokers were there at the first start
     }
     let mut client = deployment.client()?;
-    brokers::retry(async || add_voters(&mut client, deployment).await).await.context("cannot add voters")?;
+    brokers::retry(&deployment.folder, async || add_voters(&mut client, deployment).await)
+        .await
+        .context("cannot add voters")?;
     add_replicas(&mut client, deployment).await
 }
 

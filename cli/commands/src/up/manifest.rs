@@ -10,6 +10,8 @@ use std::{collections::BTreeSet, io::Read, path::Path};
 const QUICKSTART: &str = include_str!("../../../../manifests/examples/quickstart.yaml");
 
 pub struct Manifest {
+    /// The canonical path of the file that this call has read. Standard input and pipes have none.
+    pub path: Option<String>,
     /// The text of the file. `None` for the quickstart.
     pub text: Option<String>,
     /// The same for the file from which `cluster` is.
@@ -44,7 +46,16 @@ impl Manifest {
         };
         outcome.with_context(|| format!("cannot read {name} (--file)"))?;
 
-        decode_text(&bytes).map_err(Into::into).and_then(|text| Self::parse(&text)).context(name)
+        let manifest =
+            decode_text(&bytes).map_err(Into::into).and_then(|text| Self::parse(&text)).context(name)?;
+        let path = file.canonicalize().ok().filter(|path| file != Path::new("-") && path.is_file());
+        Ok(Self { path: path.map(|path| path.display().to_string()), ..manifest })
+    }
+
+    /// The name of a new file in messages.
+    pub fn title(&self) -> &str {
+        let unnamed = if self.text.is_some() { "the file from standard input" } else { "the quickstart" };
+        self.path.as_deref().unwrap_or(unnamed)
     }
 
     /// The name of the Cluster.
@@ -129,6 +140,7 @@ impl Manifest {
         }
         let text = Some(text.to_owned());
         Ok(Self {
+            path: None,
             cluster_text: text.clone(),
             text,
             has_cluster,

@@ -19,6 +19,7 @@ mod ports;
 mod ready;
 mod record;
 mod registry;
+mod retention;
 mod rollout;
 pub mod sample;
 mod schemas;
@@ -27,10 +28,11 @@ mod settings;
 mod start;
 mod supervisor;
 mod topics;
+mod unfinished;
 mod wanted;
 
 use crate::{
-    local::{DataFolder, Folder, Lock},
+    local::{Companion, DataFolder, Folder, Lock},
     output,
 };
 use anyhow::anyhow;
@@ -90,7 +92,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     }
 }
 
-/// Without a file, a call means the running cluster that has lost a broker, else the one on the default port.
+/// Without a file, a call means the running cluster that has lost a broker, else the one on the default port, else one
+/// that has lost another process.
 fn default_folder(data: &Path) -> anyhow::Result<PathBuf> {
     // A neighbour that cannot be read, such as lost+found of a volume, must not prevent the start.
     let mut running = Folder::all_in(data).unwrap_or_default();
@@ -99,10 +102,16 @@ fn default_folder(data: &Path) -> anyhow::Result<PathBuf> {
     let incomplete = running.iter().find(|folder| !folder.stopped().is_empty());
     match incomplete
         .or_else(|| running.iter().find(|folder| ports::is_own(folder, BrokerId(0), DEFAULT_PORT)))
+        .or_else(|| running.iter().find(|folder| has_lost_companion(folder)))
     {
         Some(folder) => Ok(folder.path.clone()),
         None => Ok(data.join(Manifest::quickstart()?.name())),
     }
+}
+
+/// Without a record, the options of the process are not known.
+fn has_lost_companion(folder: &Folder) -> bool {
+    !Companion::ended(&folder.path).is_empty() && matches!(record::Record::read(&folder.path), Ok(Some(_)))
 }
 
 /// People who come from another image expect its variables to work. Their values may be secrets.

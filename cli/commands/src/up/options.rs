@@ -10,6 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Clients and the other brokers depend on these, so they cannot change one broker at a time.
 const FIXED: [&str; 5] = ["listen", "advertise", "secure", "registry_port", "no_registry"];
 
+/// To name the port of a service takes back the option that has switched it off.
+const SWITCHES: [(&str, &str); 2] = [("console_port", "no_console"), ("connect_port", "no_connect")];
+
 /// In JSON this is one flat object, whose keys are clap's ids of the options.
 #[derive(Args, Clone, Serialize, Deserialize)]
 pub struct Options {
@@ -45,6 +48,10 @@ impl Options {
     pub fn updated(&self, call: &Self, chosen: &BTreeSet<String>) -> anyhow::Result<Self> {
         let mut all = json!(self);
         let call = json!(call);
+        for (_, off) in SWITCHES.into_iter().filter(|(port, _)| chosen.contains(*port)) {
+            all[off] = json!(false);
+        }
+
         for id in chosen {
             let Some(value) = call.get(id).filter(|value| **value != all[id]) else { continue };
             ensure!(

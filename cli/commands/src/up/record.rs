@@ -7,7 +7,7 @@ use crate::local::replace_secret;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::ErrorKind,
     path::{Path, PathBuf},
 };
@@ -44,6 +44,13 @@ pub struct Applied {
     pub dynamic: BTreeMap<String, String>,
     /// By topic, the names of the settings that its Topic has set.
     pub topic_settings: BTreeMap<String, Vec<String>>,
+    /// The titles of the files that are applied only in part, with true for one that has the Cluster.
+    pub unfinished: BTreeMap<String, bool>,
+    /// The defaults that [`super::retention`] has suspended, with the ids of the brokers.
+    pub suspended: BTreeMap<String, BTreeSet<i32>>,
+    pub declared: connect::Declared,
+    /// The tables that were in the cluster's folder before it got a bucket.
+    pub local_tables: BTreeSet<String>,
     pub connect: connect::Applied,
 }
 

@@ -129,6 +129,10 @@ pub async fn run(deployment: &mut Deployment) -> anyhow::Result<()> {
 /// A broker that does not start with the new settings gets its old ones back.
 async fn restart(folder: &mut Folder, id: BrokerId, files: &Files) -> anyhow::Result<()> {
     let Err(error) = restart_with(folder, id, &files.wanted).await else { return Ok(()) };
+    if folder.stopped().iter().any(|other| *other != id) {
+        return Err(error); // the settings are not the cause
+    }
+
     restart_with(folder, id, &files.current)
         .await
         .with_context(|| format!("{error:#}; with its old settings"))?;
@@ -138,7 +142,8 @@ async fn restart(folder: &mut Folder, id: BrokerId, files: &Files) -> anyhow::Re
 async fn restart_with(folder: &mut Folder, id: BrokerId, settings: &Settings) -> anyhow::Result<()> {
     stop_brokers(folder, Some(id))?;
     broker::write_settings(folder, id, settings)?;
-    Broker::spawn(folder, id)?.wait_until_ready().await
+    let mut broker = Broker::spawn(folder, id)?;
+    brokers::unless_one_exits(folder, broker.wait_until_ready()).await
 }
 
 #[cfg(test)]

@@ -7,9 +7,10 @@ use super::{
     manifest::Manifest,
     ports,
     registry::Registry,
-    rollout,
+    retention, rollout,
     settings::Access,
     supervisor::Supervisor,
+    unfinished,
     wanted::Wanted,
 };
 use crate::{
@@ -33,7 +34,10 @@ pub async fn run(
     crate::optimisation::note_if_missing();
 
     let serving = async {
-        let failed = start(&mut deployment, arguments).await?;
+        start(&mut deployment, arguments)
+            .await
+            .inspect_err(|_| unfinished::report(&deployment.record.applied))?;
+        let failed = deployment.serve(arguments.detach).await?;
         let watch = bucket::Watch::start(&deployment.wanted.manifest.cluster.spec, &deployment.folder);
         if arguments.detach {
             watch.await;
@@ -72,21 +76,24 @@ fn prepare(arguments: &Arguments, file: Option<Manifest>, path: &Path) -> anyhow
     ports::check_free(&wanted.cluster, &options.addresses, None)?;
     options.addresses.unreachable().iter().for_each(output::progress);
 
-    let mut folder = Folder::open(&klamm_world::real::world(), path, &wanted.broker_ids())?;
-    stop_companions(&folder, None)?; // of a run whose brokers were killed
-    for id in folder.stopped() {
-        folder.set_pid(id, None)?; // a restarted container gives the same ids to other processes
+    if let Some(mut folder) = Folder::read(path)? {
+        stop_companions(&folder, None)?; // of a run whose brokers were killed
+        for id in folder.stopped() {
+            folder.set_pid(id, None)?; // a restarted container gives the same ids to other processes
+        }
     }
-    bucket::remember(&wanted.manifest.cluster.spec, &folder)?;
+    let folder = Folder::open(&klamm_world::real::world(), path, &wanted.broker_ids())?;
 
     let registry = Registry::new(&options.registry, &wanted.cluster, &options.addresses, options.secure);
     let access = Access::open(&folder, options, registry)?;
     access.write_client_settings()?;
-    record.write(&folder.path)?;
-    Ok(Deployment { wanted, record, folder, access })
+
+    let mut deployment = Deployment { wanted, record, folder, access };
+    deployment.begin()?;
+    Ok(deployment)
 }
 
-async fn start(deployment: &mut Deployment, arguments: &Arguments) -> anyhow::Result<Failed> {
+async fn start(deployment: &mut Deployment, arguments: &Arguments) -> anyhow::Result<()> {
     let mut started = brokers::start_missing(deployment).await?;
     let spec = &deployment.wanted.manifest.cluster.spec;
     tokio::select! {
@@ -100,9 +107,9 @@ async fn start(deployment: &mut Deployment, arguments: &Arguments) -> anyhow::Re
     if !arguments.keep_features {
         features::raise(&mut deployment.client()?).await?;
     }
+    retention::suspend(deployment).await?;
     growth::complete(deployment).await?;
     rollout::run(deployment).await?; // dynamic settings of an earlier file would override the new one
 
-    deployment.apply_resources().await?;
-    deployment.serve(arguments.detach).await
+    deployment.apply_resources().await
 }

@@ -2,6 +2,7 @@
 
 use super::{
     Arguments, bucket,
+    connect::Declared,
     manifest::Manifest,
     options::Options,
     record::{Applied, Origin, Record},
@@ -18,30 +19,40 @@ use std::{collections::BTreeSet, path::Path};
 pub struct Wanted {
     pub manifest: Manifest,
     pub cluster: ValidatedCluster,
+    /// The Connectors and tables of the manifest, and those that stay from other files.
+    pub declared: Declared,
     /// False if the manifest is that of an earlier call. What people have changed since then stays.
     pub is_new: bool,
 }
 
 impl Wanted {
-    /// For a cluster that does not run. It takes the options of this call, and without a file the last one.
+    /// For a cluster that does not run. It takes the options of this call, and the last file or Cluster if
+    /// the call has none.
     pub fn at_start(
         arguments: &Arguments,
         file: Option<Manifest>,
         path: &Path,
     ) -> anyhow::Result<(Self, Record)> {
-        let applied = Record::read(path)?.map(|record| record.applied).unwrap_or_default();
+        let record = Record::read(path)?;
+        let has_record = record.is_some();
+        let applied = record.map(|record| record.applied).unwrap_or_default();
         let is_new = file.is_some() || applied.file.is_none();
-        let manifest = file.map_or_else(|| last_manifest(&applied), Ok)?;
+        let mut manifest = file.map_or_else(|| last_manifest(&applied), Ok)?;
 
         let mut options = arguments.options.clone();
+        let existing = Folder::read(path)?.map_or(0, |folder| folder.state.brokers.len());
         if !is_new {
             output::progress("starting with the file of the last `klamm up -f`; -f names another one");
-            // A container starts with the same command after a file has added brokers.
-            let existing = Folder::read(path)?.map_or(0, |folder| folder.state.brokers.len());
-            if options.brokers.map_or_else(|| manifest.broker_count(), usize::from) < existing {
-                output::progress(format_args!("the cluster keeps its {existing} brokers"));
-                options.brokers = Some(u8::try_from(existing)?);
+            keep_brokers(&mut options, &manifest, existing)?;
+        } else if !manifest.has_cluster && has_record {
+            let last = last_manifest(&applied)?;
+            // The names differ if the first start has failed.
+            if last.name() == manifest.name() {
+                manifest = manifest.with_cluster_of(last);
+                keep_brokers(&mut options, &manifest, existing)?;
             }
+        } else if manifest.text.is_none() && !applied.unfinished.is_empty() {
+            keep_brokers(&mut options, &manifest, existing)?;
         }
 
         options.secure |= manifest.is_secure;
@@ -57,7 +68,7 @@ impl Wanted {
             variables: arguments.given.variables.clone(),
             connect: std::env::var("KLAMM_CONNECT").ok(),
         };
-        let wanted = Self::new(manifest, &mut options, &arguments.data.path, is_new)?;
+        let wanted = Self::new(manifest, &mut options, &applied, &arguments.data.path, is_new)?;
         Ok((wanted, Record { options, origin, applied }))
     }
 
@@ -65,12 +76,14 @@ impl Wanted {
     pub fn while_running(
         arguments: &Arguments,
         file: Option<Manifest>,
+        folder: &Folder,
         record: &mut Record,
     ) -> anyhow::Result<Self> {
         let chosen = arguments.given.chosen(&record.origin.variables);
         let mut options = record.options.updated(&arguments.options, &chosen)?;
         let last = last_manifest(&record.applied)?;
         let is_new = file.is_some();
+        let has_new_cluster = file.as_ref().is_some_and(|manifest| manifest.has_cluster);
         let manifest = match file {
             Some(manifest) if manifest.has_cluster => {
                 if !chosen.contains("brokers") {
@@ -81,6 +94,9 @@ impl Wanted {
             Some(manifest) => manifest.with_cluster_of(last),
             None => last,
         };
+        if !has_new_cluster && !chosen.contains("brokers") {
+            keep_brokers(&mut options, &manifest, folder.state.brokers.len())?;
+        }
 
         ensure!(
             options.secure || !manifest.is_secure,
@@ -90,10 +106,16 @@ impl Wanted {
         options.connect.check_change(&record.options.connect, &record.applied.connect)?;
         record.options = options;
 
-        Self::new(manifest, &mut record.options, &arguments.data.path, is_new)
+        Self::new(manifest, &mut record.options, &record.applied, &arguments.data.path, is_new)
     }
 
-    fn new(mut manifest: Manifest, options: &mut Options, data: &Path, is_new: bool) -> anyhow::Result<Self> {
+    fn new(
+        mut manifest: Manifest,
+        options: &mut Options,
+        applied: &Applied,
+        data: &Path,
+        is_new: bool,
+    ) -> anyhow::Result<Self> {
         if let Some(count) = options.brokers {
             manifest.set_broker_count(count)?;
         }
@@ -106,12 +128,26 @@ impl Wanted {
 
         manifest.note_missing_replicas(cluster.brokers().count());
         manifest.notes.iter().for_each(output::progress);
-        Ok(Self { manifest, cluster, is_new })
+
+        let mut declared = applied.declared.clone();
+        if is_new {
+            declared.update(&manifest);
+        }
+        Ok(Self { manifest, cluster, declared, is_new })
     }
 
     pub fn broker_ids(&self) -> BTreeSet<BrokerId> {
         self.cluster.brokers().map(|(_, id)| id).collect()
     }
+}
+
+/// For a call without a Cluster of its own. A container starts with the same command after a file has added brokers.
+fn keep_brokers(options: &mut Options, manifest: &Manifest, existing: usize) -> anyhow::Result<()> {
+    if options.brokers.map_or_else(|| manifest.broker_count(), usize::from) < existing {
+        output::progress(format_args!("the cluster keeps its {existing} brokers"));
+        options.brokers = Some(u8::try_from(existing)?);
+    }
+    Ok(())
 }
 
 /// `--brokers` of an earlier call holds until a file changes its own number to one that is at least as high.

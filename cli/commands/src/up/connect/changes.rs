@@ -3,6 +3,7 @@
 use super::{
     definition::{Definition, Entry},
     rest::{Found, Rest},
+    status::announce,
     worker::Worker,
 };
 use crate::{output, up::deployment::Deployment};
@@ -22,7 +23,9 @@ pub async fn check(deployment: &Deployment, worker: &Worker, rest: &Rest) -> any
         let is_changed = found.is_none_or(|found| found.definition.config != entry.definition.config);
         // New settings of the worker may be what makes the connector valid.
         if is_changed && !worker.must_start(deployment) {
-            rest.validate(&entry.definition.config).await.with_context(|| entry.title.clone())?;
+            announce(&entry.title, rest.validate(&entry.definition.config))
+                .await
+                .with_context(|| entry.title.clone())?;
         }
     }
     Ok(())
@@ -60,10 +63,9 @@ pub async fn apply(
         }
     }
 
-    let is_new_file = deployment.wanted.is_new;
     for entry in &worker.entries {
         let sent = &mut worker.applied(deployment).connectors;
-        match send(rest, entry, all.get(&entry.name), sent.get(&entry.name), is_new_file).await {
+        match announce(&entry.title, send(rest, entry, all.get(&entry.name), sent.get(&entry.name))).await {
             Ok(()) => drop(sent.insert(entry.name.clone(), entry.definition.clone())),
             Err(error) => drop(failures.insert(entry.name.clone(), entry.failure(error))),
         }
@@ -78,20 +80,20 @@ async fn restore(
     worker: &Worker,
     rest: &Rest,
 ) -> anyhow::Result<BTreeMap<String, String>> {
-    let is_new_file = deployment.wanted.is_new;
     let applied = worker.applied(deployment);
     let existing = rest.connectors().await?;
     let mut failures = BTreeMap::new();
 
     for (name, definition) in std::mem::take(&mut applied.carried) {
         // What the new file replaces or removes must not run again in between.
-        let is_in_file = worker.entries.iter().any(|entry| entry.name == name);
-        let is_own =
-            applied.connectors.get(&name).is_some_and(|last| is_in_file || last.config == definition.config);
-        if existing.contains_key(&name) || (is_new_file && is_own) {
+        let entry = worker.entries.iter().find(|entry| entry.name == name);
+        let last = applied.connectors.get(&name);
+        let is_outdated =
+            last.is_some_and(|last| entry.map_or(last.config == definition.config, |entry| entry.is_new));
+        if existing.contains_key(&name) || is_outdated {
             continue;
         }
-        if let Err(error) = rest.create(&name, &definition).await {
+        if let Err(error) = announce(&format!("connector {name}"), rest.create(&name, &definition)).await {
             failures.insert(
                 name.clone(),
                 format!("connector {name} does not run on the restarted worker: {error:#}"),
@@ -121,15 +123,14 @@ async fn send(
     entry: &Entry,
     found: Option<&Found>,
     last: Option<&Definition>,
-    is_new_file: bool,
 ) -> anyhow::Result<()> {
     check_owner(entry, found, last)?;
     let Entry { name, definition: wanted, .. } = entry;
     let Some(found) = found else { return rest.create(name, wanted).await };
     let actual = &found.definition;
 
-    // Without a file, only what `klamm up` itself adds can be new, such as the registry of a further broker.
-    if !is_new_file {
+    // Without its file, only what `klamm up` itself adds can be new, such as the registry of a further broker.
+    if !entry.is_new {
         let is_untouched = last.is_some_and(|last| last.config == actual.config);
         return if is_untouched && actual.config != wanted.config {
             rest.configure(name, &wanted.config).await

@@ -40,7 +40,7 @@ impl Definition {
     }
 }
 
-/// A Connector or a table of the file.
+/// A Connector or a table of a file.
 pub struct Entry {
     pub name: String,
     /// Its name in messages, such as `the table of topic orders`.
@@ -50,30 +50,40 @@ pub struct Entry {
     pub definition: Definition,
     pub worker: Option<WorkerKind>,
     pub is_table: bool,
-    /// The reason why it cannot run here.
-    pub obstacle: Option<&'static str>,
+    /// True if it is from the file of this call. Otherwise, what people have changed in it stays.
+    pub is_new: bool,
+    pub obstacle: Option<Obstacle>,
+}
+
+/// The reason why a connector cannot run here.
+#[derive(Clone, Copy)]
+pub enum Obstacle {
+    /// The name of the field. It is no error, so that one file serves both places.
+    NeedsKubernetes(&'static str),
+    Refused(&'static str),
 }
 
 impl Entry {
     pub fn all(deployment: &Deployment) -> anyhow::Result<Vec<Self>> {
-        let manifest = &deployment.wanted.manifest;
+        let declared = &deployment.wanted.declared;
         let mut all = Vec::new();
-        for connector in &manifest.connectors {
-            all.push(Self::new(deployment, connector)?);
+        for connector in declared.connectors.values() {
+            all.push(Self::new(deployment, &connector.resource, connector.is_new)?);
         }
-        for topic in &manifest.topics {
+        for table in declared.tables.values() {
+            let topic = &table.resource;
             let Some((connector, place)) = tables::connector(deployment, topic) else { continue };
             all.push(Self {
                 title: format!("the table of topic {}", kafka_name(topic)),
                 place: Some(place),
                 obstacle: tables::obstacle(deployment, topic),
-                ..Self::new(deployment, &connector)?
+                ..Self::new(deployment, &connector, table.is_new)?
             });
         }
         Ok(all)
     }
 
-    fn new(deployment: &Deployment, connector: &Connector) -> anyhow::Result<Self> {
+    fn new(deployment: &Deployment, connector: &Connector, is_new: bool) -> anyhow::Result<Self> {
         let name = connector.metadata.name.clone().unwrap_or_default();
         let has_secrets = connector.spec.secret_config.iter().flatten().next().is_some();
         Ok(Self {
@@ -83,7 +93,8 @@ impl Entry {
             definition: Definition::new(connector, tables::defaults(deployment, connector)?)?,
             worker: connector.spec.worker,
             is_table: table::is_class(&connector.spec.class),
-            obstacle: has_secrets.then_some("spec.secretConfig needs Kubernetes"),
+            is_new,
+            obstacle: has_secrets.then_some(Obstacle::NeedsKubernetes("spec.secretConfig")),
         })
     }
 

@@ -1,19 +1,22 @@
 //! The Connectors and tables of a local cluster. They reach each kind of worker through its REST API.
 
 mod changes;
+mod declared;
 mod definition;
 mod rest;
 mod status;
 mod tables;
 mod worker;
 
+pub use declared::Declared;
 pub use definition::Definition;
+pub use tables::local_tables;
 
 use super::deployment::Deployment;
 use crate::output;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use definition::Entry;
+use definition::{Entry, Obstacle};
 use klamm_operator_api::WorkerKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -74,7 +77,7 @@ pub struct Outcome {
     pub connectors: Option<String>,
     /// Set if the tables have a worker of their own.
     pub tables: Option<String>,
-    /// A message for each connector that is not as the file says.
+    /// A message for each connector that has failed or was refused.
     pub failures: Vec<String>,
 }
 
@@ -86,11 +89,16 @@ pub async fn check(deployment: &Deployment) -> anyhow::Result<()> {
     let mut entries = Entry::all(deployment)?;
     entries.retain(|entry| entry.obstacle.is_none());
 
-    for worker in assign(deployment, entries).await? {
+    for mut worker in assign(deployment, entries).await? {
+        worker.entries.retain(|entry| entry.is_new);
         let titles: Vec<&str> = worker.entries.iter().map(|entry| entry.title.as_str()).collect();
-        let context = format!("the worker of {}", titles.join(", "));
+        let context = if titles.is_empty() {
+            "Kafka Connect".to_owned()
+        } else {
+            format!("the worker of {}", titles.join(", "))
+        };
         if worker.must_start(deployment) {
-            worker.check_start(deployment).await.context(context)?;
+            status::announce(&context, worker.check_start(deployment)).await.context(context)?;
         }
         if let Some(rest) = worker.current(deployment).await? {
             changes::check(deployment, &worker, &rest).await?;
@@ -103,7 +111,17 @@ pub async fn check(deployment: &Deployment) -> anyhow::Result<()> {
 pub async fn apply(deployment: &mut Deployment) -> anyhow::Result<Outcome> {
     let mut outcome = Outcome::default();
     let mut entries = Entry::all(deployment)?;
+    for name in [MAIN, TABLES] {
+        worker::note_crash(deployment, name);
+    }
+
     if deployment.record.options.connect.no_connect {
+        for name in [MAIN, TABLES] {
+            worker::stop(deployment, name, "because of --no-connect; --connect-port starts it again").await?;
+        }
+        if let Some(url) = deployment.record.options.connect.url() {
+            output::progress(format_args!("--no-connect changes nothing in the worker at {url}"));
+        }
         entries
             .iter()
             .for_each(|entry| output::progress(format_args!("--no-connect leaves out {}", entry.title)));
@@ -114,7 +132,15 @@ pub async fn apply(deployment: &mut Deployment) -> anyhow::Result<Outcome> {
         output::progress("spec.connect.config has no effect on the worker of --connect-url");
     }
 
-    outcome.failures.extend(entries.iter().filter_map(|entry| Some(entry.failure(entry.obstacle?))));
+    for entry in &entries {
+        match entry.obstacle {
+            Some(Obstacle::NeedsKubernetes(field)) => {
+                output::progress(entry.failure(format!("{field} needs Kubernetes")))
+            }
+            Some(Obstacle::Refused(cause)) => outcome.failures.push(entry.failure(cause)),
+            None => {}
+        }
+    }
     entries.retain(|entry| entry.obstacle.is_none());
 
     for worker in assign(deployment, entries).await? {
@@ -140,8 +166,7 @@ async fn serve(deployment: &mut Deployment, worker: &Worker) -> anyhow::Result<V
 
     let accepted: Vec<&Entry> =
         worker.entries.iter().filter(|entry| !refused.contains_key(&entry.name)).collect();
-    let failed =
-        status::report(&rest, &mut deployment.client()?, &accepted, deployment.wanted.is_new).await?;
+    let failed = status::report(&rest, &mut deployment.client()?, &accepted).await?;
     Ok(refused.into_values().chain(failed).collect())
 }
 

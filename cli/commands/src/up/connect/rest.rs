@@ -2,7 +2,7 @@
 
 use super::definition::Definition;
 use anyhow::ensure;
-use klamm_connect_client::{Call, Client, Expand, State, Target};
+use klamm_connect_client::{Call, Client, Expand, State, Target, Validation};
 use klamm_operator_api::TargetState;
 use klamm_plan::connect::Settings;
 use std::{collections::BTreeMap, time::Duration};
@@ -11,6 +11,9 @@ use std::{collections::BTreeMap, time::Duration};
 const CONFLICT: u16 = 409;
 const CONFLICT_TRIES: u32 = 60;
 const CONFLICT_PAUSE: Duration = Duration::from_millis(500);
+
+/// A validation takes longer only if the system behind the connector is silent.
+const VALIDATION_MAX: Duration = Duration::from_secs(10);
 
 /// A connector in a worker.
 pub struct Found {
@@ -77,17 +80,30 @@ impl Rest {
         Ok(all)
     }
 
+    /// Fails for settings that the worker refuses. If it takes too long, their creation decides.
     pub async fn validate(&self, config: &Settings) -> anyhow::Result<()> {
-        let class = config.get("connector.class").map_or("", String::as_str);
-        let answer = after_rebalance(|| self.0.validate(class, config)).await?;
-
-        let mut errors = Vec::new();
-        for setting in answer.configs {
-            let name = setting.name().unwrap_or_default();
-            errors.extend(setting.value.errors.iter().map(|error| format!("{name}: {error}")));
-        }
+        let errors = self.validation(config).await?.as_ref().map(errors).unwrap_or_default();
         ensure!(errors.is_empty(), "{}", errors.join("; "));
         Ok(())
+    }
+
+    /// Returns why a connector cannot use its system now. Its tasks may not notice that before their first record.
+    pub async fn outage(&self, config: &Settings) -> Option<String> {
+        match self.validation(config).await {
+            Ok(Some(answer)) => {
+                let causes = [errors(&answer), answer.outages?].concat();
+                (!causes.is_empty()).then(|| causes.join("; "))
+            }
+            Ok(None) => Some(format!("its system has not answered for {VALIDATION_MAX:?}")),
+            Err(error) => Some(format!("the worker cannot check it: {error:#}")),
+        }
+    }
+
+    /// Returns `None` after [`VALIDATION_MAX`].
+    async fn validation(&self, config: &Settings) -> anyhow::Result<Option<Validation>> {
+        let class = config.get("connector.class").map_or("", String::as_str);
+        let answer = after_rebalance(|| self.0.validate(class, config));
+        tokio::time::timeout(VALIDATION_MAX, answer).await.ok().transpose()
     }
 
     pub async fn create(&self, name: &str, definition: &Definition) -> anyhow::Result<()> {
@@ -110,6 +126,15 @@ impl Rest {
     pub async fn delete(&self, name: &str) -> anyhow::Result<()> {
         after_rebalance(|| self.0.delete(name)).await
     }
+}
+
+fn errors(answer: &Validation) -> Vec<String> {
+    let mut errors = Vec::new();
+    for setting in &answer.configs {
+        let name = setting.name().unwrap_or_default();
+        errors.extend(setting.value.errors.iter().map(|error| format!("{name}: {error}")));
+    }
+    errors
 }
 
 async fn after_rebalance<'a, T>(call: impl Fn() -> Call<'a, T>) -> anyhow::Result<T> {

@@ -5,8 +5,10 @@ use super::{
     rest::{Found, Job, Rest},
 };
 use crate::output;
+use futures::future::join_all;
 use klamm_client::Client;
 use klamm_operator_api::TargetState;
+use klamm_plan::connector::root_cause;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
@@ -20,6 +22,8 @@ const RETRY_MAX: Duration = Duration::from_secs(10);
 /// After this time, the status alone decides about a sink without a group here. It may read another cluster.
 const JOIN_MAX: Duration = Duration::from_secs(30);
 const WAIT_MAX: Duration = Duration::from_secs(60);
+/// A wait that takes longer is announced.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
@@ -32,11 +36,11 @@ enum Verdict {
 /// `jobs` has the connector and then its tasks.
 fn judge(jobs: &[Job], target: TargetState) -> Verdict {
     if let Some(job) = jobs.iter().find(|job| job.has_failed) {
-        return Verdict::Failed(cause(job.trace.as_deref().unwrap_or("it has failed")));
+        return Verdict::Failed(root_cause(job.trace.as_deref().unwrap_or("it has failed")).to_owned());
     }
     // The native worker shows why a running job makes no progress.
     if let Some(trace) = jobs.iter().find_map(|job| job.trace.as_deref()) {
-        return Verdict::Retrying(cause(trace));
+        return Verdict::Retrying(root_cause(trace).to_owned());
     }
     match jobs {
         [] => Verdict::Starting("the worker has no status of it"),
@@ -48,18 +52,19 @@ fn judge(jobs: &[Job], target: TargetState) -> Verdict {
     }
 }
 
-/// The first line of a trace, and the deepest cause in one of Java.
-fn cause(trace: &str) -> String {
-    let first = trace.lines().next().unwrap_or_default();
-    match trace.lines().rev().find_map(|line| line.strip_prefix("Caused by: ")) {
-        Some(deepest) => format!("{first}: {deepest}"),
-        None => first.to_owned(),
+/// Says what a step waits for, if it takes long.
+pub async fn announce<T>(title: &str, step: impl Future<Output = T>) -> T {
+    let mut step = std::pin::pin!(step);
+    if let Ok(outcome) = tokio::time::timeout(SILENCE_MAX, &mut step).await {
+        return outcome;
     }
+    output::progress(format_args!("waiting for {title}"));
+    step.await
 }
 
-fn verdict(entry: &Entry, found: Option<&Found>, is_new_file: bool) -> Verdict {
+fn verdict(entry: &Entry, found: Option<&Found>) -> Verdict {
     // Without a new file, a connector that somebody has paused stays so.
-    let definition = found.filter(|_| !is_new_file).map_or(&entry.definition, |found| &found.definition);
+    let definition = found.filter(|_| !entry.is_new).map_or(&entry.definition, |found| &found.definition);
     judge(found.map_or(&[], |found| &found.jobs), definition.state)
 }
 
@@ -77,13 +82,43 @@ async fn stable_groups(client: &mut Client) -> BTreeSet<String> {
     groups.iter().filter(|group| group.state.as_str() == "Stable").map(|group| group.id.to_string()).collect()
 }
 
-/// Waits until the status is steady. Prints the connectors that are in their state, and returns the failures.
-pub async fn report(
+/// Prints the connectors that are in their state and those that wait. Returns the failures.
+pub async fn report(rest: &Rest, client: &mut Client, entries: &[&Entry]) -> anyhow::Result<Vec<String>> {
+    let verdicts = steady_verdicts(rest, client, entries).await?;
+    let all = rest.connectors().await?;
+    let confirmed = entries
+        .iter()
+        .zip(verdicts)
+        .map(|(entry, verdict)| announce(&entry.title, confirm(rest, all.get(&entry.name), verdict)));
+
+    let mut failures = Vec::new();
+    for (entry, verdict) in entries.iter().zip(join_all(confirmed).await) {
+        match verdict {
+            Verdict::Reached(state) => output::progress(success(entry, state)),
+            Verdict::Starting(cause) => output::progress(format_args!("{} waits: {cause}", entry.title)),
+            Verdict::Retrying(cause) => output::progress(format_args!("{} waits: {cause}", entry.title)),
+            Verdict::Failed(cause) => failures.push(entry.failure(cause)),
+        }
+    }
+    Ok(failures)
+}
+
+/// A status without an error does not show that the system of a connector answers.
+async fn confirm(rest: &Rest, found: Option<&Found>, verdict: Verdict) -> Verdict {
+    match (&verdict, found) {
+        (Verdict::Reached(TargetState::Running) | Verdict::Starting(_), Some(found)) => {
+            rest.outage(&found.definition.config).await.map_or(verdict, Verdict::Retrying)
+        }
+        _ => verdict,
+    }
+}
+
+async fn steady_verdicts(
     rest: &Rest,
     client: &mut Client,
     entries: &[&Entry],
-    is_new_file: bool,
-) -> anyhow::Result<Vec<String>> {
+) -> anyhow::Result<Vec<Verdict>> {
+    let mut announced = BTreeSet::new();
     let began = Instant::now();
     let mut changed = began;
     let mut verdicts = Vec::new();
@@ -93,7 +128,7 @@ pub async fn report(
         let groups = stable_groups(client).await;
         let mut current = Vec::new();
         for entry in entries {
-            let mut verdict = verdict(entry, all.get(&entry.name), is_new_file);
+            let mut verdict = verdict(entry, all.get(&entry.name));
             if let Verdict::Retrying(cause) = &verdict {
                 causes.insert(&entry.name, cause.clone());
             } else if verdict == Verdict::Reached(TargetState::Running) && is_joining(entry, &groups) {
@@ -102,6 +137,11 @@ pub async fn report(
                     None if began.elapsed() < JOIN_MAX => verdict = Verdict::Starting("it has no partitions"),
                     None => {}
                 }
+            }
+
+            let is_pending = matches!(verdict, Verdict::Starting(_) | Verdict::Retrying(_));
+            if is_pending && began.elapsed() > SILENCE_MAX && announced.insert(&entry.name) {
+                output::progress(format_args!("waiting for {}", entry.title));
             }
             current.push(verdict);
         }
@@ -117,25 +157,10 @@ pub async fn report(
             Verdict::Starting(_) => false,
         });
         if is_steady || began.elapsed() > WAIT_MAX {
-            break;
+            return Ok(verdicts);
         }
         tokio::time::sleep(INTERVAL).await;
     }
-
-    let mut failures = Vec::new();
-    for (entry, verdict) in entries.iter().zip(verdicts) {
-        match verdict {
-            Verdict::Reached(state) => output::progress(success(entry, state)),
-            Verdict::Starting(reason) => {
-                failures.push(entry.failure(format_args!("after {WAIT_MAX:?}, {reason}")))
-            }
-            Verdict::Retrying(cause) => {
-                failures.push(entry.failure(format_args!("{cause}; the worker keeps trying")))
-            }
-            Verdict::Failed(cause) => failures.push(entry.failure(cause)),
-        }
-    }
-    Ok(failures)
 }
 
 fn success(entry: &Entry, state: TargetState) -> String {
@@ -168,6 +193,6 @@ mod tests {
         assert_eq!(judge(&[running(), waiting], Running), Verdict::Retrying("refused".into()));
         let trace = Some("A\n\tat x\nCaused by: B\nCaused by: C\n\tat y".into());
         let failed = Job { state: None, has_failed: true, trace };
-        assert_eq!(judge(&[running(), failed], Running), Verdict::Failed("A: C".into()));
+        assert_eq!(judge(&[running(), failed], Running), Verdict::Failed("C".into()));
     }
 }

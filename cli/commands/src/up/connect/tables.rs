@@ -1,10 +1,32 @@
 //! The tables of a local cluster, as Connectors of its worker.
 
-use crate::up::deployment::Deployment;
+use super::definition::Obstacle;
+use crate::{local::Folder, up::deployment::Deployment};
+use anyhow::Context;
 use klamm_operator_api::{Config, Connector, ConnectorSpec, Topic};
 use klamm_plan::{connect::Settings, table, topic::kafka_name};
+use std::{collections::BTreeSet, io::ErrorKind};
 
 const REGISTRY_URL: &str = "schema.registry.url";
+
+/// The names of the tables in the cluster's folder.
+pub fn local_tables(folder: &Folder) -> anyhow::Result<BTreeSet<String>> {
+    let path = folder.path.join("tables");
+    match std::fs::read_dir(&path) {
+        Ok(entries) => entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect(),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            Ok(BTreeSet::new())
+        }
+        Err(error) => Err(error).with_context(|| path.display().to_string()),
+    }
+}
+
+/// Such a table stays in the cluster's folder, because a new one would lack the rows that the topic has deleted.
+fn is_older_than_bucket(deployment: &Deployment, name: &str) -> bool {
+    deployment.wanted.manifest.cluster.spec.bucket.is_some()
+        && deployment.record.applied.local_tables.contains(name)
+        && deployment.folder.path.join("tables").join(name).exists()
+}
 
 /// Returns the Connector of a Topic with a table, and the place of the table.
 pub fn connector(deployment: &Deployment, topic: &Topic) -> Option<(Connector, String)> {
@@ -15,11 +37,15 @@ pub fn connector(deployment: &Deployment, topic: &Topic) -> Option<(Connector, S
     let mut settings = table::settings(topic, spec);
     let mut place = "its catalog".to_owned();
     if spec.catalog.is_none() {
+        let stays = is_older_than_bucket(deployment, &name);
         let bucket = match &manifest.cluster.spec.bucket {
-            Some(bucket) => bucket.url.clone(),
-            None => deployment.folder.path.display().to_string(),
+            Some(bucket) if !stays => bucket.url.clone(),
+            _ => deployment.folder.path.display().to_string(),
         };
         place = format!("{bucket}/tables/{name}");
+        if stays {
+            place += ", where it stays, because it is older than the bucket";
+        }
         settings.insert("table.bucket.url".to_owned(), bucket);
     }
 
@@ -30,14 +56,18 @@ pub fn connector(deployment: &Deployment, topic: &Topic) -> Option<(Connector, S
 }
 
 /// Returns the reason why the table of this Topic cannot run here.
-pub fn obstacle(deployment: &Deployment, topic: &Topic) -> Option<&'static str> {
+pub fn obstacle(deployment: &Deployment, topic: &Topic) -> Option<Obstacle> {
+    let is_remote = deployment.record.options.connect.url().is_some();
     let has_bucket = deployment.wanted.manifest.cluster.spec.bucket.is_some();
     match &topic.spec.table.as_ref()?.catalog {
         Some(catalog) if catalog.secret_ref.is_some() => {
-            Some("spec.table.catalog.secretRef needs Kubernetes")
+            Some(Obstacle::NeedsKubernetes("spec.table.catalog.secretRef"))
         }
-        None if !has_bucket && deployment.record.options.connect.url().is_some() => {
-            Some("--connect-url needs --bucket, with a place that the worker also reaches")
+        None if is_remote && !has_bucket => {
+            Some(Obstacle::Refused("--connect-url needs --bucket, with a place that the worker also reaches"))
+        }
+        None if is_remote && is_older_than_bucket(deployment, &kafka_name(topic)) => {
+            Some(Obstacle::Refused("it is in the cluster's folder, which --connect-url cannot use"))
         }
         _ => None,
     }

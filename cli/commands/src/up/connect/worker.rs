@@ -176,7 +176,7 @@ impl Worker {
             Place::Url(url) => return reach(url).await,
         };
         if self.must_start(deployment) {
-            self.stop(deployment).await?;
+            stop(deployment, self.name, "whose settings have changed").await?;
             self.start(deployment, process)?;
         }
 
@@ -185,24 +185,13 @@ impl Worker {
         let began = Instant::now();
         while !rest.is_ready().await {
             if Companion::find(&deployment.folder.path, self.name).is_none() {
+                stop_companions(&deployment.folder, Some(self.name))?; // it had no connectors to lose
                 bail!("{}", errors_in(&std::fs::read_to_string(&log).unwrap_or_default()));
             }
             ensure!(began.elapsed() < OWN_START_MAX, "the worker is still starting: {}", last_line(&log));
             tokio::time::sleep(INTERVAL).await;
         }
         Ok(rest)
-    }
-
-    /// A standalone worker has its connectors only in memory, so they are saved first.
-    async fn stop(&self, deployment: &mut Deployment) -> anyhow::Result<()> {
-        let Some(rest) = self.current(deployment).await? else { return Ok(()) };
-        let found =
-            rest.connectors().await.context("cannot save the connectors before a restart of the worker")?;
-        self.applied(deployment).carried.extend(found.into_iter().map(|(name, one)| (name, one.definition)));
-        deployment.save()?;
-
-        output::progress("stopping Kafka Connect, whose settings have changed");
-        stop_companions(&deployment.folder, Some(self.name)).map(drop)
     }
 
     fn start(&self, deployment: &mut Deployment, process: &Process) -> anyhow::Result<()> {
@@ -216,6 +205,31 @@ impl Worker {
             Companion::start(&deployment.folder.path, self.name, process.command(deployment)?.arg(file))?;
         output::progress(format_args!("starting Kafka Connect, log in {}", worker.log.display()));
         Ok(())
+    }
+}
+
+/// Stops the process of a worker. It has its connectors only in memory, so they are saved first.
+pub async fn stop(deployment: &mut Deployment, name: &str, reason: &str) -> anyhow::Result<()> {
+    let Some(process) = Process::running(deployment, name) else { return Ok(()) };
+    let found =
+        process.rest()?.connectors().await.context("cannot save the connectors before the worker stops")?;
+    let applied = deployment.record.applied.connect.entry(name.to_owned()).or_default();
+    applied.carried.extend(found.into_iter().map(|(name, one)| (name, one.definition)));
+    deployment.save()?;
+
+    output::progress(format_args!("stopping Kafka Connect, {reason}"));
+    stop_companions(&deployment.folder, Some(name)).map(drop)
+}
+
+/// Says what a worker has lost if its process has ended by itself.
+pub fn note_crash(deployment: &Deployment, name: &str) {
+    for worker in Companion::ended(&deployment.folder.path).into_iter().filter(|one| one.name == name) {
+        output::progress(format_args!("warning: Kafka Connect has ended: {}", last_line(&worker.log)));
+        output::progress(
+            "warning: connectors, changes and pauses from its REST API or the console are lost, and offsets stay; \
+             the connectors of files start as these say",
+        );
+        worker.forget();
     }
 }
 
