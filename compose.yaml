@@ -21,13 +21,15 @@ x-after-brokers: &after-brokers
   depends_on: {klamm: {condition: service_healthy}}
 
 x-healthcheck: &healthcheck
-  test: [CMD, klamm, topics, describe, hello]
+  # A first start is ready when it has created hello. People may delete that topic later.
+  test: [CMD-SHELL, "klamm topics | grep -E '^(hello|connect-configs) '"]
   interval: 5s
   timeout: 20s
   start_period: 2m
 
+# Files that include or override this one have their own mysql, so further services begin with klamm-.
 services:
-  lake:
+  klamm-lake:
     <<: *stack
     user: "0"
     command: [prepare-lake]
@@ -61,7 +63,7 @@ services:
     volumes: [data:/data, *lake, "./containers:/containers:ro,z"]
     healthcheck: *healthcheck
     stop_grace_period: 1m
-    depends_on: {lake: {condition: service_completed_successfully}}
+    depends_on: {klamm-lake: {condition: service_completed_successfully}}
 
   connect:
     <<: [*stack, *after-brokers]
@@ -84,7 +86,7 @@ services:
     ports: [127.0.0.1:3030:3030]
 
   # A database with the table shop.orders. containers/shop.yaml brings its rows into a topic and a table.
-  mysql:
+  klamm-mysql:
     profiles: [mysql]
     image: docker.io/library/mysql:8.4
     environment:
@@ -92,30 +94,30 @@ services:
       MYSQL_DATABASE: shop
       MYSQL_USER: shop
       MYSQL_PASSWORD: shop
-    volumes: [mysql:/var/lib/mysql, "./containers/shop.sql:/docker-entrypoint-initdb.d/shop.sql:ro,z"]
+    volumes: [klamm-mysql:/var/lib/mysql, "./containers/shop.sql:/docker-entrypoint-initdb.d/shop.sql:ro,z"]
     ports: [127.0.0.1:3307:3306]
     healthcheck:
       <<: *healthcheck
       test: [CMD, mysql, --host=127.0.0.1, --user=shop, --password=shop, --execute=SELECT 1]
 
   # A second cluster, with TLS, logins and permissions. Data that has had them keeps them, so it has its own volume.
-  secure:
+  klamm-secure:
     <<: [*stack, *after-brokers]
     profiles: [logins]
     command: [klamm, up, --secure, --file=/containers/secure.yaml]
     environment:
-      KLAMM_UP_ADVERTISE: localhost,secure
+      KLAMM_UP_ADVERTISE: localhost,klamm-secure
       KLAMM_UP_CONSOLE_PORT: "3031"
       KLAMM_UP_REGISTRY_PORT: "8082"
       KLAMM_BOOTSTRAP: localhost:9094
       KLAMM_COMMAND_CONFIG: /data/secure/client.properties
     ports: [127.0.0.1:9094:9094, 127.0.0.1:8082:8082, 127.0.0.1:3031:3031]
-    volumes: [secure:/data, "./containers:/containers:ro,z"]
+    volumes: [klamm-secure:/data, "./containers:/containers:ro,z"]
     healthcheck: *healthcheck
     stop_grace_period: 1m
 
   # Apache Kafka's worker, for plug-ins in Java.
-  connect-java:
+  klamm-java:
     <<: *after-brokers
     profiles: [java]
     image: localhost/klamm-connect
@@ -127,5 +129,5 @@ services:
 
 volumes:
   data:
-  mysql:
-  secure:
+  klamm-mysql:
+  klamm-secure:

@@ -7,14 +7,22 @@ cd /lake
 [ "$(stat -c %u .)" = 65532 ] || chown 65532 . || chmod a+rwx .
 
 # After `docker compose down --volumes` a new cluster starts. What the folder has is then another cluster's, and may be
-# the only copy. The folder has the name of the project, as the volume has, so no other project uses it.
-[ -z "$(ls -A /data)" ] || exit 0
-
+# the only copy.
 earlier=earlier/$(date -u +%Y-%m-%dT%H-%M-%SZ)
-for part in cluster tables; do
-  if [ -e "$part" ]; then
+for part in cluster tables volume.id; do
+  if [ -z "$(ls -A /data)" ] && [ -e "$part" ]; then
     mkdir -p "$earlier"
     mv "$part" "$earlier/"
-    echo "the cluster is new, so the folder $part of the last one has moved to /lake/$earlier"
+    echo "the cluster is new, so $part of the last one has moved to /lake/$earlier"
   fi
 done
+
+# That cluster may still exist, in another engine or checkout. It must not write into the tables of this one.
+[ -s /data/volume.id ] || cat /proc/sys/kernel/random/uuid >/data/volume.id
+[ -s volume.id ] || cp /data/volume.id .
+
+if ! cmp -s volume.id /data/volume.id; then
+  echo "the folder for /lake has the files of another volume; move them away, and bring back those beside" \
+    "the volume.id with $(cat /data/volume.id), which may be below its folder earlier" >&2
+  exit 1
+fi

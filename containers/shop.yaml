@@ -27,7 +27,7 @@ spec:
   clusterRef: {name: quickstart}
   class: io.confluent.connect.jdbc.JdbcSourceConnector
   config:
-    connection.url: jdbc:mysql://mysql:3306/shop
+    connection.url: jdbc:mysql://klamm-mysql:3306/shop
     connection.user: shop
     connection.password: shop
     table.whitelist: orders

@@ -129,13 +129,14 @@ def compose_fills_a_table_from_mysql_without_any_one_broker():
         compose("exec klamm klamm up -f containers/shop.yaml")
         shop.check_without_each_broker(
             klamm=lambda line: compose(f"exec klamm klamm {line}"),
-            sql=lambda statement: compose(f'exec mysql mysql -ushop -pshop shop -e "{statement}"'),
+            sql=lambda statement: compose(f'exec klamm-mysql mysql -ushop -pshop shop -e "{statement}"'),
             console="http://localhost:3030",
             lake=lake,
         )
         rows = shop.table_rows(lake)
         identity = (lake / "cluster/identity").read_bytes()
 
+        compose("exec klamm klamm topics delete hello")
         compose("down")
         compose(UP)
         assert json.loads(http("http://localhost:8083/connectors/shop"))["tasks"]
@@ -146,17 +147,20 @@ def compose_fills_a_table_from_mysql_without_any_one_broker():
         wait_for("the backup of the new cluster", lambda: (lake / "cluster/identity").read_bytes() != identity)
         assert shop.table_rows(max((lake / "earlier").iterdir())) == rows
 
+        (lake / "volume.id").write_text("of another engine")
+        assert "another volume" in compose("run --rm klamm-lake 2>&1 || true")
+
 
 def compose_has_a_cluster_with_logins():
     with project(compose_file(), "--profile logins") as compose:
         compose(UP)
-        compose(f"cp secure:/data/secure/certificate.pem {WORK}")
-        password = compose("exec secure cat data/secure/admin.password")
+        compose(f"cp klamm-secure:/data/secure/certificate.pem {WORK}")
+        password = compose("exec klamm-secure cat data/secure/admin.password")
         kcat = f"kcat -b localhost:9094 -X security.protocol=SASL_SSL -X ssl.ca.location={WORK}/certificate.pem"
         kcat += " -X sasl.mechanism=PLAIN -X sasl.username=admin -X sasl.password="
 
         run(f"echo one | {kcat}{password} -P -t hello")
-        assert compose("exec secure klamm consume hello --from-beginning --max 1") == "one\n"
+        assert compose("exec klamm-secure klamm consume hello --from-beginning --max 1") == "one\n"
         assert "uthentication" in run(f"! {kcat}wrong -L 2>&1")
         wait_for("the login page", lambda: 'type="password"' in http("http://localhost:3031/login"))
 
@@ -188,7 +192,7 @@ def compose_has_both_workers():
         compose(UP)
         config = {"connector.class": "FileStreamSink", "topics": "sample-page-views"}
         wait_for("Java's worker", lambda: http("http://localhost:8084/connectors", {"name": "java", "config": config}))
-        wait_for("the output of the connector", lambda: "loadMs" in compose("logs --tail 50 connect-java"))
+        wait_for("the output of the connector", lambda: "loadMs" in compose("logs --tail 50 klamm-java"))
         assert http("http://localhost:8083/connectors") == "[]"
 
 
