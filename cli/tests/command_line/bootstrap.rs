@@ -8,7 +8,8 @@ use std::{
 
 #[test]
 fn no_command_waits_for_a_silent_address_and_a_refusal_stays_the_cause() {
-    let home = Home::start_with("bootstrap", " --secure");
+    let home =
+        Home::start_with("bootstrap", &format!(" --secure --registry-port {}", unused_port().unwrap()));
     let admin = "--command-config .klamm/small/client.properties";
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let silent = listener.local_addr().unwrap();
