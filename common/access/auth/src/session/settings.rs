@@ -22,7 +22,7 @@ pub enum AuthenticationSettingsError {
     #[error("listener {listener}: {reason}")]
     Sasl { listener: String, reason: String },
     #[error("ssl.principal.mapping.rules: {0}")]
-    Mapping(#[from] InvalidRule),
+    Mapping(InvalidRule),
 }
 
 /// Authenticates the clients of a listener.
@@ -47,7 +47,9 @@ impl ListenerAuthentication {
         let sasl = protocol.has_sasl().then(|| SaslListener::new(world, layers, name)).transpose();
         let sasl = sasl
             .map_err(|reason| AuthenticationSettingsError::Sasl { listener: name.to_lowercase(), reason })?;
-        Ok(Self { sasl: sasl.map(Arc::new), mapping: MappingRules::parse(&rules)? })
+        let mapping = MappingRules::parse(&rules).map_err(AuthenticationSettingsError::Mapping)?;
+
+        Ok(Self { sasl: sasl.map(Arc::new), mapping })
     }
 
     /// The session of a new connection. Without SASL, the subject of the client's certificate is its principal.
