@@ -4,7 +4,7 @@
 pub enum Profile {
     /// Optimised
     Release,
-    /// Not optimised, and compiled in half of the time
+    /// Not optimised, and quick to compile
     Quick,
     /// The programs of the tests, with their assertions
     Dev,
