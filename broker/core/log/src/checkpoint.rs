@@ -73,6 +73,11 @@ pub fn format_offsets<'a>(
 
 /// Parses an offset checkpoint. Those of Apache Kafka and of earlier versions have no checksum.
 pub fn parse_offsets(text: &str) -> Result<BTreeMap<TopicPartition, Offset>, BadCheckpoint> {
+    // Apache Kafka creates the files at its start, and writes them only when it has an offset.
+    if text.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+
     let (mut offsets, mut crc) = (BTreeMap::new(), 0);
     for (number, line) in entries(text)? {
         let bad = || BadCheckpoint::Line { number, line: line.to_owned(), form: "topic partition offset" };
@@ -123,9 +128,14 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_file_has_no_offsets() {
+        assert_eq!(parse_offsets(""), Ok(BTreeMap::new()));
+    }
+
+    #[test]
     fn malformed_files_are_rejected() {
         for bad in [
-            "",
+            "\n",
             "2\n0\n",
             "0\n",
             "0\n1\n",
