@@ -10,9 +10,9 @@ use crate::{
     },
 };
 use klamm_metadata::Image;
-use klamm_types::BrokerId;
+use klamm_types::{BrokerId, TopicIdPartition};
 use klamm_world::BoxFuture;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// The health of a broker's process.
 pub struct BrokerHealth(Arc<ProcessStatus>, LagCache);
@@ -87,11 +87,16 @@ fn count(snapshot: &mut Snapshot, partition: &klamm_metadata::Partition, is_lead
 }
 
 /// The reason why this broker is not ready. While it is not, Kubernetes evicts no other broker.
-fn not_ready_reason(image: &Image, me: BrokerId) -> Option<String> {
+fn not_ready_reason(image: &Image, me: BrokerId, damaged: &BTreeSet<TopicIdPartition>) -> Option<String> {
     if image.broker(me).is_none_or(|broker| broker.fenced) {
         return Some("the broker is fenced".to_owned());
     }
-    let stays = image.topics().flat_map(|topic| &topic.partitions).filter(|one| {
+    // A damaged replica may stay out of the ISR until a person acts. Clients must reach the other partitions meanwhile.
+    let whole = image.topics().flat_map(|topic| {
+        let is_whole = |partition| !damaged.contains(&TopicIdPartition { topic: topic.id, partition });
+        topic.indexed().filter(move |(index, _)| is_whole(*index)).map(|(_, one)| one)
+    });
+    let stays = whole.filter(|one| {
         // a replica that is being added or removed does not count for the safety of its partition
         let is_moving = one.adding.contains(&me) || one.removing.contains(&me);
         one.replicas.contains(&me) && !is_moving
@@ -113,7 +118,9 @@ impl Health for BrokerHealth {
                 let has_leader = broker.controller.leadership().leader.is_some();
                 (!has_leader).then(|| "the metadata quorum has no leader".to_owned())
             }
-            (Stage::Serving, Some(broker)) => not_ready_reason(&broker.metadata.image(), broker.node.id),
+            (Stage::Serving, Some(broker)) => {
+                not_ready_reason(&broker.metadata.image(), broker.node.id, &broker.shards.outbox().damaged())
+            }
             (Stage::Serving, None) => None,
             _ => Some(self.0.text()),
         };
@@ -150,5 +157,38 @@ impl Health for BrokerHealth {
             "clusterId": self.0.broker().map(|broker| broker.node.cluster_id.as_str()),
         });
         version.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::samples::{self, ME};
+    use klamm_metadata::Record;
+    use klamm_protocol::{PartitionRecord, TopicRecord};
+    use klamm_types::{PartitionIndex, TopicId, Uuid};
+
+    #[test]
+    fn a_damaged_replica_does_not_count_for_readiness() {
+        let topic_id = Uuid([5; 16]);
+        let mut records = vec![Record::Topic(TopicRecord { name: "__consumer_offsets".into(), topic_id })];
+        for partition_id in 0..2 {
+            let replicas = vec![ME.0, 9];
+            records.push(Record::Partition(PartitionRecord {
+                partition_id,
+                topic_id,
+                replicas,
+                isr: vec![9],
+                leader: 9,
+                ..Default::default()
+            }));
+        }
+        let (image, _) = samples::image().apply(&records, Default::default()).unwrap();
+
+        for (count, expected) in [(1, Some("not in the ISR of 1 partitions")), (2, None)] {
+            let damaged = (0..count)
+                .map(|index| TopicIdPartition { topic: TopicId(topic_id), partition: PartitionIndex(index) });
+            assert_eq!(not_ready_reason(&image, ME, &damaged.collect()).as_deref(), expected);
+        }
     }
 }
