@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicU64;
 pub struct OpenTransactionMetrics {
     pub oldest_seconds: Gauge<f64, AtomicU64>,
     pub orphans: Counter,
+    pub unproven: Counter,
 }
 
 impl OpenTransactionMetrics {
@@ -21,6 +22,12 @@ impl OpenTransactionMetrics {
             orphans: registry.add::<(), _>(
                 "orphan_transactions_aborted",
                 "Open transactions that a leader has aborted because no coordinator knew them",
+                "",
+                Counter::default(),
+            ),
+            unproven: registry.add::<(), _>(
+                "orphan_checks_inconclusive",
+                "Checks that have left a transaction open because a coordinator may hide it from this broker",
                 "",
                 Counter::default(),
             ),

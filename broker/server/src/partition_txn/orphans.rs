@@ -6,7 +6,10 @@
 //! open afterwards, is an orphan. The log refuses the marker if the producer has written again meanwhile.
 
 use super::{append_marker, local, topic_of};
-use crate::{state::Broker, transaction::is_orphan};
+use crate::{
+    state::Broker,
+    transaction::{Standing, find_standing},
+};
 use futures::StreamExt;
 use klamm_log::{Marker, MarkerCheck, OpenTransaction};
 use klamm_protocol::ErrorCode;
@@ -51,18 +54,29 @@ async fn abort_if_orphan(
     if broker.session.has_expired(broker.node.now()) || Mutant::KeepOrphans.active() {
         return Err(ErrorCode::BrokerNotAvailable);
     }
-    if !Mutant::AbortLiveTransactions.active()
-        && !is_orphan(broker, open.producer, &topic, id.partition).await?
-    {
-        return Ok(());
+
+    let partition = id.partition;
+    let OpenTransaction { producer, first: offset, .. } = open;
+    match find_standing(broker, producer, &topic, partition).await? {
+        _ if Mutant::AbortLiveTransactions.active() => {}
+        Standing::Orphan => {}
+        Standing::Live => return Ok(()),
+        Standing::Unproven(coordinator) => {
+            broker.node.metrics.open_transactions().unproven.inc();
+            tracing::warn!(
+                %topic, %partition, %producer, %offset, %coordinator,
+                "no coordinator shows an open transaction, but ACLs may hide it: it stays open"
+            );
+            return Ok(());
+        }
     }
+
     let marker = Marker { aborts: true, coordinator_epoch: open.coordinator_epoch };
     let rule = MarkerCheck::Orphan { last: open.last };
     let appended = append_marker(broker, local(broker, id)?, (open.producer, open.epoch), marker, rule);
     let committed = broker.node.world.deadline(broker.node.now().plus(COMMIT_MAX), appended).await;
     committed.unwrap_or(Err(ErrorCode::RequestTimedOut))?;
     broker.node.metrics.open_transactions().orphans.inc();
-    let (partition, producer, offset) = (id.partition, open.producer, open.first);
     tracing::warn!(%topic, %partition, %producer, %offset, "aborted a transaction that no coordinator knows");
     Ok(())
 }

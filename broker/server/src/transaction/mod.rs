@@ -7,7 +7,7 @@ mod queries;
 mod service;
 mod verify;
 
-pub use orphans::is_orphan;
+pub use orphans::{Standing, confirm_complete, find_standing};
 pub use queries::{describe, list};
 pub use verify::{Enlist, Writer, add_partitions, enlist};
 

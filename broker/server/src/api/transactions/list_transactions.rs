@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 pub async fn handle(call: Arc<Call>, request: ListTransactionsRequest) -> ListTransactionsResponse {
     let mut response = transaction::list(&call.broker, &request).await;
-    if !super::sees_all_transactions(&call) {
+    if super::sees_all_transactions(&call) {
+        transaction::confirm_complete(&mut response);
+    } else {
         let listed = &mut response.transaction_states;
         listed.retain(|one| call.check_transactional_id(Operation::Describe, &one.transactional_id).is_ok());
     }

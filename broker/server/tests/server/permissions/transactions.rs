@@ -36,6 +36,10 @@ pub async fn check(rows: &mut Rows) {
     let describe = DescribeTransactionsRequest { transactional_ids: vec![TRANSACTION.into()] };
     rows.check(|_| describe.clone(), &[viewers], DONE).await;
     rows.check(|_| ListTransactionsRequest::default(), &[viewers], Answer::Contains(TRANSACTION)).await;
+    let complete =
+        ListTransactionsRequest { state_filters: vec!["KlammAskComplete".into()], ..Default::default() };
+    rows.check(|_| complete.clone(), &[&[on_cluster(ClusterAction)]], Answer::Contains("KlammIsComplete"))
+        .await;
 }
 
 async fn wait_for_coordinators(rows: &mut Rows, init: &InitProducerIdRequest) {
