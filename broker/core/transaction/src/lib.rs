@@ -5,6 +5,7 @@
 //! in order. `docs/internals/transactions.md` has the states and the invariants.
 
 mod coordinator;
+mod early_expiry;
 mod invariants;
 mod list;
 mod partitions;

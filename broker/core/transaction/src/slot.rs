@@ -88,9 +88,11 @@ impl Slot {
         own.into_iter().chain(self.queue.front().map(|waiting| waiting.deadline)).min()
     }
 
-    /// An append counts before it is committed, so that concurrent requests cannot pass the limit together.
+    /// An append counts before it is committed, so that concurrent requests cannot pass the limit together. That
+    /// includes a tombstone, so that a new id need not wait for it.
     pub(crate) fn measure(&self, id: &Str) -> usize {
         let next = match &self.step {
+            Step::Appending(append) if append.next.is_none() => return 0,
             Step::Appending(append) => append.next.as_ref(),
             _ => None,
         };

@@ -20,6 +20,8 @@ pub struct Stats {
     pub ids: [u64; State::ALL.len()],
     /// The estimated memory of the ids.
     pub bytes: usize,
+    /// The memory from which ids expire early.
+    pub id_bytes_max: usize,
     /// The start of the oldest open transaction.
     pub oldest_start: Option<Wall>,
 }
@@ -32,6 +34,8 @@ pub struct Tally {
     pub aborts: u64,
     pub timeouts: u64,
     pub expired_ids: u64,
+    /// Ids that were chosen to make room for others.
+    pub early_expiries: u64,
     /// Requests that were refused because the coordinator's memory is used up.
     pub refusals: u64,
 }

@@ -7,7 +7,7 @@ use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
 };
-use std::time::Duration;
+use std::{sync::atomic::AtomicU64, time::Duration};
 
 /// Upper bounds of the load time in seconds.
 const LOAD_BUCKETS: [f64; 6] = [0.005, 0.02, 0.1, 0.5, 2.0, 10.0];
@@ -28,6 +28,7 @@ pub struct TransactionCounters {
     aborts: Counter,
     timeouts: Counter,
     expired_ids: Counter,
+    early_expiries: Counter,
     refusals: Counter,
     load_seconds: Histogram,
 }
@@ -39,6 +40,7 @@ impl TransactionCounters {
             self.aborts.inc_by(tally.aborts);
             self.timeouts.inc_by(tally.timeouts);
             self.expired_ids.inc_by(tally.expired_ids);
+            self.early_expiries.inc_by(tally.early_expiries);
             self.refusals.inc_by(tally.refusals);
         }
     }
@@ -60,6 +62,7 @@ pub(super) struct TransactionMetrics {
     coordinators: Family<StateLabel, Gauge>,
     ids: Family<StateLabel, Gauge>,
     bytes: Gauge,
+    used_ratio_max: Gauge<f64, AtomicU64>,
     oldest_seconds: Gauge,
 }
 
@@ -71,6 +74,10 @@ impl TransactionMetrics {
             aborts: counter("transaction_aborts", "Aborted transactions whose markers are written"),
             timeouts: counter("transaction_timeouts", "Transactions that were aborted after their timeout"),
             expired_ids: counter("transaction_expired_ids", "Unused transactional ids that were removed"),
+            early_expiries: counter(
+                "transaction_early_expiries",
+                "Idle transactional ids that had to make room because of klamm.transaction.state.max.bytes",
+            ),
             refusals: counter(
                 "transaction_refusals",
                 "New transactional ids and partitions that were refused because of klamm.transaction.state.max.bytes",
@@ -99,7 +106,13 @@ impl TransactionMetrics {
             "transaction_coordinator_oldest_seconds",
             "Age of the oldest transaction that this broker coordinates and whose markers are not all written",
         );
-        Self { counters, coordinators, ids, bytes, oldest_seconds }
+        let used_ratio_max = registry.add::<(), _>(
+            "transaction_state_used_ratio_max",
+            "Used share of the memory for transactional ids at the fullest coordinator; at 1, idle ids expire early",
+            "",
+            Gauge::default(),
+        );
+        Self { counters, coordinators, ids, bytes, used_ratio_max, oldest_seconds }
     }
 
     pub(super) fn set_gauges(&self, TransactionSnapshot { coordinators, now }: &TransactionSnapshot) {
@@ -114,6 +127,8 @@ impl TransactionMetrics {
             self.ids.get_or_create(&StateLabel { state: state.name() }).set(count as i64);
         }
         self.bytes.set(coordinators.iter().map(|stats| stats.bytes as i64).sum());
+        let ratios = coordinators.iter().map(|stats| stats.bytes as f64 / stats.id_bytes_max.max(1) as f64);
+        self.used_ratio_max.set(ratios.fold(0.0, f64::max));
         let oldest = coordinators.iter().filter_map(|stats| stats.oldest_start).min();
         self.oldest_seconds.set(oldest.map_or(0, |start| now.0.saturating_sub(start.0).max(0) / 1000));
     }

@@ -3,7 +3,9 @@
 mod turn;
 
 use crate::{
-    Answer, Change, Message, Phase, Reply, Request, Response, Stats, Tally, Transaction, invariants, records,
+    Answer, Change, Message, Phase, Reply, Request, Response, Stats, Tally, Transaction,
+    early_expiry::{self, IdleId},
+    invariants, records,
     slot::{Slot, Waiting, bytes_of},
 };
 use klamm_coordinator::{AppendId, Caller, Effect, Entry, Event, Load, Machine, SendId};
@@ -24,6 +26,11 @@ pub(crate) const QUEUE_MAX: usize = 64;
 
 /// The most timers of one tick. Many ids may expire together after a load, and requests must get in between.
 const TIMERS_MAX: usize = 256;
+
+/// A search for ids that may expire early reads all ids. So it frees one part in this many of their memory, and pauses
+/// if it cannot.
+const ROOM_SHARE: usize = 32;
+const SEARCH_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -46,6 +53,7 @@ pub struct TransactionCoordinator {
     in_progress: BTreeMap<u64, Str>,
     next_number: u64,
     bytes: usize,
+    next_search: Mono,
     unreadable: u64,
     tally: Tally,
 }
@@ -109,6 +117,7 @@ impl TransactionCoordinator {
             in_progress: BTreeMap::new(),
             next_number: 0,
             bytes: 0,
+            next_search: Mono::default(),
             unreadable: 0,
             tally: Tally::default(),
         }
@@ -116,7 +125,12 @@ impl TransactionCoordinator {
 
     #[must_use]
     pub fn stats(&self) -> Stats {
-        let mut stats = Stats { phase: self.phase, bytes: self.bytes, ..Stats::default() };
+        let mut stats = Stats {
+            phase: self.phase,
+            bytes: self.bytes,
+            id_bytes_max: self.id_bytes_max(),
+            ..Stats::default()
+        };
         self.stored().for_each(|(_, one)| stats.ids[one.state as usize] += 1);
         let open = self.stored().filter(|(_, one)| one.state.is_open());
         Stats { oldest_start: open.map(|(_, one)| one.started).min(), ..stats }
@@ -163,7 +177,7 @@ impl TransactionCoordinator {
 
     fn serve(&mut self, now: Now, caller: Caller, request: Request, out: &mut Effects) {
         let response = match request {
-            _ if let Err(error) = self.admit(&request) => Err(error),
+            _ if let Err(error) = self.admit(now, &request, out) => Err(error),
             Request::Change(id, change) => {
                 let waiting = Waiting { caller, change, deadline: now.mono.plus(HOLD_MAX) };
                 return self.turn(now, &id, out, |turn| turn.slot.queue.push_back(waiting));
@@ -185,7 +199,7 @@ impl TransactionCoordinator {
         out.push(Effect::Answer { caller, response });
     }
 
-    fn admit(&mut self, request: &Request) -> Result<(), ErrorCode> {
+    fn admit(&mut self, now: Now, request: &Request, out: &mut Effects) -> Result<(), ErrorCode> {
         match self.phase {
             Phase::Loading => return Err(ErrorCode::CoordinatorLoadInProgress),
             Phase::Unloaded => return Err(ErrorCode::NotCoordinator),
@@ -195,19 +209,56 @@ impl TransactionCoordinator {
         if id.len() > records::ID_BYTES_MAX {
             return Err(ErrorCode::InvalidRequest);
         }
-        let slot = self.slots.get(id);
+        if matches!(change, Change::Add { .. }) && self.slots.contains_key(id) {
+            // a log from Apache Kafka, or from before a lower limit, may have far too many ids
+            self.make_room(now, id, out);
+        }
         if let Change::Init { timeout_ms, .. } = *change {
             let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
             if timeout.is_zero() || timeout > self.config.timeout_max {
                 return Err(ErrorCode::InvalidTransactionTimeout);
             }
-            if slot.is_none() && self.bytes + bytes_of(id, None) > self.config.bytes_max / 4 * 3 {
+            if !self.slots.contains_key(id) && !self.make_room(now, id, out) {
                 self.tally.refusals += 1;
                 return Err(ErrorCode::PolicyViolation);
             }
         }
-        let is_full = slot.is_some_and(|slot| slot.queue.len() >= QUEUE_MAX);
+        let is_full = self.slots.get(id).is_some_and(|slot| slot.queue.len() >= QUEUE_MAX);
         if is_full { Err(ErrorCode::ConcurrentTransactions) } else { Ok(()) }
+    }
+
+    fn id_bytes_max(&self) -> usize {
+        self.config.bytes_max / 4 * 3
+    }
+
+    /// Lets other ids expire early if there is no room for `id`. Returns true if there is room afterwards.
+    fn make_room(&mut self, now: Now, id: &Str, out: &mut Effects) -> bool {
+        let Some(bytes_max) = self.id_bytes_max().checked_sub(bytes_of(id, None)) else { return false };
+        if self.bytes > bytes_max && now.mono >= self.next_search {
+            let goal = bytes_max - bytes_max / ROOM_SHARE;
+            let order = early_expiry::order(self.idle_ids(now), self.slots.len(), self.config.timeout_max);
+            let mut others = order.iter().filter(|other| *other != id);
+            while self.bytes > goal {
+                let Some(other) = others.next() else {
+                    self.next_search = now.mono.plus(SEARCH_PAUSE);
+                    break;
+                };
+                self.tally.early_expiries += 1;
+                self.turn(now, other, out, |turn| turn.expire());
+            }
+        }
+        self.bytes <= bytes_max
+    }
+
+    fn idle_ids(&self, now: Now) -> Vec<IdleId<'_>> {
+        let mut idle = Vec::new();
+        for (id, slot) in &self.slots {
+            if slot.is_idle() && slot.state().is_some_and(|state| !state.is_open()) {
+                let idle_for = self.config.id_expiration.saturating_sub(slot.due.since(now.mono));
+                idle.push(IdleId { id, idle_for });
+            }
+        }
+        idle
     }
 
     fn finish(&mut self, now: Now, number: u64, out: &mut Effects, event: impl FnOnce(&mut Turn<'_>)) {

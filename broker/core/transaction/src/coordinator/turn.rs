@@ -100,7 +100,7 @@ impl Turn<'_> {
     }
 
     /// Aborts the transaction that has timed out, or removes the id that has none.
-    fn expire(&mut self) {
+    pub(super) fn expire(&mut self) {
         let ongoing = self.slot.stored.as_ref().filter(|stored| stored.state == State::Ongoing);
         match ongoing.map(|stored| self.rules().fence(stored)) {
             Some(_) if Mutant::IgnoreTransactionTimeout.active() => {

@@ -125,7 +125,7 @@ pub(super) const GROUPS: &[ConfigDef] = &[
         "268435456",
         From(1),
         "Memory for the transactional ids of the whole cluster. Each partition of __transaction_state has an equal \
-         share, and refuses new ids when three quarters of it are used.",
+         share. When three quarters of it are used, idle ids expire early to make room for new ones.",
     ),
     int(
         "transaction.state.log.load.buffer.size",
