@@ -7,6 +7,7 @@ use crate::{
         authorization::decide_allowed,
         call::{Call, Scope, answer, body},
         controller::envelope::{octets, principal, unframed},
+        topics::repeated,
     },
     state::Broker,
 };
@@ -21,7 +22,7 @@ use klamm_protocol::{
     encode_request,
 };
 use klamm_security::Principal;
-use klamm_types::{Mono, SecurityProtocol, Str};
+use klamm_types::{Mono, Mutant, SecurityProtocol, Str};
 use std::{
     future::Future,
     net::{Ipv4Addr, SocketAddr},
@@ -101,6 +102,8 @@ where
 {
     let (controller, channel) = (&call.broker.controller, &call.broker.channel);
     let deadline = call.broker.node.now().plus(FORWARD_MAX);
+    let before = call.broker.metadata.image();
+    let mut is_repeated = false;
     loop {
         let seen = controller.leadership();
         let decided = match seen.active {
@@ -114,12 +117,18 @@ where
             false => send_envelope(call, &seen, request, deadline).await,
         };
         let refused = match decided {
+            Ok(mut response) if is_repeated && !READ_ONLY.contains(&R::KEY) => {
+                wait_for_metadata(call).await;
+                repeated::correct(call, &before, request, &mut response);
+                return response;
+            }
             Ok(response) => return response,
             Err(refused) => refused,
         };
         if refused.code != ErrorCode::NotController {
             return error_response(request, &refused);
         }
+        is_repeated |= seen.leader.is_some() && !Mutant::RefuseRepeatedRequest.active();
         if !channel.pause(&seen, deadline).await {
             let text = format!("no active controller has answered within {FORWARD_MAX:?}: {refused}");
             return error_response(request, &Refused::new(ErrorCode::RequestTimedOut, text));

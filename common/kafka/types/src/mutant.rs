@@ -166,6 +166,14 @@ mutants! {
     CommitAbortedOffsets,
     /// Compaction ignores `delete.retention.ms`, so that lagging replicas miss tombstones.
     RemoveTombstonesAtOnce,
+    /// Compaction removes tombstones and markers after `delete.retention.ms`, whatever the other replicas have.
+    RemoveByTimeAlone,
+    /// A replica reports its high watermark as the end of its compacted part.
+    ReportCopiedAsCompacted,
+    /// A replica that is assigned again continues the compacted log of its earlier assignment.
+    ContinueOutdatedLog,
+    /// A forwarded request gets the error that its own first attempt has caused.
+    RefuseRepeatedRequest,
     /// The controller grants a restart ticket although partitions or the quorum need the broker.
     GrantUnsafeTicket,
     /// A node that was made the only voter does not write this to its metadata log.

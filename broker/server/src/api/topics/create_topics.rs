@@ -64,7 +64,7 @@ fn refuse_topics(call: &Call, request: &mut CreateTopicsRequest) -> Vec<Creatabl
 }
 
 /// Removes the settings of a created topic if the client may not describe them (KIP-525).
-fn hide_configs(call: &Call, topic: &mut CreatableTopicResult) {
+pub(super) fn hide_configs(call: &Call, topic: &mut CreatableTopicResult) {
     if let Err(error) = call.check_topic(Operation::DescribeConfigs, &topic.name)
         && topic.error_code == 0
     {
@@ -133,7 +133,7 @@ fn parse(topic: &CreatableTopic) -> NewTopic {
     }
 }
 
-fn created(image: &Image, layers: Layers<'_>, name: &Str) -> CreatableTopicResult {
+pub(super) fn created(image: &Image, layers: Layers<'_>, name: &Str) -> CreatableTopicResult {
     let Some(topic) = image.topic(name) else { return CreatableTopicResult::default() };
     let configs = layers.describe_topic(image.config(&klamm_metadata::Resource::topic(name.clone())));
     CreatableTopicResult {

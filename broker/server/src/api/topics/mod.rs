@@ -9,3 +9,4 @@ pub mod describe_topic_partitions;
 pub mod elect_leaders;
 pub mod list_partition_reassignments;
 pub mod metadata;
+pub mod repeated;
