@@ -4,7 +4,7 @@ use super::{Partition, Shard};
 use klamm_storage::{
     CompactedSegment, Compaction, CompactionEnd, CompactionLimits, DirtyPart, Removal, StorageError,
 };
-use klamm_types::TopicIdPartition;
+use klamm_types::{Mutant, Now, TopicIdPartition};
 
 /// A log with `cleanup.policy=compact`.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +13,56 @@ pub struct CompactedLog {
     pub dirty: DirtyPart,
     /// True if the topic's settings require compaction now.
     pub is_due: bool,
+}
+
+/// The place of a replica in the assignment of its partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Assignment {
+    #[default]
+    Settled,
+    /// A reassignment adds it, and it cannot be elected.
+    Copying,
+    /// A reassignment adds it, and it is in the ISR or an eligible leader replica.
+    Copied,
+}
+
+impl Partition {
+    /// Empties a compacted log that may be left from an earlier assignment.
+    ///
+    /// A replica can be removed and added again while its broker is away. In between, nobody has kept tombstones and
+    /// markers for it. Each removal raises the leader epoch, so a log of the present epoch is safe. Without a leader
+    /// the log stays for now: it may be the last one.
+    pub(super) fn apply_assignment(&mut self, now: Now, assignment: Assignment, has_leader: bool) {
+        let epoch = self.epoch();
+        if assignment == Assignment::Settled || !self.log.config().cleanup_policy.compact {
+            if self.added_in.take().is_some() {
+                self.log.note_reassignment(None);
+            }
+            return;
+        }
+        if self.added_in == Some(epoch) {
+            return;
+        }
+
+        let is_outdated = self.added_in.is_none()
+            && assignment == Assignment::Copying
+            && self.log.start() < self.log.end()
+            && !self.log.was_assigned_in(epoch)
+            && !Mutant::ContinueOutdatedLog.active();
+        if is_outdated {
+            if has_leader {
+                tracing::info!(partition = %self.log.name(), "a log from before a reassignment is copied again");
+                self.restart_at(now, self.log.start());
+                self.execute_effects(now);
+            }
+            if self.log.start() < self.log.end() {
+                return;
+            }
+        }
+
+        self.log.note_reassignment(Some(epoch));
+        self.added_in = Some(epoch);
+    }
 }
 
 impl Shard {

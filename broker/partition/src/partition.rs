@@ -94,6 +94,8 @@ pub struct Partition {
     pub(super) repeated_fetches: RepeatedFetches,
     /// A leadership that waits until the log is complete.
     pub(super) deferred: Option<Box<(Leadership, ReplicaSettings)>>,
+    /// The leader epoch, while a reassignment adds this replica and its compacted log belongs to that reassignment.
+    pub(super) added_in: Option<LeaderEpoch>,
 }
 
 impl Partition {
@@ -120,6 +122,7 @@ impl Partition {
             outbox,
             repeated_fetches: RepeatedFetches::default(),
             deferred: None,
+            added_in: None,
         }
     }
 

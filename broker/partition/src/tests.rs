@@ -45,7 +45,8 @@ impl Node {
     fn host(&mut self, role: Role) {
         let name = TopicPartition { topic: "t".into(), partition: PARTITION.partition };
         let (settings, config) = (self.settings, Arc::new(LogConfig::default()));
-        let replica = ReplicaSpec { id: PARTITION, name, role, settings, config };
+        let replica =
+            ReplicaSpec { id: PARTITION, name, role, assignment: Default::default(), settings, config };
         self.shard.host(replica).expect("the directory works");
     }
 

@@ -14,6 +14,7 @@ use klamm_log::{
 use klamm_types::{BrokerEpoch, Now, Offset, TopicId, TopicPartition, Uuid};
 use klamm_world::{Disk, Mutant};
 use std::{
+    collections::BTreeSet,
     fmt,
     io::{self, IoSlice},
     path::{Path, PathBuf},
@@ -201,11 +202,7 @@ impl LogDir {
         now: Now,
         recovery_point: Option<Offset>,
     ) -> Result<Log, StorageError> {
-        self.device.check()?;
-        let directory = self.directory_of(name);
-        let metadata = files::read_text(self.device.disk().as_ref(), &directory.join(METADATA_FILE));
-        let metadata = metadata.map_err(|error| self.device.handle_error(&directory, &error))?;
-        let topic_id = metadata.and_then(|text| parse_partition_metadata(&text).ok());
+        let topic_id = self.read_topic_id(name)?;
         let committed = self.checkpointed_high_watermark(name); // before the log lowers it
         let mut log =
             Log::open(OpenParameters { recovery_point, ..self.parameters(name, topic_id, config, now) })?;
@@ -251,9 +248,29 @@ impl LogDir {
 
     /// Removes a partition from the directory at once. The caller runs the returned removal, which unlinks the files.
     pub fn delete_log(&self, log: Log, unique: Uuid) -> Result<Removal, StorageError> {
-        let aside = self.device.path().join(deleted_directory_name(log.name(), unique));
-        self.device.rename(log.directory(), &aside)?;
-        self.device.checkpoints.remove(log.name());
+        self.delete_directory(log.name(), log.directory(), unique)
+    }
+
+    /// Like [`LogDir::delete_log`] for a log that is not open, if it belongs to one of `topics`.
+    pub fn delete_log_of(
+        &self,
+        name: &TopicPartition,
+        topics: &BTreeSet<TopicId>,
+        unique: Uuid,
+    ) -> Result<Option<Removal>, StorageError> {
+        let is_deleted = self.read_topic_id(name)?.is_some_and(|id| topics.contains(&id));
+        is_deleted.then(|| self.delete_directory(name, &self.directory_of(name), unique)).transpose()
+    }
+
+    fn delete_directory(
+        &self,
+        name: &TopicPartition,
+        directory: &Path,
+        unique: Uuid,
+    ) -> Result<Removal, StorageError> {
+        let aside = self.device.path().join(deleted_directory_name(name, unique));
+        self.device.rename(directory, &aside)?;
+        self.device.checkpoints.remove(name);
         Ok(Removal { disk: self.device.disk().clone(), files: Vec::new(), directories: vec![aside] })
     }
 
@@ -268,6 +285,14 @@ impl LogDir {
         }
         self.device.checkpoints.remove(name);
         Ok(Some(aside))
+    }
+
+    fn read_topic_id(&self, name: &TopicPartition) -> Result<Option<TopicId>, StorageError> {
+        self.device.check()?;
+        let directory = self.directory_of(name);
+        let metadata = files::read_text(self.device.disk().as_ref(), &directory.join(METADATA_FILE));
+        let metadata = metadata.map_err(|error| self.device.handle_error(&directory, &error))?;
+        Ok(metadata.and_then(|text| parse_partition_metadata(&text).ok()))
     }
 
     fn directory_of(&self, name: &TopicPartition) -> PathBuf {

@@ -81,6 +81,7 @@ impl Broker {
                 replicas,
                 in_sync: vec![ME],
             }),
+            assignment: Default::default(),
             settings: ReplicaSettings::default(),
             config: Arc::default(),
         };

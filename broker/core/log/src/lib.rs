@@ -23,7 +23,7 @@ mod transaction;
 pub use checkpoint::{BadCheckpoint, format_offsets, parse_offsets};
 pub use compaction::{
     BatchFilter, CompactionBounds, CompactionSegment, DirtyPart, FilteredBatch, KeyOffsets, LastOfProducer,
-    SegmentSizes, TransactionEnds, dirty_part, group_segments,
+    RemovalLimit, RemovalTracker, ReplicaProgress, SegmentSizes, TransactionEnds, dirty_part, group_segments,
 };
 pub use config::{CleanupPolicy, LogConfig};
 pub use epochs::{EpochEnd, EpochEntry, LeaderEpochCache};

@@ -201,7 +201,9 @@ impl ProducerState {
             offset_delta: header.last_offset_delta,
             timestamp: header.max_timestamp,
         });
-        if header.attributes.is_transactional() && entry.transaction_start.is_none() {
+        // Compaction empties only batches of ended transactions, and the next leader may not have their markers.
+        let is_emptied = header.record_count == 0;
+        if header.attributes.is_transactional() && !is_emptied && entry.transaction_start.is_none() {
             entry.transaction_start = Some(header.base_offset);
             self.open_transactions.insert((header.base_offset, id));
         }

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::{Partition, Shard};
+use super::{Assignment, Partition, Shard};
 use klamm_metadata::decide::METADATA_TOPIC;
 use klamm_replication::{Leadership, ReplicaSettings};
 use klamm_storage::{Device, Log, LogConfig, LogDir, Removal, StorageError};
@@ -166,6 +166,7 @@ pub struct ReplicaSpec {
     /// The topic's name and the partition. The log's directory is named for it.
     pub name: TopicPartition,
     pub role: Role,
+    pub assignment: Assignment,
     /// The settings for replication.
     pub settings: ReplicaSettings,
     /// The settings of the log.
@@ -198,10 +199,12 @@ impl Shard {
         self.without_space.remove(&replica.id);
         let partition = self.partitions.get_mut(&replica.id).expect("it was just added");
         partition.log.set_config(replica.config);
+        let has_leader = !matches!(replica.role, Role::Follower { leader: None, .. });
         match replica.role {
             Role::Leader(leadership) => partition.lead(now, leadership, replica.settings),
             Role::Follower { epoch, leader } => partition.follow(now, epoch, leader, replica.settings),
         }
+        partition.apply_assignment(now, replica.assignment, has_leader);
         Ok(())
     }
 
@@ -294,6 +297,26 @@ impl Shard {
         let removal = dir.delete_log(partition.log, self.world.uuid())?;
         self.unlink(removal);
         Ok(())
+    }
+
+    /// Deletes the logs of deleted topics that existed at start. Their `partition.metadata` must name the topic.
+    pub fn delete_unopened(&self, deleted: &BTreeSet<TopicId>) {
+        let unopened = self.dirs.unopened().clone();
+        for (at, (dir, names)) in self.dirs.all().iter().zip(unopened).enumerate() {
+            for name in names {
+                match dir.delete_log_of(&name, deleted, self.world.uuid()) {
+                    Ok(None) => {}
+                    Ok(Some(removal)) => {
+                        tracing::info!(partition = %name, "the log of a deleted topic is removed");
+                        self.dirs.mark_opened(at, &name);
+                        self.unlink(removal);
+                    }
+                    Err(error) => {
+                        tracing::warn!(partition = %name, %error, "a log cannot be checked for deletion")
+                    }
+                }
+            }
+        }
     }
 
     pub(super) fn unlink(&self, removal: Removal) {

@@ -72,6 +72,7 @@ async fn a_log_that_cannot_be_opened_is_not_replaced_by_an_empty_one() {
             id: TopicIdPartition { topic: TOPIC, partition: PartitionIndex(0) },
             name: name("t"),
             role: Role::Follower { epoch: LeaderEpoch(epoch), leader: None },
+            assignment: Default::default(),
             settings: ReplicaSettings::default(),
             config: Arc::clone(&config),
         });
@@ -191,6 +192,7 @@ fn host(shard: &mut Shard, topic: &str) {
         },
         name: name(topic),
         role: Role::Follower { epoch: LeaderEpoch(0), leader: None },
+        assignment: Default::default(),
         settings: ReplicaSettings::default(),
         config: Arc::new(LogConfig::default()),
     };
@@ -212,4 +214,38 @@ async fn a_wrong_letter_in_the_topic_id_does_not_set_the_log_aside() {
     std::fs::write(&marker, "").unwrap();
     host(&mut start_shard(&home), "a");
     assert_eq!((std::fs::read_to_string(&file).unwrap(), marker.exists()), (text, true));
+}
+
+#[tokio::test]
+async fn a_reassignment_continues_only_its_own_copy_of_a_compacted_log() {
+    use Assignment::{Copied, Copying, Settled};
+    let id = TopicIdPartition { topic: TOPIC, partition: PartitionIndex(0) };
+    let leader = Some(BrokerId(2));
+    // the first process follows in epoch 5, and has a record of epoch 1
+    for (case, compact, first, (second, epoch, leader), expected_end) in [
+        ("interrupted", true, Copying, (Copying, 5, leader), 1),
+        ("added again", true, Settled, (Copying, 6, leader), 0),
+        ("cancelled and added again", true, Copying, (Copying, 6, leader), 0),
+        ("may be elected", true, Copying, (Copied, 6, leader), 1),
+        ("no leader", true, Settled, (Copying, 6, None), 1),
+        ("not compacted", false, Settled, (Copying, 6, leader), 1),
+    ] {
+        let home = Home::new("reassigned");
+        let cleanup_policy = klamm_storage::CleanupPolicy { compact, delete: !compact };
+        let start = |assignment, epoch| {
+            let outbox = Arc::new(Outbox::new(home.1.clone()));
+            let mut shard = Shard::new(home.1.clone(), BrokerId(1), Arc::new(home.open()), outbox);
+            let role = Role::Follower { epoch: LeaderEpoch(epoch), leader };
+            let config = Arc::new(LogConfig { cleanup_policy, ..LogConfig::default() });
+            let settings = ReplicaSettings::default();
+            shard.host(ReplicaSpec { id, name: name("t"), role, assignment, settings, config }).unwrap();
+            shard
+        };
+
+        let mut batch = BatchBuilder::new(Offset(0), Compression::None);
+        batch.push(Wall(0), Some(b"key"), Some(b"value"), &[]);
+        let batches = [ValidatedBatch::own(batch.build())];
+        start(first, 5).with_log(id, |log, now| log.append(now, LeaderEpoch(1), Origin::Broker, &batches));
+        assert_eq!(start(second, epoch).with_log(id, |log, _| log.end().0), Some(expected_end), "{case}");
+    }
 }

@@ -1,16 +1,22 @@
 //! The log cleaner: compacts logs in the background. Log threads determine the dirty logs and replace their segments. The I/O is done by
 //! other threads, in short steps.
 
+use super::compacted_ends::{CompactedEnds, partition_of};
 use crate::{background::flush_log, metrics::CompactionMetrics, state::Broker};
 use futures::StreamExt;
+use klamm_log::{RemovalLimit, RemovalTracker};
 use klamm_net::ShutdownSignal;
 use klamm_partition::{CompactedLog, Shard, ShardHandle};
 use klamm_replication::Throttle;
 use klamm_settings::keys;
 use klamm_storage::{Compaction, CompactionLimits, CompactionStep, StorageError};
-use klamm_types::TopicIdPartition;
+use klamm_types::{TopicIdPartition, TopicPartition};
 use parking_lot::Mutex;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// The key map may use one part in this many of the memory in which requests are read.
 const KEYS_SHARE: usize = 2;
@@ -19,7 +25,9 @@ const KEYS_SHARE: usize = 2;
 #[derive(Clone, Copy, Debug)]
 struct CleanerSettings {
     threads: usize,
-    limits: CompactionLimits,
+    keys_bytes: usize,
+    load_factor: f64,
+    buffer_bytes: usize,
     bytes_per_second: u64,
     backoff: Duration,
 }
@@ -36,14 +44,17 @@ impl CleanerSettings {
         let rate = layers.read(keys::LOG_CLEANER_IO_MAX_BYTES_PER_SECOND);
         Self {
             threads,
-            limits: CompactionLimits {
-                keys_bytes: keys_bytes / threads.max(1),
-                load_factor: layers.read(keys::LOG_CLEANER_IO_BUFFER_LOAD_FACTOR),
-                buffer_bytes: buffer_bytes / threads.max(1),
-            },
+            keys_bytes: keys_bytes / threads.max(1),
+            load_factor: layers.read(keys::LOG_CLEANER_IO_BUFFER_LOAD_FACTOR),
+            buffer_bytes: buffer_bytes / threads.max(1),
             bytes_per_second: (rate as u64).clamp(1, Throttle::UNLIMITED),
             backoff: layers.read(keys::LOG_CLEANER_BACKOFF_MS),
         }
+    }
+
+    fn limits(self, removal: RemovalLimit) -> CompactionLimits {
+        let Self { keys_bytes, load_factor, buffer_bytes, .. } = self;
+        CompactionLimits { keys_bytes, load_factor, buffer_bytes, removal }
     }
 }
 
@@ -52,8 +63,12 @@ pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     if !broker.node.settings.read(keys::LOG_CLEANER_ENABLE) {
         return;
     }
-    let cleaner =
-        Cleaner { broker: Arc::clone(broker), shutdown: shutdown.clone(), uncleanable: Mutex::default() };
+    let cleaner = Cleaner {
+        broker: Arc::clone(broker),
+        shutdown: shutdown.clone(),
+        uncleanable: Mutex::default(),
+        trackers: Mutex::default(),
+    };
     broker.node.world.spawn.spawn("compaction", Box::pin(cleaner.run()));
 }
 
@@ -62,6 +77,7 @@ struct Cleaner {
     shutdown: ShutdownSignal,
     /// Logs with a damaged segment. They are not compacted until the broker restarts.
     uncleanable: Mutex<BTreeSet<TopicIdPartition>>,
+    trackers: Mutex<BTreeMap<TopicIdPartition, RemovalTracker>>,
 }
 
 impl Cleaner {
@@ -77,17 +93,60 @@ impl Cleaner {
 
     /// Compacts all logs that are due, the dirtiest first. Returns true if at least one was compacted.
     async fn compact_due_logs(&self, settings: CleanerSettings) -> bool {
-        let mut due = self.due_logs().await;
+        let logs = self.broker.shards.ask_all(Shard::compacted_logs).await.concat();
+        let removals = self.removal_limits(&logs).await;
+        let mut due = self.due_logs(logs);
         due.sort_by(|one, other| other.dirty.ratio().total_cmp(&one.dirty.ratio()));
         let throttle = Mutex::new(Throttle::new(self.broker.node.now(), settings.bytes_per_second));
-        let runs = due.into_iter().map(|log| self.compact(log.id, settings.limits, &throttle));
+        let due: Vec<_> = due.iter().filter_map(|log| Some((log.id, *removals.get(&log.id)?))).collect();
+        let runs = due.into_iter().map(|(id, removal)| self.compact(id, settings.limits(removal), &throttle));
         let results = futures::stream::iter(runs).buffer_unordered(settings.threads);
         results.fold(false, |any, compacted| async move { any || compacted }).await
     }
 
-    async fn due_logs(&self) -> Vec<CompactedLog> {
-        let logs = self.broker.shards.ask_all(Shard::compacted_logs).await;
-        let logs: Vec<_> = logs.into_iter().flatten().collect();
+    /// Asks the other replicas of the logs that are due or held back. Returns the limits of these logs.
+    async fn removal_limits(&self, logs: &[CompactedLog]) -> BTreeMap<TopicIdPartition, RemovalLimit> {
+        let asked: Vec<_> = logs.iter().filter(|log| self.needs_answers(log)).map(|log| log.id).collect();
+        let answers = CompactedEnds::ask(&self.broker, &asked).await;
+
+        let asked = BTreeSet::from_iter(asked);
+        let image = self.broker.metadata.image();
+        let now = self.broker.node.world.clock.now();
+        let mut trackers = self.trackers.lock();
+        let mut earlier = std::mem::take(&mut *trackers);
+        let mut limits = BTreeMap::new();
+        for log in logs {
+            let Some(partition) = partition_of(&image, log.id) else { continue };
+            let mut tracker = earlier.remove(&log.id).unwrap_or_default();
+            tracker.observe_epoch(now.mono, partition.partition_epoch);
+            if asked.contains(&log.id) {
+                let others = partition.replicas.iter().filter(|one| **one != self.broker.node.id);
+                let others: Vec<_> =
+                    others.map(|one| (*one, answers.progress(*one, log.id, partition))).collect();
+                limits.insert(log.id, tracker.update(now, log.dirty.start, &others));
+            }
+            trackers.insert(log.id, tracker);
+        }
+
+        self.metrics().set_held_back(trackers.values().flat_map(RemovalTracker::stalled));
+        limits
+    }
+
+    fn needs_answers(&self, log: &CompactedLog) -> bool {
+        log.is_due || self.trackers.lock().get(&log.id).is_some_and(|one| one.stalled().next().is_some())
+    }
+
+    fn note_held_back(&self, id: TopicIdPartition, log: &TopicPartition, is_held_back: bool) {
+        let mut trackers = self.trackers.lock();
+        let Some(tracker) = trackers.get_mut(&id) else { return };
+        let known: Vec<_> = tracker.stalled().collect();
+        tracker.finish_compaction(is_held_back);
+        for replica in tracker.stalled().filter(|replica| !known.contains(replica)) {
+            tracing::info!(%log, %replica, "tombstones and markers are kept until another replica has compacted");
+        }
+    }
+
+    fn due_logs(&self, logs: Vec<CompactedLog>) -> Vec<CompactedLog> {
         let mut uncleanable = self.uncleanable.lock();
         uncleanable.retain(|id| logs.iter().any(|log| log.id == *id));
         self.metrics().set_dirty(self.broker.node.world.clock.now().wall, &logs, uncleanable.len());
@@ -121,6 +180,7 @@ impl Cleaner {
         let (log, start) = (compaction.name().clone(), node.now());
         let (compaction, result) = self.run_steps(id, compaction, shard, throttle).await;
         let (stats, keys) = (compaction.stats(), compaction.key_count());
+        let is_held_back = compaction.is_held_back();
         let elapsed = node.now().since(start);
         let result = match result {
             Ok(true) => node.world.blocking(move || compaction.finish().map(|()| true)).await,
@@ -132,6 +192,7 @@ impl Cleaner {
         match &result {
             Ok(true) => {
                 self.metrics().add_run(elapsed, stats);
+                self.note_held_back(id, &log, is_held_back);
                 tracing::info!(%log, ?elapsed, keys, read_bytes = stats.read_bytes, written_bytes = stats.written_bytes, "compacted a log");
             }
             Ok(false) => tracing::debug!(%log, "the compaction was cancelled"),

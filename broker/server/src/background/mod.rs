@@ -2,6 +2,7 @@
 //! threads never wait for a device: they hand out the work, and get its result later.
 
 pub mod certificates;
+pub mod compacted_ends;
 pub mod compaction;
 mod log_moves;
 

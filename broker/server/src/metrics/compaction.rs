@@ -1,19 +1,35 @@
 //! Metrics of the log cleaner.
 
-use super::definitions::MetricRegistry;
+use super::definitions::{Labels, MetricRegistry};
 use klamm_partition::CompactedLog;
 use klamm_storage::CompactionStats;
-use klamm_types::Wall;
-use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
-use std::{sync::atomic::AtomicU64, time::Duration};
+use klamm_types::{BrokerId, Wall};
+use parking_lot::Mutex;
+use prometheus_client::{
+    encoding::EncodeLabelSet,
+    metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
+};
+use std::{collections::BTreeMap, sync::atomic::AtomicU64, time::Duration};
 
 /// Buckets for the duration of a compaction, in seconds.
 const RUN_BUCKETS: [f64; 8] = [0.01, 0.05, 0.25, 1.0, 5.0, 30.0, 180.0, 1800.0];
+
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct ReplicaLabel {
+    replica: i32,
+}
+
+impl Labels for ReplicaLabel {
+    const NAMES: &'static [&'static str] = &["replica"];
+}
 
 pub struct CompactionMetrics {
     dirty_bytes: Gauge,
     dirty_ratio_max: Gauge<f64, AtomicU64>,
     uncleanable: Gauge,
+    held_back: Family<ReplicaLabel, Gauge>,
+    /// The values of `held_back`. A replica keeps its series when it holds nothing back any more.
+    holders: Mutex<BTreeMap<BrokerId, i64>>,
     last_check: Gauge<f64, AtomicU64>,
     run_seconds: Histogram,
     read_bytes: Counter,
@@ -41,6 +57,14 @@ impl CompactionMetrics {
                 "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count",
                 Gauge::default(),
             ),
+            held_back: registry.add::<ReplicaLabel, _>(
+                "compaction_held_back_partitions",
+                "Partitions that keep expired tombstones or transaction markers, because the broker in the label \
+                 replica is away or does not compact",
+                "",
+                Family::default(),
+            ),
+            holders: Mutex::default(),
             last_check: registry.add::<(), _>(
                 "compaction_last_check_timestamp_seconds",
                 "Unix time of the last check for dirty logs",
@@ -74,6 +98,16 @@ impl CompactionMetrics {
         self.dirty_ratio_max.set(logs.iter().map(|log| log.dirty.ratio()).fold(0.0, f64::max));
         self.uncleanable.set(uncleanable as i64);
         self.last_check.set(now.0 as f64 / 1000.0);
+    }
+
+    /// `replicas` has a broker once for each log in which it holds back a removal.
+    pub fn set_held_back(&self, replicas: impl Iterator<Item = BrokerId>) {
+        let mut holders = self.holders.lock();
+        holders.values_mut().for_each(|count| *count = 0);
+        replicas.for_each(|replica| *holders.entry(replica).or_default() += 1);
+        for (replica, count) in holders.iter() {
+            self.held_back.get_or_create(&ReplicaLabel { replica: replica.0 }).set(*count);
+        }
     }
 
     /// Counts the compaction of a log.

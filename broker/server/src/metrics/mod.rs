@@ -452,6 +452,7 @@ mod tests {
         };
         let lags = GroupLags { topics: vec![lag], omitted: 0 };
         let traffic = BTreeMap::from([("orders".to_owned(), klamm_evidence::TopicTraffic::default())]);
+        metrics.compaction().set_held_back([klamm_types::BrokerId(2)].into_iter());
         metrics.machine.set_free_bytes("/data".as_ref(), 9);
         metrics.machine.record_sync("/data".as_ref(), Duration::ZERO);
         metrics.render(&Snapshot { traffic, log_bytes, listeners, groups, lags, ..Snapshot::default() })

@@ -60,6 +60,7 @@ async fn host(shards: &Shards, topic: &str) {
         id: TopicIdPartition { topic: TopicId(Uuid([topic.as_bytes()[0]; 16])), partition },
         name: TopicPartition { topic: topic.into(), partition },
         role: Role::Follower { epoch: LeaderEpoch(0), leader: None },
+        assignment: Default::default(),
         settings: ReplicaSettings::default(),
         config: Arc::new(LogConfig::default()),
     };

@@ -110,7 +110,8 @@ impl TransactionSearch {
                 if let Some(first) = self.open.remove(&producer).filter(|_| aborts) {
                     self.aborted.push(AbortedRange { producer, first, marker, stable: Offset::NONE });
                 }
-            } else if is_of_read {
+            } else if is_of_read && header.record_count > 0 {
+                // the marker of an emptied batch may be gone
                 self.open.entry(producer).or_insert(header.base_offset);
             }
         }

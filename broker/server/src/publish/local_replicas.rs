@@ -6,7 +6,7 @@ use klamm_metadata::{
     Delta, Image, Partition, Resource, ResourceKind, Topic,
     decide::{RestoreStage, RestoredPartition},
 };
-use klamm_partition::{ReplicaSpec, Role};
+use klamm_partition::{Assignment, ReplicaSpec, Role};
 use klamm_replication::{Durability, Leadership, Member, PartitionEpoch, ReplicaSettings};
 use klamm_settings::{TimestampType, TopicSettings, keys};
 use klamm_types::{BrokerId, Mutant, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
@@ -61,6 +61,7 @@ impl LocalReplicas<'_> {
                     id: TopicIdPartition { topic: id, partition: index },
                     name: TopicPartition { topic: topic.name.clone(), partition: index },
                     role: self.role(partition),
+                    assignment: self.assignment(partition),
                     settings: self.replica_settings(&settings, index),
                     config: self.with_restored(&config, topic, index),
                 });
@@ -108,6 +109,17 @@ impl LocalReplicas<'_> {
         }
         let leader = Some(partition.leader).filter(|id| partition.has_leader() && *id != self.node.id);
         Role::Follower { epoch: partition.leader_epoch, leader }
+    }
+
+    fn assignment(&self, partition: &Partition) -> Assignment {
+        let me = &self.node.id;
+        if !partition.adding.contains(me) {
+            Assignment::Settled
+        } else if partition.isr.contains(me) || partition.elr.contains(me) {
+            Assignment::Copied
+        } else {
+            Assignment::Copying
+        }
     }
 
     fn replica_settings(&self, settings: &TopicSettings, partition: PartitionIndex) -> ReplicaSettings {

@@ -69,6 +69,10 @@ impl Publisher {
         }
         broker.metadata.set_next_image(Arc::clone(&image));
         // a topic that was deleted and created again has the same directory names, on other log threads: the old one goes first
+        if !delta.deleted_before_start.is_empty() {
+            let deleted = delta.deleted_before_start.clone();
+            shards.get(0).ask(move |shard| shard.delete_unopened(&deleted)).await;
+        }
         self.apply_to_shards(deletions).await;
         self.apply_to_shards(updates).await;
         self.count_isr_changes(&image, &delta);

@@ -136,11 +136,10 @@ impl Layout {
         if self.two_directories { &[LOG_DIRECTORY, SECOND_DIRECTORY] } else { &[LOG_DIRECTORY] }
     }
 
-    /// `delete.retention.ms` of the topic, if it is compacted. A replica that misses a tombstone keeps the deleted key, as in Kafka. So
-    /// tombstones are removed only where there is one replica.
+    /// `delete.retention.ms` of the topic, if it is compacted. Most faults keep a replica away for longer.
     #[must_use]
     pub fn delete_retention_ms(&self) -> Option<i64> {
-        self.compacts.then_some(if self.brokers == 1 { 500 } else { i64::MAX })
+        self.compacts.then_some(500)
     }
 
     /// `min.insync.replicas`: two where possible, so that an acknowledged record survives the loss of one disk.

@@ -1,11 +1,13 @@
 //! Fixed sequences of faults for bugs that few random seeds reach. Such seeds stop finding their bugs after most changes of the broker.
 
 mod bucket;
+mod compaction;
 mod damage;
 mod metadata_damage;
 mod operations;
 mod producers;
 mod slow_election;
+mod topics;
 
 use super::{
     client::Client,
@@ -214,7 +216,13 @@ fn check<F>(script: fn(Simulation) -> F, mutant: Mutant)
 where
     F: Future<Output = Result<(), Violation>> + Send + 'static,
 {
-    let mut seeds = 0..6;
+    check_seeds(script, mutant, 0..6);
+}
+
+fn check_seeds<F>(script: fn(Simulation) -> F, mutant: Mutant, mut seeds: std::ops::Range<u64>)
+where
+    F: Future<Output = Result<(), Violation>> + Send + 'static,
+{
     for seed in seeds.clone() {
         assert_eq!(run_once(seed, script, false).result, Ok(()), "seed {seed}");
     }

@@ -7,15 +7,19 @@ use crate::common::{
 use klamm_records::{BatchBuilder, Batches, Compression, Producer, ValidatedBatch};
 use klamm_storage::{
     AppendError, Checkpoint, CleanupPolicy, Compaction, CompactionLimits, CompactionStep, Limit, Log,
-    LogConfig, LogDir, Origin, StorageError, read_slice,
+    LogConfig, LogDir, Origin, RemovalLimit, StorageError, read_slice,
 };
 use klamm_types::{LeaderEpoch, Mutant, Offset, ProducerEpoch, ProducerId, Sequence, Wall};
 use klamm_world::Disk;
 use std::{collections::BTreeMap, panic::catch_unwind, path::Path, sync::Arc};
 
 const FOLDER: &str = "/data";
-const LIMITS: CompactionLimits =
-    CompactionLimits { keys_bytes: 1 << 20, load_factor: 0.9, buffer_bytes: 1000 };
+const LIMITS: CompactionLimits = CompactionLimits {
+    keys_bytes: 1 << 20,
+    load_factor: 0.9,
+    buffer_bytes: 1000,
+    removal: RemovalLimit::NONE,
+};
 const RETENTION_MS: i64 = 1000;
 
 /// Offset, key and value of a record. A tombstone has no value.

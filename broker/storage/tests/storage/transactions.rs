@@ -10,16 +10,20 @@ use crate::common::{
 use klamm_log::{AbortedRange, Marker};
 use klamm_records::{Batch, BatchBuilder, Batches, Compression, Producer, ValidatedBatch};
 use klamm_storage::{
-    CleanupPolicy, CompactionLimits, CompactionStep, Limit, Log, LogConfig, LogDir, Origin, RepairStep,
-    read_slice,
+    CleanupPolicy, CompactionLimits, CompactionStep, Limit, Log, LogConfig, LogDir, Origin, RemovalLimit,
+    RepairStep, read_slice,
 };
 use klamm_types::{LeaderEpoch, Mutant, Offset, ProducerEpoch, ProducerId, Sequence, Wall};
 use klamm_world::Disk;
 use std::{collections::BTreeSet, io::IoSlice, panic::catch_unwind, path::Path, sync::Arc};
 
 const FOLDER: &str = "/data";
-const LIMITS: CompactionLimits =
-    CompactionLimits { keys_bytes: 1 << 16, load_factor: 0.9, buffer_bytes: 1000 };
+const LIMITS: CompactionLimits = CompactionLimits {
+    keys_bytes: 1 << 16,
+    load_factor: 0.9,
+    buffer_bytes: 1000,
+    removal: RemovalLimit::NONE,
+};
 
 fn record(id: i64, key: u8) -> Batch {
     let producer = Producer {

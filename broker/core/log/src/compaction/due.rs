@@ -27,6 +27,14 @@ pub struct CompactionBounds {
     pub durable_end: Offset,
 }
 
+impl CompactionBounds {
+    #[must_use]
+    pub fn compacted_end(&self) -> Offset {
+        // a checkpoint outside of the log belongs to an earlier log of the partition
+        self.first_dirty.filter(|offset| (self.start..=self.end).contains(offset)).unwrap_or(self.start)
+    }
+}
+
 /// The part of a log that a run covers.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct DirtyPart {
@@ -63,9 +71,7 @@ pub fn dirty_part(
     bounds: CompactionBounds,
     now: Wall,
 ) -> DirtyPart {
-    // a checkpoint outside of the log belongs to an earlier log of the partition
-    let in_log = |offset: &Offset| (bounds.start..=bounds.end).contains(offset);
-    let start = bounds.first_dirty.filter(in_log).unwrap_or(bounds.start);
+    let start = bounds.compacted_end();
     let inactive = segments.len().saturating_sub(1);
     let end_of = |at: usize| segments.get(at + 1).map_or(bounds.end, |next| next.base);
     let limit = bounds.last_stable_offset.min(bounds.durable_end);

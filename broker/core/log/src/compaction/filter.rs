@@ -2,7 +2,7 @@
 
 mod invariants;
 
-use super::{KeyOffsets, TransactionEnds};
+use super::{KeyOffsets, RemovalLimit, TransactionEnds};
 use crate::ProducerEntry;
 use klamm_records::{Batch, BatchBody, BatchHeader, Decoder, MalformedRecord, RecordSlice};
 use klamm_types::{LeaderEpoch, Mutant, Offset, ProducerEpoch, ProducerId, Wall};
@@ -45,6 +45,8 @@ pub struct BatchFilter {
     producers: BTreeMap<ProducerId, LastOfProducer>,
     now: Wall,
     delete_retention_ms: i64,
+    removal: RemovalLimit,
+    is_held_back: bool,
     /// Leader epoch of the previous batch.
     epoch: LeaderEpoch,
     decoder: Decoder,
@@ -57,6 +59,7 @@ impl BatchFilter {
         keys: KeyOffsets,
         producers: BTreeMap<ProducerId, LastOfProducer>,
         delete_retention_ms: i64,
+        removal: RemovalLimit,
         now: Wall,
     ) -> Self {
         Self {
@@ -68,6 +71,8 @@ impl BatchFilter {
             producers,
             now,
             delete_retention_ms,
+            removal,
+            is_held_back: false,
             epoch: LeaderEpoch::NONE,
             decoder: Decoder::default(),
         }
@@ -93,6 +98,12 @@ impl BatchFilter {
     #[must_use]
     pub fn skippable_from(&self) -> Offset {
         self.skippable_from
+    }
+
+    /// Returns true if a tombstone or a marker has stayed only because of the [`RemovalLimit`].
+    #[must_use]
+    pub fn is_held_back(&self) -> bool {
+        self.is_held_back
     }
 
     /// Skips a gap before `offset`.
@@ -194,10 +205,12 @@ impl BatchFilter {
             has_tombstones |= keeps && !record.has_value;
             keep.push(keeps);
         })?;
+        self.is_held_back |= has_tombstones && self.is_past_horizon(header) && !self.removal.permits(header);
         self.rebuild(&mut body, header, &keep, keeps_header, has_tombstones)
     }
 
-    /// Keeps a marker until its transaction has no batches left, and then for `delete.retention.ms`.
+    /// Keeps a marker until its transaction has no batches left, then for `delete.retention.ms`, and then until the
+    /// other replicas do not need it.
     fn filter_marker(
         &mut self,
         batch: &Batch,
@@ -206,6 +219,13 @@ impl BatchFilter {
     ) -> Result<FilteredBatch, MalformedRecord> {
         let header = batch.header();
         let is_obsolete = header.attributes.is_transactional() && self.transactions.pass_marker(header);
+        // An emptied marker has had its time. It still separates two transactions of its producer.
+        let is_expired = self.is_past_horizon(header) || header.record_count == 0;
+        if is_expired && !self.removal.permits(header) {
+            self.is_held_back |= is_obsolete;
+            return Ok(FilteredBatch::Unchanged);
+        }
+
         let mut body = BatchBody::of(batch, decoder)?;
         let (keeps, mut keep) = (!is_obsolete || !self.is_past_horizon(header), Vec::new());
         body.for_each(|_| keep.push(keeps))?;
@@ -240,7 +260,8 @@ impl BatchFilter {
         }
         let Some(key) = record.key else { return false };
         let is_latest = self.keys.last_offset(key).is_none_or(|last| record.offset >= last);
-        let keeps_tombstones = !self.is_past_horizon(header) && !Mutant::RemoveTombstonesAtOnce.active();
+        let is_removable = self.is_past_horizon(header) && self.removal.permits(header);
+        let keeps_tombstones = !is_removable && !Mutant::RemoveTombstonesAtOnce.active();
         is_latest && (record.has_value || keeps_tombstones)
     }
 

@@ -5,16 +5,19 @@
 //! records that [`BatchFilter`] removes.
 //!
 //! The rules are those of Kafka's log cleaner, with two additions (ADR 0017): the last batch of each new segment and the first
-//! batch of each leader epoch keep their headers.
+//! batch of each leader epoch keep their headers. Tombstones and markers also wait for the other replicas
+//! ([`RemovalTracker`]).
 
 mod due;
 mod filter;
 mod groups;
 mod keys;
+mod removal;
 mod transactions;
 
 pub use due::{CompactionBounds, CompactionSegment, DirtyPart, dirty_part};
 pub use filter::{BatchFilter, FilteredBatch, LastOfProducer};
 pub use groups::{SegmentSizes, group_segments};
 pub use keys::KeyOffsets;
+pub use removal::{RemovalLimit, RemovalTracker, ReplicaProgress};
 pub use transactions::TransactionEnds;

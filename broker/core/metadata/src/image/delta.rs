@@ -28,6 +28,9 @@ pub struct Delta {
     pub features: bool,
     /// Names of deleted topics. Their dynamic settings were deleted, too, and are not in `configs`.
     pub deleted_names: BTreeSet<Str>,
+    /// Only in the first delta of a process: the topics whose deletion it has read in the log. An earlier process may
+    /// have left logs of them. A snapshot adds none, because it does not show why it lacks a topic.
+    pub deleted_before_start: BTreeSet<TopicId>,
 }
 
 impl Delta {

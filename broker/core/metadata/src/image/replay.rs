@@ -2,6 +2,7 @@
 
 use super::{ApplyError, Delta, Image, Position};
 use crate::Record;
+use klamm_types::TopicId;
 
 /// The image under construction, and its delta from an empty image.
 #[derive(Debug, Default)]
@@ -13,6 +14,9 @@ pub struct Replay {
 impl Replay {
     /// Applies the next record.
     pub fn push(&mut self, record: &Record) -> Result<(), ApplyError> {
+        if let Record::RemoveTopic(removed) = record {
+            self.delta.deleted_before_start.insert(TopicId(removed.topic_id));
+        }
         self.image.replay_record(record, &mut self.delta)
     }
 
@@ -22,6 +26,8 @@ impl Replay {
         self.image.position = position;
         self.delta.deleted.clear(); // topics that were created and deleted within the log were never published
         self.delta.deleted_names.clear();
+        // a deletion in an open or aborted metadata transaction has not happened
+        self.delta.deleted_before_start.retain(|id| self.image.topic_by_id(*id).is_none());
         (self.image, self.delta)
     }
 }

@@ -1,7 +1,10 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569): the settings of resources, with values, sources and documentation.
 
 use super::{evidence, loggers, record_traces, resource};
-use crate::api::{call::Call, limits::remove_repeated};
+use crate::{
+    api::{call::Call, limits::remove_repeated},
+    background::compacted_ends,
+};
 use klamm_metadata::{
     Image, ResourceKind,
     decide::{Refused, is_legal},
@@ -29,6 +32,10 @@ pub async fn handle(call: Arc<Call>, mut request: DescribeConfigsRequest) -> Des
         && only.resource_type == klamm_client::RegistryCall::RESOURCE_TYPE
     {
         return super::call_registry::handle(&call, only).await;
+    }
+    if let Some(keys) = compacted_ends::question_of(&request) {
+        let allowed = if call.may_on_cluster(Operation::ClusterAction) { keys } else { &[] };
+        return compacted_ends::answer(&call.broker, allowed).await;
     }
     if let Some(query) = evidence::query_of(&request) {
         return evidence::handle(&call, query).await;

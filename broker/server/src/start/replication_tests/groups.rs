@@ -94,6 +94,7 @@ async fn a_coordinator_appends_only_in_its_own_epoch() {
             replicas: vec![me],
             in_sync: vec![me.id],
         }),
+        assignment: Default::default(),
         settings: ReplicaSettings::default(),
         config: Arc::new(LogConfig::default()),
     };

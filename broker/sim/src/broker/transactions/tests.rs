@@ -16,7 +16,7 @@ use crate::{
     run_mutant, run_once,
 };
 use klamm_protocol::{
-    ErrorCode, IncrementalAlterConfigsRequest, ProduceRequest, WriteTxnMarkersRequest,
+    ElectLeadersRequest, ErrorCode, IncrementalAlterConfigsRequest, ProduceRequest, WriteTxnMarkersRequest,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
     write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic},
 };
@@ -35,7 +35,11 @@ struct Setup {
 
 impl Setup {
     async fn start(simulation: &Simulation) -> Self {
-        let layout = Layout { brokers: 3, transactions: true, ..Layout::single(Durability::Replicated) };
+        Self::start_with(simulation, Layout::single(Durability::Replicated)).await
+    }
+
+    async fn start_with(simulation: &Simulation, layout: Layout) -> Self {
+        let layout = Layout { brokers: 3, transactions: true, ..layout };
         let cluster = Cluster::start(simulation, layout);
         simulation.sleep(Duration::from_secs(10)).await;
         let shared = SharedState::new(simulation, cluster.names().into(), 0, false);
@@ -187,6 +191,31 @@ async fn transaction_spans_two_partitions(simulation: Simulation) -> Result<(), 
     setup.verify().await
 }
 
+/// The leader dies during a transaction that is then aborted. It returns after many compactions, and leads again.
+async fn replica_misses_an_abort(simulation: Simulation) -> Result<(), Violation> {
+    let layout = Layout { compacts: true, ..Layout::single(Durability::Replicated) };
+    let mut setup = Setup::start_with(&simulation, layout).await;
+    setup.write(0).await; // the first batch of an epoch would keep its header, and so its marker
+    setup.ask_coordinator(setup.session.add_partition(setup.partition)).await;
+    let (_, aborted) = setup.batch(1);
+    setup.produce(&aborted).await.unwrap();
+    setup.leader.kill();
+    simulation.sleep(Duration::from_secs(10)).await;
+    setup.ask_coordinator(setup.session.end(false)).await;
+    for sequence in 2..250 {
+        setup.write(sequence).await;
+        simulation.sleep(Duration::from_millis(20)).await;
+    }
+
+    setup.leader.restart();
+    simulation.sleep(Duration::from_secs(10)).await;
+    let preferred = ElectLeadersRequest { topic_partitions: None, ..Default::default() };
+    Setup::connect(&setup.clients, &setup.leader).await.call(2, &preferred).await.unwrap();
+    simulation.sleep(Duration::from_secs(2)).await;
+    assert_eq!(setup.clients.host_of(&Target::Leader(setup.partition)).await.unwrap(), setup.leader.name());
+    setup.verify().await
+}
+
 fn check<F>(script: fn(Simulation) -> F, mutant: Mutant, anomaly: &str)
 where
     F: Future<Output = Result<(), Violation>> + Send + 'static,
@@ -206,6 +235,11 @@ fn a_marker_breaks_the_guard() {
 #[test]
 fn a_late_batch_is_refused() {
     check(batch_arrives_after_the_abort, Mutant::SkipTransactionVerification, "aborted read");
+}
+
+#[test]
+fn a_marker_waits_for_a_replica_that_is_away() {
+    check(replica_misses_an_abort, Mutant::RemoveByTimeAlone, "aborted read");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{Device, Removal, StorageError, index_file::Place, log::Log};
 use klamm_log::{
-    BatchFilter, DirtyPart, FilteredBatch, KeyOffsets, LastOfProducer, LogConfig, SegmentSizes,
+    BatchFilter, DirtyPart, FilteredBatch, KeyOffsets, LastOfProducer, LogConfig, RemovalLimit, SegmentSizes,
     group_segments,
 };
 use klamm_records::BatchHeader;
@@ -23,7 +23,7 @@ use std::{
     sync::Arc,
 };
 
-/// Memory limits of a compaction.
+/// Limits of a compaction.
 #[derive(Clone, Copy, Debug)]
 pub struct CompactionLimits {
     /// Size of the key map (`log.cleaner.dedupe.buffer.size`).
@@ -32,6 +32,7 @@ pub struct CompactionLimits {
     pub load_factor: f64,
     /// Size of the read and write buffers (`log.cleaner.io.buffer.size`). They grow for a larger batch.
     pub buffer_bytes: usize,
+    pub removal: RemovalLimit,
 }
 
 /// Size that a new segment may have while free space is low: compaction usually frees more than it needs.
@@ -134,7 +135,14 @@ impl Compaction {
             grant,
             stage: Stage::Scanning { end: segments.partition_point(|segment| segment.end <= part.end) },
             segments,
-            filter: BatchFilter::new(part.start, keys, producers, log.config.delete_retention_ms, now),
+            filter: BatchFilter::new(
+                part.start,
+                keys,
+                producers,
+                log.config.delete_retention_ms,
+                limits.removal,
+                now,
+            ),
             buffer_bytes: limits.buffer_bytes / 2,
             obsolete: ObsoletePieces::default(),
             buffer: Bytes::new(),
@@ -161,6 +169,12 @@ impl Compaction {
     #[must_use]
     pub fn key_count(&self) -> usize {
         self.filter.keys().len()
+    }
+
+    /// See [`BatchFilter::is_held_back`].
+    #[must_use]
+    pub fn is_held_back(&self) -> bool {
+        self.filter.is_held_back()
     }
 
     /// Unlinks the files of replaced segments after the new names are durable.

@@ -1,6 +1,7 @@
 //! Compaction of a log. The log thread determines the dirty part and swaps the segments. A [`Compaction`] does the I/O on
 //! other threads.
 
+mod assignment;
 mod job;
 mod names;
 mod obsolete;
@@ -39,7 +40,22 @@ impl Log {
             return Ok(None);
         }
         self.device.check()?;
-        let bounds = CompactionBounds {
+        let segments = self.compaction_segments()?;
+        Ok(Some(dirty_part(&self.config, &segments, self.compaction_bounds(durable_end), now.wall)))
+    }
+
+    /// The end of the part that compaction has covered, and that no power loss can change. `None` for a damaged log:
+    /// its repair may bring records back.
+    #[must_use]
+    pub fn compacted_end(&self) -> Option<Offset> {
+        if Mutant::ReportCopiedAsCompacted.active() {
+            return Some(self.high_watermark());
+        }
+        (!self.is_damaged()).then(|| self.compaction_bounds(self.recovery_point).compacted_end())
+    }
+
+    fn compaction_bounds(&self, durable_end: Offset) -> CompactionBounds {
+        CompactionBounds {
             start: self.start,
             end: self.end,
             first_dirty: self.device.first_dirty(&self.name),
@@ -49,9 +65,7 @@ impl Log {
                 self.last_stable_offset()
             },
             durable_end,
-        };
-        let segments = self.compaction_segments()?;
-        Ok(Some(dirty_part(&self.config, &segments, bounds, now.wall)))
+        }
     }
 
     /// Reads timestamps only if a lag is set, because they may not be cached.

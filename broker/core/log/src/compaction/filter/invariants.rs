@@ -47,7 +47,7 @@ fn identity(header: &BatchHeader) -> impl PartialEq + use<> {
 #[cfg(all(test, debug_assertions))]
 mod tests {
     use super::*;
-    use crate::KeyOffsets;
+    use crate::{KeyOffsets, RemovalLimit};
     use klamm_records::{BatchBuilder, Compression};
     use klamm_types::{Offset, Wall};
 
@@ -55,7 +55,7 @@ mod tests {
         let mut batch = BatchBuilder::new(Offset(0), Compression::None);
         batch.push(Wall(0), Some(b"key"), Some(b"value"), &[]);
         let keys = KeyOffsets::new(Offset(0), 1 << 16, 0.9);
-        let filter = BatchFilter::new(Offset(0), keys, Default::default(), 0, Wall(0));
+        let filter = BatchFilter::new(Offset(0), keys, Default::default(), 0, RemovalLimit::NONE, Wall(0));
         filter.check_invariants(&batch.build(), &FilteredBatch::Removed, ends_segment);
     }
 

@@ -9,6 +9,8 @@ const RETENTION_MS: i64 = 1000;
 struct Batches {
     all: Vec<Batch>,
     producers: BTreeMap<ProducerId, LastOfProducer>,
+    removal: Option<RemovalLimit>,
+    was_held_back: bool,
 }
 
 fn producer(id: i64, transactional: bool) -> Producer {
@@ -44,7 +46,9 @@ impl Batches {
     fn compact(&mut self, first_dirty: i64, memory_bytes: usize, now: i64) -> Offset {
         let keys = KeyOffsets::new(Offset(first_dirty), memory_bytes, 0.9);
         let producers = self.producers.clone();
-        let mut filter = BatchFilter::new(Offset(first_dirty), keys, producers, RETENTION_MS, Wall(now));
+        let removal = self.removal.unwrap_or(RemovalLimit::NONE);
+        let mut filter =
+            BatchFilter::new(Offset(first_dirty), keys, producers, RETENTION_MS, removal, Wall(now));
         let add_markers = |filter: &mut BatchFilter| {
             let markers = self.all.iter().filter(|batch| batch.header().attributes.is_control());
             markers.for_each(|marker| filter.transactions().add_marker(marker));
@@ -60,6 +64,7 @@ impl Batches {
             FilteredBatch::Removed => None,
         };
         self.all = std::mem::take(&mut self.all).into_iter().filter_map(filtered).collect();
+        self.was_held_back = filter.is_held_back();
         filter.covered_end()
     }
 
@@ -114,6 +119,44 @@ fn tombstones_stay_until_their_horizon() {
     assert_eq!(log.text(), "0:x 2:A! 3:b");
     log.compact(4, MEMORY, 1100);
     assert_eq!(log.text(), "0:x 3:b");
+}
+
+#[test]
+fn tombstones_and_markers_wait_for_the_other_replicas() {
+    for (offset, marker_horizon, expected) in [
+        (1, 1100, "0:x 1:A! 2:#! 3:#! 4: 5:b"),
+        (2, 1100, "0:x 2:#! 3:#! 4: 5:b"),
+        (4, 1099, "0:x 2:#! 3:#! 4: 5:b"),
+        (3, 1100, "0:x 3:#! 4: 5:b"),
+        (4, 1100, "0:x 4: 5:b"),
+        (5, 1100, "0:x 5:b"),
+    ] {
+        let removal = RemovalLimit { offset: Offset(offset), marker_horizon: Wall(marker_horizon) };
+        let mut log = Batches { removal: Some(removal), ..Batches::default() };
+        log.push(0, None, "x");
+        log.push(0, None, "A");
+        for kind in [ControlKind::Abort, ControlKind::Commit, ControlKind::Abort] {
+            log.push_marker(1, kind);
+        }
+        log.all[4] = log.all[4].without_records();
+        log.push(0, None, "b");
+
+        log.compact(0, MEMORY, 100);
+        log.compact(6, MEMORY, 9000);
+        assert_eq!((log.text().as_str(), log.was_held_back), (expected, offset < 5), "{removal:?}");
+    }
+}
+
+/// A new replica may get the header from one leader, and continue at another that has removed the marker.
+#[test]
+fn an_emptied_batch_opens_no_transaction() {
+    let mut log = Batches::default();
+    log.push(0, Some(producer(1, true)), "a");
+    for (batch, open) in [(log.all[0].clone(), Some(Offset(0))), (log.all[0].without_records(), None)] {
+        let mut state = crate::ProducerState::default();
+        state.add(batch.header(), None);
+        assert_eq!(state.first_unstable_offset(), open);
+    }
 }
 
 #[test]
@@ -231,7 +274,8 @@ fn only_ordinary_batches_may_be_skipped() {
     log.all.push(Batch::parse(&malformed.into()).unwrap());
     log.push(0, None, "A");
     let keys = KeyOffsets::new(Offset(2), MEMORY, 0.9);
-    let mut filter = BatchFilter::new(Offset(2), keys, log.producers, RETENTION_MS, Wall(0));
+    let mut filter =
+        BatchFilter::new(Offset(2), keys, log.producers, RETENTION_MS, RemovalLimit::NONE, Wall(0));
     let skippable = log
         .all
         .iter()
