@@ -72,8 +72,7 @@ pub fn generate() -> Result<Generated> {
 
 fn data(messages: &[Message]) -> String {
     let mut page = String::new();
-    let mut others: Vec<_> =
-        messages.iter().filter_map(|message| Some((place(message.kind)?, message))).collect();
+    let mut others: Vec<_> = messages.iter().filter_map(|message| Some((place(message)?, message))).collect();
     others.sort_by_key(|(place, message)| (*place, message.key));
     for (place, message) in others {
         let key = message.key.map_or("–".to_owned(), |key| key.to_string());
@@ -91,12 +90,18 @@ fn flexible(message: &Message) -> String {
     message.flexible.map_or("–".to_owned(), |from| from.to_string())
 }
 
-fn place(kind: Kind) -> Option<&'static str> {
-    Some(match kind {
+fn place(message: &Message) -> Option<&'static str> {
+    let is_transaction = message.name.starts_with("TransactionLog");
+    let is_share_state = ["ShareSnapshot", "ShareUpdate"].iter().any(|name| message.name.starts_with(name));
+    Some(match message.kind {
         Kind::Request | Kind::Response => return None,
         Kind::Header => "header",
         Kind::Data => "data",
         Kind::Metadata => "`__cluster_metadata`",
+        Kind::CoordinatorKey if is_transaction => "`__transaction_state`, key",
+        Kind::CoordinatorValue if is_transaction => "`__transaction_state`, value",
+        Kind::CoordinatorKey if is_share_state => "`__share_group_state`, key",
+        Kind::CoordinatorValue if is_share_state => "`__share_group_state`, value",
         Kind::CoordinatorKey => "`__consumer_offsets`, key",
         Kind::CoordinatorValue => "`__consumer_offsets`, value",
     })
