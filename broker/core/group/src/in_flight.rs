@@ -10,7 +10,7 @@ use crate::{
 };
 use klamm_protocol::EncodeError;
 use klamm_types::{Bytes, Mono, Now, Str};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 /// Purpose of an append, with the data to complete it.
 #[derive(Debug)]
@@ -37,6 +37,7 @@ pub(crate) struct Append {
     pub(crate) answer: Option<(Caller, Response)>,
     /// Time at which the request fails if the append is still in progress. `None` once the caller has an answer.
     pub(crate) answer_deadline: Option<Mono>,
+    began: Mono,
 }
 
 impl Append {
@@ -52,6 +53,8 @@ pub(crate) struct InFlight {
     appends: BTreeMap<AppendId, Append>,
     /// Appends whose records could not be encoded.
     unwritable: Vec<AppendId>,
+    /// The time of recent appends. It follows a slow one at once, and at most halves with each quick one.
+    write_time: Duration,
 }
 
 impl InFlight {
@@ -59,8 +62,16 @@ impl InFlight {
         self.appends.is_empty()
     }
 
-    pub(crate) fn remove(&mut self, id: AppendId) -> Option<Append> {
-        self.appends.remove(&id)
+    pub(crate) fn remove(&mut self, now: Mono, id: AppendId) -> Option<Append> {
+        let append = self.appends.remove(&id)?;
+        self.write_time = now.since(append.began).max(self.write_time / 2);
+        Some(append)
+    }
+
+    /// An estimate of the time from an append to its commit.
+    pub(crate) fn write_time(&self, now: Mono) -> Duration {
+        let oldest = self.appends.values().next().map(|append| now.since(append.began));
+        self.write_time.max(oldest.unwrap_or_default())
     }
 
     /// Removes all appends. The ids continue, so that a late result of an old append is not taken for a new one.
@@ -136,7 +147,10 @@ impl Turn<'_> {
         self.in_flight.next += 1;
         let transaction = if let Purpose::Offsets(transaction, _) = purpose { transaction } else { None };
         let answer_deadline = Some(self.now.mono.plus(self.config.commit_timeout));
-        self.in_flight.appends.insert(id, Append { group: group.clone(), purpose, answer, answer_deadline });
+        self.in_flight.appends.insert(
+            id,
+            Append { group: group.clone(), purpose, answer, answer_deadline, began: self.now.mono },
+        );
         match (records, transaction) {
             (Ok(records), None) => self.out.push(Effect::Append { id, records }),
             (Ok(records), Some(transaction)) => {

@@ -136,7 +136,7 @@ impl Kind {
     pub(crate) fn retention_start(&self, offset: &CommittedOffset) -> Option<Wall> {
         match self.modern() {
             Classic(group) => group.retention_start(offset.committed_at),
-            Modern(_) => Some(offset.committed_at),
+            Modern(group) => group.emptied_at().max(Some(offset.committed_at)),
         }
     }
 

@@ -24,6 +24,7 @@ mod partitioning;
 mod records;
 mod request;
 mod share;
+mod sizes;
 mod stats;
 mod streams;
 #[cfg(test)]
@@ -39,7 +40,7 @@ pub use coordinator::GroupCoordinator;
 pub use event::{
     AppendId, Caller, Context, Effect, Event, GroupView, LogRecord, Notice, Request, Response, Transaction,
 };
-pub use modern::{Cluster, TopicFilter, TopicInfo};
+pub use modern::{AnswerDelay, Cluster, TopicFilter, TopicInfo};
 pub use offsets::CommittedOffset;
 pub use partitioning::partition_for;
 pub use share::{ShareAnswer, ShareRequest, ShareResponse, SharedTopic};

@@ -14,7 +14,7 @@ use klamm_types::{Now, Str};
 
 impl GroupCoordinator {
     pub(crate) fn committed(&mut self, now: Now, id: AppendId, out: &mut Vec<Effect>) {
-        let Some(append) = self.in_flight.remove(id) else { return };
+        let Some(append) = self.in_flight.remove(now.mono, id) else { return };
         match append.purpose {
             Purpose::Assignment { generation, assignment } => {
                 let stable = self.with_classic(now, out, &append.group, |group, turn| {
@@ -68,7 +68,7 @@ impl GroupCoordinator {
     }
 
     pub(crate) fn failed(&mut self, now: Now, id: AppendId, error: ErrorCode, out: &mut Vec<Effect>) {
-        let Some(append) = self.in_flight.remove(id) else { return };
+        let Some(append) = self.in_flight.remove(now.mono, id) else { return };
         let error = client_error(error);
         self.with(now, out, &append.group, |group, turn| match (append.purpose, group.kind.classic_mut()) {
             (Purpose::Assignment { generation, .. }, Some(group)) => {

@@ -8,7 +8,7 @@ use crate::{
     failure::refusal,
     kind::Kind,
     modern::{COMMITS_WITH_EPOCH_FROM, Commit},
-    offsets, streams,
+    offsets, sizes, streams,
 };
 use klamm_protocol::{
     ErrorCode, describe_groups_response::DescribedGroup, join_group_request::JoinGroupRequest,
@@ -25,6 +25,11 @@ impl GroupCoordinator {
         request: &Request,
         out: &mut Vec<Effect>,
     ) {
+        let mut turn = self.turn(now, out);
+        if let Some(refusal) = sizes::refuse_if_too_large(&turn, context, request) {
+            return turn.answer(caller, refusal);
+        }
+
         if self.serve_for_other_kind(now, caller, context, request, out) {
             return;
         }

@@ -1,8 +1,8 @@
 //! The metadata image as the group coordinators see it.
 
 use klamm_group::{Cluster, TopicInfo};
-use klamm_metadata::{Delta, Image, Resource, ResourceKind, Topic};
-use klamm_settings::{GroupSettings, Values};
+use klamm_metadata::{Delta, Image, Resource, ResourceKind, Topic, decide::CONSUMER_OFFSETS};
+use klamm_settings::{GroupSettings, TopicSettings, Values};
 use klamm_types::{BrokerId, Str, TopicId, Uuid};
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -14,6 +14,7 @@ pub struct ClusterView {
     /// The settings of a group without its own.
     defaults: GroupSettings,
     own: Arc<BTreeMap<Str, GroupSettings>>,
+    message_bytes_max: usize,
 }
 
 impl ClusterView {
@@ -22,8 +23,11 @@ impl ClusterView {
         let count = |image: &Image, id: &TopicId| image.topic_by_id(*id).map(|topic| topic.partitions.len());
         let mut touched = delta.created.iter().chain(delta.deleted.keys()).chain(delta.partitions.keys());
         let has_other_topics = touched.any(|id| count(&self.image, id) != count(image, id));
-        let has_other_settings =
-            self.version == 0 || delta.configs.iter().any(|one| one.kind != ResourceKind::Topic);
+        let has_other_settings = self.version == 0
+            || delta
+                .configs
+                .iter()
+                .any(|one| one.kind != ResourceKind::Topic || one.name == *CONSUMER_OFFSETS);
         if !has_other_topics && !has_other_settings {
             return None;
         }
@@ -35,6 +39,7 @@ impl ClusterView {
                 version,
                 defaults: self.defaults.clone(),
                 own: Arc::clone(&self.own),
+                message_bytes_max: self.message_bytes_max,
             });
         }
         let layers = image.layers(me, file);
@@ -42,7 +47,10 @@ impl ClusterView {
         let own =
             groups.map(|(Resource { name, .. }, values)| (name.clone(), GroupSettings::new(layers, values)));
         let (own, defaults) = (Arc::new(own.collect()), GroupSettings::new(layers, &Values::new()));
-        Some(Self { image, version, defaults, own })
+        let of_topic =
+            TopicSettings::of(image.config(&Resource::topic(Str::from_static(CONSUMER_OFFSETS))), layers);
+        let message_bytes_max = of_topic.max_message_bytes.unsigned_abs() as usize;
+        Some(Self { image, version, defaults, own, message_bytes_max })
     }
 }
 
@@ -65,6 +73,10 @@ impl Cluster for ClusterView {
 
     fn version(&self) -> i64 {
         self.version
+    }
+
+    fn message_bytes_max(&self) -> usize {
+        self.message_bytes_max
     }
 }
 

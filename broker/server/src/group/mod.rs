@@ -9,13 +9,13 @@ use crate::metrics::GroupCounters;
 use cluster::ClusterView;
 use klamm_coordinator_runtime::{CoordinatorLog, Coordinators, Service};
 use klamm_group::{
-    Assignor, Context, GroupConfig, GroupCoordinator, GroupStats, Notice, Request, Response, TopicOffsets,
-    partition_for,
+    Assignor, Cluster, Context, GroupConfig, GroupCoordinator, GroupStats, Notice, Request, Response,
+    TopicOffsets, partition_for,
 };
 use klamm_metadata::{Delta, Image, decide::CONSUMER_OFFSETS};
 use klamm_partition::Shards;
 use klamm_protocol::ErrorCode;
-use klamm_settings::{Settings, Values, elements, keys};
+use klamm_settings::{GroupSettings, Settings, Values, elements, keys};
 use klamm_types::{BrokerId, PartitionIndex, Str};
 use klamm_world::World;
 use parking_lot::Mutex;
@@ -92,6 +92,12 @@ impl Groups {
         if !deleted.is_empty() {
             self.coordinators.notify_all(&Notice::TopicsDeleted(deleted));
         }
+    }
+
+    /// The settings in force for a group.
+    #[must_use]
+    pub fn settings(&self, group: &str) -> GroupSettings {
+        self.cluster.lock().settings(group)
     }
 
     /// Stops all coordinators. Members that wait in a rebalance get an error at once.

@@ -57,7 +57,7 @@ impl ClassicGroup {
         let names = join.request.protocols.iter().map(|protocol| protocol.name.as_str());
         if self.state == State::Dead {
             join.answer_error(turn, id, ErrorCode::CoordinatorNotAvailable);
-        } else if !self.has_room_for(turn, id) {
+        } else if !self.has_room_for(turn, join) {
             self.remove(turn, id);
             join.answer_error(turn, &Str::default(), ErrorCode::GroupMaxSizeReached);
             self.complete_join_if_ready(turn);
@@ -76,9 +76,10 @@ impl ClassicGroup {
     }
 
     /// Checks `group.max.size`. During a rebalance the members that have joined again count, so that the last ones are
-    /// rejected.
-    fn has_room_for(&self, turn: &Turn<'_>, id: &str) -> bool {
-        let known = self.members.get(id);
+    /// rejected. A static member that restarts takes the place of its instance.
+    fn has_room_for(&self, turn: &Turn<'_>, join: &Join<'_>) -> bool {
+        let holder = join.instance().and_then(|instance| self.static_members.get(instance.as_str()));
+        let known = self.members.get(holder.unwrap_or(&join.request.member_id).as_str());
         match self.state {
             State::Empty | State::Dead => true,
             State::PreparingRebalance => {

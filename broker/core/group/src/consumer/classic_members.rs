@@ -81,7 +81,7 @@ impl ConsumerGroup {
         let names = request.protocols.iter().map(|protocol| &protocol.name);
         let mut texts = names.clone().chain([id]).chain(&request.group_instance_id);
         texts.try_for_each(|text| check_id("text", text)).map_err(|refused| refused.code)?;
-        self.roster.check_room(id, step.config.consumer_max_size).map_err(|refused| refused.code)?;
+        self.check_room(step, id, request.group_instance_id.as_ref()).map_err(|refused| refused.code)?;
         let is_common = |name: &Str| {
             let mut others =
                 self.roster.members.values().filter_map(|member| member.profile.classic.as_ref());

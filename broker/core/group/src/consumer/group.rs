@@ -19,7 +19,7 @@ use klamm_protocol::{
     consumer_group_member_metadata_value::ClassicMemberMetadata,
     offset_fetch_request::OffsetFetchRequestGroup,
 };
-use klamm_types::{Mono, Str, Uuid};
+use klamm_types::{Mono, Str, Uuid, Wall};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a member says of itself.
@@ -72,6 +72,17 @@ impl ConsumerGroup {
             )),
             _ => self.roster.member(id),
         }
+    }
+
+    /// A static member that restarts takes the place of its instance, so it fits into a full group.
+    pub(super) fn check_room(
+        &self,
+        step: &Step<'_>,
+        id: &Str,
+        instance: Option<&Str>,
+    ) -> Result<(), Refused> {
+        let holder = instance.and_then(|instance| self.instances.get(instance));
+        self.roster.check_room(holder.unwrap_or(id), step.config.consumer_max_size)
     }
 
     /// Adds or changes a member. Returns true if it names other topics than before.
@@ -132,6 +143,7 @@ impl ConsumerGroup {
         if !ids.is_empty() {
             self.drop_unused_patterns(step);
             self.update_epoch(step, true);
+            self.roster.note_if_empty(step);
         }
     }
 
@@ -172,19 +184,23 @@ impl ConsumerGroup {
     }
 
     fn assign(&mut self, step: &mut Step<'_>) {
-        let mut partitions: BTreeMap<Uuid, i32> = BTreeMap::new();
+        let mut subscriptions: Vec<BTreeMap<Uuid, i32>> = Vec::new();
+        let mut known = BTreeMap::new();
         let mut subscribers = Vec::new();
-        for member in self.roster.members.values() {
-            let topics = self.subscription(&member.profile).filter_map(|name| step.cluster.topic(name));
-            let topics = topics.inspect(|topic| _ = partitions.insert(topic.id, topic.partitions));
-            let topics = topics.map(|topic| topic.id).collect();
+        for Member { profile, target, .. } in self.roster.members.values() {
+            let subscription = *known.entry((&profile.pattern, &profile.topics)).or_insert_with(|| {
+                let topics = self.subscription(profile).filter_map(|name| step.cluster.topic(name));
+                subscriptions.push(topics.map(|topic| (topic.id, topic.partitions)).collect());
+                subscriptions.len() - 1
+            });
             subscribers.push(Subscriber {
-                instance: member.profile.instance.as_ref(),
-                topics,
-                before: &member.target,
+                instance: profile.instance.as_ref(),
+                subscription,
+                before: target,
             });
         }
-        let targets = self.assignor(&step.config.assignors).assign(&subscribers, &partitions);
+
+        let targets = self.assignor(&step.config.assignors).assign(&subscribers, &subscriptions);
         self.roster.assign(step, targets);
     }
 
@@ -281,6 +297,10 @@ impl Membership for ConsumerGroup {
 
     fn expires(&self) -> bool {
         true
+    }
+
+    fn emptied_at(&self) -> Option<Wall> {
+        self.roster.emptied_at()
     }
 
     fn is_subscribed_to(&self, topic: &str) -> bool {

@@ -8,17 +8,14 @@ use super::{
 use crate::{
     config::GroupConfig,
     event::Context,
-    modern::{JOIN, LEAVE, LEAVE_FOR_NOW, Progress, Step, TopicFilter, check_id, nest, to_millis},
+    modern::{JOIN, LEAVE, LEAVE_FOR_NOW, Progress, Step, TopicFilter, check_id, nest},
 };
 use klamm_protocol::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode, Refused,
     consumer_group_heartbeat_response::{Assignment, TopicPartitions},
 };
 use klamm_types::{Str, Uuid};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The first version in which members choose their ids (KIP-1082).
 const OWN_IDS_FROM: i16 = 1;
@@ -30,8 +27,6 @@ pub struct ConsumerHeartbeat {
     pub fresh: Uuid,
     /// Limits the topics of the member's pattern.
     pub may_describe: TopicFilter,
-    /// An estimate for the member's connection.
-    pub round_trip: Duration,
 }
 
 impl ConsumerHeartbeat {
@@ -140,12 +135,13 @@ impl ConsumerGroup {
             request.member_id.detached()
         };
         let reported = beat.reported();
-        self.roster.check_room(id, step.config.consumer_max_size)?;
+        self.check_room(step, id, request.instance_id.as_ref())?;
         if request.member_epoch == JOIN {
             self.take_instance(step, id, request.instance_id.as_ref())?;
         } else {
             let member = self.identify(id, request.instance_id.as_ref())?;
             member.progress.check_epoch(request.member_epoch, reported.as_ref())?;
+            self.roster.note_repetition(step.now.mono, id, request.member_epoch);
         }
 
         let member = self.roster.members.get(id);
@@ -174,13 +170,11 @@ impl ConsumerGroup {
         self.roster.extend_session(step.now.mono, id, timing.session_timeout);
         let member = self.roster.member(id)?;
         let assigned = &member.progress.assigned;
-        // librdkafka gives up a heartbeat after one interval, and would never learn a longer one on a slow link
-        let shortest = to_millis(timing.heartbeat_interval.min(beat.round_trip.saturating_mul(2)));
-        let interval = self.roster.heartbeat_interval_ms(step.now.mono, member, timing.heartbeat_interval);
+        let interval = self.roster.heartbeat_interval_ms(step, member, timing.heartbeat_interval);
         Ok(ConsumerGroupHeartbeatResponse {
             member_id: Some(id.clone()),
             member_epoch: member.progress.epoch,
-            heartbeat_interval_ms: interval.max(shortest),
+            heartbeat_interval_ms: interval,
             assignment: (beat.is_full() || *assigned != had).then(|| assignment(assigned)),
             ..Default::default()
         })

@@ -10,6 +10,7 @@ mod heartbeat;
 mod migration;
 mod patterns;
 mod persist;
+mod re2;
 mod requests;
 
 pub use assignors::Assignor;

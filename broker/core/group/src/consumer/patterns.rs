@@ -1,6 +1,6 @@
 //! Subscriptions by pattern. A pattern has the syntax of RE2, and must match the whole name of a topic.
 
-use super::ConsumerGroup;
+use super::{ConsumerGroup, re2};
 use crate::modern::{KEY_TEXT_MAX, Step, TopicFilter};
 use klamm_protocol::{
     ErrorCode, Refused, consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey,
@@ -30,41 +30,12 @@ pub(super) fn compile(text: &str) -> Result<Pattern, Refused> {
     if text.len() > KEY_TEXT_MAX {
         return Err(invalid(&format!("it has more than {KEY_TEXT_MAX} bytes")));
     }
-    let build = |text: &str| {
-        let built = RegexBuilder::new(text).octal(true).size_limit(COMPILED_BYTES_MAX).build();
-        built.map_err(|error| {
-            invalid(error.to_string().lines().last().unwrap_or_default().trim_start_matches("error: "))
-        })
-    };
-    let text = translate(text);
-    // alone first: `a)|(b` would be valid between the anchors
-    build(&text)?;
-    build(&format!("^(?:{text})$")).map(Pattern)
-}
 
-/// Rewrites what RE2 has and the library lacks or reads differently. Java's `Pattern.quote` makes `\Q…\E`. RE2's `\w`
-/// and `\d` are ASCII, as are the names of topics; the library's Unicode classes would exceed the limit of size.
-fn translate(mut text: &str) -> String {
-    let mut translated = String::new();
-    while let Some((before, after)) = text.split_once('\\') {
-        translated += before;
-        let mut rest = after.chars();
-        let escaped = rest.next();
-        text = rest.as_str();
-        match escaped {
-            Some('Q') => {
-                let (quoted, after) = text.split_once("\\E").unwrap_or((text, ""));
-                translated += &regex::escape(quoted);
-                text = after;
-            }
-            Some('w') => translated += "[[:word:]]",
-            Some('W') => translated += "[[:^word:]]",
-            Some('d') => translated += "[0-9]",
-            Some('D') => translated += "[^0-9]",
-            other => translated.extend(std::iter::once('\\').chain(other)),
-        }
-    }
-    translated + text
+    let translated = re2::translate(text).map_err(|error| invalid(error.0))?;
+    let built = RegexBuilder::new(&translated).size_limit(COMPILED_BYTES_MAX).build();
+    built.map(Pattern).map_err(|error| {
+        invalid(error.to_string().lines().last().unwrap_or_default().trim_start_matches("error: "))
+    })
 }
 
 impl ConsumerGroup {
@@ -102,9 +73,10 @@ impl ConsumerGroup {
     }
 
     pub(super) fn drop_unused_patterns(&mut self, step: &mut Step<'_>) {
-        let members = &self.roster.members;
+        let used: BTreeSet<&Str> =
+            self.roster.members.values().map(|member| &member.profile.pattern).collect();
         self.patterns.retain(|text, _| {
-            let is_used = members.values().any(|member| member.profile.pattern == *text);
+            let is_used = used.contains(text);
             if !is_used {
                 step.erase(&key(step.group, text));
             }
@@ -139,5 +111,21 @@ mod tests {
         for invalid in ["[", "a)|(b", "(?=a)", "a\\", "((a{1000}){1000}){1000}", &"a".repeat(40_000)] {
             check(invalid, None);
         }
+    }
+
+    #[test]
+    fn patterns_match_what_they_match_in_kafka() {
+        let mut lines = include_str!("re2/answers.txt").lines().filter(|line| !line.starts_with('#'));
+        let names: Vec<&str> = lines.next().unwrap().split(' ').collect();
+
+        let differs = |line: &&str| {
+            let (expected, text) = line.split_once(' ').unwrap();
+            let found = match compile(text) {
+                Ok(one) => names.iter().map(|name| if one.0.is_match(name) { '1' } else { '0' }).collect(),
+                Err(_) => "invalid".to_owned(),
+            };
+            found != expected
+        };
+        assert_eq!(lines.filter(differs).collect::<Vec<_>>(), [""; 0]);
     }
 }

@@ -4,6 +4,9 @@ use klamm_settings::GroupSettings;
 use klamm_types::{Str, Uuid};
 use std::{fmt, sync::Arc};
 
+/// The default of `message.max.bytes`.
+const MESSAGE_BYTES_DEFAULT: usize = 1_048_588;
+
 /// The topics and the settings of groups at one moment.
 pub trait Cluster: fmt::Debug + Send + Sync {
     fn topic(&self, name: &str) -> Option<TopicInfo>;
@@ -16,6 +19,11 @@ pub trait Cluster: fmt::Debug + Send + Sync {
 
     /// Changes when a topic is created or deleted, or gets more partitions.
     fn version(&self) -> i64;
+
+    /// `max.message.bytes` of `__consumer_offsets`.
+    fn message_bytes_max(&self) -> usize {
+        MESSAGE_BYTES_DEFAULT
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use klamm_protocol::{
     DecodeError, EncodeError, ErrorCode, offset_commit_request::OffsetCommitRequest,
     offset_fetch_request::OffsetFetchRequestGroup,
 };
-use klamm_types::{Mono, Str};
+use klamm_types::{Mono, Str, Wall};
 use std::fmt::Debug;
 
 /// A group as ListGroups and the metrics show it, with Kafka's names.
@@ -76,6 +76,11 @@ pub(crate) trait Membership: Debug {
     /// The group is deleted once it has no members and no offsets.
     fn expires(&self) -> bool {
         false
+    }
+
+    /// The time at which the last member left. `None` while there are members.
+    fn emptied_at(&self) -> Option<Wall> {
+        None
     }
 
     /// The members may read the topic, so its offsets must not be deleted (KIP-496).

@@ -3,12 +3,41 @@
 //! A member learns of a change only from its next heartbeat, so a partition that moves waits up to one interval for its
 //! former owner and one for its new owner. Changes come in bursts: applications start, scale and restart several
 //! members in a row. So the interval is short after a change, and grows with the time since then.
+//!
+//! librdkafka gives a heartbeat up after one interval, so the interval must also stay well above the time of an answer.
 
+use super::to_millis;
 use std::time::Duration;
 
 const SHORTEST: Duration = Duration::from_millis(100);
 /// Limits the heartbeats of a large group to 500 in a second.
 const FOR_EACH_MEMBER: Duration = Duration::from_millis(2);
+
+/// The time for which a member that has missed an answer gets no short interval.
+pub(super) const CAUTION: Duration = Duration::from_secs(60);
+
+/// An answer can wait for four writes: a commit before it on its connection, the confirmation of the leadership, the
+/// batch in progress, and its own. The rest is a margin.
+const WRITES_IN_INTERVAL: u32 = 6;
+
+/// What is known of the time that an answer takes.
+#[derive(Clone, Copy, Debug)]
+pub struct AnswerDelay {
+    /// The time of a write, or of a whole answer. That may have waited for only one write.
+    pub in_broker: Duration,
+    /// Between the member and the broker.
+    pub round_trip: Duration,
+}
+
+impl AnswerDelay {
+    /// Raises an interval, at most to the configured one, so that the next answer arrives within it.
+    #[must_use]
+    pub fn lengthen(self, interval_ms: i32, configured: Duration) -> i32 {
+        let in_broker = self.in_broker.saturating_mul(WRITES_IN_INTERVAL);
+        let shortest = in_broker.saturating_add(self.round_trip.saturating_mul(2));
+        interval_ms.max(to_millis(shortest.min(configured)))
+    }
+}
 
 /// `quiet` is the time since the last change of the group. The result is never more than `configured`.
 pub(super) fn interval(configured: Duration, members: usize, quiet: Duration, is_waiting: bool) -> Duration {
@@ -33,5 +62,18 @@ mod tests {
         check(2, 40, false, 5000);
         check(2, 300, true, 5000);
         check(1000, 0, true, 2000);
+    }
+
+    #[test]
+    fn slow_answers_and_slow_links_lengthen_the_interval() {
+        for (in_broker, round_trip, expected) in
+            [(5, 10, 200), (0, 700, 1400), (300, 50, 1900), (0, 60_000, 5000)]
+        {
+            let delay = AnswerDelay {
+                in_broker: Duration::from_millis(in_broker),
+                round_trip: Duration::from_millis(round_trip),
+            };
+            assert_eq!(delay.lengthen(200, Duration::from_secs(5)), expected);
+        }
     }
 }

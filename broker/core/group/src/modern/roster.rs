@@ -37,11 +37,18 @@ pub(crate) struct Member<F: Format> {
     pub(crate) profile: F::Profile,
     pub(crate) target: BTreeSet<F::Unit>,
     pub(crate) progress: Progress<F::Unit>,
+    /// It gets the configured heartbeat interval until then. No record has it.
+    slow_until: Mono,
 }
 
 impl<F: Format> Default for Member<F> {
     fn default() -> Self {
-        Self { profile: F::Profile::default(), target: BTreeSet::new(), progress: Progress::default() }
+        Self {
+            profile: F::Profile::default(),
+            target: BTreeSet::new(),
+            progress: Progress::default(),
+            slow_until: Mono(0),
+        }
     }
 }
 
@@ -68,13 +75,24 @@ pub(crate) struct Roster<F: Format> {
     owners: BTreeMap<F::Unit, Vec<Str>>,
     /// The last change of the epoch or of a member's assignment.
     changed_at: Option<Mono>,
+    /// The last time at which the group became empty under this coordinator.
+    emptied_at: Option<Wall>,
 }
 
 impl<F: Format> Default for Roster<F> {
     /// The epochs start at 1, since a heartbeat with epoch 0 is a join.
     fn default() -> Self {
         let (members, owners, timers) = (BTreeMap::new(), BTreeMap::new(), Deadlines::default());
-        Self { epoch: 1, target_epoch: 1, assigned_at: Wall(0), members, timers, owners, changed_at: None }
+        Self {
+            epoch: 1,
+            target_epoch: 1,
+            assigned_at: Wall(0),
+            members,
+            timers,
+            owners,
+            changed_at: None,
+            emptied_at: None,
+        }
     }
 }
 
@@ -209,6 +227,19 @@ impl<F: Format> Roster<F> {
         Some(member)
     }
 
+    /// Starts the retention of the offsets if the last member has left. Kafka's records have no field for this time, so
+    /// it is stored as that of the target, which has just lost its last entry.
+    pub(crate) fn note_if_empty(&mut self, step: &mut Step<'_>) {
+        if self.members.is_empty() {
+            self.emptied_at = Some(step.now.wall);
+            F::write_target_epoch(step, self.target_epoch, step.now.wall);
+        }
+    }
+
+    pub(crate) fn emptied_at(&self) -> Option<Wall> {
+        self.members.is_empty().then(|| self.emptied_at.unwrap_or(self.assigned_at))
+    }
+
     pub(crate) fn extend_session(&mut self, now: Mono, id: &Str, timeout: Duration) {
         self.timers.set((id.detached(), Timer::Session), now.plus(timeout));
     }
@@ -218,10 +249,30 @@ impl<F: Format> Roster<F> {
         self.timers.take_due(now).into_iter().map(|(id, _)| id).collect()
     }
 
-    pub(crate) fn heartbeat_interval_ms(&self, now: Mono, member: &Member<F>, configured: Duration) -> i32 {
+    /// A member that repeats a heartbeat of its previous epoch has missed the answer, perhaps by a timeout.
+    pub(crate) fn note_repetition(&mut self, now: Mono, id: &Str, epoch: i32) {
+        if let Some(member) = self.members.get_mut(id).filter(|member| member.progress.epoch != epoch) {
+            member.slow_until = now.plus(pace::CAUTION);
+        }
+    }
+
+    pub(crate) fn heartbeat_interval_ms(
+        &self,
+        step: &Step<'_>,
+        member: &Member<F>,
+        configured: Duration,
+    ) -> i32 {
+        let now = step.now.mono;
+        if now < member.slow_until {
+            return to_millis(configured);
+        }
+
         let is_waiting = member.progress.state != MemberState::Stable || self.epoch > self.target_epoch;
         let quiet = self.changed_at.map_or(Duration::MAX, |changed| now.since(changed));
-        to_millis(pace::interval(configured, self.members.len(), quiet, is_waiting))
+        let interval = to_millis(pace::interval(configured, self.members.len(), quiet, is_waiting));
+        let delay =
+            pace::AnswerDelay { in_broker: step.turn.in_flight.write_time(now), round_trip: Duration::ZERO };
+        delay.lengthen(interval, configured)
     }
 
     /// Changes a member during the load. A tombstone adds none.

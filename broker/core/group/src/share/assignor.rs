@@ -16,9 +16,21 @@ pub(super) fn assign(
     {
         by_subscribers.entry(members).or_default().extend(partitions);
     }
+
+    let mut holders: BTreeMap<Partition, Vec<usize>> = BTreeMap::new();
+    for (member, partitions) in current.iter().enumerate() {
+        partitions.iter().for_each(|partition| holders.entry(*partition).or_default().push(member));
+    }
+
     let mut targets = vec![BTreeSet::new(); current.len()];
     for (members, partitions) in by_subscribers {
-        spread(&members, &partitions, current, &mut targets);
+        let mut held: BTreeMap<usize, BTreeSet<Partition>> = BTreeMap::new();
+        for partition in &partitions {
+            for member in holders.remove(partition).unwrap_or_default() {
+                held.entry(member).or_default().insert(*partition);
+            }
+        }
+        spread(&members, &partitions, &held, &mut targets);
     }
     targets
 }
@@ -28,7 +40,7 @@ pub(super) fn assign(
 fn spread(
     members: &[usize],
     partitions: &[Partition],
-    current: &[&BTreeSet<Partition>],
+    held: &BTreeMap<usize, BTreeSet<Partition>>,
     targets: &mut [BTreeSet<Partition>],
 ) {
     let sharing = members.len().div_ceil(partitions.len());
@@ -39,7 +51,7 @@ fn spread(
     let mut loads = BTreeSet::new();
     for &member in members {
         let mut load = 0;
-        for partition in current[member] {
+        for partition in held.get(&member).into_iter().flatten() {
             let Some(free) = free.get_mut(partition).filter(|free| **free > 0) else { continue };
             if load > quota || load == quota && extras == 0 {
                 break;
@@ -91,5 +103,17 @@ mod tests {
                 prop_assert_eq!(&run(partitions, &targets), &targets);
             }
         }
+    }
+
+    #[test]
+    fn the_time_for_different_subscriptions_is_about_linear() {
+        crate::tests::growth::assert_about_linear(5000, |size| {
+            let partition = |number: usize| (Uuid((number as u128).to_be_bytes()), 0);
+            let mut current = vec![BTreeSet::new(); size];
+            current[0] = (1..size).map(partition).collect();
+
+            let topics = (1..size).map(|number| (vec![0, number], vec![partition(number)]));
+            assert_eq!(assign(topics, &current.iter().collect::<Vec<_>>())[0], current[0]);
+        });
     }
 }

@@ -75,7 +75,7 @@ impl ShareGroup {
         }
         response.member_epoch = member.progress.epoch;
         response.heartbeat_interval_ms =
-            self.roster.heartbeat_interval_ms(step.now.mono, member, timing.heartbeat_interval);
+            self.roster.heartbeat_interval_ms(step, member, timing.heartbeat_interval);
         Ok(ShareAnswer {
             heartbeat: Some(response),
             state_epoch: self.roster.epoch,

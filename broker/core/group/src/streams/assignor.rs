@@ -16,15 +16,19 @@ pub(super) struct Thread<'a> {
     pub(super) before: &'a BTreeSet<Task>,
 }
 
+/// The number of tasks of a member, its place among the members of its process, and its index. In this order idle
+/// processes are filled in turn.
+type Load = (usize, usize, usize);
+
 struct Assignment<'a> {
     threads: &'a [Thread<'a>],
     /// The members that had each task.
     holders: BTreeMap<&'a Task, Vec<usize>>,
-    siblings: BTreeMap<&'a Str, Vec<usize>>,
+    /// The members of each process.
+    siblings: BTreeMap<&'a Str, BTreeSet<Load>>,
     targets: Vec<BTreeSet<Task>>,
-    /// Number of tasks, place among the members of its process, and index of each member. So idle processes are filled
-    /// in turn.
-    by_load: BTreeSet<(usize, usize, usize)>,
+    /// The first member of each process. So a search skips a process in one step, however many members it has.
+    by_load: BTreeSet<Load>,
     places: Vec<usize>,
 }
 
@@ -47,22 +51,29 @@ pub(super) fn assign(threads: &[Thread<'_>], mut tasks: Vec<(Task, usize)>) -> V
 
 impl<'a> Assignment<'a> {
     fn new(threads: &'a [Thread<'a>]) -> Self {
-        let (mut holders, mut siblings) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut holders = BTreeMap::<_, Vec<_>>::new();
+        let mut siblings = BTreeMap::<_, BTreeSet<Load>>::new();
         let mut places = Vec::new();
         for (member, thread) in threads.iter().enumerate() {
             thread.before.iter().for_each(|task| holders.entry(task).or_default().push(member));
             let of_process = siblings.entry(thread.process).or_default();
             places.push(of_process.len());
-            of_process.push(member);
+            of_process.insert((0, of_process.len(), member));
         }
-        let by_load = places.iter().enumerate().map(|(member, place)| (0, *place, member)).collect();
+        let by_load = siblings.values().filter_map(BTreeSet::first).copied().collect();
         Self { threads, holders, siblings, targets: vec![BTreeSet::new(); threads.len()], by_load, places }
     }
 
     fn give(&mut self, member: usize, task: Task) {
         let load = self.targets[member].len();
-        self.by_load.remove(&(load, self.places[member], member));
-        self.by_load.insert((load + 1, self.places[member], member));
+        let siblings = self.siblings.entry(self.threads[member].process).or_default();
+        if let Some(first) = siblings.first() {
+            self.by_load.remove(first);
+        }
+
+        siblings.remove(&(load, self.places[member], member));
+        siblings.insert((load + 1, self.places[member], member));
+        self.by_load.extend(siblings.first());
         self.targets[member].insert(task);
     }
 
@@ -70,10 +81,10 @@ impl<'a> Assignment<'a> {
         self.holders.get(&task.in_role(role)).cloned().unwrap_or_default()
     }
 
-    /// The members of the processes that have the state of a task.
+    /// The member with the fewest tasks in each process that has the state of a task.
     fn near(&self, task: &Task) -> Vec<usize> {
         let holders = Role::ALL.into_iter().flat_map(|role| self.had(task, role));
-        holders.flat_map(|holder| self.siblings[self.threads[holder].process].clone()).collect()
+        holders.filter_map(|holder| Some(self.siblings[self.threads[holder].process].first()?.2)).collect()
     }
 
     /// Steps 1 and 2. Returns the process of each task.
@@ -196,5 +207,21 @@ mod tests {
         let lost = before[2].first().unwrap();
         let standby = before.iter().position(|target| target.contains(&lost.in_role(Role::Standby))).unwrap();
         assert!(run(&[0, 1], 3, 1, &before)[standby].contains(lost));
+    }
+
+    #[test]
+    fn the_time_for_a_process_with_many_threads_is_about_linear() {
+        crate::tests::growth::assert_about_linear(3000, |size| {
+            let [large, small] = ["large", "small"].map(Str::from);
+            let indexes = Vec::from_iter(0..size as i32);
+            let all: BTreeSet<_> = Task::listed(Role::Active, &"0".into(), &indexes).collect();
+            let none = BTreeSet::new();
+            let mut threads: Vec<_> = (0..size).map(|_| Thread { process: &large, before: &none }).collect();
+            threads[0].before = &all;
+            threads[1].process = &small;
+
+            let targets = assign(&threads, all.iter().map(|task| (task.clone(), 1)).collect());
+            assert_eq!(targets.iter().flatten().count(), 2 * size);
+        });
     }
 }

@@ -12,7 +12,7 @@ use crate::{
     modern::{COMMITS_WITH_EPOCH_FROM, Commit, Membership, Roster, Step, Summary, metadata_hash},
 };
 use klamm_protocol::{DecodeError, EncodeError, ErrorCode, offset_fetch_request::OffsetFetchRequestGroup};
-use klamm_types::{Mono, Str};
+use klamm_types::{Mono, Str, Wall};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a member says of itself.
@@ -95,6 +95,7 @@ impl StreamsGroup {
         }
         if !ids.is_empty() {
             self.next_epoch(step);
+            self.roster.note_if_empty(step);
         }
         if self.roster.members.is_empty() {
             self.stopped_by = None;
@@ -207,6 +208,10 @@ impl Membership for StreamsGroup {
 
     fn expires(&self) -> bool {
         true
+    }
+
+    fn emptied_at(&self) -> Option<Wall> {
+        self.roster.emptied_at()
     }
 
     fn is_subscribed_to(&self, topic: &str) -> bool {

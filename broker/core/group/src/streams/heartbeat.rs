@@ -150,7 +150,7 @@ impl StreamsGroup {
         let has_old_endpoints = request.endpoint_information_epoch != self.endpoints_epoch;
         // Kafka Streams waits for a missing topic for two intervals, and logs a warning for each answer with a delay
         let wait = if self.plan.problem.is_some() { Duration::MAX } else { delay.unwrap_or_default().1 };
-        let paced = self.roster.heartbeat_interval_ms(step.now.mono, member, timing.heartbeat_interval);
+        let paced = self.roster.heartbeat_interval_ms(step, member, timing.heartbeat_interval);
         let heartbeat_interval_ms = paced.max(to_millis(wait.min(timing.heartbeat_interval)));
         let response = StreamsGroupHeartbeatResponse {
             member_id: id.clone(),

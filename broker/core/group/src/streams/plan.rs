@@ -1,7 +1,8 @@
 //! Fits a topology to the topics of the cluster.
 //!
 //! 1. All source topics must exist.
-//! 2. A repartition topic without a fixed size gets as many partitions as the largest input of its writer.
+//! 2. A repartition topic without a fixed size gets as many partitions as the largest input of its writer. One that
+//!    exists keeps its size: any size is correct without a join, and Kafka's choice can differ from ours.
 //! 3. Topics that are joined must have equal sizes. Repartition topics without a fixed size follow the others.
 //! 4. A subtopology has a task for each partition of its largest input, and its changelogs a partition for each task.
 //! 5. Internal topics that exist must have these sizes. The others are created.
@@ -56,6 +57,11 @@ impl Plan {
             return Err(StatusCode::MissingSourceTopics.with(format!("Source topics {names} are missing.")));
         }
         let mut wanted = repartition_counts(topology, |name| actual(name).unwrap_or_default());
+        let repartitioned = topology.internal_topics(|one| &one.repartition_source_topics);
+        for topic in repartitioned.filter(|topic| topic.partitions == 0) {
+            wanted.extend(actual(&topic.name).map(|found| (topic.name.clone(), found)));
+        }
+
         let size = |wanted: &BTreeMap<Str, i32>, name: &Str| {
             actual(name).or(wanted.get(name).copied()).unwrap_or_default()
         };

@@ -10,6 +10,7 @@ use klamm_protocol::{
     OffsetCommitResponse,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
+use std::time::Duration;
 
 const OK: Option<ErrorCode> = Some(ErrorCode::None);
 
@@ -214,13 +215,81 @@ fn without_migration_a_group_changes_its_protocol_only_when_it_is_empty() {
 }
 
 #[test]
-fn a_member_on_a_slow_link_gets_no_short_interval() {
-    for (round_trip, expected) in [(10, 200), (700, 1400), (60_000, 5000)] {
-        let Request::ConsumerHeartbeat(mut beat) = heartbeat(Reader::new("a").request()) else {
-            unreachable!()
-        };
-        beat.round_trip = std::time::Duration::from_millis(round_trip);
-        let response: ConsumerGroupHeartbeatResponse = rig().ask(1, Request::ConsumerHeartbeat(beat));
-        assert_eq!(response.heartbeat_interval_ms, expected);
+fn slow_writes_lengthen_the_interval_until_they_are_quick_again() {
+    let rig = &mut rig();
+    let (mut a, _) = pair(rig, None);
+
+    rig.holds = true;
+    rig.send(9, Request::CommitOffsets(commit_request(rig, "a", a.epoch, 0)));
+    rig.wait(300);
+    assert_eq!((a.step(rig), a.interval_ms), (OK, 1800));
+    rig.wait(700);
+    rig.commit();
+    assert_eq!((a.step(rig), a.interval_ms), (OK, 5000));
+
+    rig.holds = false;
+    for _ in 0..5 {
+        commit(rig, "a", a.epoch, 0);
+    }
+    assert_eq!((a.step(rig), a.interval_ms), (OK, 375), "an eighth of the time since the last change");
+}
+
+#[test]
+fn a_member_that_has_missed_an_answer_gets_the_configured_interval() {
+    let rig = &mut rig();
+    let (mut a, mut b) = pair(rig, None);
+
+    a.epoch -= 1;
+    settle(rig, &mut [&mut a, &mut b], 2);
+    assert_eq!(a.interval_ms, 5000);
+    assert!(b.interval_ms < 1000);
+}
+
+#[test]
+fn a_static_member_restarts_in_a_full_group() {
+    for mut next in [Reader::new("c"), Reader::classic()] {
+        let rig = &mut Rig::new(GroupConfig { consumer_max_size: 2, ..GroupConfig::default() });
+        let (a, _) = pair(rig, Some("x"));
+        let leave = ConsumerGroupHeartbeatRequest { member_epoch: -2, ..a.request() };
+        assert_eq!(error_of(rig, leave), ErrorCode::None);
+
+        next.instance = Some("y".into());
+        assert_eq!(next.clone().step(rig), Some(ErrorCode::GroupMaxSizeReached));
+        next.instance = a.instance;
+        assert_eq!(next.step(rig), OK);
+    }
+}
+
+/// The member `a` commits once, stays for twice the retention, and falls silent. `beat` returns its epoch.
+pub(super) fn check_retention(rig: &mut Rig, fails_over: bool, mut beat: impl FnMut(&mut Rig) -> i32) {
+    rig.config.offsets_retention = Duration::from_secs(300);
+    rig.config.offsets_retention_check_interval = Duration::from_secs(10);
+    rig.fail_over();
+    let epoch = beat(rig);
+    assert_eq!(commit(rig, "a", epoch, 0), ErrorCode::None);
+    for _ in 0..20 {
+        rig.wait(30_000);
+        beat(rig);
+    }
+
+    rig.wait(45_000 + 200_000);
+    if fails_over {
+        rig.compact(usize::MAX);
+        rig.fail_over();
+    }
+    rig.wait(90_000);
+    assert_eq!(rig.coordinator.topic_offsets().len(), 1);
+    rig.wait(20_000);
+    assert_eq!(rig.listed(), "");
+}
+
+#[test]
+fn the_retention_of_offsets_begins_when_the_group_is_empty() {
+    for fails_over in [false, true] {
+        let mut a = Reader::new("a");
+        check_retention(&mut rig(), fails_over, |rig| {
+            assert_eq!(a.step(rig), OK);
+            a.epoch
+        });
     }
 }

@@ -6,6 +6,7 @@ mod consumer;
 mod consumer_property;
 mod failures;
 mod fixture;
+pub(crate) mod growth;
 mod harness;
 #[cfg(debug_assertions)]
 mod invariants;
@@ -15,6 +16,7 @@ mod offsets;
 mod property;
 mod readers;
 mod rig;
+mod sizes;
 mod static_members;
 mod stats;
 mod streams;

@@ -43,12 +43,7 @@ pub(super) struct Reader {
 
 pub(super) fn heartbeat(request: ConsumerGroupHeartbeatRequest) -> Request {
     let may_describe = TopicFilter(Arc::new(|topic| !topic.contains("secret")));
-    Request::ConsumerHeartbeat(ConsumerHeartbeat {
-        request,
-        fresh: Uuid([7; 16]),
-        may_describe,
-        round_trip: Duration::ZERO,
-    })
+    Request::ConsumerHeartbeat(ConsumerHeartbeat { request, fresh: Uuid([7; 16]), may_describe })
 }
 
 fn embed(message: &impl Message) -> Bytes {

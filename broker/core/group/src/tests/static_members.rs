@@ -42,6 +42,11 @@ fn a_follower_restarts_without_a_rebalance() {
 }
 
 #[test]
+fn a_member_restarts_in_a_full_group() {
+    after_two(&[("max 2", &[]), ("b restart", &[]), ("b join", &["b: in 1"])]);
+}
+
+#[test]
 fn a_restarted_leader_skips_the_assignment() {
     after_two(&[
         ("a restart", &[]),

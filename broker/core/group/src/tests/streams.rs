@@ -1,7 +1,7 @@
 //! Streams groups (KIP-1071).
 
 use super::{
-    consumer::commit,
+    consumer::{check_retention, commit},
     readers::{Reader, settle},
     rig::{GROUP, Rig},
 };
@@ -40,10 +40,10 @@ fn topology() -> Topology {
 }
 
 /// A stream thread, as its next heartbeat.
-struct Thread(StreamsGroupHeartbeatRequest);
+pub(super) struct Thread(pub(super) StreamsGroupHeartbeatRequest);
 
 impl Thread {
-    fn new(id: &str, process: &str) -> Self {
+    pub(super) fn new(id: &str, process: &str) -> Self {
         Self(StreamsGroupHeartbeatRequest {
             group_id: GROUP,
             member_id: id.into(),
@@ -225,4 +225,31 @@ fn the_protocol_and_the_topology_change_while_the_application_is_stopped() {
     assert_eq!((rig.listed().as_str(), rig.coordinator.topic_offsets().len()), ("classic Stable", 1));
     rig.compact(usize::MAX);
     assert_eq!(rig.log.len(), 2, "the offset and the classic group are left");
+}
+
+#[test]
+fn an_existing_repartition_topic_keeps_its_size_unless_the_topology_forbids_it() {
+    let check = |change: fn(&mut Subtopology), statuses: &[i8], tasks| {
+        let rig = &mut ready();
+        rig.change_cluster(|cluster| ["r", "c"].into_iter().for_each(|name| cluster.set(name, 3)));
+        let mut a = Thread::new("a", "p");
+        change(&mut a.0.topology.as_mut().unwrap().subtopologies[1]);
+        assert_eq!((&a.statuses(rig)[..], a.tasks()[0].len()), (statuses, tasks));
+    };
+    check(|reader| reader.copartition_groups.clear(), &[], 7);
+    check(|_| {}, &[2], 0);
+    check(
+        |reader| {
+            reader.copartition_groups.clear();
+            reader.repartition_source_topics[0].partitions = 4;
+        },
+        &[2],
+        0,
+    );
+}
+
+#[test]
+fn the_retention_of_offsets_begins_when_the_group_is_empty() {
+    let mut a = Thread::new("a", "p");
+    check_retention(&mut ready(), true, |rig| a.beat(rig).response.member_epoch);
 }

@@ -2,7 +2,7 @@
 
 use super::protocols;
 use crate::api::call::Call;
-use klamm_group::{ConsumerHeartbeat, Request, TopicFilter, consumer_heartbeat_error};
+use klamm_group::{AnswerDelay, ConsumerHeartbeat, Request, TopicFilter, consumer_heartbeat_error};
 use klamm_protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use klamm_security::acl::Operation;
 use klamm_settings::GROUP_VERSION;
@@ -24,14 +24,17 @@ pub async fn handle(
     let may_describe =
         TopicFilter(Arc::new(move |topic| member.check_topic(Operation::Describe, topic).is_ok()));
     let fresh = if request.member_id.is_empty() { call.broker.node.world.uuid() } else { Default::default() };
-    call.ask_group(
-        &group,
-        Request::ConsumerHeartbeat(ConsumerHeartbeat {
-            request,
-            fresh,
-            may_describe,
+    let beat = Request::ConsumerHeartbeat(ConsumerHeartbeat { request, fresh, may_describe });
+    let mut response: ConsumerGroupHeartbeatResponse = call.ask_group(&group, beat).await;
+
+    // an error and the answer to a member that leaves have no interval
+    if response.heartbeat_interval_ms > 0 {
+        let delay = AnswerDelay {
+            in_broker: call.broker.node.now().since(call.arrived),
             round_trip: call.round_trip,
-        }),
-    )
-    .await
+        };
+        let configured = call.broker.groups.settings(&group).consumer.heartbeat_interval;
+        response.heartbeat_interval_ms = delay.lengthen(response.heartbeat_interval_ms, configured);
+    }
+    response
 }

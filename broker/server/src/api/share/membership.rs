@@ -2,7 +2,7 @@
 
 use super::{admit, admit_member, ask_group, change_offsets::initialize, error_fields, refusal};
 use crate::api::{call::Call, limits::remove_repeated};
-use klamm_group::ShareRequest;
+use klamm_group::{AnswerDelay, ShareRequest};
 use klamm_protocol::{
     ErrorCode, Refused, ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, share_group_describe_response::DescribedGroup,
@@ -33,8 +33,16 @@ async fn serve_heartbeat(
     // The heartbeat is repeated once its partitions have a state, so that its answer assigns them.
     let mut is_repetition = false;
     loop {
+        let began = if is_repetition { call.broker.node.now() } else { call.arrived };
         let answer = ask_group(call, group, ShareRequest::Heartbeat(request.clone())).await?;
-        let response = answer.heartbeat.unwrap_or_default();
+        let mut response = answer.heartbeat.unwrap_or_default();
+        if response.heartbeat_interval_ms > 0 {
+            let delay =
+                AnswerDelay { in_broker: call.broker.node.now().since(began), round_trip: call.round_trip };
+            let configured = call.broker.groups.settings(group).share.heartbeat_interval;
+            response.heartbeat_interval_ms = delay.lengthen(response.heartbeat_interval_ms, configured);
+        }
+
         if answer.partitions.is_empty() {
             return Ok(response);
         }

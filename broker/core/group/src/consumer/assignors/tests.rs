@@ -1,4 +1,5 @@
 use super::*;
+use crate::tests::growth::assert_about_linear;
 use proptest::{
     collection::{btree_set, vec},
     test_runner::TestRunner,
@@ -15,21 +16,23 @@ fn assign(
     before: &[BTreeSet<Partition>],
 ) -> Vec<BTreeSet<Partition>> {
     let none = BTreeSet::new();
-    let members = subscriptions.iter().enumerate().map(|(index, topics)| Subscriber {
+    let members = subscriptions.iter().enumerate().map(|(index, _)| Subscriber {
         instance: None,
-        topics: topics.iter().copied().map(topic).collect(),
+        subscription: index,
         before: before.get(index).unwrap_or(&none),
     });
     let partitions: BTreeMap<_, _> =
         subscriptions.iter().flatten().map(|one| (topic(*one), counts[*one])).collect();
     let members: Vec<_> = members.collect();
-    let targets = assignor.assign(&members, &partitions);
+    let sizes = |topics: &BTreeSet<usize>| topics.iter().map(|one| (topic(*one), counts[*one])).collect();
+    let subscriptions: Vec<BTreeMap<_, _>> = subscriptions.iter().map(sizes).collect();
+    let targets = assignor.assign(&members, &subscriptions);
     let mut all: Vec<Partition> = targets.iter().flatten().copied().collect();
     all.sort();
     let expected = partitions.iter().flat_map(|(topic, count)| (0..*count).map(|index| (*topic, index)));
     assert_eq!(all, expected.collect::<Vec<_>>(), "each partition has one member");
     for (member, target) in members.iter().zip(&targets) {
-        assert!(target.iter().all(|(topic, _)| member.topics.contains(topic)));
+        assert!(target.iter().all(|(topic, _)| subscriptions[member.subscription].contains_key(topic)));
     }
     targets
 }
@@ -81,12 +84,54 @@ fn uniform_assigns_a_large_group() {
 #[test]
 fn range_gives_static_members_the_first_ranges_of_each_topic() {
     let (none, x, y) = (BTreeSet::new(), Str::from("x"), Str::from("y"));
-    let member = |instance| Subscriber { instance, topics: [topic(0), topic(1)].into(), before: &none };
+    let member = |instance| Subscriber { instance, subscription: 0, before: &none };
     let partitions = [(topic(0), 5), (topic(1), 5)].into();
-    let targets = Assignor::Range.assign(&[member(None), member(Some(&y)), member(Some(&x))], &partitions);
+    let targets = Assignor::Range.assign(&[member(None), member(Some(&y)), member(Some(&x))], &[partitions]);
     let indexes = |target: &BTreeSet<Partition>| target.iter().map(|(_, index)| *index).collect::<Vec<_>>();
     assert_eq!(
         targets.iter().map(indexes).collect::<Vec<_>>(),
         [vec![4, 4], vec![2, 3, 2, 3], vec![0, 1, 0, 1]]
     );
+}
+
+#[test]
+fn uniform_gives_new_members_a_part_of_each_topic() {
+    for (counts, old, new) in [(vec![100, 10], 1, 2), (vec![6, 6], 1, 3), (vec![20; 4], 4, 5)] {
+        let all: BTreeSet<_> = (0..counts.len()).collect();
+        let before = assign(Assignor::Uniform, &counts, &vec![all.clone(); old], &[]);
+
+        for target in assign(Assignor::Uniform, &counts, &vec![all; new], &before) {
+            for (number, count) in counts.iter().enumerate() {
+                assert_eq!(target.iter().filter(|one| one.0 == topic(number)).count(), *count as usize / new);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_time_for_equal_subscriptions_is_about_linear() {
+    for assignor in [Assignor::Uniform, Assignor::Range] {
+        assert_about_linear(5000, |size| {
+            let subscriptions = [(0..size).map(|number| (topic(number), 2)).collect()];
+            let mut targets = Vec::new();
+            for members in [1, 2, size] {
+                targets.resize(members, BTreeSet::new());
+                let members =
+                    targets.iter().map(|before| Subscriber { instance: None, subscription: 0, before });
+                targets = assignor.assign(&members.collect::<Vec<_>>(), &subscriptions);
+            }
+            assert_eq!(targets.iter().flatten().count(), 2 * size);
+        });
+    }
+}
+
+#[test]
+fn the_time_for_a_chain_of_subscriptions_is_about_linear() {
+    for assignor in [Assignor::Uniform, Assignor::Range] {
+        assert_about_linear(3000, |size| {
+            let counts: Vec<_> = (0..=size).map(|number| if number < size / 2 { 8 } else { 1 }).collect();
+            let chain: Vec<_> = (0..size).map(|number| BTreeSet::from([number, number + 1])).collect();
+            assign(assignor, &counts, &chain, &[]);
+        });
+    }
 }
