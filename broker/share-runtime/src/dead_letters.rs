@@ -9,11 +9,11 @@ use klamm_protocol::{
     ErrorCode, ProduceRequest, Refused,
     produce_request::{PartitionProduceData, TopicProduceData},
 };
-use klamm_records::{Batch, ValidatedBatch};
+use klamm_records::{Batch, Compression, ValidatedBatch};
 use klamm_settings::keys;
-use klamm_share::{DeadLetterSource, DeadLetters};
+use klamm_share::{DeadLetterBatch, DeadLetterWriter, DeadLetters, LogExcerpt};
 use klamm_storage::{Limit, Origin, ReadError, read_slice};
-use klamm_types::{Backoff, BrokerId, Bytes, LeaderEpoch, Offset, PartitionIndex, Str, TopicIdPartition};
+use klamm_types::{Backoff, BrokerId, LeaderEpoch, Offset, PartitionIndex, Str, TopicIdPartition};
 use std::{sync::Arc, time::Duration};
 
 /// The setting with which a topic consents. Without it, a client that may change the settings of a group could write
@@ -31,6 +31,8 @@ struct Target {
     id: TopicIdPartition,
     leader: BrokerId,
     bytes_max: usize,
+    /// `None` if the topic keeps that of its producers.
+    compression: Option<Compression>,
 }
 
 pub(super) async fn copy_all(broker: &Arc<dyn Host>, share: &LedShare) {
@@ -68,22 +70,29 @@ async fn copy(broker: &Arc<dyn Host>, share: &LedShare, letters: &DeadLetters) -
     let settings = share.group.settings.read().clone();
     let Some(name) = settings.dead_letter_topic else { return Ok(letters.offsets.end) };
     let target = target(broker, name, share.local.id).await?;
-    let log = match settings.dead_letter_copies_record {
-        true => read(&**broker, share, letters.offsets.start).await.map_err(refusal)?,
-        false => Bytes::new(),
-    };
+    let log = read(&**broker, share, letters.offsets.start).await.map_err(refusal)?;
+
     let topic = broker.image().topic_by_id(share.local.id.topic).map(|topic| topic.name.clone());
-    let source = DeadLetterSource {
+    let writer = DeadLetterWriter {
         group: share.group.id.clone(),
         topic: topic.ok_or_else(|| refusal(ErrorCode::UnknownTopicId))?,
         partition: share.local.id.partition,
+        letters: letters.clone(),
+        now: broker.world().clock.now().wall,
+        copies: settings.dead_letter_copies_record,
+        bytes_max: target.bytes_max,
+        compression: target.compression,
     };
-    let (now, all, bytes_max) = (broker.world().clock.now().wall, letters.clone(), target.bytes_max);
-    let batch = broker.world().blocking(move || source.batch(now, &all, log, bytes_max)).await;
-    let records = batch.header().record_count;
-    produce(&**broker, &target, batch).await.map_err(refusal)?;
-    share.counters.dead_letters.inc_by(records.unsigned_abs().into());
-    Ok(letters.offsets.start.plus(records.into()))
+    let DeadLetterBatch { batch, end, incomplete } =
+        broker.world().blocking(move || writer.next_batch(&log)).await;
+
+    if let Some(batch) = batch {
+        let records = batch.header().record_count;
+        produce(&**broker, &target, batch).await.map_err(refusal)?;
+        share.counters.dead_letters.inc_by(records.unsigned_abs().into());
+        share.counters.incomplete_dead_letters.inc_by(incomplete);
+    }
+    Ok(end)
 }
 
 async fn target(broker: &Arc<dyn Host>, name: Str, source: TopicIdPartition) -> Result<Target, Refused> {
@@ -121,30 +130,34 @@ async fn target(broker: &Arc<dyn Host>, name: Str, source: TopicIdPartition) -> 
         id: TopicIdPartition { topic: topic.id, partition },
         leader: topic.partition(partition).map_or(BrokerId::NONE, |partition| partition.leader),
         bytes_max: own.max_message_bytes.min(own.segment_bytes).unsigned_abs() as usize,
+        compression: match &*own.compression_type {
+            "uncompressed" => Some(Compression::None),
+            other => Compression::ALL.into_iter().find(|compression| compression.name() == other),
+        },
         name: name.clone(),
     })
 }
 
-/// The batch with an offset. Nothing if the log does not have it any more.
-async fn read(broker: &dyn Host, share: &LedShare, offset: Offset) -> Result<Bytes, ErrorCode> {
+/// Reads the batch with an offset, from the disk or from the bucket.
+async fn read(broker: &dyn Host, share: &LedShare, offset: Offset) -> Result<LogExcerpt, ErrorCode> {
     let (id, epoch) = (share.local.id, share.epoch);
     let read = broker.shards().get(share.local.shard).ask(move |shard| {
         let leader = shard.leader(id, epoch)?;
-        match leader.log_mut().read(offset, Limit::End, 1, true) {
-            Ok(read) => Ok((read.records, None)),
-            Err(ReadError::OutOfRange { .. }) => Ok((None, leader.archived())),
-            Err(_) => Err(ErrorCode::KafkaStorageError),
-        }
+        let read = leader.log_mut().read(offset, Limit::End, 1, true).map(|read| read.records);
+        Ok((read, leader.archived(), leader.log().earliest()))
     });
-    let slice = match read.await.unwrap_or(Err(ErrorCode::NotLeaderOrFollower))? {
-        (Some(slice), _) => slice,
-        (None, Some(range)) if range.offsets.contains(&offset) => {
-            let found = broker.read_archived(&range, offset, 1, 0).await?;
-            return found.records.into_iter().next().ok_or(ErrorCode::KafkaStorageError);
+    let (read, archived, log_start) = read.await.unwrap_or(Err(ErrorCode::NotLeaderOrFollower))?;
+
+    let batch = match (read, archived.filter(|range| range.offsets.contains(&offset))) {
+        (Ok(Some(slice)), _) => broker.world().blocking(move || read_slice(&slice)).await.ok(),
+        (Ok(None), _) => return Ok(LogExcerpt::Compacted),
+        (Err(ReadError::OutOfRange { .. }), Some(range)) => {
+            broker.read_archived(&range, offset, 1, 0).await?.records.into_iter().next()
         }
-        (None, _) => return Ok(Bytes::new()),
+        (Err(ReadError::OutOfRange { .. }), None) => return Ok(LogExcerpt::DeletedBefore(log_start)),
+        (Err(_), _) => None,
     };
-    broker.world().blocking(move || read_slice(&slice)).await.map_err(|_| ErrorCode::KafkaStorageError)
+    batch.map(LogExcerpt::Batch).ok_or(ErrorCode::KafkaStorageError)
 }
 
 /// Appends with `acks=all`.

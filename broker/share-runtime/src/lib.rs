@@ -14,6 +14,7 @@ mod host;
 mod metrics;
 mod partition;
 mod registry;
+mod resets;
 mod session;
 mod state;
 mod task;
@@ -23,6 +24,7 @@ pub use host::{ArchivedBatches, Host, StateAnswers};
 pub use metrics::ShareCounters;
 pub use partition::LedShare;
 pub use registry::LocalGroup;
+pub use resets::notice_resets;
 pub use session::{Session, ShareConnection};
 pub use state::{ask_here, ask_until};
 

@@ -10,6 +10,7 @@ pub struct ShareCounters {
     /// In the order of the fields of [`Counts`].
     pub records: Arc<[Counter; 6]>,
     pub dead_letters: Counter,
+    pub incomplete_dead_letters: Counter,
     pub dead_letter_failures: Counter,
 }
 

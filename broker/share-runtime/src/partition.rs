@@ -5,7 +5,7 @@ use crate::metrics::ShareCounters;
 use klamm_partition::{Interest, LocalPartition, PartitionEvent, Watchers};
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_share::{Acknowledgement, Revision, Rules, ShareKey, SharePartition};
-use klamm_types::{LeaderEpoch, Mono, Mutant, Str};
+use klamm_types::{LeaderEpoch, Mono, Mutant, Offset, Str};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -27,6 +27,8 @@ pub struct LedShare {
 
 struct Inner {
     phase: Phase,
+    /// Of the loaded state.
+    state_epoch: i32,
     /// The revision that the coordinator has. It outlives the machine.
     stored: Revision,
     /// The sessions that read it.
@@ -51,7 +53,8 @@ impl LedShare {
         counters: ShareCounters,
     ) -> Self {
         let (stored, watchers) = Default::default();
-        let inner = Mutex::new(Inner { phase: Phase::Loading, stored, watchers, timer: None });
+        let inner =
+            Mutex::new(Inner { phase: Phase::Loading, state_epoch: -1, stored, watchers, timer: None });
         let (written, to_store, to_expire, to_copy, ended) = Default::default();
         Self { key, local, epoch, group, counters, inner, written, to_store, to_expire, to_copy, ended }
     }
@@ -62,7 +65,7 @@ impl LedShare {
         work: impl FnOnce(&mut SharePartition, &Rules) -> T,
     ) -> Result<Option<T>, Refused> {
         let rules = self.group.rules();
-        let Inner { phase, stored, watchers, timer } = &mut *self.inner.lock();
+        let Inner { phase, stored, watchers, timer, .. } = &mut *self.inner.lock();
         let partition = match phase {
             Phase::Loading => return Ok(None),
             Phase::Active(partition) => partition,
@@ -137,12 +140,20 @@ impl LedShare {
         self.inner.lock().watchers.notify(PartitionEvent::Committed);
     }
 
-    pub(super) fn finish_load(&self, loaded: Result<SharePartition, Refused>) {
+    pub(super) fn finish_load(&self, state_epoch: i32, loaded: Result<SharePartition, Refused>) {
         let mut inner = self.inner.lock();
         if matches!(inner.phase, Phase::Loading) {
+            inner.state_epoch = state_epoch;
             inner.phase = loaded.map_or_else(Phase::Failed, Phase::Active);
             inner.watchers.notify(PartitionEvent::Committed);
         }
+    }
+
+    /// The state epoch, and the last start offset that the coordinator has confirmed. `None` unless it is loaded.
+    pub(super) fn stored_state(&self) -> Option<(i32, Offset)> {
+        let inner = self.inner.lock();
+        let Phase::Active(partition) = &inner.phase else { return None };
+        Some((inner.state_epoch, partition.stored_start()))
     }
 
     pub(super) fn failure(&self) -> Option<Refused> {

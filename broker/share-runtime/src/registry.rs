@@ -1,6 +1,6 @@
 //! The sessions and the share partitions of each group. A share partition exists from its first fetch until its leader
-//! epoch ends, or until it is idle and its group has no session here. So a group whose offsets are changed while it
-//! has no members finds nothing old.
+//! epoch ends, or until it is idle and its group has no session here. It can outlive a change of the offsets, which
+//! `resets.rs` notices.
 
 use super::{LedShare, Session, Shares, state::refusal, task};
 use crate::Host;

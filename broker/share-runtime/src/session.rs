@@ -4,7 +4,7 @@ use super::{coordinator::key_of, registry::LocalGroup};
 use crate::Host;
 use klamm_partition::{Interest, Reader, Watch};
 use klamm_protocol::{ErrorCode, Refused};
-use klamm_types::{Str, TopicIdPartition};
+use klamm_types::{Mono, Str, TopicIdPartition};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,6 +12,7 @@ use std::{
         Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 /// The most partitions of a session that this broker does not know. It keeps them, since its metadata may be behind.
@@ -35,6 +36,8 @@ struct State {
     due: BTreeSet<TopicIdPartition>,
     /// The last partition that has given records. The next fetch begins after it, so that all get their turn.
     last: Option<TopicIdPartition>,
+    /// The end of the last fetch.
+    fetched_at: Mono,
 }
 
 impl Session {
@@ -84,6 +87,16 @@ impl Session {
             }
         }
         Ok(added)
+    }
+
+    pub fn note_fetch(&self, now: Mono) {
+        self.state.lock().fetched_at = now;
+    }
+
+    /// All partitions, if the last fetch ended at least `pause` ago.
+    pub(super) fn partitions_after_pause(&self, now: Mono, pause: Duration) -> Option<Vec<TopicIdPartition>> {
+        let state = self.state.lock();
+        (now.since(state.fetched_at) >= pause).then(|| state.partitions.keys().copied().collect())
     }
 
     pub fn partition_count(&self) -> usize {

@@ -29,7 +29,7 @@ async fn serve(broker: &Arc<dyn Host>, share: &LedShare) {
         Ok((state_epoch, partition)) => (state_epoch, Ok(partition)),
         Err(refused) => (-1, Err(for_client(refused))),
     };
-    share.finish_load(loaded);
+    share.finish_load(state_epoch, loaded);
     tokio::select! {
         biased;
         refused = store(&**broker, share, state_epoch) => {

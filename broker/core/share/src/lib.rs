@@ -16,7 +16,7 @@ mod wire;
 pub use coordinator::{
     Answer, CoordinatorConfig, KnownTopics, Operation, Prune, ShareCoordinator, ShareState,
 };
-pub use dead_letter::DeadLetterSource;
+pub use dead_letter::{DeadLetterBatch, DeadLetterWriter, LogExcerpt};
 pub use key::ShareKey;
 pub use partition::{
     Acknowledgement, Acquired, Cause, Counts, DeadLetters, Demand, LogBatch, Revision, Rules, SharePartition,

@@ -6,4 +6,4 @@ mod shares;
 
 pub(crate) use backlog::measure_backlogs;
 pub(crate) use groups::LagCache;
-pub(crate) use shares::end_offsets;
+pub(crate) use shares::offset_ranges;

@@ -1,7 +1,7 @@
 //! The figures from which the lag of a share group is computed.
 
 use crate::state::{Broker, RequiredRole};
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use klamm_group::{GroupCoordinator, SharedTopic, TopicOffsets};
 use klamm_protocol::{
     ErrorCode, ListOffsetsRequest,
@@ -13,38 +13,58 @@ use klamm_storage::Limit;
 use klamm_types::{
     BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition, Wall,
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
-/// The timestamp with which ListOffsets returns the high watermark.
+/// The timestamps with which ListOffsets returns the high watermark and the start of the log.
 const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Ends = BTreeMap<TopicIdPartition, Result<Offset, ErrorCode>>;
 
-/// The high watermarks of partitions, from their leaders.
-pub(crate) async fn end_offsets(broker: &Broker, partitions: Vec<TopicIdPartition>) -> Ends {
+/// The offsets from the start of each log to its high watermark.
+pub(crate) async fn offset_ranges(
+    broker: &Broker,
+    partitions: &[TopicIdPartition],
+) -> BTreeMap<TopicIdPartition, Result<Range<Offset>, ErrorCode>> {
+    let (starts, ends) =
+        join(ask_leaders(broker, partitions, EARLIEST), ask_leaders(broker, partitions, LATEST)).await;
+    partitions.iter().map(|id| (*id, starts[id].and_then(|start| Ok(start..ends[id]?)))).collect()
+}
+
+/// One end of each log. The result has all partitions.
+async fn ask_leaders(broker: &Broker, partitions: &[TopicIdPartition], timestamp: i64) -> Ends {
     let (image, mut by_leader) = (broker.metadata.image(), BTreeMap::<_, Vec<_>>::new());
-    for id in &partitions {
+    for id in partitions {
         let Some(topic) = image.topic_by_id(id.topic) else { continue };
         let leader = topic.partition(id.partition).map_or(BrokerId::NONE, |partition| partition.leader);
         by_leader.entry(leader).or_default().push((topic.name.clone(), *id));
     }
-    let mut ends: Ends = partitions.into_iter().map(|id| (id, Err(ErrorCode::LeaderNotAvailable))).collect();
+    let mut ends: Ends = partitions.iter().map(|id| (*id, Err(ErrorCode::LeaderNotAvailable))).collect();
     let mut requests = Vec::new();
     for (leader, partitions) in by_leader {
-        requests.push(ask_leader(broker, leader, partitions));
+        requests.push(ask_leader(broker, leader, partitions, timestamp));
     }
     ends.extend(join_all(requests).await.into_iter().flatten());
     ends
 }
 
-async fn ask_leader(broker: &Broker, leader: BrokerId, partitions: Vec<(Str, TopicIdPartition)>) -> Ends {
+async fn ask_leader(
+    broker: &Broker,
+    leader: BrokerId,
+    partitions: Vec<(Str, TopicIdPartition)>,
+    timestamp: i64,
+) -> Ends {
     if leader == broker.node.id {
         let local =
             |id: TopicIdPartition| broker.partition_by_id(id.topic.0, id.partition, RequiredRole::Leader);
-        let items = partitions.iter().map(|(_, id)| (local(*id), ())).collect();
-        let ends = broker.shards.run_on_partitions(items, |shard, id, ()| {
-            Ok(shard.leader(id, LeaderEpoch::NONE)?.find_offset(Wall(LATEST), Limit::HighWatermark)?.offset)
+        let items = partitions.iter().map(|(_, id)| (local(*id), timestamp)).collect();
+        let ends = broker.shards.run_on_partitions(items, |shard, id, timestamp| {
+            let leader = shard.leader(id, LeaderEpoch::NONE)?;
+            match timestamp {
+                EARLIEST => Ok(leader.log().earliest()),
+                _ => Ok(leader.find_offset(Wall(timestamp), Limit::HighWatermark)?.offset),
+            }
         });
         let ends = ends.await;
         return partitions.into_iter().map(|(_, id)| id).zip(ends).collect();
@@ -52,7 +72,7 @@ async fn ask_leader(broker: &Broker, leader: BrokerId, partitions: Vec<(Str, Top
     let query = |(_, id): &(Str, TopicIdPartition)| ListOffsetsPartition {
         partition_index: id.partition.0,
         current_leader_epoch: LeaderEpoch::NONE.0,
-        timestamp: LATEST,
+        timestamp,
     };
     let topics = partitions.chunk_by(|a, b| a.0 == b.0);
     let topics = topics

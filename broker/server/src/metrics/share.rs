@@ -53,6 +53,12 @@ impl ShareMetrics {
                 "",
                 Counter::default(),
             ),
+            incomplete_dead_letters: registry.add::<(), _>(
+                "share_incomplete_dead_letters",
+                "Dead letters that lack the copy of their record, because it was too large, deleted or unreadable",
+                "",
+                Counter::default(),
+            ),
             dead_letter_failures: registry.add::<(), _>(
                 "share_dead_letter_failures",
                 "Failed attempts to write to a dead-letter topic; the records wait",

@@ -5,6 +5,7 @@ use klamm_client::{Connection, NewTopic};
 use klamm_protocol::{
     AlterShareGroupOffsetsRequest, DeleteRecordsRequest, ErrorCode, FindCoordinatorRequest,
     IncrementalAlterConfigsRequest, ProduceRequest, Request, ShareFetchRequest, ShareFetchResponse,
+    ShareGroupHeartbeatRequest,
     alter_share_group_offsets_request::{
         AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
     },
@@ -49,14 +50,19 @@ impl Setup {
         let topic_data = vec![TopicProduceData { name: "t".into(), topic_id: setup.topic, partition_data }];
         setup.ask(&ProduceRequest { acks: -1, timeout_ms: 60_000, topic_data, ..Default::default() }).await;
         setup.ask(&FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() }).await;
-        let partitions = vec![AlterShareGroupOffsetsRequestPartition::default()];
+        setup.reset(0).await;
+        setup
+    }
+
+    async fn reset(&self, start_offset: i64) {
+        let partitions = vec![AlterShareGroupOffsetsRequestPartition { partition_index: 0, start_offset }];
         let topics = vec![AlterShareGroupOffsetsRequestTopic { topic_name: "t".into(), partitions }];
-        let (alter, deadline) =
-            (AlterShareGroupOffsetsRequest { group_id: "g".into(), topics }, Instant::now() + SOON);
-        while setup.ask(&alter).await.error_code != 0 {
+        let alter = AlterShareGroupOffsetsRequest { group_id: "g".into(), topics };
+
+        let deadline = Instant::now() + SOON;
+        while self.ask(&alter).await.error_code != 0 {
             assert!(Instant::now() < deadline, "the coordinator does not load");
         }
-        setup
     }
 
     fn client(&self) -> klamm_client::Client {
@@ -134,6 +140,12 @@ impl Member {
     }
 }
 
+fn set(resource_type: i8, resource: &str, name: &str, value: &str) -> IncrementalAlterConfigsRequest {
+    let configs = vec![AlterableConfig { name: name.into(), config_operation: 0, value: Some(value.into()) }];
+    let resources = vec![AlterConfigsResource { resource_type, resource_name: resource.into(), configs }];
+    IncrementalAlterConfigsRequest { resources, validate_only: false }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_waiting_fetch_gets_the_records_of_an_expired_lock() {
     let short = [
@@ -186,12 +198,6 @@ async fn finished_and_deleted_records_are_no_lag_and_stay_finished_after_a_resta
 async fn a_rejected_record_waits_until_its_dead_letter_topic_consents() {
     let setup = Setup::start("share-dead-letters", &[]).await;
     setup.create_topic("dlq.t", &[]).await;
-    let set = |resource_type, resource: &str, name: &str, value: &str| {
-        let configs =
-            vec![AlterableConfig { name: name.into(), config_operation: 0, value: Some(value.into()) }];
-        let resources = vec![AlterConfigsResource { resource_type, resource_name: resource.into(), configs }];
-        IncrementalAlterConfigsRequest { resources, validate_only: false }
-    };
     setup.ask(&set(32, "g", "errors.deadletterqueue.topic.name", "dlq.t")).await;
     setup.create_topic("barrier", &[]).await; // the broker has applied the setting when it knows this topic
     let mut a = setup.member("a").await;
@@ -206,5 +212,55 @@ async fn a_rejected_record_waits_until_its_dead_letter_topic_consents() {
     setup.ask(&set(2, "dlq.t", "errors.deadletterqueue.group.enable", "true")).await;
     setup.expect_metric(|line| line == "klamm_share_dead_letters_total 1").await;
     setup.expect_metric(|line| line == "klamm_group_lag_messages{group=\"g\",topic=\"t\"} 9").await;
+    setup.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reset_takes_effect_while_a_former_member_keeps_its_session() {
+    let setup = Setup::start("share-reset", &[]).await;
+    let mut former = setup.member("a").await;
+    former.fetch(10).await;
+    former.acknowledge(&Vec::from_iter((0..10).map(|offset| (offset, ACCEPT)))).await;
+
+    setup.reset(2).await;
+    let mut new = setup.member("b").await;
+    assert_eq!(new.fetch(1).await, [(2, 2, 1)]);
+
+    setup.reset(7).await;
+    tokio::time::sleep(Duration::from_millis(500)).await; // the pause of a session whose consumer was away
+    assert_eq!(former.fetch(10).await, [(7, 9, 1)]);
+    setup.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_described_lag_has_no_deleted_records() {
+    let setup = Setup::start("share-lag", &[]).await;
+    let mut a = setup.member("a").await;
+    a.fetch(1).await;
+    a.acknowledge(&[(0, ACCEPT)]).await;
+
+    let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: 6 }];
+    let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
+    setup.ask(&DeleteRecordsRequest { topics, timeout_ms: 60_000 }).await;
+
+    let progress = setup.client().group_progress(&"g".into()).await.expect("the broker responds");
+    assert_eq!(Vec::from_iter(progress.unfinished.into_values()), [4]);
+    setup.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_limit_of_a_subscription_follows_the_setting_of_the_offsets_topic() {
+    let setup = Setup::start("share-size", &[("message.max.bytes", "5000")]).await;
+    let join = ShareGroupHeartbeatRequest {
+        group_id: "g".into(),
+        member_id: "a".into(),
+        subscribed_topic_names: Some((0..30).map(|number| format!("{number:0200}").into()).collect()),
+        ..Default::default()
+    };
+    assert_eq!(setup.ask(&join).await.error_code, ErrorCode::UnknownServerError.code());
+
+    setup.ask(&set(2, "__consumer_offsets", "max.message.bytes", "7000")).await;
+    setup.create_topic("barrier", &[]).await;
+    assert_eq!(setup.ask(&join).await.error_code, 0);
     setup.running.stop().await;
 }

@@ -124,6 +124,12 @@ impl SharePartition {
         self.window.start
     }
 
+    /// The last start offset that the coordinator has confirmed.
+    #[must_use]
+    pub fn stored_start(&self) -> Offset {
+        self.stored_start
+    }
+
     /// The time at which the first lock ends.
     #[must_use]
     pub fn deadline(&self) -> Option<Mono> {

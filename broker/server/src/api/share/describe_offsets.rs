@@ -3,7 +3,7 @@
 use super::{STORE_MAX, admit, ask_group, error_fields, partition_id, refusal};
 use crate::{
     api::{call::Call, limits::remove_repeated},
-    lag::end_offsets,
+    lag::offset_ranges,
 };
 use klamm_group::ShareRequest;
 use klamm_protocol::{
@@ -103,15 +103,19 @@ async fn describe(call: &Call, group: &RequestedGroup) -> Result<Vec<Topic>, Ref
     }
     let has_lag = |progress: &Progress| progress.start != Offset::NONE && progress.finished >= 0;
     let begun = states.iter().filter(|(_, state)| has_lag(&state.progress)).map(|(id, _)| *id);
-    let ends = end_offsets(&call.broker, begun.collect()).await;
+    let ranges = offset_ranges(&call.broker, &begun.collect::<Vec<_>>()).await;
     for topic in &mut topics {
         for partition in &mut topic.partitions {
             let id = partition_id(topic.topic_id, partition.partition_index);
             let Some(state) = states.get(&id) else { continue };
             let Progress { start, finished, .. } = state.progress;
             (partition.start_offset, partition.leader_epoch) = (start.0, state.leader_epoch.0);
-            match ends.get(&id) {
-                Some(Ok(end)) => partition.lag = (end.0 - start.0).saturating_sub(finished.into()).max(0),
+            match ranges.get(&id) {
+                // the start offset passes deleted records only with the next fetch
+                Some(Ok(log)) => {
+                    let unfinished = (log.end.0 - start.0).saturating_sub(finished.into());
+                    partition.lag = unfinished.min(log.end.0 - log.start.0).max(0);
+                }
                 Some(Err(error)) => *partition = blank(partition.partition_index, &Err(refusal(*error))),
                 None => {}
             }

@@ -14,7 +14,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_share::{Acknowledgement, Acquired, Demand};
-use klamm_share_runtime::{Acquisition, Delivery, Session, acquire};
+use klamm_share_runtime::{Acquisition, Delivery, Session, acquire, notice_resets};
 use klamm_types::{Mono, TopicIdPartition, chunks_len};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -80,7 +80,9 @@ async fn serve(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchRes
     let outcomes = acknowledge(call, &session, parsed, epoch).await;
     let mut deliveries = Deliveries::new();
     if epoch != CLOSES && !request.is_renew_ack {
+        notice_resets(call.broker.clone(), &session, &added).await;
         deliveries = Fetch::new(call, request, &session).acquire_enough().await;
+        session.note_fetch(call.broker.node.now());
         added.into_iter().for_each(|id| _ = deliveries.entry(id).or_insert_with(|| Ok(Delivery::default())));
     }
     Ok(ShareFetchResponse {
