@@ -1,6 +1,7 @@
 //! `klamm topics`, `groups` and `quotas`, Kafka's spellings, and completion.
 
 use super::Home;
+use klamm_sdk::GroupMember;
 use serde_json::{Value, json};
 use std::{
     io::{BufRead, BufReader},
@@ -71,6 +72,35 @@ fn groups_are_reset_and_deleted() {
     for action in ["describe g", "members g", "delete g", "reset g --to end", "delete-offsets g -t lines"] {
         assert!(home.fail(&format!("groups {action}"), b"").contains("group g does not exist"), "{action}");
     }
+}
+
+#[test]
+fn a_reset_creates_a_group_of_the_named_type() {
+    let home = Home::start("reset-type");
+    home.succeed("produce lines", b"a\nb\nc\n");
+    let reset =
+        |group: &str, kind: &str| format!("groups reset {group} --type {kind} -t lines --to 2 --execute");
+
+    for (group, kind, other) in [("app", "streams", "share"), ("workers", "share", "classic")] {
+        home.succeed(&reset(group, kind), b"");
+        home.succeed(&reset(group, kind), b"");
+        assert_eq!(home.json(&format!("groups describe {group}"))[0]["committed"], 2);
+        assert!(home.fail(&reset(group, other), b"").contains("exists with the type"));
+    }
+    assert_eq!(column(&home.json("groups --wide"), "type"), json!(["classic", "share"]));
+}
+
+/// To the leader of a group, a topic that its broker does not know yet looks like one that is created later.
+#[tokio::test]
+async fn the_leader_of_a_group_assigns_a_topic_that_it_learns_of_later() {
+    let home = Home::start("late-topic");
+    let mut member = GroupMember::new(&home.cluster(120), "g".into(), vec!["late".into()]);
+    assert_eq!(member.join().await.unwrap().len(), 0);
+
+    home.succeed("topics create late -p 2", b"");
+    assert!(GroupMember::must_join(&member.heartbeat().await.unwrap_err()));
+    assert_eq!(member.join().await.unwrap().len(), 2);
+    member.heartbeat().await.unwrap();
 }
 
 #[test]

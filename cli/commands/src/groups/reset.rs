@@ -7,7 +7,7 @@ use crate::{
     topics,
 };
 use anyhow::{Context, bail};
-use clap::{ArgGroup, Args};
+use clap::{ArgGroup, Args, ValueEnum};
 use klamm_sdk::{Cluster, OffsetChange, PartitionKey, ResetTo};
 use klamm_types::Str;
 
@@ -25,13 +25,28 @@ pub struct Arguments {
     /// Topic, or some of its partitions as orders:0,2; can be given several times [default: all that have an offset]
     #[arg(long, short)]
     topic: Vec<String>,
+    /// Type of a group that does not exist yet; all but share begin as classic, until their first member joins
+    #[arg(long = "type", value_enum, value_name = "TYPE")]
+    kind: Option<Kind>,
     /// Move the offsets; without this option the command only shows them
     #[arg(long)]
     execute: bool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Kind {
+    Classic,
+    Consumer,
+    Share,
+    Streams,
+}
+
 pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> anyhow::Result<()> {
     let group = Str::from(arguments.group.as_str());
+    if let Some(kind) = arguments.kind {
+        check_kind(cluster, &group, kind).await?;
+    }
+
     let to = arguments.to.map_or(ResetTo::Shift(arguments.shift_by.unwrap_or(0)), ResetTo::from);
     let mut partitions = Vec::new();
     for topic in &arguments.topic {
@@ -43,6 +58,9 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
         bail!("group {} has no offset to move; --topic and --to set the first ones", output::escape(&group));
     }
     match arguments.execute {
+        true if arguments.kind == Some(Kind::Share) => {
+            cluster.reset_share_offsets(&group, &changes).await.map_err(|error| explain(&group, error))?;
+        }
         true => cluster.reset_offsets(&group, &changes).await.map_err(|error| explain(&group, error))?,
         false => output::progress("This is a preview. --execute moves the offsets."),
     }
@@ -58,6 +76,23 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
     };
     let headers = ["TOPIC", "PARTITION", "OLD", "NEW", "SHIFT", "END"];
     output::rows(format, &headers, &changes.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Refuses an existing group that members of this kind could not join. An empty group changes its kind only from or to
+/// the classic one, and a share group never does.
+async fn check_kind(cluster: &Cluster, group: &Str, wanted: Kind) -> anyhow::Result<()> {
+    let Some(found) = cluster.group(group).await? else { return Ok(()) };
+
+    // older versions of Kafka name no type
+    let kinds = [wanted, Kind::from_str(&found.kind, true).unwrap_or(Kind::Classic)];
+    if kinds[0] == kinds[1] || (kinds.contains(&Kind::Classic) && !kinds.contains(&Kind::Share)) {
+        return Ok(());
+    }
+    bail!(
+        "group {} exists with the type {}; `klamm groups delete` removes it with its offsets",
+        output::escape(group),
+        output::escape(&found.kind)
+    )
 }
 
 async fn select(cluster: &Cluster, text: &str) -> anyhow::Result<Vec<PartitionKey>> {

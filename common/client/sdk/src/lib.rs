@@ -7,6 +7,7 @@
 //! Public calls return boxed futures, as in `klamm-client`. Those that a caller may make for each record are a small
 //! `async fn` that allocates only when it must wait.
 
+mod assigned_topics;
 mod brokers;
 mod cluster;
 mod configs;

@@ -1,6 +1,6 @@
 //! A member of a classic consumer group. It uses the assignor `range`, so it can share a group with Kafka's consumers.
 
-use crate::{Cluster, PartitionKey, Result};
+use crate::{Cluster, PartitionKey, Result, assigned_topics::AssignedTopics};
 use klamm_client::{
     ClientError, Offsets, check_error_code,
     consumer_protocol::{decode, encode},
@@ -13,7 +13,7 @@ use klamm_protocol::{
 };
 use klamm_types::{BrokerId, Bytes, Mutant, Offset, PartitionIndex, Str};
 use klamm_world::BoxFuture;
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 /// A rebalance waits this long for Kafka's consumers (`max.poll.interval.ms`).
@@ -44,6 +44,8 @@ pub struct GroupMember {
     instance: Option<Str>,
     session_timeout: Duration,
     rebalance_timeout: Duration,
+    /// In this generation. It has topics only for the leader.
+    assigned: Option<Arc<AssignedTopics>>,
 }
 
 impl GroupMember {
@@ -59,6 +61,7 @@ impl GroupMember {
             instance: None,
             session_timeout: SESSION_TIMEOUT,
             rebalance_timeout: SESSION_TIMEOUT,
+            assigned: None,
         }
     }
 
@@ -122,7 +125,9 @@ impl GroupMember {
         let metadata =
             encode(&ConsumerProtocolSubscription { topics: self.topics.clone(), ..Default::default() })?;
         let members = self.join_group(CONSUMER, metadata).await?;
-        let assignment = self.sync_group(CONSUMER, assign(&self.cluster, &members).await?).await?;
+        let (assignments, assigned) = assign(&self.cluster, &members).await?;
+        self.assigned = Some(Arc::new(assigned));
+        let assignment = self.sync_group(CONSUMER, assignments).await?;
         let topics = decode::<ConsumerProtocolAssignment>(&assignment)?.assigned_partitions;
         let keys = |TopicPartition { topic, partitions }| {
             partitions.into_iter().map(move |index| (topic.clone(), PartitionIndex(index)))
@@ -203,6 +208,7 @@ impl GroupMember {
         })
     }
 
+    /// The leader also gets `REBALANCE_IN_PROGRESS` when there are partitions that it has not assigned.
     pub fn heartbeat(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let request = HeartbeatRequest {
@@ -211,7 +217,14 @@ impl GroupMember {
                 member_id: self.id.clone(),
                 group_instance_id: self.instance.clone(),
             };
-            self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "stay in")
+            self.check(self.cluster.ask_broker(self.coordinator, &request).await?.error_code, "stay in")?;
+
+            if let Some(assigned) = &self.assigned
+                && assigned.have_grown(&self.cluster, self.session_timeout / 8).await
+            {
+                return self.check(ErrorCode::RebalanceInProgress.code(), "stay in");
+            }
+            Ok(())
         })
     }
 
@@ -252,7 +265,7 @@ impl GroupMember {
 }
 
 /// Divides each topic among its subscribers. Only the leader of the group gets `members`.
-async fn assign(cluster: &Cluster, members: &[(Str, Bytes)]) -> Result<Vec<(Str, Bytes)>> {
+async fn assign(cluster: &Cluster, members: &[(Str, Bytes)]) -> Result<(Vec<(Str, Bytes)>, AssignedTopics)> {
     let mut subscribers: BTreeMap<Str, Vec<usize>> = BTreeMap::new();
     for (slot, (_, metadata)) in members.iter().enumerate() {
         for topic in decode::<ConsumerProtocolSubscription>(metadata)?.topics {
@@ -261,9 +274,11 @@ async fn assign(cluster: &Cluster, members: &[(Str, Bytes)]) -> Result<Vec<(Str,
     }
     let mut assignments = vec![ConsumerProtocolAssignment::default(); members.len()];
     let names: Vec<Str> = subscribers.keys().cloned().collect();
+    let mut counts: BTreeMap<Str, usize> = names.iter().map(|name| (name.detached(), 0)).collect();
     for found in cluster.metadata(Some(&names)).await?.topics {
         let (topic, count) = (found.name, found.partitions.len());
         let Some(slots) = subscribers.get(&topic) else { continue };
+        counts.insert(topic.clone(), count);
         let start = |rank: usize| (rank * (count / slots.len()) + rank.min(count % slots.len())) as i32;
         for (rank, slot) in slots.iter().enumerate() {
             let overlap = i32::from(rank > 0 && Mutant::AssignOverlappingRanges.active());
@@ -271,5 +286,7 @@ async fn assign(cluster: &Cluster, members: &[(Str, Bytes)]) -> Result<Vec<(Str,
             assignments[*slot].assigned_partitions.push(TopicPartition { topic: topic.clone(), partitions });
         }
     }
-    members.iter().zip(&assignments).map(|((id, _), one)| Ok((id.clone(), encode(one)?))).collect()
+
+    let encoded = members.iter().zip(&assignments).map(|((id, _), one)| Ok((id.clone(), encode(one)?)));
+    Ok((encoded.collect::<Result<_>>()?, AssignedTopics::new(cluster.now(), counts)))
 }

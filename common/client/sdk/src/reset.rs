@@ -102,29 +102,39 @@ impl Cluster {
         group: &'a Str,
         offsets: &'a Offsets,
     ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { self.set_offsets(group, offsets, self.is_share_group(group).await?).await })
+    }
+
+    /// Like [`Cluster::reset_offsets`], but creates a share group if no group exists.
+    pub fn reset_share_offsets<'a>(
+        &'a self,
+        group: &'a Str,
+        changes: &'a [OffsetChange],
+    ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let (is_shared, deadline) = (self.is_share_group(group).await?, self.deadline());
-            loop {
-                let coordinator = self.client().coordinator(group).await?;
-                let outcome = match is_shared {
-                    true => self.alter_share_offsets(coordinator, group, offsets).await,
-                    false => self.commit(coordinator, group, (&Str::default(), -1), offsets).await,
-                };
-                match outcome {
-                    // A group with members accepts commits only from them.
-                    Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
-                        let what = format!("reset the offsets of group {group}");
-                        return Err(refused(
-                            what,
-                            ErrorCode::NonEmptyGroup,
-                            Some("stop its consumers first"),
-                        ));
-                    }
-                    Err(error) if self.wait_for_retry(deadline, &error).await => {}
-                    outcome => return outcome,
-                }
-            }
+            let offsets: Offsets = changes.iter().map(|one| (one.partition.clone(), one.target)).collect();
+            self.set_offsets(group, &offsets, true).await
         })
+    }
+
+    async fn set_offsets(&self, group: &Str, offsets: &Offsets, is_shared: bool) -> Result<()> {
+        let deadline = self.deadline();
+        loop {
+            let coordinator = self.client().coordinator(group).await?;
+            let outcome = match is_shared {
+                true => self.alter_share_offsets(coordinator, group, offsets).await,
+                false => self.commit(coordinator, group, (&Str::default(), -1), offsets).await,
+            };
+            match outcome {
+                // A group with members accepts commits only from them.
+                Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
+                    let what = format!("reset the offsets of group {group}");
+                    return Err(refused(what, ErrorCode::NonEmptyGroup, Some("stop its consumers first")));
+                }
+                Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                outcome => return outcome,
+            }
+        }
     }
 
     async fn is_share_group(&self, group: &Str) -> Result<bool> {
