@@ -1,7 +1,7 @@
 //! Limits what one request adds to a group.
 //!
 //! Kafka refuses a batch above `max.message.bytes` and rolls the group back. A group here is never rolled back, and
-//! would repeat such a batch for ever. So the request is measured before anything changes, and the log takes each batch.
+//! would repeat such a batch for ever. So the request is measured before any change, and the log takes each batch.
 //! Only what a client chooses freely counts. What grows with the partitions or the members of a group does not.
 
 use crate::{
