@@ -82,19 +82,20 @@ pub(super) async fn check(broker: &dyn Host, store: &Store) -> Result<()> {
 /// Some stores ignore the condition of a write. Two leaders could then overwrite each other's heads.
 async fn probe(broker: &dyn Host, store: &Store) -> Result<()> {
     let key = names::probe(broker.id());
-    let put = |when| store.put(&key, vec![Bytes::from(broker.world().uuid().to_string())], when);
-    let old = put(When::Always).await?;
-    put(When::Unchanged(old.clone())).await?;
+    let content = || vec![Bytes::from(broker.world().uuid().to_string())];
+
+    // A first write without a condition could arrive again late, and make the old version the present one.
+    let old = match if_present(store.get(&key, None).await)? {
+        Some(object) => object.version,
+        None => store.put(&key, content(), When::Absent).await?,
+    };
+    store.put(&key, content(), When::Unchanged(old.clone())).await?;
     for when in [When::Absent, When::Unchanged(old)] {
-        match put(when).await {
-            Err(BucketError::Conflict) => {}
-            Err(error) => return Err(error),
-            Ok(_) => {
-                return Err(BucketError::Refused(format!(
-                    "{}: the store has no conditional writes (If-Match, If-None-Match), which Klamm needs",
-                    store.url("").await
-                )));
-            }
+        if !store.refuses_put(&key, content(), when).await? {
+            return Err(BucketError::Refused(format!(
+                "{}: the store has no conditional writes (If-Match, If-None-Match), which Klamm needs",
+                store.url("").await
+            )));
         }
     }
     Ok(())

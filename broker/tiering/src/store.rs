@@ -1,27 +1,35 @@
-//! Calls of a store, with deadlines and with errors that name the object.
+//! Calls of a store, with deadlines, repetitions, and errors that name the object.
+//!
+//! S3, Google, Azure and R2 answer some requests of a healthy client with 408, 429 or 5xx, and expect it to repeat them
+//! after growing, random pauses. So a call fails only if the store has failed for seconds.
+
+mod link;
+#[cfg(test)]
+pub(crate) mod memory;
+#[cfg(test)]
+mod tests;
 
 use super::error::{BucketError, Result, if_present};
 use crate::BucketRequests;
 use klamm_archive::{BadObject, Extent, Footer, Head, Journal, Page, names};
-use klamm_types::{Bytes, Mono, TopicIdPartition};
+use klamm_types::{Backoff, Bytes, Mono, Mutant, TopicIdPartition};
 use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When, World};
+use link::{Link, SMALL_CALL_MAX, Transfer};
 use std::{
     ops::Range,
     sync::{
         Arc,
-        atomic::{AtomicU32, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 use tokio::sync::Mutex;
 
-/// The limit of a call on a healthy store, and the rate from which a large one gets more time.
-const CALL_MAX: Duration = Duration::from_secs(10);
-const BYTES_PER_SECOND_MIN: u64 = 1 << 20;
+/// The pauses add up to between 1.5 and 3.1 s, which outlasts a limit of one write a second for each name.
+const ATTEMPTS_MAX: u32 = 6;
+const PAUSES: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
-/// The limit of large calls doubles after each one that misses it, so that a slow link still makes progress. Small
-/// calls keep theirs, and so notice soon when an outage is over.
-const DOUBLINGS_MAX: u32 = 5;
+/// From this size on, the time of a call depends on the rate of the link.
 const LARGE_BYTES: u64 = 256 << 10;
 
 const REOPEN_AFTER: Duration = Duration::from_secs(2);
@@ -47,17 +55,41 @@ struct Opened {
     is_doubted: bool,
 }
 
+#[derive(Clone, Copy)]
+struct Request<'a> {
+    method: &'static str,
+    key: &'a str,
+    /// `None` if only the answer shows the size.
+    bytes: Option<u64>,
+}
+
+enum Attempt<T> {
+    Ended(std::result::Result<T, ObjectError>),
+    /// The store has not answered within this time.
+    Silent(Duration),
+}
+
 pub(super) struct Store {
     pub world: World,
     open: OpenStore,
     opened: Mutex<Option<Opened>>,
-    doublings: AtomicU32,
+    link: Link,
+    /// A call has used up its attempts, and the store has served none since. Calls then have one attempt, so that an
+    /// outage multiplies neither the requests nor the time of a round.
+    is_down: AtomicBool,
     requests: BucketRequests,
 }
 
 impl Store {
     pub fn new(world: World, open: OpenStore, requests: BucketRequests) -> Self {
-        Self { world, open, opened: Mutex::default(), doublings: AtomicU32::new(0), requests }
+        Self {
+            world,
+            open,
+            opened: Mutex::default(),
+            link: Link::default(),
+            is_down: AtomicBool::new(false),
+            requests,
+        }
     }
 
     async fn objects(&self) -> Result<Arc<dyn Objects>> {
@@ -78,29 +110,62 @@ impl Store {
         if key.is_empty() { prefix.to_owned() } else { format!("{prefix}/{key}") }
     }
 
-    async fn call<T>(
-        &self,
-        method: &'static str,
-        key: &str,
-        bytes: u64,
-        call: ObjectFuture<'_, T>,
-    ) -> Result<T> {
-        let is_large = bytes >= LARGE_BYTES || method == "list";
-        let doublings = if is_large { self.doublings.load(Ordering::Relaxed) } else { 0 };
-        let limit = (CALL_MAX + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN)) * (1 << doublings);
+    /// `transfer` is `None` for a small call.
+    async fn attempt<T>(&self, transfer: Option<Transfer<'_>>, mut call: ObjectFuture<'_, T>) -> Attempt<T> {
         let began = self.world.clock.now().mono;
-        self.requests.count(method);
-        let Ok(result) = self.world.deadline(began.plus(limit), call).await else {
-            if is_large {
-                self.doublings.fetch_max((doublings + 1).min(DOUBLINGS_MAX), Ordering::Relaxed);
+        let mut limit = transfer.as_ref().map_or(SMALL_CALL_MAX, Transfer::limit);
+        loop {
+            let ended = self.world.deadline(began.plus(limit), &mut call).await;
+            let Some(transfer) = &transfer else {
+                return ended.map_or(Attempt::Silent(limit), Attempt::Ended);
+            };
+
+            let now = self.world.clock.now().mono;
+            match ended {
+                Ok(result) => return Attempt::Ended(result.inspect(|_| transfer.note_success(began, now))),
+                // later calls have taken a part of the link
+                Err(_) if transfer.limit() > limit => limit = transfer.limit(),
+                Err(_) => {
+                    transfer.note_miss(now);
+                    return Attempt::Silent(limit);
+                }
             }
-            let text =
-                format!("{}: the store has not answered within {} s", self.url("").await, limit.as_secs());
-            return Err(BucketError::Unavailable(text));
-        };
-        if result.is_ok() && self.world.clock.now().mono.since(began) < limit / 4 && doublings > 0 {
-            self.doublings.fetch_min(doublings.saturating_sub(1), Ordering::Relaxed);
         }
+    }
+
+    async fn call<'a, T>(
+        &self,
+        request: Request<'_>,
+        mut send: impl FnMut() -> ObjectFuture<'a, T>,
+    ) -> Result<T> {
+        let Request { method, key, bytes } = request;
+        let mut attempts_left = if self.is_down.load(Ordering::Relaxed) { 1 } else { ATTEMPTS_MAX };
+        let mut is_large = bytes.is_some_and(|bytes| bytes >= LARGE_BYTES) || method == "list";
+        let mut pauses = PAUSES;
+
+        let result = loop {
+            self.requests.count(method);
+            attempts_left -= 1;
+            let transfer = is_large.then(|| self.link.begin(bytes.unwrap_or(0)));
+            let cause = match self.attempt(transfer, send()).await {
+                Attempt::Ended(Err(ObjectError::Unavailable(cause))) => cause,
+                Attempt::Ended(result) => break result,
+                Attempt::Silent(limit) => {
+                    // One more attempt gets past a dead connection. A writer has newer content by now.
+                    attempts_left = if method == "put" { 0 } else { attempts_left.min(1) };
+                    is_large |= bytes.is_none();
+                    format!("{}: the store has not answered within {} s", self.url("").await, limit.as_secs())
+                }
+            };
+            if attempts_left == 0 {
+                break Err(ObjectError::Unavailable(cause));
+            }
+
+            let percent = 50 + (self.world.random_u64() % 51) as u32;
+            self.world.sleep(pauses.next_pause() * percent / 100).await;
+        };
+
+        self.is_down.store(matches!(result, Err(ObjectError::Unavailable(_))), Ordering::Relaxed);
         let error = match result {
             Ok(value) => return Ok(value),
             Err(ObjectError::NotFound) => return Err(BucketError::Missing(self.url(key).await)),
@@ -114,30 +179,78 @@ impl Store {
     }
 
     pub async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Object> {
-        let (objects, bytes) =
-            (self.objects().await?, range.as_ref().map_or(0, |range| range.end - range.start));
-        let object = self.call("get", key, bytes, objects.get(key, range)).await?;
+        let objects = self.objects().await?;
+        let request =
+            Request { method: "get", key, bytes: range.as_ref().map(|range| range.end - range.start) };
+        let object = self.call(request, || objects.get(key, range.clone())).await?;
         self.requests.downloaded.inc_by(object.bytes.len() as u64);
         Ok(object)
     }
 
+    /// `Conflict` means that the write had no effect. After `Unavailable` it may have had one, or have one later.
+    ///
+    /// All attempts have the same condition and content, so at most one of a conditional write takes effect. But a
+    /// repetition may conflict with an attempt whose answer was lost. The object then decides: with our content the
+    /// write has succeeded. With another the outcome stays unknown, since its writer may have built on ours.
+    ///
+    /// A failed attempt without a condition can arrive after the call has succeeded, and write the content again.
     pub async fn put(&self, key: &str, parts: Vec<Bytes>, when: When) -> Result<ObjectVersion> {
-        let (objects, bytes) = (self.objects().await?, parts.iter().map(|part| part.len() as u64).sum());
-        let version = self.call("put", key, bytes, objects.put(key, parts, when)).await?;
-        self.requests.uploaded.inc_by(bytes);
-        Ok(version)
+        let (result, attempts) = self.put_counting(key, &parts, when).await;
+        let is_unclear = attempts > 1 && matches!(result, Err(BucketError::Conflict));
+        if !is_unclear || Mutant::AssumeLostWriteFailed.active() {
+            return result;
+        }
+
+        match if_present(self.get(key, None).await)? {
+            Some(object) if object.bytes == parts.concat() => Ok(object.version),
+            _ => Err(BucketError::Unavailable(format!(
+                "{}: a write has failed, and another node has written the object",
+                self.url(key).await
+            ))),
+        }
+    }
+
+    /// Returns true if the store refuses a write because of its condition.
+    pub async fn refuses_put(&self, key: &str, parts: Vec<Bytes>, when: When) -> Result<bool> {
+        match self.put_counting(key, &parts, when).await.0 {
+            Err(BucketError::Conflict) => Ok(true),
+            other => other.map(|_| false),
+        }
+    }
+
+    /// Returns the result of the last attempt, and the number of attempts.
+    async fn put_counting(&self, key: &str, parts: &[Bytes], when: When) -> (Result<ObjectVersion>, u32) {
+        let objects = match self.objects().await {
+            Ok(objects) => objects,
+            Err(error) => return (Err(error), 0),
+        };
+        let bytes = parts.iter().map(|part| part.len() as u64).sum();
+
+        let mut attempts = 0;
+        let send = || {
+            attempts += 1;
+            objects.put(key, parts.to_vec(), when.clone())
+        };
+        let result = self.call(Request { method: "put", key, bytes: Some(bytes) }, send).await;
+        if result.is_ok() {
+            self.requests.uploaded.inc_by(bytes);
+        }
+        (result, attempts)
     }
 
     pub async fn list(&self, folder: &str) -> Result<Vec<ListedObject>> {
-        self.call("list", folder, 0, self.objects().await?.list(folder)).await
+        let objects = self.objects().await?;
+        self.call(Request { method: "list", key: folder, bytes: None }, || objects.list(folder)).await
     }
 
     pub async fn folders(&self, folder: &str) -> Result<Vec<String>> {
-        self.call("list", folder, 0, self.objects().await?.folders(folder)).await
+        let objects = self.objects().await?;
+        self.call(Request { method: "list", key: folder, bytes: None }, || objects.folders(folder)).await
     }
 
     pub async fn delete(&self, key: String) -> Result<()> {
-        self.call("delete", &key, 0, self.objects().await?.delete(&key)).await
+        let objects = self.objects().await?;
+        self.call(Request { method: "delete", key: &key, bytes: Some(0) }, || objects.delete(&key)).await
     }
 
     /// Names the object in the error of its decoding.

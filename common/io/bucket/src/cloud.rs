@@ -1,6 +1,6 @@
 //! S3, Google Cloud Storage and Azure Blob Storage.
 
-use crate::{Options, check_folder, check_key, errors};
+use crate::{Options, check_folder, check_key, errors, spacing::Spacing};
 use bytes::Bytes;
 use futures::TryStreamExt;
 use klamm_http::{
@@ -34,6 +34,7 @@ pub struct Cloud {
     prefix: String,
     url: String,
     options: Options,
+    spacing: Spacing,
 }
 
 #[derive(Debug)]
@@ -63,7 +64,13 @@ impl Cloud {
         check_folder(prefix).map_err(|error| error.to_string())?;
         let (scheme, store) = build(service, bucket, options)?;
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
-        Ok(Self { store, prefix, url: format!("{scheme}://{place}"), options: options.clone() })
+        Ok(Self {
+            store,
+            prefix,
+            url: format!("{scheme}://{place}"),
+            options: options.clone(),
+            spacing: Spacing::default(),
+        })
     }
 
     fn path(&self, key: &str) -> Result<Path, ObjectError> {
@@ -161,7 +168,15 @@ impl Objects for Cloud {
                     PutMode::Update(UpdateVersion { e_tag: old.tag, version: old.generation })
                 }
             };
+
+            self.spacing.wait_for_turn(key).await;
             let put = self.store.put_opts(&self.object(key)?, parts.into_iter().collect(), mode.into()).await;
+            match &put {
+                Ok(_) => self.spacing.note_write(key),
+                Err(error) if errors::is_too_frequent(error) => self.spacing.note_refusal(key),
+                Err(_) => {}
+            }
+
             match put.map_err(|error| self.failed(&error)) {
                 Ok(put) => Ok(ObjectVersion { tag: put.e_tag, generation: put.version }),
                 Err(ObjectError::NotFound) => {

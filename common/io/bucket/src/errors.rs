@@ -46,6 +46,10 @@ pub fn is_past_the_end(error: &Error) -> bool {
     error.to_string().contains("status code: 416")
 }
 
+pub fn is_too_frequent(error: &Error) -> bool {
+    error.to_string().contains("status code: 429")
+}
+
 fn between<'a>(text: &'a str, from: &str, to: &str) -> Option<&'a str> {
     Some(text.split_once(from)?.1.split_once(to)?.0)
 }

@@ -5,6 +5,7 @@ mod cloud;
 mod errors;
 mod folder;
 mod options;
+mod spacing;
 
 pub use options::Options;
 

@@ -4,7 +4,10 @@
 use bytes::Bytes;
 use klamm_bucket::{Options, open};
 use klamm_world::{ObjectError, When};
-use std::io::{BufRead, BufReader, Write};
+use std::{
+    io::{BufRead, BufReader, Write},
+    time::Instant,
+};
 
 fn parts(text: &str) -> Vec<Bytes> {
     vec![Bytes::copy_from_slice(text.as_bytes())]
@@ -43,12 +46,16 @@ async fn a_folder_behaves_like_a_bucket() {
     std::fs::remove_dir_all(root).unwrap();
 }
 
-async fn put_with_answer(status: u16, code: &'static str) -> ObjectError {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let options = Options::default()
+fn options_for(listener: &std::net::TcpListener) -> Options {
+    Options::default()
         .with("AWS_ENDPOINT_URL", format!("http://{}", listener.local_addr().unwrap()))
         .with("AWS_ACCESS_KEY_ID", "test")
-        .with("AWS_SECRET_ACCESS_KEY", "test");
+        .with("AWS_SECRET_ACCESS_KEY", "test")
+}
+
+async fn put_with_answer(status: u16, code: &'static str) -> ObjectError {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let options = options_for(&listener);
     std::thread::spawn(move || {
         let mut stream = listener.accept().unwrap().0;
         BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
@@ -74,5 +81,32 @@ async fn answers_of_s3_are_explained_without_their_body() {
     ] {
         let error = format!("{:?}", put_with_answer(status, code).await);
         assert!(error.starts_with(expected) && !error.contains("hunter2"), "{code}: {error}");
+    }
+}
+
+#[tokio::test]
+async fn writes_of_one_name_are_spaced_after_a_429() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let store = open("s3://acme/p", &options_for(&listener)).unwrap();
+    std::thread::spawn(move || {
+        let mut written: Option<Instant> = None;
+        for stream in listener.incoming() {
+            let mut stream = stream.unwrap();
+            BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
+            let status = if written.is_some_and(|at| at.elapsed().as_secs() < 1) { 429 } else { 200 };
+            if status == 200 {
+                written = Some(Instant::now());
+            }
+            write!(
+                stream,
+                "HTTP/1.1 {status} X\r\netag: 1\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+            )
+            .unwrap();
+        }
+    });
+
+    while store.put("head", Vec::new(), When::Always).await.is_ok() {}
+    for _ in 0..2 {
+        store.put("head", Vec::new(), When::Always).await.unwrap();
     }
 }
