@@ -1,17 +1,25 @@
 //! The memory for what was read from a bucket. A load runs in a task of its own, so a fetch that gives up at its
 //! deadline finds the result at its next attempt.
 
-use super::error::Result;
+use super::{error::Result, reader::Cursors};
 use futures::{FutureExt, future::Shared};
 use klamm_types::Mono;
 use klamm_world::{BoxFuture, World};
 use parking_lot::Mutex;
-use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    any::Any,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The time for which all readers get the error of a load, instead of repeating it.
 const FAILED_FOR: Duration = Duration::from_secs(1);
 const UNUSED_MAX: Duration = Duration::from_secs(60);
+
+/// A value that nobody has asked for in this time has lost its reader, and leaves before spent blocks.
+const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 
 /// The cost of an entry besides its value.
 const ENTRY_BYTES: usize = 512;
@@ -45,6 +53,8 @@ struct State {
     entries: BTreeMap<Key, Entry>,
     /// The loaded entries, least recently used first.
     order: BTreeMap<u64, Key>,
+    /// The turns of the blocks that a reader has left behind. They are recently used, but least likely to be needed.
+    spent: BTreeSet<u64>,
     turns: u64,
     bytes: usize,
 }
@@ -53,6 +63,7 @@ impl State {
     fn remove(&mut self, key: &Key) {
         if let Some(Entry { turn, loaded: Some(loaded), .. }) = self.entries.remove(key) {
             self.order.remove(&turn);
+            self.spent.remove(&turn);
             self.bytes -= loaded.bytes;
         }
     }
@@ -61,12 +72,20 @@ impl State {
         let Some(entry) = self.entries.get_mut(key).filter(|entry| entry.loaded.is_some()) else { return };
         self.turns += 1;
         self.order.remove(&entry.turn);
+        self.spent.remove(&entry.turn);
         (entry.turn, entry.used) = (self.turns, now);
         self.order.insert(entry.turn, key.clone());
     }
 
-    fn remove_oldest_while(&mut self, condition: impl Fn(&Self, &Entry) -> bool) {
-        while let Some(key) = self.order.values().next().filter(|key| condition(self, &self.entries[*key])) {
+    fn least_needed(&self, now: Mono) -> Option<Key> {
+        let oldest = self.order.values().next()?;
+        let is_abandoned = now.since(self.entries[oldest].used) >= ABANDONED_AFTER;
+        let spent = self.spent.first().filter(|_| !is_abandoned);
+        Some(spent.map_or(oldest, |turn| &self.order[turn]).clone())
+    }
+
+    fn remove_oldest_while(&mut self, condition: impl Fn(&Entry) -> bool) {
+        while let Some(key) = self.order.values().next().filter(|key| condition(&self.entries[*key])) {
             self.remove(&key.clone());
         }
     }
@@ -79,6 +98,7 @@ pub(super) struct Cache {
     loading_kib_max: u32,
     loading_kib: Arc<Semaphore>,
     state: Mutex<State>,
+    pub cursors: Mutex<Cursors>,
 }
 
 impl Cache {
@@ -86,7 +106,16 @@ impl Cache {
         let loading_kib_max = ((bytes_max / 3) >> 10).clamp(1, 1 << 20) as u32;
         let loading_kib = Arc::new(Semaphore::new(loading_kib_max as usize));
         let loaded_bytes_max = bytes_max - bytes_max / 3;
-        Arc::new(Self { world, loaded_bytes_max, loading_kib_max, loading_kib, state: Mutex::default() })
+        // the rest is for indexes, and for windows that were granted before more readers came
+        let cursors = Mutex::new(Cursors::new(loaded_bytes_max / 2));
+        Arc::new(Self {
+            world,
+            loaded_bytes_max,
+            loading_kib_max,
+            loading_kib,
+            state: Mutex::default(),
+            cursors,
+        })
     }
 
     /// Returns the value of `key`. `load` returns it with its size, which is about `bytes`.
@@ -121,6 +150,13 @@ impl Cache {
         }
     }
 
+    /// Lets a value leave first, unless somebody asks for it again.
+    pub fn mark_spent(&self, key: &Key) {
+        let state = &mut *self.state.lock();
+        let entry = state.entries.get(key).filter(|entry| entry.loaded.is_some());
+        state.spent.extend(entry.map(|entry| entry.turn));
+    }
+
     /// Removes a value that was loaded at least `age` ago, and with no age also a load under way. Returns false if the
     /// value stays.
     pub fn forget(&self, key: &Key, age: Duration) -> bool {
@@ -138,7 +174,7 @@ impl Cache {
         loop {
             self.world.sleep(UNUSED_MAX).await;
             let now = self.world.clock.now().mono;
-            self.state.lock().remove_oldest_while(|_, entry| now.since(entry.used) >= UNUSED_MAX);
+            self.state.lock().remove_oldest_while(|entry| now.since(entry.used) >= UNUSED_MAX);
         }
     }
 
@@ -191,7 +227,12 @@ impl Cache {
         entry.loaded = Some(loaded);
         state.bytes += loaded.bytes;
         state.touch(key, at);
-        state.remove_oldest_while(|state, _| state.bytes > self.loaded_bytes_max && state.order.len() > 1);
+        while state.bytes > self.loaded_bytes_max
+            && state.order.len() > 1
+            && let Some(key) = state.least_needed(at)
+        {
+            state.remove(&key);
+        }
     }
 }
 

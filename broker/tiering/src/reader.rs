@@ -1,5 +1,12 @@
 //! Reads one partition in one bucket, through the cache.
 
+mod cursors;
+mod section;
+#[cfg(test)]
+mod tests;
+
+pub(super) use cursors::Cursors;
+
 use super::{
     Bucket,
     cache::{Cache, Key},
@@ -7,10 +14,12 @@ use super::{
     source::Source,
     store::Store,
 };
+use cursors::Window;
 use klamm_archive::{Block, Extent, Footer, Head, Page, Selection, first_record_at, names};
 use klamm_partition::TimestampAndOffset;
 use klamm_types::{Bytes, Offset, TopicIdPartition, Wall};
 use klamm_world::BoxFuture;
+use section::Section;
 use std::{ops::Range, sync::Arc, time::Duration};
 
 /// A cached head that does not lead to the records is read again, but not more often than this.
@@ -86,10 +95,20 @@ impl Reader {
         self.cache.get(self.key(extent.object.key(id), extent.index_position), bytes, Box::pin(load)).await
     }
 
+    fn load_section(&self, extent: Extent) -> (Key, BoxFuture<'static, Result<(Section, usize)>>) {
+        let Self { id, store, .. } = self.clone();
+        let load =
+            async move { Ok((Section::load(&store, id, extent).await?, Section::memory_bytes(extent))) };
+        (self.key(extent.object.key(id), extent.index_position), Box::pin(load))
+    }
+
+    async fn section(&self, extent: Extent) -> Result<Arc<Section>> {
+        let (key, load) = self.load_section(extent);
+        self.cache.get(key, Section::memory_bytes(extent), load).await
+    }
+
     pub async fn footer(&self, extent: Extent) -> Result<Arc<Footer>> {
-        let (store, id, bytes) = (Arc::clone(&self.store), self.id, extent.index_length as usize);
-        let load = async move { Ok((store.footer(id, extent).await?, 2 * bytes)) };
-        self.cache.get(self.key(extent.object.key(id), extent.index_position), bytes, Box::pin(load)).await
+        Ok(Arc::clone(&self.section(extent).await?.footer))
     }
 
     fn load_block(&self, extent: Extent, block: Block) -> (Key, BoxFuture<'static, Result<(Bytes, usize)>>) {
@@ -154,37 +173,83 @@ impl Reader {
 
     async fn read_once(&self, offsets: Range<Offset>, bytes_max: usize) -> Result<Selection> {
         let extent = self.extent(&*self.head().await?, offsets.start).await?;
-        let (footer, end) = (self.footer(extent).await?, offsets.end.min(extent.end));
-        match footer.blocks_from(offsets.start).first() {
-            Some(block) => {
-                Ok(Selection::of(&self.block(extent, *block).await?, &footer, offsets.start..end, bytes_max))
-            }
-            None => Ok(Selection { next: end, ..Selection::default() }),
-        }
+        self.read_extent(extent, offsets, bytes_max).await
     }
 
-    /// Starts to load the first blocks of `offsets`. The read that needs them reports their errors.
+    /// Like [`Reader::read`], for an extent that has the first of `offsets`.
+    pub async fn read_extent(
+        &self,
+        extent: Extent,
+        offsets: Range<Offset>,
+        bytes_max: usize,
+    ) -> Result<Selection> {
+        let section = self.section(extent).await?;
+        let end = offsets.end.min(extent.end);
+        let Some(&block) = section.footer.blocks_from(offsets.start).first() else {
+            return Ok(Selection { next: end, ..Selection::default() });
+        };
+        let (bytes, cached_at) = match section.block(block) {
+            Some(bytes) => (bytes, extent.index_position),
+            None => (self.block(extent, block).await?, block.position),
+        };
+        let selection = Selection::of(&bytes, &section.footer, offsets.start..end, bytes_max);
+
+        let key = self.key(extent.object.key(self.id), cached_at);
+        let now = self.store.world.clock.now().mono;
+        let left = self.cache.cursors.lock().advance(self.id, offsets.start..selection.next, key, now);
+        if let Some(left) = left {
+            self.cache.mark_spent(&left);
+        }
+        Ok(selection)
+    }
+
+    /// Starts to load the first records of `offsets`, after a read that has ended there: up to the size of `blocks`
+    /// full blocks. The read that needs them reports their errors.
     pub fn read_ahead(&self, offsets: Range<Offset>, blocks: usize) {
+        let window = self.cache.cursors.lock().window(self.id, offsets.start, blocks);
         let reader = self.clone();
-        let task = async move { drop(reader.prefetch(offsets, blocks).await) };
+        let task = async move { drop(reader.prefetch(offsets, window).await) };
         self.store.world.spawn.spawn("read ahead", Box::pin(task));
     }
 
-    async fn prefetch(&self, mut offsets: Range<Offset>, blocks: usize) -> Result<()> {
-        let head = self.head().await?;
-        for _ in 0..blocks {
-            if offsets.is_empty() {
-                break;
+    async fn prefetch(&self, offsets: Range<Offset>, mut window: Window) -> Result<()> {
+        for extent in self.prefetch_sections(offsets.clone(), window).await? {
+            let section = self.section(extent).await?;
+            for &block in section.footer.blocks_from(offsets.start.max(extent.start)) {
+                if !window.take(block.length.into()) {
+                    return Ok(());
+                }
+                if section.block(block).is_none() {
+                    let (key, load) = self.load_block(extent, block);
+                    self.cache.prefetch(key, block.length as usize, load);
+                }
+                if block.end >= offsets.end.min(extent.end) {
+                    break;
+                }
             }
-            let extent = self.extent(&head, offsets.start).await?;
-            let Some(block) = self.footer(extent).await?.blocks_from(offsets.start).first().copied() else {
-                break;
-            };
-            let (key, load) = self.load_block(extent, block);
-            self.cache.prefetch(key, block.length as usize, load);
-            offsets.start = block.end.min(extent.end);
         }
         Ok(())
+    }
+
+    /// Starts to load the sections that the window may reach, side by side. Returns their extents.
+    async fn prefetch_sections(&self, offsets: Range<Offset>, mut window: Window) -> Result<Vec<Extent>> {
+        let head = self.head().await?;
+        let mut extents = Vec::new();
+        let mut next = offsets.start;
+        while next < offsets.end.min(head.end) {
+            let extent = self.extent(&head, next).await?;
+            let (key, load) = self.load_section(extent);
+            self.cache.prefetch(key, Section::memory_bytes(extent), load);
+
+            // the reader may be at the very end of the first extent
+            let bytes = if extents.is_empty() { 0 } else { extent.bytes + u64::from(extent.index_length) };
+            extents.push(extent);
+            next = extent.end;
+            if !window.take(bytes) {
+                break;
+            }
+        }
+        Ok(extents)
     }
 
     /// The first record within `offsets` whose timestamp is at least `time`.

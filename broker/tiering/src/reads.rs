@@ -17,7 +17,7 @@ use klamm_records::{BatchBuilder, Batches, Compression, NO_TIMESTAMP};
 use klamm_types::{Bytes, LeaderEpoch, Offset, Wall};
 use std::ops::Range;
 
-/// The blocks that are loaded ahead for all partitions of a fetch.
+/// The most full blocks that are loaded ahead for all partitions of a fetch.
 pub const READ_AHEAD_BLOCKS: usize = 16;
 
 /// Timestamps of ListOffsets (KIP-734, KIP-1005, KIP-1023).
@@ -115,6 +115,7 @@ pub async fn read(
     if found.records.is_empty() {
         found.records.push(empty_batch(found.next.plus(-1))); // it moves the consumer to the local log
     }
+    let first_end = found.next;
     while let Some(left @ 1..) =
         bytes_max.checked_sub(found.bytes()).filter(|_| found.next < range.offsets.end)
     {
@@ -122,6 +123,12 @@ pub async fn read(
             Some(Ok(selection)) if selection.records.len() <= left => found.add(selection),
             _ => break,
         }
+    }
+    // many small blocks may have used up the window of the first one
+    if found.next > first_end
+        && let Ok((reader, end)) = places(broker, range, found.next).swap_remove(0)
+    {
+        reader.read_ahead(found.next..end, ahead);
     }
     Ok(found)
 }
