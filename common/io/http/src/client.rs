@@ -3,11 +3,11 @@
 pub use crate::base_url::{BaseUrl, Credentials};
 pub use reqwest::{RequestBuilder, Response, Url};
 
-use crate::{Error, USER_AGENT, authorities, error::root_cause};
+use crate::{Error, USER_AGENT, authorities, error::root_cause, verifier::Verifier};
 use bytes::Bytes;
 use klamm_world::BoxFuture;
 use reqwest::{Method, StatusCode, header::AUTHORIZATION, redirect::Policy};
-use rustls::{ClientConfig, RootCertStore, pki_types::CertificateDer};
+use rustls::ClientConfig;
 use std::{sync::Arc, time::Duration};
 
 /// The default has no TLS, no redirects, no proxy and no limits.
@@ -47,18 +47,17 @@ impl Rules {
 /// Trusts the [`authorities`] of the process, and further ones in DER.
 #[must_use]
 pub fn default_tls(further_authorities: Vec<Vec<u8>>) -> ClientConfig {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(
-        authorities::load().into_iter().chain(further_authorities).map(CertificateDer::from),
-    );
-    trusting(roots)
+    trusting([authorities::load(), further_authorities].concat())
 }
 
-fn trusting(roots: RootCertStore) -> ClientConfig {
-    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+fn trusting(certificates: Vec<Vec<u8>>) -> ClientConfig {
+    let provider = rustls::crypto::ring::default_provider();
+    let verifier = Verifier::new(certificates, provider.signature_verification_algorithms);
+    ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .expect("ring has cipher suites for the default versions")
-        .with_root_certificates(roots)
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth()
 }
 
@@ -80,7 +79,7 @@ impl Client {
         let redirects =
             if rules.redirects_max == 0 { Policy::none() } else { Policy::limited(rules.redirects_max) };
         let mut builder = reqwest::Client::builder()
-            .tls_backend_preconfigured(rules.tls.unwrap_or_else(|| trusting(RootCertStore::empty())))
+            .tls_backend_preconfigured(rules.tls.unwrap_or_else(|| trusting(Vec::new())))
             .user_agent(USER_AGENT)
             .tcp_keepalive(Duration::from_secs(30))
             .redirect(redirects)

@@ -17,6 +17,8 @@ mod error;
 pub mod exchange;
 pub mod server;
 mod socket;
+#[cfg(feature = "client")]
+mod verifier;
 
 pub use error::Error;
 pub use hyper::{Method, StatusCode, header};

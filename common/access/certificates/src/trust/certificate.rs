@@ -99,7 +99,8 @@ impl<'a> Certificate<'a> {
         self.require(is_valid, Problem::WrongKey)
     }
 
-    pub(super) fn check_as_peer(&self, role: Role, now: i64) -> Result<(), Refusal> {
+    /// Checks the validity and the purpose, but not the issuer.
+    pub fn check_as_peer(&self, role: Role, now: i64) -> Result<(), Refusal> {
         self.check_on_path(role, now)?;
         self.extensions().try_for_each(|extension| match extension {
             ParsedExtension::KeyUsage(usage) => {
