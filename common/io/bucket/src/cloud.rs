@@ -1,6 +1,6 @@
 //! S3, Google Cloud Storage and Azure Blob Storage.
 
-use crate::{Options, check_folder, check_key, errors, spacing::Spacing};
+use crate::{Options, check_folder, check_key, errors, profile, spacing::Spacing};
 use bytes::Bytes;
 use futures::TryStreamExt;
 use klamm_http::{
@@ -16,7 +16,7 @@ use object_store::{
     gcp::GoogleCloudStorageBuilder,
     path::Path,
 };
-use std::{ops::Range, time::Duration};
+use std::{fs, ops::Range, time::Duration};
 
 /// Ends a call on a dead connection whose caller has no deadline. It also limits the time of one upload.
 const SILENCE_MAX: Duration = Duration::from_secs(900);
@@ -62,15 +62,13 @@ impl Cloud {
             );
         }
         check_folder(prefix).map_err(|error| error.to_string())?;
-        let (scheme, store) = build(service, bucket, options)?;
+        let options = match service {
+            Service::S3 => profile::complete(options.clone()).map_err(|error| error.to_string())?,
+            Service::Google | Service::Azure => options.clone(),
+        };
+        let (scheme, store) = build(service, bucket, &options)?;
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
-        Ok(Self {
-            store,
-            prefix,
-            url: format!("{scheme}://{place}"),
-            options: options.clone(),
-            spacing: Spacing::default(),
-        })
+        Ok(Self { store, prefix, url: format!("{scheme}://{place}"), options, spacing: Spacing::default() })
     }
 
     fn path(&self, key: &str) -> Result<Path, ObjectError> {
@@ -123,9 +121,19 @@ fn build(
         }
     }
     let pem = options.get("CA.CRT").unwrap_or_default();
-    let own = authorities::parse(pem.as_bytes());
+    let mut own = authorities::parse(pem.as_bytes());
     if own.is_empty() && pem.contains("BEGIN CERTIFICATE") {
         return Err("ca.crt has no certificate in PEM".to_owned());
+    }
+    if let (Service::S3, Some(path)) = (service, options.get("AWS_CA_BUNDLE")) {
+        // the value is not shown, because somebody may have put the text of a file with its key there
+        let pem = fs::read(path)
+            .map_err(|error| format!("cannot read the file that AWS_CA_BUNDLE names: {error}"))?;
+        let bundle = authorities::parse(&pem);
+        if bundle.is_empty() {
+            return Err(format!("AWS_CA_BUNDLE: {path} has no certificate in PEM"));
+        }
+        own.extend(bundle);
     }
     let client = Client::new(Rules { idle_max: Some(SILENCE_MAX), ..Rules::for_cloud(own) });
     let http = Connector(HttpClient::new(client.into_reqwest()));
@@ -134,8 +142,10 @@ fn build(
     let failed =
         |error: object_store::Error| options.hide_in(format!("cannot use the bucket {bucket}: {error}"));
     macro_rules! configured {
-        ($builder:expr, $prefix:literal) => {{
+        ($builder:expr, $prefix:literal, $with_name:ident) => {{
             let builder = options.known($prefix).fold($builder, |b, (key, value)| b.with_config(key, value));
+            // last, so that the URL wins over variables such as AWS_BUCKET
+            let builder = builder.$with_name(bucket);
             Box::new(builder.with_retry(once).with_http_connector(http).build().map_err(failed)?)
         }};
     }
@@ -143,14 +153,10 @@ fn build(
         Service::S3 => {
             // Google's and other stores with the API of S3 lack the request for several objects.
             let builder = AmazonS3Builder::new().with_config(AmazonS3ConfigKey::DisableBulkDelete, "true");
-            ("s3", configured!(builder.with_bucket_name(bucket), "AWS_"))
+            ("s3", configured!(builder, "AWS_", with_bucket_name))
         }
-        Service::Google => {
-            ("gs", configured!(GoogleCloudStorageBuilder::new().with_bucket_name(bucket), "GOOGLE_"))
-        }
-        Service::Azure => {
-            ("az", configured!(MicrosoftAzureBuilder::new().with_container_name(bucket), "AZURE_"))
-        }
+        Service::Google => ("gs", configured!(GoogleCloudStorageBuilder::new(), "GOOGLE_", with_bucket_name)),
+        Service::Azure => ("az", configured!(MicrosoftAzureBuilder::new(), "AZURE_", with_container_name)),
     })
 }
 

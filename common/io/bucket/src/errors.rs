@@ -11,6 +11,7 @@ pub fn classify(url: &str, error: &Error) -> ObjectError {
     let answer = [status, code].into_iter().flatten().collect::<Vec<_>>().join(", ");
     let refused = |cause: &str| ObjectError::Refused(format!("{url}: {cause} ({answer})"));
     let number = status.and_then(|status| status.get(..3)?.parse::<u16>().ok());
+    let hint = if url.starts_with("s3:") { "; AWS_PROFILE=default takes those in ~/.aws" } else { "" };
     match (code, number, error) {
         (Some("NoSuchBucket" | "ContainerNotFound"), ..) => refused("the bucket does not exist"),
         // S3 answers so while another conditional write is in progress, which may still fail.
@@ -34,7 +35,7 @@ pub fn classify(url: &str, error: &Error) -> ObjectError {
             ObjectError::Refused(format!("{url}: AWS_REGION is not the region of the bucket"))
         }
         (_, None, _) if text.contains("169.254.169.254") => ObjectError::Unavailable(format!(
-            "{url}: no keys are set, and the cloud's metadata service gives none ({})",
+            "{url}: no keys are set, and the cloud's metadata service gives none ({}){hint}",
             root_cause(error)
         )),
         (_, None, _) => ObjectError::Unavailable(format!("{url}: {}", root_cause(error))),

@@ -5,6 +5,7 @@ mod cloud;
 mod errors;
 mod folder;
 mod options;
+mod profile;
 mod spacing;
 
 pub use options::Options;

@@ -5,6 +5,13 @@ use std::{collections::BTreeMap, fmt, fs, path::Path};
 
 const PREFIXES: [&str; 3] = ["AWS_", "GOOGLE_", "AZURE_"];
 
+/// Several names for one value.
+pub(crate) const ENDPOINTS: &[&str] = &["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT"];
+pub(crate) const REGIONS: &[&str] = &["AWS_REGION", "AWS_DEFAULT_REGION"];
+
+/// A token belongs to its key.
+const TOKENS: &[&str] = &["AWS_SESSION_TOKEN", "AWS_TOKEN"];
+
 /// Values by the names of the stores' usual variables, such as `AWS_ACCESS_KEY_ID`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Options(BTreeMap<String, String>);
@@ -18,17 +25,28 @@ impl Options {
         of_stores.fold(Self::default(), |options, (name, value)| options.with(name, value))
     }
 
-    /// Adds the files of a folder, such as a mounted Secret. The name of a file is that of a variable.
+    /// Adds the files of a folder, such as a mounted Secret. The name of a file is that of a variable. It also
+    /// replaces the other names of an address, and the token of another key.
     pub fn with_folder(mut self, folder: impl AsRef<Path>) -> Result<Self, String> {
         let failed = |path: &Path, error| format!("cannot read {}: {error}", path.display());
         let folder = folder.as_ref();
+        let mut files = Self::default();
         for entry in fs::read_dir(folder).map_err(|error| failed(folder, error))? {
             let entry = entry.map_err(|error| failed(folder, error))?;
             let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
             if !name.starts_with('.') && path.is_file() {
-                self = self.with(name, fs::read_to_string(&path).map_err(|error| failed(&path, error))?);
+                files = files.with(name, fs::read_to_string(&path).map_err(|error| failed(&path, error))?);
             }
         }
+
+        if files.has_any(ENDPOINTS) {
+            self.0.retain(|name, _| !ENDPOINTS.contains(&name.as_str()));
+        }
+        let key_ids = self.get("AWS_ACCESS_KEY_ID").zip(files.get("AWS_ACCESS_KEY_ID"));
+        if key_ids.is_some_and(|(old, new)| old != new) {
+            self.0.retain(|name, _| !TOKENS.contains(&name.as_str()));
+        }
+        self.0.extend(files.0);
         Ok(self)
     }
 
@@ -45,6 +63,10 @@ impl Options {
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
+    }
+
+    pub(crate) fn has_any(&self, names: &[&str]) -> bool {
+        names.iter().any(|name| self.0.contains_key(*name))
     }
 
     /// The options of one store that object_store knows.

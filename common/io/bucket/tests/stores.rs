@@ -110,3 +110,43 @@ async fn writes_of_one_name_are_spaced_after_a_429() {
         store.put("head", Vec::new(), When::Always).await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn the_url_and_the_secret_win_over_the_environment() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("http://{}", listener.local_addr().unwrap());
+    let secret = std::env::temp_dir().join(format!("klamm-secret-{}", std::process::id()));
+    std::fs::create_dir_all(&secret).unwrap();
+    std::fs::write(secret.join("AWS_ENDPOINT_URL"), &address).unwrap();
+    std::fs::write(secret.join("AWS_ACCESS_KEY_ID"), "own").unwrap();
+
+    let mut options = options_for(&listener)
+        .with("AWS_ENDPOINT_URL_S3", format!("{address}/stray"))
+        .with("GOOGLE_BASE_URL", &address)
+        .with("GOOGLE_BEARER_TOKEN", "test")
+        .with("AZURE_STORAGE_ENDPOINT", &address)
+        .with("AZURE_STORAGE_ACCOUNT_NAME", "test")
+        .with("AZURE_STORAGE_ACCOUNT_KEY", "test");
+    for name in
+        ["AWS_BUCKET", "AWS_BUCKET_NAME", "AWS_SESSION_TOKEN", "GOOGLE_BUCKET", "AZURE_CONTAINER_NAME"]
+    {
+        options = options.with(name, "stray");
+    }
+    let options = options.with_folder(&secret).unwrap();
+    std::fs::remove_dir_all(secret).unwrap();
+
+    for url in ["s3://acme", "gs://acme", "az://acme"] {
+        let listener = listener.try_clone().unwrap();
+        let server = std::thread::spawn(move || {
+            let mut stream = listener.accept().unwrap().0;
+            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            let request: String = lines.take_while(|line| !line.is_empty()).collect();
+            write!(stream, "HTTP/1.1 404 X\r\ncontent-length: 0\r\n\r\n").unwrap();
+            request
+        });
+
+        assert_eq!(open(url, &options).unwrap().get("a", None).await.unwrap_err(), ObjectError::NotFound);
+        let request = server.join().unwrap();
+        assert!(request.starts_with("GET /acme/a ") && !request.contains("stray"), "{url}: {request}");
+    }
+}

@@ -7,8 +7,14 @@ use klamm_world::Objects;
 use std::{path::Path, sync::Arc};
 
 const GOOGLE_KEY: &str = "GOOGLE_SERVICE_ACCOUNT_KEY";
-const WITHOUT_CREDENTIALS: &[&str] =
-    &["AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"];
+const WITHOUT_CREDENTIALS: &[&str] = &[
+    "AWS_REGION",
+    "AWS_DEFAULT_REGION",
+    "AWS_ENDPOINT",
+    "AWS_ENDPOINT_URL",
+    "AWS_ENDPOINT_URL_S3",
+    "AWS_CA_BUNDLE",
+];
 
 #[derive(Clone, Copy)]
 pub enum Service {
