@@ -91,7 +91,7 @@ def test_turning_tiering_off_needs_consent(tiered, tmp_path):
         alter(tiered, "events", {"remote.storage.enable": "false"})
     with pytest.raises(KafkaException, match="compacted"):
         alter(tiered, "events", {"cleanup.policy": "compact"})
-    alter(tiered, "events", {"remote.log.copy.disable": "true"})
+    alter(tiered, "events", {"remote.log.copy.disable": "true", "local.retention.bytes": -2})
     assert len(tiered.consume("events")) == COUNT
     alter(tiered, "events", {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
     eventually("the objects are deleted", lambda: not objects(tmp_path / "lake"))

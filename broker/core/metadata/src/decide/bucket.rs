@@ -1,6 +1,6 @@
 //! The cluster's claim to its bucket, and the rules for tiered topics.
 
-use super::{Refused, is_internal, minimum::set, restore};
+use super::{Refused, RetentionDefaults, is_internal, minimum::set, restore};
 use crate::{Image, Record, Resource};
 use klamm_protocol::ErrorCode;
 use klamm_settings::{Values, elements};
@@ -54,13 +54,19 @@ pub fn reads_bucket(image: &Image) -> bool {
     image.configs().any(|(_, values)| is_on(values, TIERED) || restore::has_records_in_bucket(values))
 }
 
-fn is_on(values: &Values, name: &str) -> bool {
+pub(super) fn is_on(values: &Values, name: &str) -> bool {
     values.get(name).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 /// Checks the new settings of a topic by Kafka's rules for tiered storage (KIP-405, KIP-950).
-pub(super) fn check_tiering(image: &Image, topic: &Str, values: &Values) -> Result<(), Refused> {
-    let was_tiered = is_on(image.config(&Resource::topic(topic.clone())), TIERED);
+pub(super) fn check_tiering(
+    image: &Image,
+    topic: &Str,
+    values: &Values,
+    defaults: RetentionDefaults,
+) -> Result<(), Refused> {
+    let stored = image.config(&Resource::topic(topic.clone()));
+    let was_tiered = is_on(stored, TIERED);
     let problem = match (was_tiered, is_on(values, TIERED)) {
         (false, false) => None,
         (true, false) => (!is_on(values, "remote.log.delete.on.disable")).then(|| {
@@ -68,8 +74,12 @@ pub(super) fn check_tiering(image: &Image, topic: &Str, values: &Values) -> Resu
              remote.log.delete.on.disable=true to do that, or remote.log.copy.disable=true to keep them"
                 .to_owned()
         }),
-        (true, true) => contradiction(topic, values),
-        (false, true) => contradiction(topic, values).or_else(|| broker_without_bucket(image)),
+        (true, true) => {
+            contradiction(topic, values).or_else(|| defaults.new_contradiction(Some(stored), values))
+        }
+        (false, true) => contradiction(topic, values)
+            .or_else(|| defaults.new_contradiction(None, values))
+            .or_else(|| broker_without_bucket(image)),
     };
     problem.map_or(Ok(()), |text| Err(Refused::new(ErrorCode::InvalidConfig, text)))
 }
@@ -77,15 +87,8 @@ pub(super) fn check_tiering(image: &Image, topic: &Str, values: &Values) -> Resu
 fn contradiction(topic: &str, values: &Values) -> Option<String> {
     let compacts =
         values.get("cleanup.policy").is_some_and(|policy| elements(policy).any(|one| one == "compact"));
-    if compacts || is_internal(topic) {
-        return Some(format!("{TIERED} is not possible for compacted and internal topics"));
-    }
-    let number = |name: &str| values.get(name)?.trim().parse::<i64>().ok();
-    ["retention.ms", "retention.bytes"].into_iter().find_map(|name| {
-        let (local, whole) = (number(&format!("local.{name}"))?, number(name)?);
-        let exceeds = whole >= 0 && (local == -1 || local > whole);
-        exceeds.then(|| format!("local.{name} is {local}, but must not exceed {name}, which is {whole}"))
-    })
+    (compacts || is_internal(topic))
+        .then(|| format!("{TIERED} is not possible for compacted and internal topics"))
 }
 
 fn broker_without_bucket(image: &Image) -> Option<String> {

@@ -258,7 +258,9 @@ fn changed_to(
     }
     if resource.kind == ResourceKind::Topic {
         check_topic_together(&values)?;
-        super::bucket::check_tiering(image, &resource.name, &values)?;
+        let all_brokers = image.config(&Resource::all_brokers());
+        let defaults = super::RetentionDefaults::of(Layers { broker: &Values::new(), all_brokers, file });
+        super::bucket::check_tiering(image, &resource.name, &values, defaults)?;
     }
     if resource.kind == ResourceKind::Group && !values.is_empty() {
         check_group_features(image)?;

@@ -1,8 +1,8 @@
 //! Creation of topics.
 
 use super::{
-    Load, Refused, change::directory_of_new, check_name, is_internal, missing_replicas::REQUESTED_FACTOR,
-    request_size::check_most,
+    Load, Refused, RetentionDefaults, change::directory_of_new, check_name, is_internal,
+    missing_replicas::REQUESTED_FACTOR, request_size::check_most,
 };
 use crate::{Image, Partition, Record, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ErrorCode, TopicRecord};
@@ -30,6 +30,7 @@ pub struct TopicDefaults {
     pub excess: Excess,
     /// `klamm.registry.listener` is set.
     pub has_registry: bool,
+    pub retention: RetentionDefaults,
 }
 
 impl TopicDefaults {
@@ -40,6 +41,7 @@ impl TopicDefaults {
             replication_factor: i16::try_from(layers.read(keys::DEFAULT_REPLICATION_FACTOR))
                 .unwrap_or(i16::MAX),
             has_registry: layers.read(keys::KLAMM_REGISTRY_LISTENER).is_some(),
+            retention: RetentionDefaults::of(layers),
             excess: match layers.read(keys::KLAMM_REPLICATION_FACTOR_EXCESS).as_str() {
                 "reduce" => Excess::Reduce,
                 _ => Excess::Reject,
@@ -71,7 +73,7 @@ pub fn create_topic(
 ) -> Result<Vec<Record>, Refused> {
     check_name(image, &new.name)?;
     let mut configs = checked_configs(&new.configs)?;
-    super::bucket::check_tiering(image, &new.name, &configs)?;
+    super::bucket::check_tiering(image, &new.name, &configs, defaults.retention)?;
     let assignments =
         if new.assignments.is_empty() { choose(load, defaults, new)? } else { manual(image, new)? };
     let factor = requested_factor(defaults, new);

@@ -19,6 +19,7 @@ mod elect;
 mod fencing;
 mod format;
 mod hand_over;
+mod local_retention;
 mod minimum;
 mod missing_replicas;
 mod operator_requests;
@@ -54,6 +55,7 @@ pub use fencing::{
 pub use format::bootstrap_records;
 pub use hand_over::{LedPartition, hand_overs};
 pub use klamm_protocol::Refused;
+pub use local_retention::RetentionDefaults;
 pub use minimum::agree_on_minimum;
 pub use operator_requests::{elect_surviving_replicas, newer_features, unregister_node};
 pub use placement::Load;

@@ -145,7 +145,7 @@ fn error_result(topic: &DeleteTopicState, error: &Refused) -> DeletableTopicResu
 mod tests {
     use super::*;
     use crate::state::samples;
-    use klamm_metadata::decide::{Excess, Load, NewTopic, TopicDefaults, create_topic};
+    use klamm_metadata::decide::{Excess, Load, NewTopic, RetentionDefaults, TopicDefaults, create_topic};
     use klamm_types::Uuid;
 
     #[test]
@@ -156,6 +156,7 @@ mod tests {
             replication_factor: 1,
             excess: Excess::Reject,
             has_registry: false,
+            retention: RetentionDefaults::UNLIMITED,
         };
         for (id, name) in [(1, "a"), (3, "b")] {
             let new =

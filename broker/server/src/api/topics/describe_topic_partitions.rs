@@ -145,7 +145,7 @@ fn describe(
 mod tests {
     use super::*;
     use crate::state::samples;
-    use klamm_metadata::decide::{Excess, Load, NewTopic, TopicDefaults, create_topic};
+    use klamm_metadata::decide::{Excess, Load, NewTopic, RetentionDefaults, TopicDefaults, create_topic};
     use klamm_protocol::describe_topic_partitions_request::{Cursor as RequestCursor, TopicRequest};
     use klamm_types::{TopicId, Uuid};
 
@@ -171,6 +171,7 @@ mod tests {
             replication_factor: 1,
             excess: Excess::Reject,
             has_registry: false,
+            retention: RetentionDefaults::UNLIMITED,
         };
         let mut image = samples::image();
         for (id, name, partitions) in [(1, "a", 3), (2, "b", 2)] {

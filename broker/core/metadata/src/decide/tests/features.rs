@@ -95,8 +95,13 @@ fn transactions_need_their_level_and_keep_it() {
     assert_eq!((min_isr(&unused), min_isr(&brokers(&[None; 3]))), (false, true));
     assert!(topic(&change(&unused, 0, FeatureChange::SafeDowngrade).unwrap()).is_none());
 
-    let defaults =
-        TopicDefaults { partitions: 1, replication_factor: 1, excess: Excess::Reject, has_registry: false };
+    let defaults = TopicDefaults {
+        partitions: 1,
+        replication_factor: 1,
+        excess: Excess::Reject,
+        has_registry: false,
+        retention: RetentionDefaults::UNLIMITED,
+    };
     let (new, id) = (topic(&unused).unwrap(), TopicId(Uuid([1; 16])));
     let used =
         apply_all(&unused, &create_topic(&unused, &mut Load::of(&unused), defaults, &new, id).unwrap());

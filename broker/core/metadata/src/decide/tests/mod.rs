@@ -11,8 +11,13 @@ use crate::{Endpoint, Image, Position, Record, Release, Resource};
 use klamm_settings::Values;
 use klamm_types::{BrokerEpoch, BrokerId, DirectoryId, Offset, PartitionIndex, Str, TopicId, Uuid};
 
-const DEFAULTS: TopicDefaults =
-    TopicDefaults { partitions: 2, replication_factor: 1, excess: Excess::Reject, has_registry: false };
+const DEFAULTS: TopicDefaults = TopicDefaults {
+    partitions: 2,
+    replication_factor: 1,
+    excess: Excess::Reject,
+    has_registry: false,
+    retention: RetentionDefaults::UNLIMITED,
+};
 
 /// Rules of the controller on node 0, with an empty configuration file.
 fn rules(image: &Image) -> Rules<'_> {
@@ -357,6 +362,7 @@ fn automatic_topics_use_the_settings_of_the_broker() {
             replication_factor: 1,
             excess: Excess::Reject,
             has_registry: false,
+            retention: RetentionDefaults::UNLIMITED,
         };
         let records = create_topic(&image, load, defaults, &new, TopicId(Uuid([1; 16])));
         let image = apply_all(&image, &records.expect("it can be made"));
