@@ -116,6 +116,14 @@ impl Shard {
                 tracing::warn!(partition = %log.name(), %error, "tiered segments cannot be deleted")
             }
         }
+
+        // only a head with all records that the disk lacks can tell their age
+        let offloaded = head.extents.iter().take_while(|extent| extent.start < log.start());
+        if let Some(newest) = offloaded.map(klamm_archive::Extent::newest).max()
+            && head.covered().start <= log.earliest()
+        {
+            log.note_newest_offloaded(newest);
+        }
     }
 
     /// Replaces the log of a follower that is still at `from`, whose next records the leader has only in the bucket.

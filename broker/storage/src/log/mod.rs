@@ -68,6 +68,8 @@ pub struct Log {
     tiered_start: Offset,
     /// The local retention has passed for the segments before this offset.
     offloadable: Offset,
+    /// Unknown after a restart, until the bucket has answered.
+    offloaded: Option<tiered::Offloaded>,
     end: Offset,
     high_watermark: Mark,
     recovery_point: Offset,

@@ -87,6 +87,7 @@ impl Log {
             start,
             tiered_start: start,
             offloadable: Offset(0),
+            offloaded: None,
             end: start,
             high_watermark: Mark { offset: start, at: None },
             recovery_point: parameters.recovery_point.unwrap_or(Offset(0)),

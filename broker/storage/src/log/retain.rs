@@ -5,6 +5,15 @@ use crate::{Removal, StorageError, segment::Segment};
 use klamm_log::{LogConfig, SegmentFacts, segments_to_delete};
 use klamm_types::{Now, Wall};
 
+/// The time from which the age of a segment counts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Age {
+    /// Its greatest timestamp.
+    OfRecords,
+    /// At the latest its last write. One timestamp in the future would otherwise keep all later segments on the disk.
+    OnDisk,
+}
+
 impl Log {
     /// Removes the segments that exceed the retention. The caller runs the returned removal, which unlinks their
     /// files. Also removes idle producers and closes idle files. Call it every `log.retention.check.interval.ms`.
@@ -12,7 +21,7 @@ impl Log {
         self.device.check()?;
         self.expire_producers(now);
         let config = self.retain_tiered(now.wall)?;
-        let facts = self.segment_facts(&config, now.wall)?;
+        let facts = self.segment_facts(&config, Age::OfRecords, now.wall)?;
         self.close_idle_files();
         if self.compaction.is_granted() {
             return Ok(self.removal()); // the compaction reads these segments
@@ -48,6 +57,7 @@ impl Log {
     pub(super) fn segment_facts(
         &mut self,
         config: &LogConfig,
+        age: Age,
         now: Wall,
     ) -> Result<Vec<SegmentFacts>, StorageError> {
         let mut by_time = config.cleanup_policy.delete && config.retention_ms >= 0;
@@ -61,6 +71,7 @@ impl Log {
                     .largest(place)
                     .map_err(|error| self.device.handle_error(&self.directory, &error))?;
                 let largest = largest.map_or(segment.last_write, |largest| largest.timestamp);
+                let largest = if age == Age::OnDisk { largest.min(segment.last_write) } else { largest };
                 by_time = now.0.saturating_sub(largest.0) > config.retention_ms;
                 largest
             } else {

@@ -1,11 +1,18 @@
 //! The log of a partition whose oldest records are only in the bucket. It keeps the start of the whole partition, and
 //! the epochs from there on, so that it compares with other logs as if it had all records.
 
-use super::Log;
+use super::{Log, retain::Age};
 use crate::{Removal, StorageError, files};
 use klamm_log::{LeaderEpochCache, LogConfig, ProducerState, segments_to_delete};
 use klamm_types::{Now, Offset, Wall};
 use std::sync::Arc;
+
+/// No record before `end` is newer than `newest`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Offloaded {
+    end: Offset,
+    newest: Wall,
+}
 
 impl Log {
     /// The log start offset of the partition. The records from here up to [`Log::start`] are in the bucket.
@@ -30,6 +37,12 @@ impl Log {
         self.producers.before(offset)
     }
 
+    /// Notes that no record before [`Log::start`] is newer than `newest`. With that the log can tell when they have all
+    /// expired, so `retention.ms` goes on to free the disk while the bucket is down.
+    pub fn note_newest_offloaded(&mut self, newest: Wall) {
+        self.offloaded = Some(Offloaded { end: self.start, newest });
+    }
+
     /// The part of retention that concerns the bucket. Returns the settings for the deletion of local segments.
     pub(super) fn retain_tiered(&mut self, now: Wall) -> Result<Arc<LogConfig>, StorageError> {
         let config = Arc::clone(&self.config);
@@ -41,9 +54,16 @@ impl Log {
         {
             self.raise_start(restored.end.min(self.start));
         }
+        if let Some(Offloaded { end, newest }) = self.offloaded
+            && config.cleanup_policy.delete
+            && config.restored_in_bucket().is_none_or(|restored| restored.end <= self.tiered_start)
+            && (0..now.0.saturating_sub(newest.0)).contains(&config.retention_ms)
+        {
+            self.raise_start(end.min(self.start));
+        }
         self.offloadable = Offset(0);
         if let Some(local) = config.with_local_retention() {
-            let facts = self.segment_facts(&local, now)?;
+            let facts = self.segment_facts(&local, Age::OnDisk, now)?;
             let count = segments_to_delete(&local, &facts, self.start, self.high_watermark(), now);
             self.offloadable = facts[..count].last().map_or(Offset(0), |last| last.end);
         }
