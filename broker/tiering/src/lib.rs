@@ -12,6 +12,7 @@
 mod archiver;
 mod cache;
 mod claim;
+mod copies;
 mod error;
 mod fill;
 mod host;
@@ -29,6 +30,7 @@ mod source;
 mod status;
 mod store;
 
+pub use copies::read_copy;
 pub use host::Host;
 pub use metrics::{BucketRequests, MethodLabel};
 pub use reads::{ArchivedRecords, READ_AHEAD_BLOCKS, find_offset, read};

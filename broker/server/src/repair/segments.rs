@@ -1,4 +1,5 @@
-//! Checks the places that readers have found suspicious, and repairs damaged segments from other replicas.
+//! Checks the places that readers have found suspicious, and repairs damaged segments from other replicas or the
+//! bucket.
 
 use super::{
     ask,
@@ -17,6 +18,9 @@ const PROBE_BYTES: u64 = 4 << 20;
 
 const COPY_BYTES: u64 = 1 << 20;
 
+/// The most that one offer takes from the bucket. A compacted log needs all of a damaged range in one.
+const BUCKET_BYTES_MAX: u64 = 64 << 20;
+
 /// The pauses between attempts for one partition.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(15));
 
@@ -30,7 +34,7 @@ struct Attempts {
 
 /// The reason why a segment is not repaired.
 enum Failure {
-    /// No other replica has provided these offsets.
+    /// Neither another replica nor the bucket has provided these offsets.
     Unavailable(Range<Offset>),
     Storage(StorageError),
 }
@@ -173,7 +177,8 @@ impl LogRepair<'_> {
         Err(failure)
     }
 
-    /// The first offer without a gap. A gap counts in a compacted log, or if all other replicas have one.
+    /// The first offer without a gap, from a replica or else from the bucket. A gap counts in a compacted log, or if
+    /// all other replicas have one.
     async fn best_offer(&mut self, repair: &Repair, offsets: &Range<Offset>) -> Option<Offer> {
         let replicas = self.peers.replicas(self.id);
         let mut with_gaps = Vec::new();
@@ -185,6 +190,13 @@ impl LogRepair<'_> {
                 offer => with_gaps.extend(offer),
             }
         }
+
+        let bytes = repair.damaged_bytes(offsets).clamp(COPY_BYTES, BUCKET_BYTES_MAX);
+        let copy = klamm_tiering::read_copy(self.broker, self.id, offsets.clone(), bytes as usize).await;
+        if let Some(offer) = repair.check_copy(offsets, &copy) {
+            return Some(offer);
+        }
+
         let counts = repair.is_compacted() || with_gaps.len() == replicas.len();
         with_gaps.into_iter().min_by_key(|offer| offer.first).filter(|_| counts)
     }

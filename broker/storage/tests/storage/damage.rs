@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::common::{Folder, T0, append, batch, flush, format, name, now, real_disk, topic};
-use klamm_storage::{Limit, Log, LogConfig, LogDir, RepairStep, read_slice};
+use crate::common::{Folder, T0, append, append_in, batch, flush, format, name, now, real_disk, topic};
+use klamm_storage::{CleanupPolicy, Limit, Log, LogConfig, LogDir, RepairStep, read_slice};
 use klamm_types::{Bytes, Offset};
 use std::{path::PathBuf, sync::Arc};
 
@@ -102,6 +102,36 @@ fn a_cut_segment_is_completed() {
         Box::new(move |log: &Log| cut(log).unwrap()) as _
     };
     check("log", |length, batch| [0, 5, 2 * batch, length - 1].map(cut).into());
+}
+
+#[test]
+fn a_copy_from_the_bucket_needs_the_epoch_and_in_a_compacted_log_the_size() {
+    let folder = Folder::new();
+    let dir = open(&folder);
+    let cleanup_policy = CleanupPolicy { delete: false, compact: true };
+    let config = Arc::new(LogConfig { cleanup_policy, ..LogConfig::default() });
+    let written = |partition, epoch, value_bytes| {
+        let mut log = dir.create_log(&name(partition), topic(), Arc::clone(&config), now(0)).unwrap();
+        append_in(&mut log, epoch, batch(2, value_bytes, 0)).unwrap();
+        log.roll(now(0)).unwrap();
+        log.set_high_watermark(log.end());
+        flush(&mut log);
+        log
+    };
+    let mut log = written(0, 1, 4);
+    flip(&log, "log", 70, 1);
+    scrub(&mut log);
+    let repair = log.begin_repair(Offset(0), now(0)).unwrap().unwrap();
+    let needed = repair.needs().next().unwrap();
+
+    for (partition, epoch, value_bytes, is_taken) in [(1, 1, 4, true), (2, 2, 4, false), (3, 1, 40, false)] {
+        let copy = read(&mut written(partition, epoch, value_bytes), Offset(0)).unwrap();
+        assert_eq!(
+            repair.check_copy(&needed, &copy).is_some(),
+            is_taken,
+            "epoch {epoch}, {value_bytes} bytes"
+        );
+    }
 }
 
 #[test]

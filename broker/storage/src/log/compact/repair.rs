@@ -148,6 +148,31 @@ impl Repair {
         (end > needed.start).then_some(Offer { batches, first, end })
     }
 
+    /// Like [`Repair::check_offer`], for batches from the bucket. That may be much older than any replica, so the log
+    /// must know the epoch of each batch. It may also have values whose tombstones a compacted log has removed since,
+    /// so such a log takes only batches that have exactly the size of the damage.
+    #[must_use]
+    pub fn check_copy(&self, needed: &Range<Offset>, records: &Bytes) -> Option<Offer> {
+        let offer = self.check_offer(needed, records)?;
+        let has_epochs =
+            offer.batches.iter().all(|batch| self.epochs.epoch_of(batch.header().last_offset()).is_some());
+        let bytes: u64 = offer.batches.iter().map(|batch| batch.bytes().len() as u64).sum();
+
+        let fits = if self.is_compacted() {
+            bytes == self.damaged_bytes(needed)
+        } else {
+            offer.first == needed.start
+        };
+        (bytes > 0 && has_epochs && fits).then_some(offer)
+    }
+
+    /// The size of the part of the segment that had `needed`.
+    #[must_use]
+    pub fn damaged_bytes(&self, needed: &Range<Offset>) -> u64 {
+        let hole = self.holes.iter().find(|hole| hole.offsets.end == needed.end);
+        hole.map_or(0, |hole| hole.bytes.end.saturating_sub(hole.bytes.start))
+    }
+
     /// Returns true if a gap in an offer is usual.
     #[must_use]
     pub fn is_compacted(&self) -> bool {
