@@ -3,10 +3,10 @@
 import time
 
 import pytest
-from buckets import TIERED, cluster_with, segments, wait_for_backup, wait_until_tiered
+from buckets import TIERED, backup_age, cluster_with, segments, wait_for_backup, wait_until_tiered
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
-from harness.processes import eventually, http
+from harness.processes import eventually
 
 VALUES = [f"{number:06}".ljust(1000, "x").encode() for number in range(3000)]
 HOUR_MS = 3_600_000
@@ -34,17 +34,19 @@ def test_retention_frees_the_disk_while_the_bucket_is_down(tmp_path):
         cluster.create_topic(topic, config=TIERED)
         cluster.produce(topic, records_at(hours) + records_at(-2))
     eventually("only old records are local", lambda: min(segments(cluster, "young") + segments(cluster, "old")) > 3000)
+    wait_for_backup(cluster)
 
     (tmp_path / "broken").replace(tmp_path / "link")
-    eventually("the bucket fails", lambda: http("GET", f"{cluster.http[0]}/bucketz")[0] == 503)
+    cluster.produce("old", records_at(-2))
+    eventually("an upload is stuck", lambda: backup_age(cluster) > 3)
     for topic in ["young", "old"]:
         set_retention(cluster, topic, HOUR_MS)
-    eventually("the expired records leave the disk", lambda: segments(cluster, "old") == [6000])
+    eventually("the expired records leave the disk", lambda: segments(cluster, "old") == [9000])
 
     (tmp_path / "mended").symlink_to("lake")
     (tmp_path / "mended").replace(tmp_path / "link")
     cluster.produce("old", VALUES)
-    eventually("tiering goes on", lambda: segments(cluster, "old") > [6000])
+    eventually("tiering goes on", lambda: segments(cluster, "old") > [9000])
     assert [record.value() for record in cluster.consume("old")] == VALUES
     assert [record.value() for record in cluster.consume("young")] == 2 * VALUES
 
