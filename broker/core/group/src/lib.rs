@@ -40,7 +40,7 @@ pub use coordinator::GroupCoordinator;
 pub use event::{
     AppendId, Caller, Context, Effect, Event, GroupView, LogRecord, Notice, Request, Response, Transaction,
 };
-pub use modern::{AnswerDelay, Cluster, TopicFilter, TopicInfo};
+pub use modern::{AnswerDelay, Cluster, Patience, TopicFilter, TopicInfo};
 pub use offsets::CommittedOffset;
 pub use partitioning::partition_for;
 pub use share::{ShareAnswer, ShareRequest, ShareResponse, SharedTopic};

@@ -2,6 +2,7 @@
 
 use super::records::produce_connection::ProduceConnection;
 use klamm_broker_controller::HeartbeatConnection;
+use klamm_group::Patience;
 use klamm_share_runtime::ShareConnection;
 use klamm_types::Str;
 use std::sync::OnceLock;
@@ -16,4 +17,10 @@ pub struct ConnectionState {
     pub shares: ShareConnection,
     /// Name and version of the client's software, from its ApiVersions request (KIP-511).
     pub software: OnceLock<(Str, Str)>,
+}
+
+impl ConnectionState {
+    pub fn heartbeat_patience(&self) -> Patience {
+        self.software.get().map(|(name, version)| Patience::of_software(name, version)).unwrap_or_default()
+    }
 }

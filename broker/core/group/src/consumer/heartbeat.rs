@@ -8,7 +8,7 @@ use super::{
 use crate::{
     config::GroupConfig,
     event::Context,
-    modern::{JOIN, LEAVE, LEAVE_FOR_NOW, Progress, Step, TopicFilter, check_id, nest},
+    modern::{JOIN, LEAVE, LEAVE_FOR_NOW, Patience, Progress, Step, TopicFilter, check_id, nest},
 };
 use klamm_protocol::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode, Refused,
@@ -27,6 +27,7 @@ pub struct ConsumerHeartbeat {
     pub fresh: Uuid,
     /// Limits the topics of the member's pattern.
     pub may_describe: TopicFilter,
+    pub patience: Patience,
 }
 
 impl ConsumerHeartbeat {
@@ -170,7 +171,11 @@ impl ConsumerGroup {
         self.roster.extend_session(step.now.mono, id, timing.session_timeout);
         let member = self.roster.member(id)?;
         let assigned = &member.progress.assigned;
-        let interval = self.roster.heartbeat_interval_ms(step, member, timing.heartbeat_interval);
+        let mut interval = self.roster.heartbeat_interval_ms(step, member, timing.heartbeat_interval);
+        if member.progress.has_reached(self.roster.epoch) {
+            interval = beat.patience.lengthen(interval, timing.heartbeat_interval);
+        }
+
         Ok(ConsumerGroupHeartbeatResponse {
             member_id: Some(id.clone()),
             member_epoch: member.progress.epoch,

@@ -20,6 +20,39 @@ pub(super) const CAUTION: Duration = Duration::from_secs(60);
 /// batch in progress, and its own. The rest is a margin.
 const WRITES_IN_INTERVAL: u32 = 6;
 
+/// The shortest interval of an impatient member that waits for nothing.
+const SHORTEST_OF_IMPATIENT: Duration = Duration::from_secs(2);
+
+/// How long a client waits for the answer to a heartbeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Patience {
+    #[default]
+    RequestTimeout,
+    /// If the link becomes slower than that, no answer reaches the client, not even one with a longer interval.
+    OneInterval,
+}
+
+impl Patience {
+    /// Recognizes librdkafka and its bindings by the software in their ApiVersions request.
+    #[must_use]
+    pub fn of_software(name: &str, version: &str) -> Self {
+        if name.starts_with("confluent-kafka") || name.contains("rdkafka") || version.contains("rdkafka") {
+            Self::OneInterval
+        } else {
+            Self::RequestTimeout
+        }
+    }
+
+    /// Raises the interval of a member that waits for no partition, so that it survives a link that slows down.
+    #[must_use]
+    pub fn lengthen(self, interval_ms: i32, configured: Duration) -> i32 {
+        match self {
+            Self::RequestTimeout => interval_ms,
+            Self::OneInterval => interval_ms.max(to_millis(SHORTEST_OF_IMPATIENT.min(configured))),
+        }
+    }
+}
+
 /// What is known of the time that an answer takes.
 #[derive(Clone, Copy, Debug)]
 pub struct AnswerDelay {

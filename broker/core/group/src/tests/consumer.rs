@@ -4,7 +4,7 @@ use super::{
     readers::{Reader, heartbeat, settle},
     rig::{GROUP, Rig},
 };
-use crate::{Cluster, GroupConfig, Request};
+use crate::{Cluster, GroupConfig, Patience, Request};
 use klamm_protocol::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode, OffsetCommitRequest,
     OffsetCommitResponse,
@@ -232,6 +232,23 @@ fn slow_writes_lengthen_the_interval_until_they_are_quick_again() {
         commit(rig, "a", a.epoch, 0);
     }
     assert_eq!((a.step(rig), a.interval_ms), (OK, 375), "an eighth of the time since the last change");
+}
+
+#[test]
+fn librdkafka_gets_a_short_interval_only_while_it_waits() {
+    for (software, of_settled) in
+        [("librdkafka", 2000), ("confluent-kafka-go", 2000), ("apache-kafka-java", 200)]
+    {
+        let rig = &mut rig();
+        for (member, expected) in [("first", of_settled), ("waiting", 100)] {
+            let Request::ConsumerHeartbeat(mut beat) = heartbeat(Reader::new(member).request()) else {
+                unreachable!()
+            };
+            beat.patience = Patience::of_software(software, "2.0");
+            let response: ConsumerGroupHeartbeatResponse = rig.ask(1, Request::ConsumerHeartbeat(beat));
+            assert_eq!(response.heartbeat_interval_ms, expected);
+        }
+    }
 }
 
 #[test]

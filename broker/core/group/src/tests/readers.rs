@@ -43,7 +43,12 @@ pub(super) struct Reader {
 
 pub(super) fn heartbeat(request: ConsumerGroupHeartbeatRequest) -> Request {
     let may_describe = TopicFilter(Arc::new(|topic| !topic.contains("secret")));
-    Request::ConsumerHeartbeat(ConsumerHeartbeat { request, fresh: Uuid([7; 16]), may_describe })
+    Request::ConsumerHeartbeat(ConsumerHeartbeat {
+        request,
+        fresh: Uuid([7; 16]),
+        may_describe,
+        patience: Default::default(),
+    })
 }
 
 fn embed(message: &impl Message) -> Bytes {

@@ -24,7 +24,8 @@ pub async fn handle(
     let may_describe =
         TopicFilter(Arc::new(move |topic| member.check_topic(Operation::Describe, topic).is_ok()));
     let fresh = if request.member_id.is_empty() { call.broker.node.world.uuid() } else { Default::default() };
-    let beat = Request::ConsumerHeartbeat(ConsumerHeartbeat { request, fresh, may_describe });
+    let patience = call.connection.heartbeat_patience();
+    let beat = Request::ConsumerHeartbeat(ConsumerHeartbeat { request, fresh, may_describe, patience });
     let mut response: ConsumerGroupHeartbeatResponse = call.ask_group(&group, beat).await;
 
     // an error and the answer to a member that leaves have no interval

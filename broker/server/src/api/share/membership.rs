@@ -40,7 +40,9 @@ async fn serve_heartbeat(
             let delay =
                 AnswerDelay { in_broker: call.broker.node.now().since(began), round_trip: call.round_trip };
             let configured = call.broker.groups.settings(group).share.heartbeat_interval;
-            response.heartbeat_interval_ms = delay.lengthen(response.heartbeat_interval_ms, configured);
+            let interval_ms = delay.lengthen(response.heartbeat_interval_ms, configured);
+            response.heartbeat_interval_ms =
+                call.connection.heartbeat_patience().lengthen(interval_ms, configured);
         }
 
         if answer.partitions.is_empty() {
