@@ -147,7 +147,13 @@ impl Device {
         }
         (contents.offsets, contents.since) = (offsets, since.0);
         drop(contents);
-        self.write_file(&self.checkpoints.files[which as usize], which.file_name())
+        self.write_file(&self.checkpoints.files[which as usize], which.file_name())?;
+
+        // a log that has left must not stay in the cleaner's file: Kafka's cleaner ends if two directories name it
+        let first_dirty = self.checkpoints.first_dirty.contents();
+        let is_outdated = first_dirty.overstated > first_dirty.corrected;
+        drop(first_dirty);
+        if is_outdated { self.write_first_dirty() } else { Ok(()) }
     }
 
     /// Limits the checkpoints of a log that is truncated or recreated. Blocks if a file must be corrected.
@@ -209,7 +215,8 @@ impl Device {
         let _writing = file.writing.lock();
         let (text, overstated) = {
             let contents = file.contents();
-            (format_offsets(contents.offsets.iter()), contents.overstated)
+            let directory = self.path().as_os_str().as_encoded_bytes();
+            (format_offsets(directory, contents.offsets.iter()), contents.overstated)
         };
         let path = self.path().join(file_name);
         let written = files::replace(self.disk().as_ref(), &path, text.as_bytes(), files::Sync::Now);

@@ -20,7 +20,8 @@ pub fn read_slice(slice: &FileSlice) -> io::Result<Bytes> {
 
 /// Reads a whole file. Returns `None` if it does not exist.
 pub fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let file = match disk.open(path) {
+    // Apache Kafka makes its snapshots of the metadata read-only
+    let file = match disk.open_to_read(path) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),

@@ -58,9 +58,11 @@ pub(crate) fn entries(text: &str) -> Result<Vec<(usize, &str)>, BadCheckpoint> {
 /// records on all replicas.
 const CHECKSUM: &str = "#crc32c";
 
-/// Formats an offset checkpoint.
+/// Formats an offset checkpoint. The checksum has a partition number that follows from the path of the `directory`:
+/// Kafka's log cleaner merges the files of all directories, and ends if a partition is in two of them.
 #[must_use]
 pub fn format_offsets<'a>(
+    directory: &[u8],
     offsets: impl ExactSizeIterator<Item = (&'a TopicPartition, &'a Offset)>,
 ) -> String {
     let (count, mut lines) = (offsets.len(), String::new());
@@ -68,7 +70,8 @@ pub fn format_offsets<'a>(
         writeln!(lines, "{} {} {offset}", name.topic, name.partition)
             .expect("writing to a String cannot fail");
     }
-    format!("0\n{}\n{lines}{CHECKSUM} 0 {}\n", count + 1, crc32c::crc32c(lines.as_bytes()))
+    let partition = crc32c::crc32c(directory) >> 1;
+    format!("0\n{}\n{lines}{CHECKSUM} {partition} {}\n", count + 1, crc32c::crc32c(lines.as_bytes()))
 }
 
 /// Parses an offset checkpoint. Those of Apache Kafka and of earlier versions have no checksum.
@@ -111,8 +114,8 @@ mod tests {
             partition: PartitionIndex(partition),
         };
         let offsets = BTreeMap::from([(name("a.b-c", 3), Offset(7)), (name("z", 0), Offset(0))]);
-        let text = format_offsets(offsets.iter());
-        assert_eq!(text, "0\n3\na.b-c 3 7\nz 0 0\n#crc32c 0 838000774\n");
+        let text = format_offsets(b"123456789", offsets.iter());
+        assert_eq!(text, "0\n3\na.b-c 3 7\nz 0 0\n#crc32c 1904429377 838000774\n");
         assert_eq!(parse_offsets(&text).as_ref(), Ok(&offsets));
         assert_eq!(
             parse_offsets("0\n2\na.b-c 3 7\nz 0 0\n").as_ref(),

@@ -35,7 +35,7 @@ pub use names::{
     parse_partition_directory, partition_directory_name, stray_directory_name,
 };
 pub use producer::{BatchTrace, ProducerCheck, ProducerEntry, ProducerError, ProducerState, Verdict};
-pub use producer_snapshot::{BadSnapshot, Snapshot, decode_snapshot, encode_snapshot};
+pub use producer_snapshot::{BadSnapshot, Snapshot, decode_snapshot, encode_snapshot, is_snapshot_of_kafka};
 pub use retention::{SegmentFacts, segments_to_delete};
 pub use roll::{RollFacts, RollReason, should_roll};
 pub use sequence_refusals::SequenceRefusals;

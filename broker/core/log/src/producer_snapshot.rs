@@ -133,6 +133,13 @@ pub fn decode_snapshot(mut bytes: &[u8]) -> Result<Snapshot, BadSnapshot> {
     Ok(Snapshot { producers: state, aborted })
 }
 
+/// Returns true for a whole snapshot that ends after its entries. Each version of Klamm appends more.
+#[must_use]
+pub fn is_snapshot_of_kafka(bytes: &[u8]) -> bool {
+    decode_snapshot(bytes)
+        .is_ok_and(|one| bytes.len() == ENTRIES_AT + 4 + one.producers.iter().len() * ENTRY_BYTES)
+}
+
 fn get_entry(bytes: &mut &[u8]) -> (ProducerId, ProducerEntry) {
     let id = ProducerId(bytes.get_i64());
     let epoch = ProducerEpoch(bytes.get_i16());

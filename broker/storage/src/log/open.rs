@@ -18,7 +18,7 @@ use crate::{
 };
 use klamm_log::{
     AbortedSeal, BadCheckpoint, FileKind, LeaderEpochCache, LogConfig, Marker, ProducerState, TimeEntry,
-    is_temporary_file, parse_file_name,
+    is_snapshot_of_kafka, is_temporary_file, parse_file_name,
 };
 use klamm_records::{BatchHeader, NO_TIMESTAMP};
 use klamm_types::{LeaderEpoch, Now, Offset, TopicId, TopicPartition, Wall};
@@ -256,6 +256,7 @@ impl Log {
             first -= 1; // bytes of a failed write after its end may have been removed, but not durably
         }
         self.end = self.segments[first].base;
+        let compacted_end = self.compacted_end(from)?;
         self.load_producers(from)?;
         let total: u64 = self.segments.iter().map(|segment| segment.size).sum();
         let mut at = first;
@@ -264,6 +265,9 @@ impl Log {
             at += 1;
             // a segment starts at the end of the previous one, unless a power loss removed the end of that one
             let Some(next) = self.segments.get(at) else { break };
+            if whole && next.base > from && next.base <= compacted_end {
+                self.end = self.end.max(next.base);
+            }
             let follows = next.base == self.end || whole && next.base <= from;
             if !follows {
                 break;
@@ -294,6 +298,21 @@ impl Log {
             tracing::warn!(log = %self.name, cut_bytes = cut, end = %self.end, "truncated a damaged log tail");
         }
         Ok(())
+    }
+
+    /// The offset up to which a gap between segments comes from compaction, also after the recovery point `from`.
+    ///
+    /// Apache Kafka removes the last batches of segments, and stores recovery points only once a minute. It may have
+    /// compacted all up to its last producer snapshot, which it writes with each new segment. The recovery deletes that
+    /// snapshot, so a second one relies on the cleaner's checkpoint.
+    fn compacted_end(&self, from: Offset) -> io::Result<Offset> {
+        let cleaned = self.device.first_dirty(&self.name).unwrap_or(Offset(0));
+        let may_have_gaps =
+            self.config.cleanup_policy.compact && self.segment_of(from) + 1 < self.segments.len();
+        let Some(last) = self.snapshots.last().filter(|_| may_have_gaps) else { return Ok(cleaned) };
+
+        let bytes = files::read(self.device.disk().as_ref(), &self.place().path(*last, FileKind::Snapshot))?;
+        Ok(if bytes.is_some_and(|bytes| is_snapshot_of_kafka(&bytes)) { cleaned.max(*last) } else { cleaned })
     }
 
     /// The high watermark in the directory's checkpoint, until the end of the recovery lowers it.

@@ -451,3 +451,47 @@ fn a_log_can_be_recreated_during_a_flush() {
     );
     assert_eq!((log.flushed(&work.run()), log.durable_end()), (Ok(true), log.end()));
 }
+
+#[test]
+fn gaps_of_kafkas_compaction_after_the_recovery_point_cut_nothing() {
+    let check = |file: &str, content: &[u8], expected_end: i64| {
+        let mut config = LogConfig::default();
+        config.cleanup_policy.compact = true;
+        let (broker, dir, mut log) = Broker::new(config);
+        fill(&mut log, 1);
+        let segment = broker.newest(".log");
+        let first_batch = fs::read(&segment).unwrap();
+        fill(&mut log, 1);
+        log.roll(now(0)).unwrap();
+        fill(&mut log, 1);
+        drop((dir, log));
+
+        fs::write(segment, first_batch).unwrap();
+        fs::write(broker.folder.0.join(file), content).unwrap();
+        assert_eq!(broker.start().1.end(), Offset(expected_end), "{file}");
+    };
+
+    let snapshot_without_producers = b"\0\x01\x48\x67\x4b\xc7\0\0\0\0";
+    check("events-0/00000000000000000004.snapshot", snapshot_without_producers, 6);
+    check("cleaner-offset-checkpoint", b"0\n1\nevents 0 4\n", 6);
+    check("cleaner-offset-checkpoint", b"0\n0\n", 2); // without such a proof, the gap is that of a power loss
+}
+
+#[test]
+fn the_cleaners_checkpoints_of_two_directories_share_no_partition() {
+    let [first, second] = [(); 2].map(|()| {
+        let (broker, dir, log) = Broker::new(small_segments());
+        drop((dir, log));
+        let file = broker.folder.0.join("cleaner-offset-checkpoint");
+        fs::write(&file, "0\n1\nevents 0 0\n").unwrap();
+
+        let (dir, log) = broker.start();
+        dir.delete_log(log, topic().0).unwrap().run();
+        let device = dir.device();
+        device
+            .write_checkpoint(Checkpoint::HighWatermarks, device.start_checkpoint(), BTreeMap::new())
+            .unwrap();
+        fs::read_to_string(file).unwrap()
+    });
+    assert!(!first.contains("events") && first != second, "{first}{second}");
+}

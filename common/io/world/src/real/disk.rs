@@ -150,7 +150,15 @@ impl Disk for RealDisk {
     fn lock(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let open = || fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path);
         let file = self.0.with_room(open)?;
-        rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive)?;
+
+        // Apache Kafka takes a record lock, and Klamm a flock. On a local disk neither excludes the other, so both are
+        // needed. On NFS they are the same lock: the flock then fails because of our own, and is enough alone.
+        let exclusive = rustix::fs::FlockOperation::NonBlockingLockExclusive;
+        rustix::fs::fcntl_lock(&file, exclusive)?;
+        if rustix::fs::flock(&file, exclusive).is_err() {
+            rustix::fs::fcntl_lock(&file, rustix::fs::FlockOperation::NonBlockingUnlock)?;
+            rustix::fs::flock(&file, exclusive)?;
+        }
         Ok(Arc::new(RealFile::Open(file.into())))
     }
 
