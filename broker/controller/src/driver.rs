@@ -7,20 +7,25 @@ use super::{
     Answer, BrokerSessions, Command, Controller, ControllerError, Leadership, Reply,
     admin::Context,
     checkpoint,
+    format::first_records,
     image_history::{ImageHistory, Publish, PublishStep, publish_steps},
+    initial_voters::static_voters,
     leadership::LeadershipView,
     metadata_log::MetadataLog,
     outage::OutageWatch,
     quorum_client::QuorumClients,
 };
 use crate::Peers;
-use klamm_metadata::{Position, Record, decide::agree_on_minimum};
+use klamm_metadata::{
+    Position, Record,
+    decide::{agree_on_minimum, mark_trial},
+};
 use klamm_protocol::AbortTransactionRecord;
 use klamm_quorum::{
     CallId, Delay, Effect, Endpoint, Event, Quorum, ReplicaKey, Request, SnapshotId, SnapshotPolicy, Start,
     Timeouts,
 };
-use klamm_settings::{Settings, Values, keys};
+use klamm_settings::{Settings, keys};
 use klamm_storage::LogDir;
 use klamm_types::{Bytes, LeaderEpoch, Mono, Now, Str};
 use klamm_world::World;
@@ -67,7 +72,7 @@ pub struct Driver {
     pub(super) leading: Option<LeaderEpoch>,
     broker_sessions: Arc<BrokerSessions>,
     /// The settings in this node's file.
-    file: Values,
+    settings: Settings,
     /// The last epoch in which this node, as the leader, has made `min.insync.replicas` the same for all brokers.
     minimum_checked: Option<LeaderEpoch>,
     outage: OutageWatch,
@@ -96,6 +101,8 @@ impl Controller {
         let known = recovered.voters.latest().get(me.id).map(|voter| voter.endpoints.clone());
         let start = Start {
             me,
+            timeouts: timeouts(settings, recovered.has_kafka_controllers()),
+            static_voters: static_voters(settings),
             endpoints: if endpoints.is_empty() { known.unwrap_or_default() } else { endpoints },
             voters: recovered.voters,
             state,
@@ -103,11 +110,13 @@ impl Controller {
             snapshot: recovered.snapshot,
             bytes_since_snapshot: recovered.bytes_since_snapshot,
             policy: policy(settings),
-            timeouts: timeouts(settings),
             bootstrap: quorum_clients.bootstrap_count(),
             seed: world.random_u64(),
         };
         let quorum = Quorum::new(world.clock.now(), start);
+        if quorum.is_static() && quorum.voters().is_empty() && settings.is_controller() {
+            return Err(ControllerError::NoStaticVoters);
+        }
         let view = Arc::new(Mutex::new(quorum.clone()));
         let leadership = Arc::new(LeadershipView::default());
         let (publish, steps) = mpsc::unbounded_channel();
@@ -124,7 +133,7 @@ impl Controller {
             next_call: 0,
             leading: None,
             broker_sessions: Arc::clone(&context.broker_sessions),
-            file: settings.values().clone(),
+            settings: settings.clone(),
             minimum_checked: None,
             outage: OutageWatch::default(),
             world,
@@ -139,11 +148,13 @@ impl Controller {
     }
 }
 
-fn timeouts(settings: &Settings) -> Timeouts {
+/// Kafka's voters fetch only every 500 ms, and its leader may pause for longer than Klamm's defaults allow.
+fn timeouts(settings: &Settings, has_kafka_controllers: bool) -> Timeouts {
+    let read = if has_kafka_controllers { Settings::read_as_kafka } else { Settings::read };
     Timeouts::new(
-        settings.read(keys::CONTROLLER_QUORUM_ELECTION_TIMEOUT_MS),
-        settings.read(keys::CONTROLLER_QUORUM_FETCH_TIMEOUT_MS),
-        settings.read(keys::CONTROLLER_QUORUM_ELECTION_BACKOFF_MAX_MS),
+        read(settings, keys::CONTROLLER_QUORUM_ELECTION_TIMEOUT_MS),
+        read(settings, keys::CONTROLLER_QUORUM_FETCH_TIMEOUT_MS),
+        read(settings, keys::CONTROLLER_QUORUM_ELECTION_BACKOFF_MAX_MS),
         settings.read(keys::CONTROLLER_QUORUM_RETRY_BACKOFF_MS),
     )
 }
@@ -283,6 +294,7 @@ impl Driver {
     ///
     /// - aborts a metadata transaction that the previous leader has left open (KIP-868)
     /// - writes the first records of a new cluster
+    /// - marks a cluster that comes from Apache Kafka
     /// - makes `min.insync.replicas` the same for all brokers
     async fn begin_cluster(&mut self) -> Result<(), ControllerError> {
         if self.leading.is_some() && self.images.in_transaction() {
@@ -290,14 +302,20 @@ impl Driver {
             self.propose(vec![AbortTransactionRecord { reason }.into()], None).await?;
         }
         if self.leading.is_some() && !self.images.has_begun() {
-            let first = checkpoint::read(self.world.disk.as_ref(), &self.bootstrap, self.log.release)?;
-            self.propose(first.records, None).await?;
+            let first = first_records(self.world.disk.as_ref(), &self.bootstrap, self.log.release)?;
+            self.propose(first, None).await?;
+        }
+        if self.leading.is_some() {
+            let markers = mark_trial(self.images.newest(self.quorum.end()));
+            if !markers.is_empty() {
+                self.propose(markers, None).await?;
+            }
         }
         if self.leading.is_none() || self.minimum_checked == self.leading {
             return Ok(());
         }
         self.minimum_checked = self.leading;
-        let records = agree_on_minimum(self.images.newest(self.quorum.end()), &self.file);
+        let records = agree_on_minimum(self.images.newest(self.quorum.end()), self.settings.values());
         if records.is_empty() {
             return Ok(());
         }
@@ -324,6 +342,7 @@ impl Driver {
         self.publish_committed()?;
         if let Some(image) = self.images.committed() {
             self.broker_sessions.set_image(image);
+            self.quorum.set_timeouts(timeouts(&self.settings, image.has_kafka_controllers()));
         }
         self.publish_leadership();
         self.outage.log(self.world.clock.now().mono, &self.quorum);

@@ -101,6 +101,7 @@ impl BrokerSessions {
             me: settings.node_id(),
             interval: settings.read(keys::BROKER_HEARTBEAT_INTERVAL_MS),
             timeout: settings.read(keys::BROKER_SESSION_TIMEOUT_MS),
+            timeout_beside_kafka: settings.read_as_kafka(keys::BROKER_SESSION_TIMEOUT_MS),
         });
         let state = State { sessions, image: Arc::default(), leads: None, hosts: BTreeMap::new() };
         Self {

@@ -3,7 +3,7 @@
 use super::{ControllerError, InitialVoters, admin::random_id, checkpoint, metadata_log};
 use klamm_log::{MetaProperties, format_partition_metadata};
 use klamm_metadata::{
-    Features, Image, Record,
+    Features, Image, Record, Release,
     decide::{CredentialChange, alter_scram_credentials, bootstrap_records},
 };
 use klamm_quorum::{Endpoint, ReplicaKey, SnapshotId, Voter, Voters};
@@ -11,7 +11,7 @@ use klamm_security::scram::NewUser;
 use klamm_settings::{Settings, elements, keys, parse_listeners};
 use klamm_storage::{LogDir, Sync, replace_file};
 use klamm_types::{DirectoryId, LeaderEpoch, Str, TopicId, Uuid};
-use klamm_world::World;
+use klamm_world::{Disk, World};
 use std::path::{Path, PathBuf};
 
 /// The file with the first metadata records of a new cluster. Kafka uses the same name.
@@ -100,7 +100,7 @@ pub fn metadata_directory(settings: &Settings) -> PathBuf {
     )
 }
 
-fn check_identity(
+pub(super) fn check_identity(
     directory: &Path,
     meta: &MetaProperties,
     settings: &Settings,
@@ -148,9 +148,26 @@ fn format_metadata(
     };
     let first = log.join(SnapshotId::BOOTSTRAP.file_name());
     checkpoint::write(disk, &first, epoch, now, voters.as_ref(), &features, &[])?;
+
+    // A node that joins gets the records from the log. An older Apache Kafka would not start beside newer levels.
+    if *initial == InitialVoters::None && users.is_empty() {
+        return Ok(());
+    }
     let mut first_records = bootstrap_records(settings.release);
     first_records.extend(users.iter().flat_map(credential_records));
     checkpoint::write(disk, &directory.join(BOOTSTRAP), epoch, now, None, &features, &first_records)
+}
+
+/// The first records of a new cluster. A node that was formatted to join one has no file of them.
+pub(super) fn first_records(
+    disk: &dyn Disk,
+    path: &Path,
+    release: &Release,
+) -> Result<Vec<Record>, ControllerError> {
+    match disk.open_to_read(path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(bootstrap_records(release)),
+        _ => Ok(checkpoint::read(disk, path, release)?.records),
+    }
 }
 
 fn credential_records(user: &NewUser) -> Vec<Record> {

@@ -2,7 +2,7 @@
 //! nothing more, and answers when all in-sync replicas have its whole log. So records with `acks=1` survive too.
 //!
 //! The request is an EndQuorumEpoch (KIP-595) that names the partition, its leader and the leader epoch. Brokers without a controller
-//! listener, such as those of Apache Kafka, do not get it. They are replaced at once, as by Kafka's controller.
+//! listener and those of Apache Kafka do not get it. They are replaced at once, as by Kafka's controller.
 
 use super::{Controller, Decision, NotController};
 use crate::Peers;
@@ -95,14 +95,18 @@ impl Controller {
         futures::future::join_all(requests).await;
     }
 
-    /// Returns `None` if the leader has no controller listener.
+    /// Returns `None` if the leader has no controller listener, or runs Kafka.
     async fn request_hand_over(
         &self,
         leader: BrokerId,
         led: Vec<LedPartition>,
     ) -> Option<Result<EndQuorumEpochResponse, ClientError>> {
         let (image, client) = (self.context.broker_sessions.image(), &self.context.hand_over_client);
-        let endpoint = image.controllers().find(|one| one.id == leader)?.endpoints.first()?;
+        let endpoint = image
+            .controllers()
+            .find(|one| one.id == leader && !one.program().is_kafka())?
+            .endpoints
+            .first()?;
         Some(
             client
                 .ask(endpoint, &request(client.cluster_id.clone(), leader, led), self.hand_over_max())

@@ -82,6 +82,28 @@ impl InitialVoters {
     }
 }
 
+/// The voters of `controller.quorum.voters` as a static quorum has them: without directory ids.
+pub(super) fn static_voters(settings: &Settings) -> Voters {
+    let names = settings.read(keys::CONTROLLER_LISTENER_NAMES);
+    let listener = elements(&names).next().unwrap_or_default();
+    let list = settings.read(keys::CONTROLLER_QUORUM_VOTERS);
+    let voters = elements(&list).filter_map(|entry| {
+        let (id, address) = entry.split_once('@')?;
+        let (host, port) = address.rsplit_once(':')?;
+        let host = host.trim_start_matches('[').trim_end_matches(']');
+        Some(Voter {
+            key: ReplicaKey { id: BrokerId(id.parse().ok()?), directory: DirectoryId::default() },
+            endpoints: vec![Endpoint {
+                listener: listener.into(),
+                host: host.into(),
+                port: port.parse().ok()?,
+            }],
+            kraft_versions: (0, 1),
+        })
+    });
+    voters.collect()
+}
+
 /// Static voters are formatted without knowing each other's directory ids, so these follow from the node ids.
 fn static_directory(node: i32) -> Uuid {
     let mut id = *b"static-voter....";

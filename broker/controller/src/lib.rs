@@ -15,6 +15,7 @@ mod format;
 mod hand_over;
 mod image_history;
 mod initial_voters;
+mod kafka_folders;
 pub mod leader_balancing;
 mod leadership;
 mod metadata_log;
@@ -35,6 +36,7 @@ pub use fencing::{BrokerSessions, HeartbeatConnection};
 pub use format::{directories, format, format_with_users, metadata_directory};
 pub use image_history::Publish;
 pub use initial_voters::{BadVoters, InitialVoters};
+pub use kafka_folders::{Obstacle, inspect_folders};
 pub use leadership::Leadership;
 pub use peer::Peers;
 
@@ -78,6 +80,9 @@ pub enum ControllerError {
         "process.roles is broker, so this node cannot be a voter: format it without --standalone and --initial-controllers"
     )]
     NoVoter,
+    /// The log names no voters, and neither do the settings.
+    #[error("the quorum is static (kraft.version 0), so a controller needs controller.quorum.voters")]
+    NoStaticVoters,
     /// A file has invalid contents.
     #[error("{file} is damaged: {reason}")]
     Damaged { file: String, reason: String },
@@ -236,6 +241,12 @@ impl Controller {
     #[must_use]
     pub fn quorum(&self) -> Quorum {
         self.view.lock().clone()
+    }
+
+    /// See [`Quorum::is_static`].
+    #[must_use]
+    pub fn has_static_quorum(&self) -> bool {
+        self.view.lock().is_static()
     }
 
     /// Returns true if this node is the leader and a majority has fetched recently ([`Quorum::is_followed`]).

@@ -82,11 +82,13 @@ impl MetadataLog {
         let disk = Arc::clone(&self.world.disk);
         let unreadable = |error: std::io::Error| self.io(error);
         let state = quorum_state::read_election_state(disk.as_ref(), &self.directory).map_err(unreadable)?;
-        let id = checkpoint::list(disk.as_ref(), &self.directory)
-            .map_err(unreadable)?
-            .pop()
-            .ok_or(ControllerError::NotFormatted)?;
-        let snapshot = checkpoint::read(disk.as_ref(), &self.directory.join(id.file_name()), self.release)?;
+        let (id, snapshot) = match checkpoint::list(disk.as_ref(), &self.directory).map_err(unreadable)?.pop()
+        {
+            Some(id) => (id, checkpoint::read(disk.as_ref(), &self.snapshot_path(id), self.release)?),
+            // Apache Kafka formats only the first voters of a dynamic quorum with a snapshot
+            None if self.log.end() > Offset(0) => (SnapshotId::BOOTSTRAP, checkpoint::Snapshot::default()),
+            None => return Err(ControllerError::NotFormatted),
+        };
         let mut recovered = RecoveredLog {
             voters: VoterHistory::new(snapshot.voters.unwrap_or_default(), id != SnapshotId::BOOTSTRAP),
             state,
@@ -316,6 +318,19 @@ impl MetadataLog {
 }
 
 impl RecoveredLog {
+    /// Returns true if a controller of Apache Kafka is registered at the end of the log.
+    pub fn has_kafka_controllers(&self) -> bool {
+        let records = self.batches.iter().flat_map(|batch| &batch.records);
+        let registrations: Vec<_> = records
+            .filter(|record| {
+                matches!(record, Record::RegisterController(_) | Record::UnregisterController(_))
+            })
+            .cloned()
+            .collect();
+        let image = self.replay.image();
+        image.apply(&registrations, image.position).is_ok_and(|(image, _)| image.has_kafka_controllers())
+    }
+
     fn push(&mut self, batch: &Batch, release: &Release) -> Result<(), String> {
         let header = batch.header();
         let mut records = Vec::new();

@@ -40,7 +40,7 @@ impl Peers {
         let controllers = settings.read(keys::CONTROLLER_LISTENER_NAMES);
         let brokers = settings.inter_broker_listener();
         let (mut tls, mut logins) = (BTreeMap::new(), BTreeMap::new());
-        for name in elements(&controllers).chain([brokers.as_str()]) {
+        for name in elements(&controllers).chain(settings.is_broker().then_some(brokers.as_str())) {
             if settings.listener_protocol(name).has_tls() {
                 tls.insert(Str::from(name), connector(world, settings, name)?);
             }

@@ -16,6 +16,12 @@ pub(super) fn read_election_state(disk: &dyn Disk, directory: &Path) -> io::Resu
     Ok(Some(state))
 }
 
+/// Returns true if Klamm has written the file last. Apache Kafka writes it anew at each start.
+pub(super) fn is_written_by_klamm(disk: &dyn Disk, directory: &Path) -> bool {
+    let bytes = read_file(disk, &directory.join(QUORUM_STATE)).ok().flatten().unwrap_or_default();
+    find_spare_copy(&String::from_utf8_lossy(&bytes)).is_some()
+}
+
 /// Writes and syncs the state. Blocks.
 pub(super) fn write_election_state(
     disk: &dyn Disk,

@@ -103,7 +103,7 @@ impl MetadataLog {
                 &path,
                 id.epoch,
                 now,
-                Some(&voters),
+                Some(&voters).filter(|voters| !voters.is_empty()), // a static quorum has none in its log
                 &image.features,
                 &image.to_records(),
             )

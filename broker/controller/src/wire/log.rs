@@ -72,7 +72,8 @@ pub fn parse_fetch(version: i16, request: &FetchRequest) -> Result<(Request, u32
         max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
         high_watermark: Some(one.high_watermark).filter(|offset| *offset != NO_HIGH_WATERMARK).map(Offset),
     };
-    Ok((fetch, limits.into_iter().fold(BYTES_MAX, u32::min)))
+    // Kafka leaves the limit of the partition at 0
+    Ok((fetch, limits.into_iter().filter(|bytes| *bytes > 0).fold(BYTES_MAX, u32::min)))
 }
 
 pub fn fetch_response(reply: Result<Reply, ErrorCode>, listener: &str) -> FetchResponse {

@@ -13,12 +13,15 @@ pub use voters::{parse_add_voter, parse_remove_voter, parse_update_voter, update
 
 use klamm_client::{ClientError, Connection};
 use klamm_metadata::decide::METADATA_TOPIC;
-use klamm_protocol::ErrorCode;
+use klamm_protocol::{ErrorCode, VoteRequest};
 use klamm_quorum::{Answer, Body, Endpoint, ReplicaKey, Request};
 use klamm_types::{BrokerId, DirectoryId, LeaderEpoch, Str, Uuid};
 
 /// The maximum size of the records, or of the snapshot chunk, in one response.
 const BYTES_MAX: u32 = 1 << 20;
+
+/// The first version of Vote with pre-votes (KIP-996).
+const PRE_VOTES_FROM: i16 = 2;
 
 /// The single partition in a request or response, which must be that of the metadata log.
 macro_rules! only {
@@ -46,6 +49,11 @@ pub(super) async fn ask(
 ) -> Result<Answer, ClientError> {
     let cluster = Some(cluster_id.clone());
     let answer = match request {
+        Request::Vote { epoch, pre_vote: true, .. }
+            if connection.version::<VoteRequest>(i16::MAX)? < PRE_VOTES_FROM =>
+        {
+            Ok(Answer::granted_pre_vote(*epoch))
+        }
         Request::Vote { .. } => {
             let vote = epochs::vote_request(cluster, request);
             epochs::vote_answer(connection.call(&vote).await?, listener)
@@ -69,7 +77,9 @@ pub(super) async fn ask(
             voters::update_answer(connection.call(&voters::update_request(cluster, request)).await?, listener)
         }
         // only tools send these requests
-        Request::AddVoter { .. } | Request::RemoveVoter { .. } => Err(ErrorCode::InvalidRequest),
+        Request::AddVoter { .. } | Request::RemoveVoter { .. } | Request::LogVoters => {
+            Err(ErrorCode::InvalidRequest)
+        }
     };
     answer.map_err(|code| ClientError::Refused {
         what: format!("{}: a request of the metadata quorum", connection.broker()),

@@ -198,17 +198,22 @@ impl Quorum {
     ) {
         let mut error = ErrorCode::None;
         let mut granted = false;
-        if voter != self.me {
+        if !self.is_me(voter) {
             error = ErrorCode::InvalidVoterKey;
         } else if epoch < self.state.epoch {
             error = ErrorCode::FencedLeaderEpoch;
         } else {
+            let timer = self.timer;
             if epoch > self.state.epoch {
                 self.unattach(now, epoch, out);
             }
             granted = self.would_grant(candidate, log, pre_vote);
             if granted && !pre_vote {
                 self.grant(now, candidate, out);
+            } else if !pre_vote {
+                // Kafka 3.9 has no pre-votes. Its candidate with a short log starts epoch after epoch, and no better
+                // candidate would ever stand if each of them restarted the timer.
+                self.timer = self.timer.min(timer);
             }
         }
         // The answer waits for the state, or a restart could forget the vote and grant a second one. It need not wait
@@ -290,7 +295,7 @@ impl Quorum {
         let mut error = ErrorCode::None;
         if epoch < self.state.epoch {
             error = ErrorCode::FencedLeaderEpoch;
-        } else if voter != self.me {
+        } else if !self.is_me(voter) {
             error = ErrorCode::InvalidVoterKey;
         } else if leader == self.me.id {
             error = ErrorCode::InvalidRequest;
@@ -325,7 +330,7 @@ impl Quorum {
                 self.follow(now, epoch, leader, Vec::new(), out);
             }
             if self.role == Role::Follower && self.state.leader == Some(leader) {
-                let place = preferred.iter().position(|key| *key == self.me);
+                let place = preferred.iter().position(|key| self.is_me(*key));
                 let wait = match place.and_then(|place| u32::try_from(place).ok()) {
                     Some(place) => self.timeouts.backoff_max / 4 * place,
                     None => self.jittered(self.timeouts.election),

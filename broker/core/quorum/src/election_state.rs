@@ -3,6 +3,7 @@
 //! ```text
 //! {"leaderId":0,"leaderEpoch":1,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}
 //! ```
+//! Kafka writes version 0, without the directory, in a static quorum. Since 3.9 it reads both in either kind.
 
 use crate::ReplicaKey;
 use klamm_types::{BrokerId, DirectoryId, LeaderEpoch, Uuid};
@@ -19,9 +20,9 @@ pub struct ElectionState {
     pub voted: Option<ReplicaKey>,
 }
 
-/// The file is no valid `quorum-state` with data_version 1.
+/// The file is no valid `quorum-state`.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[error("quorum-state has no valid {field}: the format is that of Kafka 3.9 and later (data_version 1)")]
+#[error("quorum-state has no valid {field}")]
 pub struct BadElectionState {
     pub field: &'static str,
 }
@@ -49,12 +50,12 @@ impl ElectionState {
                 file.get(field).and_then(Value::as_i64).and_then(|number| i32::try_from(number).ok());
             number.ok_or(bad(field))
         };
-        if number("data_version")? != 1 {
-            return Err(bad("data_version"));
-        }
         let some = |id: i32| (id >= 0).then_some(BrokerId(id));
-        let directory =
-            file.get("votedDirectoryId").and_then(Value::as_str).and_then(|id| id.parse::<Uuid>().ok());
+        let directory = match number("data_version")? {
+            0 => Some(Uuid::ZERO),
+            1 => file.get("votedDirectoryId").and_then(Value::as_str).and_then(|id| id.parse::<Uuid>().ok()),
+            _ => return Err(bad("data_version")),
+        };
         let directory = DirectoryId(directory.ok_or(bad("votedDirectoryId"))?);
         let epoch = LeaderEpoch(number("leaderEpoch")?);
         if epoch.0 < 0 {
@@ -86,10 +87,21 @@ mod tests {
     }
 
     #[test]
+    fn reads_the_file_of_a_static_quorum() {
+        let text = r#"{"clusterId":"","leaderId":-1,"leaderEpoch":4,"votedId":2,"appliedOffset":0,
+            "currentVoters":[{"voterId":1},{"voterId":2}],"data_version":0}"#;
+        let voted = Some(ReplicaKey { id: BrokerId(2), directory: DirectoryId::default() });
+        assert_eq!(
+            ElectionState::from_json(text),
+            Ok(ElectionState { epoch: LeaderEpoch(4), leader: None, voted })
+        );
+    }
+
+    #[test]
     fn errors_name_the_invalid_field() {
         let check = |text, field| assert_eq!(ElectionState::from_json(text), Err(BadElectionState { field }));
         check("", "JSON");
-        check(r#"{"data_version":0}"#, "data_version");
+        check(r#"{"data_version":2}"#, "data_version");
         check(r#"{"data_version":1,"votedDirectoryId":"x"}"#, "votedDirectoryId");
         check(r#"{"data_version":1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA"}"#, "leaderEpoch");
     }

@@ -169,6 +169,7 @@ impl Quorum {
     fn wants_update(&self) -> bool {
         let moved = |voter: &Voter| voter.key == self.me && voter.endpoints != self.endpoints;
         self.role == Role::Follower
+            && !self.is_static()
             && self.fetcher.leader_responded
             && self.voters().get(self.me.id).is_some_and(moved)
     }

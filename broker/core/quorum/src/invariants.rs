@@ -107,6 +107,7 @@ mod tests {
             me: key(0),
             endpoints: Vec::new(),
             voters: VoterHistory::new(voters, false),
+            static_voters: Voters::default(),
             state: None,
             log: LogShape::default(),
             snapshot: SnapshotId::BOOTSTRAP,

@@ -28,13 +28,13 @@ impl Quorum {
         let epoch = self.state.epoch;
         // as in Kafka, the vote is not stored once this node is the leader
         self.set_state(crate::ElectionState { epoch, leader: Some(self.me.id), voted: None }, out);
-        let voters = self.voters.latest().clone();
+        let voters = self.voters().clone();
         let mut records = vec![ControlRecord::LeaderChange {
             leader: self.me.id,
             voters: voters.iter().map(|voter| voter.key.id).collect(),
             granted: granted.iter().map(|key| key.id).collect(),
         }];
-        let first = !self.voters.are_logged();
+        let first = !self.voters.are_logged() && (!self.is_static() || Mutant::LogStaticVoters.active());
         if first {
             records.extend([ControlRecord::KRaftVersion(1), ControlRecord::Voters(voters.clone())]);
         }
@@ -121,7 +121,7 @@ impl Quorum {
         }
         let silent: Vec<_> = self.silent(leader).collect();
         for voter in silent {
-            let (epoch, endpoints) = (self.state.epoch, self.endpoints.clone());
+            let (epoch, endpoints) = (self.state.epoch, self.endpoints_of(self.me.id).to_vec());
             let request = Request::BeginEpoch { epoch, leader: self.me.id, voter, endpoints };
             self.send(Target::Node(voter.id), request, PendingRequest::Notice, After::State(epoch), out);
         }
@@ -235,6 +235,7 @@ impl Quorum {
             self.refuse(fetch.call, error, None, out);
             return;
         }
+        self.identify_voter(fetch.replica);
         let body = if self.reaches_back_to(fetch.log) {
             let theirs = self.log.end_of(fetch.log.epoch);
             let parts = theirs.epoch != fetch.log.epoch || theirs.end < fetch.log.end;
@@ -261,7 +262,9 @@ impl Quorum {
         if fetch.replica.id >= klamm_types::BrokerId(0) {
             leader.record_fetch(fetch.replica, fetch.log.end, now.mono, end);
         }
-        leader.pending_fetches.push(fetch);
+        // Kafka before 4.1 does not say which high watermark it knows, and expects an answer when that moves
+        let high_watermark = fetch.high_watermark.or(leader.high_watermark);
+        leader.pending_fetches.push(PendingFetch { high_watermark, ..fetch });
         for call in earlier {
             self.refuse(call, ErrorCode::NotLeaderOrFollower, None, out);
         }

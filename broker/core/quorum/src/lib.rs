@@ -20,6 +20,7 @@ mod requests;
 mod role;
 mod shape;
 mod snapshot;
+mod static_voters;
 mod voter_change;
 mod voters;
 

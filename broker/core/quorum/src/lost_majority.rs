@@ -20,6 +20,10 @@ impl Quorum {
         if Mutant::ForceQuorumInMemory.active() {
             return self.voters.push(self.log.end(), voters);
         }
-        self.append(Payload::Control(vec![ControlRecord::Voters(voters)]), out);
+        let version = self.is_static().then_some(ControlRecord::KRaftVersion(1));
+        self.append(
+            Payload::Control(version.into_iter().chain([ControlRecord::Voters(voters)]).collect()),
+            out,
+        );
     }
 }

@@ -81,6 +81,8 @@ pub enum Request {
     },
     /// RemoveRaftVoter: makes a voter an observer.
     RemoveVoter { key: ReplicaKey },
+    /// UpdateFeatures with `kraft.version` 1: makes a static quorum a dynamic one.
+    LogVoters,
 }
 
 /// The response to a request. It always contains what its sender knows of the epoch.
@@ -95,6 +97,16 @@ pub struct Answer {
     /// Controller listeners of the leader.
     pub endpoints: Vec<Endpoint>,
     pub body: Body,
+}
+
+impl Answer {
+    /// Stands for the answer of a voter that knows no pre-votes, such as Kafka 3.9. A pre-vote promises nothing, so
+    /// this can only cause an election that was not needed.
+    #[must_use]
+    pub fn granted_pre_vote(epoch: LeaderEpoch) -> Self {
+        let body = Body::Vote { granted: true };
+        Self { error: ErrorCode::None, message: None, epoch, leader: None, endpoints: Vec::new(), body }
+    }
 }
 
 /// The part of a response that depends on the request.

@@ -107,6 +107,11 @@ impl Pace {
 }
 
 impl Quorum {
+    /// Replaces the configured timeouts. A running timer keeps its end.
+    pub fn set_timeouts(&mut self, timeouts: Timeouts) {
+        self.pace.configured = timeouts;
+    }
+
     /// Learns a delay, and extends the running timer by what it would have been longer with this knowledge.
     pub(crate) fn record_delay(&mut self, now: Mono, delay: Delay) {
         let before = self.timeouts;

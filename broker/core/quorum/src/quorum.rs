@@ -4,6 +4,7 @@ use crate::{
     After, Answer, Body, ControlRecord, Effect, ElectionState, Endpoint, Event, InvalidEvent, LogShape,
     Payload, ReplicaKey, RequestId, Role, SnapshotId, SnapshotPolicy, Timeouts, VoterHistory, Voters,
     following::Fetcher, pace::Pace, requests::PendingRequest, snapshot::SinceSnapshot,
+    static_voters::with_own_directory,
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset};
@@ -18,6 +19,8 @@ pub struct Start {
     pub endpoints: Vec<Endpoint>,
     /// Voters in the latest snapshot and in the log after it.
     pub voters: VoterHistory,
+    /// `controller.quorum.voters`, without directory ids. They count only if [`Quorum::is_static`].
+    pub static_voters: Voters,
     /// Content of `quorum-state`.
     pub state: Option<ElectionState>,
     /// The log. All of it must be on disk: the driver flushes it at startup.
@@ -40,6 +43,7 @@ pub struct Quorum {
     pub(crate) me: ReplicaKey,
     pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) voters: VoterHistory,
+    pub(crate) static_voters: Voters,
     pub(crate) state: ElectionState,
     pub(crate) role: Role,
     pub(crate) log: LogShape,
@@ -72,6 +76,7 @@ impl Quorum {
             me: start.me,
             endpoints: start.endpoints,
             voters: start.voters,
+            static_voters: with_own_directory(start.static_voters, start.me),
             state,
             role: Role::Unattached,
             durable: start.log.end(),
@@ -194,7 +199,7 @@ impl Quorum {
     /// longest log, so that without it no leader could be elected (Raft thesis, §4.2.2).
     pub(crate) fn is_voter(&self) -> bool {
         let committed = self.committed.unwrap_or(self.log.start());
-        self.voters.latest().contains(self.me) || self.voters.before(committed).contains(self.me)
+        self.voters().contains(self.me) || self.voters.before(committed).contains(self.me)
     }
 
     pub(crate) fn answer(&self, error: ErrorCode, body: Body) -> Answer {
@@ -230,6 +235,10 @@ impl Quorum {
     /// Controller listeners of a node.
     #[must_use]
     pub fn endpoints_of(&self, id: BrokerId) -> &[Endpoint] {
+        // a static voter need not advertise an address that others can reach
+        if let Some(voter) = self.static_voters.get(id).filter(|_| self.is_static()) {
+            return &voter.endpoints;
+        }
         if id == self.me.id {
             return &self.endpoints;
         }
@@ -278,13 +287,13 @@ impl Quorum {
 
     #[must_use]
     pub fn voters(&self) -> &Voters {
-        self.voters.latest()
+        if self.is_static() { &self.static_voters } else { self.voters.latest() }
     }
 
-    /// The voters of a snapshot that ends at `end`.
+    /// The voters of a snapshot that ends at `end`. Empty in a static quorum.
     #[must_use]
     pub fn voters_before(&self, end: Offset) -> &Voters {
-        self.voters.before(end)
+        self.voters.logged_before(end)
     }
 
     /// Epoch of the last record before `end`.

@@ -86,6 +86,7 @@ impl Quorum {
             Request::UpdateVoter { epoch, voter } => self.update_voter(now, call, epoch, voter, out),
             Request::AddVoter { voter, wait } => self.add_voter(now, call, voter, wait, out),
             Request::RemoveVoter { key } => self.remove_voter(now, call, key, out),
+            Request::LogVoters => self.log_static_voters(call, out),
         }
     }
 

@@ -2,7 +2,8 @@
 //! next change must wait until then.
 
 use crate::{
-    Body, CallId, ControlRecord, Effect, Payload, Quorum, ReplicaKey, Role, Voter, Voters, leader::Change,
+    Body, CallId, ControlRecord, Effect, Leader, Payload, Quorum, ReplicaKey, Role, Voter, Voters,
+    leader::Change,
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{LeaderEpoch, Mutant, Now};
@@ -14,6 +15,16 @@ const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);
 impl Quorum {
     /// Checks that a change is possible now.
     pub(crate) fn may_change_voters(&self) -> Result<(), (ErrorCode, Option<String>)> {
+        self.settled_leader()?;
+        if self.is_static() {
+            let text = "the voters are static: raise kraft.version to 1 first";
+            return Err((ErrorCode::UnsupportedVersion, Some(text.to_owned())));
+        }
+        Ok(())
+    }
+
+    /// This node as a leader that has committed a record of its epoch, and all changes of the voters.
+    pub(crate) fn settled_leader(&self) -> Result<&Leader, (ErrorCode, Option<String>)> {
         let Role::Leader(leader) = &self.role else { return Err((ErrorCode::NotLeaderOrFollower, None)) };
         if leader.high_watermark.is_none() {
             let text = "the leader was elected just now and does not know the high watermark yet: try again";
@@ -23,7 +34,7 @@ impl Quorum {
             let text = "another change of the voters is in progress: try again";
             return Err((ErrorCode::RequestTimedOut, Some(text.to_owned())));
         }
-        Ok(())
+        Ok(leader)
     }
 
     pub(crate) fn change_voters(&mut self, voters: Voters, call: Option<CallId>, out: &mut Vec<Effect>) {
@@ -120,6 +131,10 @@ impl Quorum {
         voter: Voter,
         out: &mut Vec<Effect>,
     ) {
+        // Since Kafka 4.1 a static voter repeats this request until it succeeds. There is nothing to store.
+        if self.is_static() && self.leads(epoch).is_ok() {
+            return self.refuse(call, ErrorCode::None, None, out);
+        }
         let allowed =
             self.leads(epoch).map_err(|error| (error, None)).and_then(|()| self.may_change_voters());
         let allowed =

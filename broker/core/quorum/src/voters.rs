@@ -107,7 +107,7 @@ impl VoterHistory {
     /// Voters of a snapshot. `in_log` is false for the snapshot that `format` writes, since its voters are in no log yet.
     #[must_use]
     pub fn new(base: Voters, in_log: bool) -> Self {
-        Self { base, base_in_log: in_log, changes: Vec::new() }
+        Self { base_in_log: in_log && !base.is_empty(), base, changes: Vec::new() }
     }
 
     /// Adds a change, whose record is at `offset`.
@@ -126,6 +126,13 @@ impl VoterHistory {
     pub fn before(&self, end: Offset) -> &Voters {
         let found = self.changes.iter().rev().find(|(offset, _)| *offset < end);
         found.map_or(&self.base, |(_, voters)| voters)
+    }
+
+    /// Like [`VoterHistory::before`], but empty unless the log has named them.
+    pub(crate) fn logged_before(&self, end: Offset) -> &Voters {
+        static NONE: Voters = Voters { by_id: BTreeMap::new() };
+        let is_logged = self.base_in_log || self.changes.iter().any(|(offset, _)| *offset < end);
+        if is_logged { self.before(end) } else { &NONE }
     }
 
     /// Offset of the latest change.

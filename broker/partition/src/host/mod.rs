@@ -23,6 +23,8 @@ use std::{
 /// The open log directories.
 pub struct LogDirs {
     dirs: Vec<LogDir>,
+    /// The number of directories, from the first on, that get new partitions.
+    for_partitions: usize,
     /// The logs of each directory that existed at start and are not open yet.
     unopened: Mutex<Vec<BTreeSet<TopicPartition>>>,
     /// The number of logs that existed at start.
@@ -51,7 +53,25 @@ impl LogDirs {
         let of = |dir: &LogDir| dir.partitions().iter().filter(is_ours).cloned().collect();
         let unopened: Vec<BTreeSet<_>> = dirs.iter().map(of).collect();
         let found = unopened.iter().map(BTreeSet::len).sum::<usize>() as u64;
-        Self { dirs, unopened: Mutex::new(unopened), found, done: AtomicU64::new(0) }
+        Self {
+            for_partitions: dirs.len(),
+            dirs,
+            unopened: Mutex::new(unopened),
+            found,
+            done: AtomicU64::new(0),
+        }
+    }
+
+    /// Keeps new partitions out of the other directories.
+    #[must_use]
+    pub fn with_partitions_in_first(self, count: usize) -> Self {
+        Self { for_partitions: count, ..self }
+    }
+
+    /// The directories that get new partitions.
+    #[must_use]
+    pub fn for_partitions(&self) -> &[LogDir] {
+        &self.dirs[..self.for_partitions]
     }
 
     /// The progress of opening the logs.
@@ -132,7 +152,7 @@ impl LogDirs {
             Ok(()) => dir.device().disk().space(dir.device().path()).map_or(0, |space| space.free),
             Err(_) => 0,
         };
-        match self.dirs.as_slice() {
+        match self.for_partitions() {
             [only] => only,
             several => several.iter().max_by_key(room).expect("a broker has a log directory"),
         }

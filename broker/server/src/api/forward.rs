@@ -114,6 +114,9 @@ where
                     Refused::new(ErrorCode::NotController, text)
                 })
             }
+            false if is_own_request_to_kafka(call, &seen) => {
+                channel.ask(&seen, request, deadline).await.map_err(Refused::from)
+            }
             false => send_envelope(call, &seen, request, deadline).await,
         };
         let refused = match decided {
@@ -134,6 +137,13 @@ where
             return error_response(request, &Refused::new(ErrorCode::RequestTimedOut, text));
         }
     }
+}
+
+/// Kafka's authorizer does not know the principals of Klamm's nodes. So a broker creates its topics as Kafka's brokers
+/// do: without an Envelope, with the login of its connection.
+fn is_own_request_to_kafka(call: &Call, seen: &Leadership) -> bool {
+    let is_own = call.key == ApiKey::CreateTopics && call.client.is_member();
+    is_own && seen.leader.is_some_and(|leader| call.broker.metadata.image().is_kafka_controller(leader))
 }
 
 /// Waits until this broker has applied all metadata that the active controller has committed by now. A client that has created a topic

@@ -7,7 +7,7 @@ use crate::state::Broker;
 use klamm_broker_controller::{AttemptError, ChannelError, ControllerChannel, metadata_directory};
 use klamm_metadata::{
     Endpoint, Image, Membership, NextRequest,
-    decide::{HeartbeatAnswer, Refused, Registration},
+    decide::{HeartbeatAnswer, Refused, Registration, migration_stage},
     sessions::RoundTrips,
 };
 use klamm_net::ShutdownSignal;
@@ -15,7 +15,7 @@ use klamm_protocol::{
     BrokerHeartbeatRequest, BrokerRegistrationRequest, ControllerRegistrationRequest, ErrorCode,
     broker_registration_request, controller_registration_request,
 };
-use klamm_settings::keys;
+use klamm_settings::{Settings, keys, migration::Stage};
 use klamm_types::{BrokerEpoch, BrokerId, Mono, Str};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::{Notify, mpsc, watch};
@@ -81,7 +81,6 @@ pub fn start(
         round_trips: RoundTrips::default(),
         leaving_since: None,
         interval: millis(keys::BROKER_HEARTBEAT_INTERVAL_MS),
-        session: millis(keys::BROKER_SESSION_TIMEOUT_MS),
         register_within: millis(keys::INITIAL_BROKER_REGISTRATION_TIMEOUT_MS),
     };
     let shutdown = shutdown.clone();
@@ -150,8 +149,6 @@ struct RegistrationTask {
     metadata: PathBuf,
     /// The interval between heartbeats.
     interval: Duration,
-    /// The length of a session on a fast link.
-    session: Duration,
     round_trips: RoundTrips,
     /// The start of the controlled shutdown.
     leaving_since: Option<Mono>,
@@ -195,6 +192,7 @@ impl RegistrationTask {
         let mut give_up = self.now().plus(self.register_within);
         loop {
             let started = self.now();
+            self.adapt_interval();
             if let Some(reason) = self.broker.shards.dirs().metadata_failure(&self.metadata) {
                 let _ = self.fail.try_send(reason); // another reason may have come first
                 return;
@@ -230,6 +228,20 @@ impl RegistrationTask {
             }
             self.wait_for_next(started).await;
         }
+    }
+
+    /// A file from Kafka may set an interval that suits only Kafka's sessions. The controllers have other files, and
+    /// shorten the sessions when Kafka's last node is gone.
+    fn adapt_interval(&mut self) {
+        if migration_stage(&self.broker.metadata.image()) != Stage::None {
+            self.interval = self.interval.min(Settings::default().read(keys::BROKER_HEARTBEAT_INTERVAL_MS));
+        }
+    }
+
+    /// The length of a session on a fast link. The controller derives the same from the offset of `image`.
+    fn session_at(&self, image: &Image) -> Duration {
+        let read = if image.has_kafka_nodes() { Settings::read_as_kafka } else { Settings::read };
+        read(&self.broker.node.settings, keys::BROKER_SESSION_TIMEOUT_MS)
     }
 
     /// Asked only between two requests, because a controller that holds a heartbeat may be waiting for a slow disk.
@@ -317,10 +329,12 @@ impl RegistrationTask {
     ) -> Result<HeartbeatAnswer, ErrorCode> {
         let leadership = self.broker.controller.leadership();
         self.channel.connect(&leadership).await.map_err(heartbeat_error)?;
+        let image = self.broker.metadata.image();
+        let session = self.session_at(&image);
         let request = BrokerHeartbeatRequest {
             broker_id: self.broker.node.id.0,
             broker_epoch: epoch.0,
-            current_metadata_offset: self.broker.metadata.image().offset().0,
+            current_metadata_offset: image.offset().0,
             want_shut_down,
             offline_log_dirs: self.broker.shards.dirs().offline().into_iter().map(|id| id.0).collect(),
             ..Default::default()
@@ -328,7 +342,7 @@ impl RegistrationTask {
         // The controller commits before it unfences a broker or lets it stop. Other heartbeats are answered at once, and
         // a connection that is silent for a session is replaced.
         let may_commit = want_shut_down || !self.membership.is_active();
-        let limit = if may_commit { COMMIT_MAX.max(self.session) } else { self.session };
+        let limit = if may_commit { COMMIT_MAX.max(session) } else { session };
         let sent = self.now();
         let deadline = sent.plus(self.broker.controller.stretch(limit));
         let response =
@@ -339,9 +353,7 @@ impl RegistrationTask {
         }
         self.round_trips.record(self.now().since(sent));
         if !response.is_fenced {
-            self.broker
-                .session
-                .extend(sent.plus(self.round_trips.session_of_broker(self.interval, self.session)));
+            self.broker.session.extend(sent.plus(self.round_trips.session_of_broker(self.interval, session)));
         }
         Ok(HeartbeatAnswer {
             is_caught_up: response.is_caught_up,

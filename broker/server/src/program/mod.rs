@@ -1,11 +1,12 @@
 //! The program `klamm-broker`: reads the configuration and runs a broker until SIGTERM. Exit codes: 0 success, 1 failure, 2 wrong usage.
 
+mod check;
 mod config;
 mod export;
 mod log_filter;
 mod stores;
 
-use crate::{HostInfo, start, start_with_stores};
+use crate::{HostInfo, start_with_stores};
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, Parser, Subcommand};
 use config::environment::{Environment, Node};
@@ -55,6 +56,9 @@ enum Command {
         #[arg(long, short = 'S', value_name = "USER")]
         add_scram: Vec<String>,
     },
+    /// Print what would stop or change at a start, as JSON for `klamm migrate check`
+    #[command(hide = true)]
+    Check,
 }
 
 /// The initial voters of the metadata quorum.
@@ -120,10 +124,21 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
         name.parse::<klamm_types::Mutant>().map_err(anyhow::Error::msg)?.enable_in_process();
         tracing::warn!(name, "this broker runs with a seeded bug");
     }
+    if matches!(arguments.command, Some(Command::Check)) {
+        let mut notes = Vec::new();
+        let settings = read_file(&arguments, &mut notes);
+        println!("{}", check::report(settings, &notes)?);
+        return Ok(());
+    }
+
     let has_file = arguments.config.is_some() || std::path::Path::new(DEFAULT_CONFIG).exists();
     let environment = Environment::of_process().filter(|_| !has_file);
     let node = environment.map(|environment| environment.node(&arguments.overrides)).transpose()?;
-    let settings = node.as_ref().map_or_else(|| read_file(&arguments), |node| Ok(node.settings.clone()))?;
+    let mut notes = Vec::new();
+    let settings =
+        node.as_ref().map_or_else(|| read_file(&arguments, &mut notes), |node| Ok(node.settings.clone()));
+    notes.iter().for_each(|note| tracing::warn!("{note}"));
+    let settings = settings?;
     let files_max = real::raise_open_files();
     let runtime = real::runtime()?;
     let done = runtime.block_on(async {
@@ -131,8 +146,9 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
             Some(Command::Format { cluster_id, voters, add_scram }) => {
                 format(&settings, cluster_id, &voters.initial(&settings, node.as_ref())?, &add_scram)
             }
-            None => {
+            _ => {
                 node.as_ref().map(format_once).transpose()?;
+                check::folders(&settings)?;
                 serve(settings, files_max, log_export, node.is_some()).await
             }
         }
@@ -141,11 +157,11 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
     done
 }
 
-fn read_file(arguments: &Arguments) -> anyhow::Result<Settings> {
+fn read_file(arguments: &Arguments, notes: &mut Vec<String>) -> anyhow::Result<Settings> {
     let path = arguments.config.clone().unwrap_or_else(|| DEFAULT_CONFIG.into());
     let file = path.display().to_string();
     let content = std::fs::read(&path).with_context(|| format!("cannot read {file} (--config)"))?;
-    Ok(config::parse(&file, &content, &arguments.overrides)?)
+    Ok(config::parse(&file, &content, &arguments.overrides, notes)?)
 }
 
 /// Formats the directories that are new, as Kafka's images do at each start.
@@ -164,17 +180,9 @@ fn format_once(node: &Node) -> anyhow::Result<()> {
     })
 }
 
-/// Refuses settings that a start would refuse. Logins start tasks, for example to fetch the keys of an issuer. They are on
-/// a runtime that never runs, so that `format` connects to nothing.
+/// Refuses settings that a start would refuse.
 fn check_start(settings: &Settings) -> anyhow::Result<()> {
-    let idle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let checked = {
-        let _entered = idle.enter();
-        let world = real::world();
-        let checked = start::check::check_settings(&world, settings).map_err(anyhow::Error::from);
-        checked.and_then(|()| Export::check(&world, settings))
-    };
-    idle.shutdown_background();
+    let checked = check::without_tasks(|world| check::logins_and_certificates(world, settings))?;
     let missing = std::io::Error::from_raw_os_error(ENOENT).to_string();
     match checked {
         // key stores are often mounted only for the start

@@ -2,7 +2,8 @@
 
 use crate::start::error::StartError;
 use klamm_broker_controller::{self as controller, ControllerError};
-use klamm_settings::Settings;
+use klamm_metadata::decide::METADATA_TOPIC;
+use klamm_settings::{Settings, elements, keys};
 use klamm_storage::LogDir;
 use klamm_world::World;
 use std::sync::Arc;
@@ -30,6 +31,15 @@ pub(crate) fn open(world: &World, settings: &Settings) -> Result<Vec<LogDir>, St
         dirs.push(dir);
     }
     Ok(dirs)
+}
+
+/// The number of directories, from the first on, that get partitions. A separate `metadata.log.dir` is the last one,
+/// and gets none, because Apache Kafka would not find them there. It stays in use if it has some already.
+pub(crate) fn count_for_partitions(settings: &Settings, dirs: &[LogDir]) -> usize {
+    let list = settings.read(keys::LOG_DIRS).unwrap_or_else(|| settings.read(keys::LOG_DIR));
+    let listed = elements(&list).count().max(1);
+    let mut others = dirs.iter().skip(listed).flat_map(LogDir::partitions);
+    if others.any(|name| name.topic != METADATA_TOPIC) { dirs.len() } else { listed }
 }
 
 #[cfg(test)]

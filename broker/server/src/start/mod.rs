@@ -100,7 +100,8 @@ pub async fn start_with_stores(
     let (controller, driver) =
         Controller::open(world.clone(), metadata_dir, &settings, peers.clone(), quorum_endpoints(&bound))
             .await?;
-    let mut registrations = node_registrations(&world, &settings, &bound, &dirs);
+    let for_partitions = directories::count_for_partitions(&settings, &dirs);
+    let mut registrations = node_registrations(&world, &settings, &bound, &dirs[..for_partitions]);
     if stores.own.is_some() {
         registrations.broker.features.push(FeatureRange { name: BUCKET_FEATURE.into(), min: 0, max: 1 });
     }
@@ -108,7 +109,8 @@ pub async fn start_with_stores(
         let leftovers = dir.leftovers();
         world.spawn.spawn("leftovers", world.spawn.blocking(Box::new(move || leftovers.run())));
     });
-    let shards = Shards::start(&world, settings.node_id(), LogDirs::new(dirs), world.spawn.cores());
+    let dirs = LogDirs::new(dirs).with_partitions_in_first(for_partitions);
+    let shards = Shards::start(&world, settings.node_id(), dirs, world.spawn.cores());
     status.set_logs(Arc::clone(shards.dirs()));
     let heartbeats = ControllerChannel::new(world.clone(), &settings, controller.clone(), peers.clone());
     let cluster_id = Str::from(controller.meta().cluster_id.as_str());

@@ -19,7 +19,10 @@ pub const SHARE_VERSION: &str = "share.version";
 /// Level 1 enables streams groups (KIP-1071).
 pub const STREAMS_VERSION: &str = "streams.version";
 
-/// Lowest supported level of `metadata.version`: that of Kafka 4.0 (4.0-IV3).
+/// Lowest supported level of `metadata.version`: that of Kafka 3.7 (3.7-IV4). Its records are those of 4.0, and each
+/// request between nodes uses the version that both serve.
+pub const METADATA_VERSION_3_7: i16 = 19;
+/// Level of `metadata.version` of Kafka 4.0 (4.0-IV3).
 pub const METADATA_VERSION_4_0: i16 = 25;
 /// Level of `metadata.version` of Kafka 4.3 (4.3-IV0).
 pub const METADATA_VERSION_4_3: i16 = 30;
@@ -38,7 +41,7 @@ pub struct SupportedFeature {
 pub const SUPPORTED: &[SupportedFeature] = &[
     SupportedFeature {
         name: METADATA_VERSION,
-        min: METADATA_VERSION_4_0,
+        min: METADATA_VERSION_3_7,
         max: METADATA_VERSION_4_3,
         initial: METADATA_VERSION_4_3,
     },

@@ -13,7 +13,9 @@ mod effective;
 mod features;
 mod group;
 mod group_settings;
+pub mod kafka_file;
 mod key;
+pub mod migration;
 #[rustfmt::skip]
 #[path = "generated_keys.rs"]
 pub mod keys;
@@ -36,9 +38,9 @@ pub use check::{ConfigError, ConfigErrors, broker_def, client_metrics_def, group
 pub use definition::{ConfigDef, Kind, Scope, Support, Synonym, ValidValues};
 pub use effective::{ConfigDescription, Layers, Source, SynonymValue, Values};
 pub use features::{
-    ELR_VERSION, Features, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_4_0,
-    METADATA_VERSION_4_3, SHARE_VERSION, STREAMS_VERSION, SUPPORTED as SUPPORTED_FEATURES, SupportedFeature,
-    TRANSACTION_VERSION,
+    ELR_VERSION, Features, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_3_7,
+    METADATA_VERSION_4_0, METADATA_VERSION_4_3, SHARE_VERSION, STREAMS_VERSION,
+    SUPPORTED as SUPPORTED_FEATURES, SupportedFeature, TRANSACTION_VERSION,
 };
 pub use group::{GROUP, OffsetReset};
 pub use group_settings::{GroupSettings, Timing, check_group_together};

@@ -112,7 +112,7 @@ impl Settings {
 }
 
 /// Returns the normal form of a valid value, or `None` if the setting stays unset.
-fn parsed(name: &str, value: &str) -> Result<Option<Str>, ConfigError> {
+pub(crate) fn parsed(name: &str, value: &str) -> Result<Option<Str>, ConfigError> {
     let definition = match broker_def(name) {
         Err(_) if is_idle(name, value) => return Ok(None),
         found => found?,

@@ -134,6 +134,8 @@ mutants! {
     ForgetVote,
     /// The leader accepts a change of voters while another is not committed (KIP-853).
     ConcurrentVoterChanges,
+    /// A new leader of static voters writes them to the log, without their directory ids.
+    LogStaticVoters,
     /// The recovery point stays beyond the end of a truncated log.
     KeepRecoveryPointOnTruncate,
     /// Recovery keeps producer state of records that the log no longer has.

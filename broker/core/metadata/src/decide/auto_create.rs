@@ -2,7 +2,7 @@
 
 use super::{CONSUMER_OFFSETS, NewTopic, TRANSACTION_STATE, is_internal};
 use crate::Image;
-use klamm_settings::{Layers, TRANSACTION_VERSION, keys};
+use klamm_settings::{Layers, keys};
 use klamm_types::Str;
 
 /// Partitions, replication factor and settings of a topic that is created automatically. Returns `None` for the internal
@@ -59,7 +59,7 @@ pub fn transaction_state_topic(image: &Image, layers: Layers<'_>) -> Option<NewT
     {
         configs.push(set("min.insync.replicas", min_isr.to_string()));
     }
-    (image.features.level(TRANSACTION_VERSION) > 0).then(|| NewTopic {
+    super::serves_transactions(image).then(|| NewTopic {
         name: Str::from_static(TRANSACTION_STATE),
         partitions: layers.read(keys::TRANSACTION_STATE_LOG_NUM_PARTITIONS).cast_signed(),
         replication_factor: factor(layers.read(keys::TRANSACTION_STATE_LOG_REPLICATION_FACTOR).into()),

@@ -171,6 +171,7 @@ fn check_directories(image: &Image, new: &Registration) -> Result<(), Refused> {
 
 /// Checks that a node supports all finalized feature levels.
 fn check_features(image: &Image, what: &str, new: &Registration) -> Result<(), Refused> {
+    super::migration::check_program(image, new.id, &new.features)?;
     for (name, level) in image.features.iter() {
         let range = new.features.iter().find(|one| one.name == *name);
         if range.is_none_or(|range| !(range.min..=range.max).contains(&level)) {

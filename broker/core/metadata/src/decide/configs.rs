@@ -102,7 +102,9 @@ pub fn replace_configs(
 
 /// Returns true for the state that the controller keeps among the settings.
 fn is_marker(name: &str) -> bool {
-    [REQUESTED_FACTOR, TICKET].contains(&name) || super::bucket::is_marker(name)
+    [REQUESTED_FACTOR, TICKET].contains(&name)
+        || super::bucket::is_marker(name)
+        || super::migration::is_marker(name)
 }
 
 fn check_name(resource: &Resource) -> Result<(), Refused> {
@@ -246,7 +248,16 @@ fn changed_to(
     touched: &[&Str],
     file: &Values,
 ) -> Result<Vec<Record>, Refused> {
+    if matches!(resource.kind, ResourceKind::Topic | ResourceKind::Group) {
+        super::migration::check_settings(image, image.config(resource), &values)?;
+    }
     for name in touched {
+        if super::migration::is_marker(name) {
+            return Err(Refused::new(
+                ErrorCode::InvalidRequest,
+                format!("only `klamm migrate` changes {name}"),
+            ));
+        }
         let Some(value) = values.get(*name) else { continue };
         if let Some(definition) = dynamic_definition(resource, name)? {
             definition.check(value).map_err(|error| invalid(resource, error))?;
@@ -268,7 +279,9 @@ fn changed_to(
         check_group_together(Layers { broker: &Values::new(), all_brokers, file }, &values)?;
     }
     if resource.kind == ResourceKind::ClientMetrics && !values.is_empty() {
-        check_group_features(image)?;
+        if !super::migration::is_trial(image) {
+            check_group_features(image)?; // Kafka 3.9 has subscriptions, and none of these features
+        }
         Subscription::parse(&values).map_err(|text| Refused::new(ErrorCode::InvalidConfig, text))?;
     }
     let before = image.config(resource);

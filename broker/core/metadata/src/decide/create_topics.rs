@@ -73,12 +73,14 @@ pub fn create_topic(
 ) -> Result<Vec<Record>, Refused> {
     check_name(image, &new.name)?;
     let mut configs = checked_configs(&new.configs)?;
+    super::migration::check_settings(image, &Values::new(), &configs)?;
     super::bucket::check_tiering(image, &new.name, &configs, defaults.retention)?;
     let assignments =
         if new.assignments.is_empty() { choose(load, defaults, new)? } else { manual(image, new)? };
     let factor = requested_factor(defaults, new);
     if new.assignments.is_empty()
         && !is_internal(&new.name)
+        && !super::migration::is_trial(image)
         && usize::from(factor.unsigned_abs()) > load.registered()
     {
         configs.insert(Str::from_static(REQUESTED_FACTOR), factor.to_string().into());

@@ -35,7 +35,10 @@ pub fn unregister_node(rules: Rules<'_>, id: BrokerId) -> Result<Vec<Record>, Re
         ));
     }
     let mut records = unregister_broker(rules, id).unwrap_or_default(); // a repeated request finds no broker
-    if rules.image.controllers().any(|controller| controller.id == id) {
+    // Kafka up to 4.3 cannot read this record
+    if rules.image.controllers().any(|controller| controller.id == id)
+        && !super::migration::is_trial(rules.image)
+    {
         records.push(UnregisterControllerRecord { controller_id: id.0 }.into());
     }
     Ok(records)

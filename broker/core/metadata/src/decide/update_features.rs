@@ -5,7 +5,8 @@ use super::{
     minimum::{clear_elr, make_cluster_wide},
 };
 use crate::{
-    ELR_VERSION, FeatureRange, Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_4_3, Record,
+    ELR_VERSION, FeatureRange, Image, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_4_0,
+    METADATA_VERSION_4_3, Record,
 };
 use klamm_protocol::{ErrorCode, FeatureLevelRecord};
 use klamm_settings::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION, Values};
@@ -65,11 +66,24 @@ pub fn update_features(
         }
         records.extend(one(image, file, update)?);
     }
+    check_dependencies(image, updates)?;
     // readers need the new metadata.version for the records that depend on it
     records.sort_by_key(
         |record| !matches!(record, Record::FeatureLevel(level) if level.name == METADATA_VERSION),
     );
     Ok(records)
+}
+
+/// Kafka writes eligible leader replicas only from the `metadata.version` of 4.0 on.
+fn check_dependencies(image: &Image, updates: &[FeatureUpdate]) -> Result<(), Refused> {
+    let level = |name: &str| {
+        updates.iter().find(|one| one.name == name).map_or(image.features.level(name), |one| one.level)
+    };
+    if level(ELR_VERSION) == 0 || level(METADATA_VERSION) >= METADATA_VERSION_4_0 {
+        return Ok(());
+    }
+    let text = format!("{ELR_VERSION} 1 needs {METADATA_VERSION} {METADATA_VERSION_4_0} or higher");
+    Err(Refused::new(ErrorCode::InvalidUpdateVersion, text))
 }
 
 fn one(image: &Image, file: &Values, update: &FeatureUpdate) -> Result<Vec<Record>, Refused> {
@@ -102,6 +116,7 @@ fn one(image: &Image, file: &Values, update: &FeatureUpdate) -> Result<Vec<Recor
         )));
     }
     check_nodes(image, name, *level)?;
+    super::migration::check_level(image, name, *level)?;
     let mut records = Vec::new();
     if *level < now {
         records.extend(downgrade(image, name, now, *level, change)?);

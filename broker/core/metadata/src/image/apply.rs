@@ -310,6 +310,7 @@ impl Partition {
         if let Some(ids) = &record.directories {
             self.directories = directories(ids);
         }
+        self.directories.resize(self.replicas.len(), DirectoryId::default());
         if record.leader != NO_LEADER_CHANGE {
             self.leader = BrokerId(record.leader);
             self.leader_epoch = LeaderEpoch(self.leader_epoch.0 + 1);
@@ -323,9 +324,12 @@ impl Partition {
 
 impl From<&PartitionRecord> for Partition {
     fn from(record: &PartitionRecord) -> Self {
+        // Records from before Kafka 3.7 name no directories. The zero id stands for "not reported yet" (KIP-858).
+        let mut directories = directories(&record.directories);
+        directories.resize(record.replicas.len(), DirectoryId::default());
         Self {
             replicas: brokers(&record.replicas),
-            directories: directories(&record.directories),
+            directories,
             isr: brokers(&record.isr),
             elr: brokers(record.eligible_leader_replicas.as_deref().unwrap_or_default()),
             last_known_elr: brokers(record.last_known_elr.as_deref().unwrap_or_default()),

@@ -4,6 +4,7 @@
 mod apply;
 mod delta;
 mod parts;
+mod programs;
 mod replay;
 mod security;
 mod snapshot;
@@ -134,7 +135,7 @@ impl Image {
         SUPPORTED_FEATURES.iter().map(|one| (Str::from_static(one.name), one.min..=one.max))
     }
 
-    /// Finalized features with their levels. `kraft.version` is always 1, since the voters are always in the log.
+    /// Finalized features with their levels. `kraft.version` is given as 1: only the quorum knows if it is static.
     pub fn finalized_features(&self) -> impl Iterator<Item = (Str, i16)> {
         let levels = self.features.iter().map(|(name, level)| (name.clone(), level));
         levels.chain([(Str::from_static(KRAFT_VERSION), 1)])

@@ -20,6 +20,12 @@ impl Replay {
         self.image.replay_record(record, &mut self.delta)
     }
 
+    /// The image of the records so far.
+    #[must_use]
+    pub fn image(&self) -> &Image {
+        &self.image
+    }
+
     /// The image at `position`, and its delta from an empty image.
     #[must_use]
     pub fn finish(mut self, position: Position) -> (Image, Delta) {

@@ -33,6 +33,8 @@ pub struct SessionSettings {
     pub interval: Duration,
     /// `broker.session.timeout.ms`
     pub timeout: Duration,
+    /// The same while the cluster has nodes of Apache Kafka.
+    pub timeout_beside_kafka: Duration,
 }
 
 #[derive(Clone, Debug)]
@@ -113,6 +115,8 @@ struct Session {
     fence_issued: bool,
     /// Offset of the metadata log at which the broker was first seen fenced.
     fenced_at: Option<Offset>,
+    /// The broker may count on the longer session until it has applied this offset, at which Kafka's last node is gone.
+    beside_kafka_until: Option<Offset>,
 }
 
 /// Sessions of all brokers. Empty unless this node is the active controller.
@@ -255,6 +259,7 @@ impl Sessions {
     fn follow(&mut self, now: Mono, image: &Image) {
         self.brokers
             .retain(|id, session| image.broker(*id).is_some_and(|broker| broker.epoch == session.epoch));
+        let has_kafka_nodes = image.has_kafka_nodes();
         for broker in image.brokers() {
             let new = || Session {
                 epoch: broker.epoch,
@@ -271,8 +276,13 @@ impl Sessions {
                 fenced: broker.fenced,
                 fence_issued: false,
                 fenced_at: None,
+                beside_kafka_until: None,
             };
             let session = self.brokers.entry(broker.id).or_insert_with(new);
+            session.beside_kafka_until = match has_kafka_nodes {
+                true => Some(Offset(i64::MAX)),
+                false => session.beside_kafka_until.map(|until| until.min(image.offset())),
+            };
             session.fence_issued &= !broker.fenced;
             session.fenced = broker.fenced || session.fence_issued;
             session.fenced_at = broker.fenced.then(|| session.fenced_at.unwrap_or(image.offset()));
@@ -301,7 +311,9 @@ impl Sessions {
 
 impl Session {
     fn is_over(&self, now: Mono, settings: SessionSettings) -> bool {
-        let length = self.round_trips.session_of_controller(settings.interval, settings.timeout);
+        let is_beside_kafka = self.beside_kafka_until.is_some_and(|until| self.applied < until);
+        let timeout = if is_beside_kafka { settings.timeout_beside_kafka } else { settings.timeout };
+        let length = self.round_trips.session_of_controller(settings.interval, timeout);
         self.dead || (self.held == 0 && self.silence(now) > length.max(self.reconnect))
     }
 

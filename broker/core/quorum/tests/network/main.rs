@@ -37,6 +37,25 @@ fn invariants_hold_under_faults() {
 }
 
 #[test]
+fn invariants_hold_with_static_voters() {
+    let runs = seeds() / 5;
+    let mut all = EventCounts::default();
+    for seed in 0..runs {
+        let counts = Network::of_static_voters(seed).run();
+        all.add(&counts.unwrap_or_else(|violation| panic!("seed {seed}: {violation}")));
+    }
+    assert!(all.static_elections > runs && all.states_deleted > runs && all.upgrades > runs / 5, "{all:#?}");
+}
+
+#[test]
+fn a_leader_that_logs_static_voters_is_found() {
+    Mutant::enable(Some(Mutant::LogStaticVoters));
+    let violation = Network::of_static_voters(0).run();
+    Mutant::enable(None);
+    assert!(violation.unwrap_err().contains("a static quorum gets"));
+}
+
+#[test]
 fn a_seed_determines_the_run() {
     for seed in [3, 4, 5] {
         let trace = || run(seed).map(|counts| counts.trace).expect("the invariants hold");

@@ -34,6 +34,7 @@ fn start() -> Start {
         me: me(),
         endpoints: Vec::new(),
         voters: VoterHistory::new(voters(), false),
+        static_voters: Default::default(),
         state: None,
         log: LogShape::default(),
         snapshot: SnapshotId::BOOTSTRAP,

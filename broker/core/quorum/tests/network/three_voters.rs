@@ -42,6 +42,7 @@ impl Network {
             me: key(id),
             endpoints: vec![],
             voters: VoterHistory::new((0..3).map(voter).collect(), true),
+            static_voters: Default::default(),
             state: Some(ElectionState { epoch: LeaderEpoch(epoch), leader, voted: None }),
             log,
             snapshot: SnapshotId::BOOTSTRAP,
@@ -180,4 +181,23 @@ fn the_last_epoch_has_no_successor() {
     assert_eq!(network.deliver(0, Event::BecomeOnlyVoter), Ok(()));
     assert_eq!(network.run(), Ok(()));
     assert!(network.nodes.values().all(|one| one.epoch() == LeaderEpoch(i32::MAX) && one.leader().is_none()));
+}
+
+#[test]
+fn a_candidate_without_pre_votes_and_with_a_short_log_delays_no_election() {
+    let mut network = Network::of_two(5);
+    let end = network.nodes[&0].end();
+
+    // it stands more often than the election timeout of the others expires
+    for _ in 0..20 {
+        let epoch = LeaderEpoch(network.nodes[&0].epoch().0 + 1);
+        let log = SnapshotId::BOOTSTRAP;
+        for node in 0..2 {
+            let request = Request::Vote { epoch, candidate: key(2), voter: key(node), log, pre_vote: false };
+            assert_eq!(network.deliver(node, Event::Request { call: OUTSIDE, request }), Ok(()));
+        }
+        network.now.mono = network.now.mono.plus(TICK * 20);
+        assert_eq!((0..2).try_for_each(|node| network.deliver(node, Event::Tick)), Ok(()));
+    }
+    assert!(network.nodes[&0].committed() > Some(end), "no leader has committed a record");
 }

@@ -31,7 +31,8 @@ pub async fn handle(call: Arc<Call>, request: AlterReplicaLogDirsRequest) -> Alt
 
 fn begin(call: &Call, topic: &Str, partition: PartitionIndex, path: &str) -> Result<(), ErrorCode> {
     let broker = &call.broker;
-    let target = broker.shards.dirs().devices().find(|device| device.path() == Path::new(path));
+    let mut devices = broker.shards.dirs().for_partitions().iter().map(|dir| dir.device());
+    let target = devices.find(|device| device.path() == Path::new(path));
     let target = target.ok_or(ErrorCode::LogDirNotFound)?;
     target.check().map_err(|_| ErrorCode::KafkaStorageError)?;
     let local =

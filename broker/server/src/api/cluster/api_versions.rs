@@ -6,6 +6,7 @@ use klamm_protocol::{
     ApiKey, ApiVersionsRequest, ApiVersionsResponse, ErrorCode,
     api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey},
 };
+use klamm_settings::KRAFT_VERSION;
 use klamm_types::Str;
 use std::sync::Arc;
 
@@ -36,6 +37,7 @@ pub async fn handle(call: Arc<Call>, request: ApiVersionsRequest) -> ApiVersions
         finalized_features_epoch: image.offset().0,
         finalized_features: image
             .finalized_features()
+            .filter(|(name, _)| *name != KRAFT_VERSION || !call.broker.controller.has_static_quorum())
             .map(|(name, level)| FinalizedFeatureKey {
                 name,
                 max_version_level: level,

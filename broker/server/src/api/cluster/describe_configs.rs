@@ -1,6 +1,6 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569): the settings of resources, with values, sources and documentation.
 
-use super::{evidence, loggers, record_traces, resource};
+use super::{evidence, loggers, migration, record_traces, resource};
 use crate::{
     api::{call::Call, limits::remove_repeated},
     background::compacted_ends,
@@ -39,6 +39,9 @@ pub async fn handle(call: Arc<Call>, mut request: DescribeConfigsRequest) -> Des
     }
     if let Some(query) = evidence::query_of(&request) {
         return evidence::handle(&call, query).await;
+    }
+    if migration::is_query(&request) {
+        return migration::describe(&call);
     }
     remove_repeated(&mut request.resources, |one| {
         // a broker's id can be written in many ways

@@ -11,6 +11,7 @@ mod evidence;
 pub mod incremental_alter_configs;
 pub mod list_config_resources;
 mod loggers;
+mod migration;
 mod record_traces;
 mod resource;
 pub mod telemetry;

@@ -1,5 +1,6 @@
 //! UpdateFeatures (KIP-584): changes finalized feature levels. The updates of a request take effect together or not at all.
 
+use super::migration;
 use crate::api::call::Call;
 use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::decide::{FeatureChange, FeatureUpdate, Refused, update_features};
@@ -7,6 +8,7 @@ use klamm_protocol::{
     ErrorCode, UpdateFeaturesRequest, UpdateFeaturesResponse, update_features_request::FeatureUpdateKey,
     update_features_response::UpdatableFeatureResult,
 };
+use klamm_settings::{KRAFT_VERSION, migration::MIGRATION};
 use klamm_types::Str;
 use std::sync::Arc;
 
@@ -14,7 +16,7 @@ pub async fn decide(
     call: Arc<Call>,
     request: UpdateFeaturesRequest,
 ) -> Result<UpdateFeaturesResponse, NotController> {
-    let updates: Vec<FeatureUpdate> = request
+    let mut updates: Vec<FeatureUpdate> = request
         .feature_updates
         .iter()
         .map(|one| FeatureUpdate {
@@ -28,6 +30,17 @@ pub async fn decide(
         })
         .collect();
     let validate_only = request.validate_only;
+    if matches!(&updates[..], [only] if only.name == MIGRATION && only.level == 1) {
+        return Ok(response(&request, migration::finish(&call, validate_only).await?.err().as_ref()));
+    }
+    if call.broker.controller.has_static_quorum() {
+        updates.retain(|one| one.name != KRAFT_VERSION || one.level != 0);
+        if updates.iter().any(|one| one.name == KRAFT_VERSION && one.level == 1) {
+            let raised = migration::raise_kraft_version(&call, &updates, validate_only).await?;
+            return Ok(response(&request, raised.err().as_ref()));
+        }
+    }
+
     let broker = Arc::clone(&call.broker);
     let decided = call.broker.controller.decide(move |image| {
         match update_features(image, broker.node.settings.values(), &updates) {

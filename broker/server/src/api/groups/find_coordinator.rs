@@ -11,7 +11,6 @@ use klamm_protocol::{
     ErrorCode, FindCoordinatorRequest, FindCoordinatorResponse, find_coordinator_response::Coordinator,
 };
 use klamm_security::acl::Operation;
-use klamm_settings::TRANSACTION_VERSION;
 use klamm_share::ShareKey;
 use klamm_types::Str;
 use std::sync::Arc;
@@ -86,7 +85,7 @@ fn this_broker(call: &Call) -> Result<BrokerAddress, (ErrorCode, &'static str)> 
 /// Producers that have their id keep their coordinator at level 0, so that they can end their transactions.
 fn has_transactions(call: &Call) -> bool {
     let image = call.broker.metadata.image();
-    image.features.level(TRANSACTION_VERSION) > 0 || image.topic(TRANSACTION_STATE).is_some()
+    klamm_metadata::decide::serves_transactions(&image) || image.topic(TRANSACTION_STATE).is_some()
 }
 
 async fn coordinator_of(

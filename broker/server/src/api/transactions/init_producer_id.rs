@@ -2,9 +2,9 @@
 
 use super::error_in_version;
 use crate::{api::call::Call, transaction};
+use klamm_metadata::decide::serves_transactions;
 use klamm_protocol::{ErrorCode, InitProducerIdRequest, InitProducerIdResponse};
 use klamm_security::acl::{Operation, ResourceType};
-use klamm_settings::TRANSACTION_VERSION;
 use klamm_transaction::{Answer, Change, Producer};
 use klamm_types::{ProducerEpoch, Str};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ async fn init_transactional(
     call.check_transactional_id(Operation::Write, id)?;
     let init =
         Change::Init { timeout_ms: request.transaction_timeout_ms, expected: expected_producer(request)? };
-    if call.broker.metadata.image().features.level(TRANSACTION_VERSION) == 0 {
+    if !serves_transactions(&call.broker.metadata.image()) {
         tracing::warn!(
             transactional_id = %id,
             client_id = %call.client_id,

@@ -2,7 +2,8 @@
 
 pub mod environment;
 
-use klamm_settings::{ConfigErrors, Settings};
+use environment::Environment;
+use klamm_settings::{ConfigErrors, Settings, kafka_file};
 use klamm_types::decode_text_or_latin1;
 use std::collections::BTreeMap;
 
@@ -18,20 +19,27 @@ pub enum BadConfig {
 }
 
 /// Parses the content of `file`, which is YAML unless the name ends with `.properties`. `overrides` replace settings of the file.
+/// A `.properties` file may be Kafka's: `notes` gets what Klamm ignores in it.
 ///
 /// # Errors
 /// See [`BadConfig`].
-pub fn parse(file: &str, content: &[u8], overrides: &[(String, String)]) -> Result<Settings, BadConfig> {
+pub fn parse(
+    file: &str,
+    content: &[u8],
+    overrides: &[(String, String)],
+    notes: &mut Vec<String>,
+) -> Result<Settings, BadConfig> {
     let form = |reason| BadConfig::Form { file: file.to_owned(), reason };
     let text = decode_text_or_latin1(content).map_err(|error| form(error.to_string()))?;
-    let pairs = if file.ends_with(".properties") {
-        klamm_settings::parse_properties_text(&text)
-    } else {
-        yaml(&text)
-    };
+    let is_properties = file.ends_with(".properties");
+    let pairs = if is_properties { klamm_settings::parse_properties_text(&text) } else { yaml(&text) };
     let mut pairs = pairs.map_err(form)?;
     pairs.extend(overrides.iter().cloned());
     klamm_auth::providers::resolve(&mut pairs).map_err(form)?;
+    if is_properties {
+        Environment::add_logins_of_process(&mut pairs).map_err(|error| form(format!("{error:#}")))?;
+        notes.extend(kafka_file::adapt(&mut pairs));
+    }
     Settings::new(pairs).map_err(|errors| BadConfig::Settings { file: file.to_owned(), errors })
 }
 
@@ -64,7 +72,7 @@ mod tests {
     use klamm_settings::keys;
 
     fn check(file: &str, text: &str, expected: &str) {
-        let got = match parse(file, text.as_bytes(), &[]) {
+        let got = match parse(file, text.as_bytes(), &[], &mut Vec::new()) {
             Ok(settings) => {
                 settings.values().iter().map(|(k, v)| format!("{k}={v}")).collect::<Vec<_>>().join(" ")
             }
@@ -82,7 +90,7 @@ mod tests {
 
     #[test]
     fn properties_may_be_in_the_encoding_of_java() {
-        let settings = parse("a.properties", b"node.id=1\nbroker.rack=\xFC\n", &[]).unwrap();
+        let settings = parse("a.properties", b"node.id=1\nbroker.rack=\xFC\n", &[], &mut Vec::new()).unwrap();
         assert_eq!(settings.read(keys::BROKER_RACK).as_deref(), Some("ü"));
     }
 
@@ -90,7 +98,7 @@ mod tests {
     fn overrides_replace_settings_and_are_checked() {
         let with = |key: &str, value: &str| {
             let overrides = [(key.to_owned(), value.to_owned())];
-            parse("a.yaml", b"node.id: 1\nlog.dirs: /a\n", &overrides)
+            parse("a.yaml", b"node.id: 1\nlog.dirs: /a\n", &overrides, &mut Vec::new())
         };
         assert_eq!(with("broker.rack", "b").unwrap().read(keys::BROKER_RACK).as_deref(), Some("b"));
         assert_eq!(with("log.dirs", "/c").unwrap().read(keys::LOG_DIRS).as_deref(), Some("/c"));

@@ -216,7 +216,7 @@ pub(super) const QUORUM: &[ConfigDef] = &[
         "controller.quorum.voters",
         "",
         Check(are_voters, "comma-separated id@host:port"),
-        "Addresses of controllers, used if controller.quorum.bootstrap.servers is not set. klamm-broker format makes them the voters of a new cluster; afterwards these are in the metadata log (KIP-853).",
+        "Addresses of controllers, used if controller.quorum.bootstrap.servers is not set. klamm-broker format makes them the voters of a new cluster; afterwards these are in the metadata log (KIP-853). A static quorum of Apache Kafka keeps its voters here.",
     ),
     long(
         "follower.replication.throttled.rate",

@@ -36,7 +36,8 @@ fn feature_levels_change_if_every_node_supports_them() {
     check(&[update("tea.version", 1, upgrade)], no("has no feature tea.version"));
     check(&[update(METADATA_VERSION, 29, safe)], no("needs an unsafe downgrade"));
     check(&[update(METADATA_VERSION, 29, unsafe_)], Ok(&[(METADATA_VERSION, 29)]));
-    check(&[update(METADATA_VERSION, 0, unsafe_)], no("has levels 25 to 30, not 0"));
+    check(&[update(METADATA_VERSION, 0, unsafe_)], no("has levels 19 to 30, not 0"));
+    check(&[update(METADATA_VERSION, 21, unsafe_)], no("needs metadata.version 25"));
     check(&[update(KRAFT_VERSION, 1, upgrade)], Ok(&[]));
     check(&[update(KRAFT_VERSION, 0, safe)], no("cannot be downgraded"));
     let twice = [update(ELR_VERSION, 0, safe), update(ELR_VERSION, 1, upgrade)];

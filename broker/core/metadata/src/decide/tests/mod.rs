@@ -1,5 +1,6 @@
 mod configs;
 mod features;
+mod migration;
 mod minimum;
 mod operations;
 mod partitions;

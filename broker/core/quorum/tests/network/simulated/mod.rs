@@ -1,6 +1,7 @@
 //! A simulated network of one to five voters and an observer. Messages are lost, delayed and reordered. Nodes crash, lose their
 //! disks, are cut off, and become voters or observers. One seed determines everything.
 
+mod static_quorum;
 mod storm;
 
 use super::{
@@ -36,6 +37,9 @@ pub struct EventCounts {
     crashes: u64,
     resignations: u64,
     committed: u64,
+    pub static_elections: u64,
+    pub states_deleted: u64,
+    pub upgrades: u64,
     pub trace: u64,
 }
 
@@ -64,6 +68,9 @@ impl EventCounts {
         self.crashes += other.crashes;
         self.resignations += other.resignations;
         self.committed += other.committed;
+        self.static_elections += other.static_elections;
+        self.states_deleted += other.states_deleted;
+        self.upgrades += other.upgrades;
     }
 }
 
@@ -104,6 +111,12 @@ pub struct Network {
     snapshots: BTreeMap<SnapshotId, Snapshot>,
     oracle: Oracle,
     event_counts: EventCounts,
+    /// Empty unless the run begins with a static quorum.
+    static_voters: Voters,
+    /// Nodes that know no pre-votes, as those of Kafka 3.9.
+    without_pre_votes: BTreeSet<usize>,
+    /// An administrator has asked for `kraft.version` 1.
+    is_upgrade_requested: bool,
 
     loss: u64,
 }
@@ -124,6 +137,9 @@ impl Network {
             snapshots: BTreeMap::new(),
             oracle: Oracle::default(),
             event_counts: EventCounts::default(),
+            static_voters: Voters::default(),
+            without_pre_votes: BTreeSet::new(),
+            is_upgrade_requested: false,
 
             loss: 0,
         };
@@ -242,6 +258,10 @@ impl Network {
     fn run_step(&mut self, step: Step) -> Checked {
         match step {
             Step::Deliver { to, from, incarnation, id, request } => {
+                if let Some(answer) = self.skipped_pre_vote(from, to, &request) {
+                    self.at(0, Step::Answered { to: from, incarnation, id, answer: Ok(answer) });
+                    return Ok(());
+                }
                 if self.nodes[to].machine.is_none() {
                     let failure = if self.below(2) == 0 { Failure::Refused } else { Failure::Lost };
                     let after = if failure == Failure::Refused { MILLI } else { REQUEST_TIMEOUT };
@@ -287,6 +307,7 @@ impl Network {
         if self.nodes[node].machine.is_some() {
             return Ok(());
         }
+        self.delete_election_state(node);
         let seed = self.next();
         let bootstrap = self.nodes.len();
         let now = self.clock();
@@ -298,6 +319,7 @@ impl Network {
             me: one.disk.key,
             endpoints: vec![endpoint(one.disk.key.id)],
             voters: one.disk.voters(),
+            static_voters: self.static_voters.clone(),
             state: one.disk.state,
             log: one.disk.shape(),
             snapshot,
@@ -445,6 +467,7 @@ impl Network {
         match payload {
             Payload::Control(records) => {
                 for record in records {
+                    self.check_static_record(node, record)?;
                     self.counter += 1;
                     self.nodes[node].disk.append(epoch, self.counter, Some(record));
                     let one = &self.nodes[node];

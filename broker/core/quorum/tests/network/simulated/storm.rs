@@ -50,7 +50,8 @@ impl Network {
                 self.event_counts.resignations += u64::from(self.nodes[node].leads());
                 return self.event(node, Event::Resign);
             }
-            8 if self.may_lose_disk(node) => self.lose_disk(node),
+            // static voters do not notice a lost disk
+            8 if self.static_voters.is_empty() && self.may_lose_disk(node) => self.lose_disk(node),
             _ => {}
         }
         Ok(())
@@ -102,6 +103,7 @@ impl Network {
         let lost = voters.iter().map(|voter| voter.key).find(|key| !keys.contains(key));
         let node = self.below(keys.len() as u64) as usize;
         let request = match (lost, voters.contains(keys[node])) {
+            _ if self.wants_upgrade(leader) => Request::LogVoters,
             (Some(key), _) => Request::RemoveVoter { key },
             (None, true) if voters.len() > 1 => Request::RemoveVoter { key: keys[node] },
             (None, true) => return Ok(()),

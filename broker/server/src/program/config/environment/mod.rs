@@ -46,15 +46,24 @@ impl Environment {
 
     /// Returns `None` outside of the image, unless a variable sets a listener.
     pub fn of_process() -> Option<Self> {
+        let this = Self::read_variables();
+        let is_listeners = |name: &String| name.starts_with("KAFKA_") && name.ends_with("_LISTENERS");
+        (this.get(IN_IMAGE).is_some() || this.variables.keys().any(is_listeners)).then_some(this)
+    }
+
+    /// Adds the logins of the JAAS file that `KAFKA_OPTS` names to the settings of a file that speaks of SASL.
+    pub fn add_logins_of_process(pairs: &mut Pairs) -> anyhow::Result<()> {
+        if !pairs.contains_key("listeners") || !pairs.keys().any(|name| name.contains("sasl.")) {
+            return Ok(());
+        }
+        secrets::add_logins(&Self::read_variables(), pairs)
+    }
+
+    fn read_variables() -> Self {
         let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
             Some((name.into_string().ok()?, value.to_string_lossy().trim().to_owned()))
         };
-        let this = Self {
-            variables: std::env::vars_os().filter_map(text).collect(),
-            read: |file| std::fs::read(file),
-        };
-        let is_listeners = |name: &String| name.starts_with("KAFKA_") && name.ends_with("_LISTENERS");
-        (this.get(IN_IMAGE).is_some() || this.variables.keys().any(is_listeners)).then_some(this)
+        Self { variables: std::env::vars_os().filter_map(text).collect(), read: |file| std::fs::read(file) }
     }
 
     pub fn node(&self, overrides: &[(String, String)]) -> anyhow::Result<Node> {
@@ -66,6 +75,7 @@ impl Environment {
         defaults::add(self, &mut pairs, &mut notes)?;
         secrets::add_logins(self, &mut pairs)?;
         klamm_auth::providers::resolve(&mut pairs).map_err(|reason| anyhow!(reason))?;
+        notes.extend(klamm_settings::kafka_file::adapt(&mut pairs));
         remove_unknown(&mut pairs, &mut notes);
         let settings = Settings::new(pairs).context("the KAFKA_ variables")?;
         let cluster_id = CLUSTER_IDS.iter().find_map(|name| self.get(name)).map(str::to_owned);

@@ -39,20 +39,20 @@ pub fn add_logins(environment: &Environment, pairs: &mut Pairs) -> anyhow::Resul
     pairs.remove("opts");
     let sections = sections(&read_text(environment, file)?).with_context(|| file.to_owned())?;
     let listeners = pairs["listeners"].to_lowercase();
-    for listener in parse_listeners(&listeners).unwrap_or_default() {
+    // a broker logs in at the controllers with the settings of their listener
+    let controllers =
+        pairs.get("controller.listener.names").map(|names| names.to_lowercase()).unwrap_or_default();
+    let own = parse_listeners(&listeners).unwrap_or_default().into_iter().map(|listener| listener.name);
+    for listener in own.chain(klamm_settings::elements(&controllers)) {
         let section = |name: &str| sections.iter().find(|section| section.name == name);
-        let own = section(&format!("{}.KafkaServer", listener.name)).or_else(|| section("KafkaServer"));
+        let own = section(&format!("{listener}.KafkaServer")).or_else(|| section("KafkaServer"));
         for module in own.iter().flat_map(|section| &section.modules) {
             let class = module.split_whitespace().next().unwrap_or_default();
             let known = MODULES.iter().find(|(name, _)| class.ends_with(name));
             let (_, mechanisms) =
                 known.with_context(|| format!("{file} has a login module that Klamm lacks"))?;
             for mechanism in *mechanisms {
-                set_default(
-                    pairs,
-                    &format!("listener.name.{}.{mechanism}.sasl.jaas.config", listener.name),
-                    module,
-                );
+                set_default(pairs, &format!("listener.name.{listener}.{mechanism}.sasl.jaas.config"), module);
             }
         }
     }

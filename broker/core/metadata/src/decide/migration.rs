@@ -1,0 +1,154 @@
+//! The trial of Klamm in a cluster of Apache Kafka: until its end, the metadata stays what that Kafka can take back
+//! (ADR 65).
+//!
+//! A cluster is in its trial while a controller of Kafka is registered. The last of these registrations can be replaced
+//! only by an active controller of Klamm, which first stores a marker. So the trial outlasts Kafka's last node.
+
+use super::{Refused, apply, minimum::set, newer_features, update_features};
+use crate::{FeatureRange, Image, Record, Release, Resource};
+use klamm_protocol::{ErrorCode, UnregisterControllerRecord};
+use klamm_settings::{
+    Values,
+    migration::{MIGRATION, Stage},
+};
+use klamm_types::{BrokerId, Str};
+use std::collections::BTreeMap;
+
+/// Marker among the settings of all brokers, beside [`MIGRATION`]: the highest feature levels that Kafka's last
+/// controllers supported, as `name=level,…`.
+const LEVELS: &str = "klamm.migration.levels";
+
+/// Settings of topics and groups that Kafka does not know. It drops them, or refuses each later change of the topic.
+const OWN_SETTINGS: [&str; 3] = ["klamm.", "confluent.", "errors.deadletterqueue."];
+
+const REMEDY: &str = "end the trial with `klamm migrate finish` first";
+
+pub(super) fn is_marker(name: &str) -> bool {
+    [MIGRATION, LEVELS].contains(&name)
+}
+
+#[must_use]
+pub fn migration_stage(image: &Image) -> Stage {
+    let stored = image.config(&Resource::all_brokers()).get(MIGRATION).and_then(|name| Stage::of_name(name));
+    stored.unwrap_or(if image.has_kafka_controllers() { Stage::Trial } else { Stage::None })
+}
+
+pub(super) fn is_trial(image: &Image) -> bool {
+    migration_stage(image) == Stage::Trial
+}
+
+/// Records that keep the markers of the trial current. The active controller proposes them before each decision.
+#[must_use]
+pub fn mark_trial(image: &Image) -> Vec<Record> {
+    if !image.has_kafka_controllers() || !is_trial(image) {
+        return Vec::new();
+    }
+
+    let all_brokers = Resource::all_brokers();
+    let levels: Vec<_> = kafka_levels(image).iter().map(|(name, level)| format!("{name}={level}")).collect();
+    let markers = [(MIGRATION, Str::from_static(Stage::Trial.name())), (LEVELS, Str::from(levels.join(",")))];
+    let changed = markers.iter().filter(|(name, value)| image.config(&all_brokers).get(*name) != Some(value));
+    changed.map(|(name, value)| set(&all_brokers, name, Some(value))).collect()
+}
+
+/// The highest levels that all controllers of Kafka support, or that the last of them supported.
+fn kafka_levels(image: &Image) -> BTreeMap<&str, i16> {
+    let controllers: Vec<_> = image.controllers().filter(|one| one.program().is_kafka()).collect();
+    let Some(first) = controllers.first() else {
+        let stored = image.config(&Resource::all_brokers()).get(LEVELS).map_or("", Str::as_str);
+        let pairs = stored.split(',').filter_map(|pair| pair.split_once('='));
+        return pairs.filter_map(|(name, level)| Some((name, level.parse().ok()?))).collect();
+    };
+
+    let mut levels: BTreeMap<_, _> = first.features.iter().map(|one| (one.name.as_str(), one.max)).collect();
+    for controller in &controllers {
+        for (name, level) in &mut levels {
+            let range = controller.features.iter().find(|one| one.name == *name);
+            *level = range.map_or(0, |range| range.max.min(*level));
+        }
+    }
+    levels
+}
+
+pub(super) fn check_level(image: &Image, name: &str, level: i16) -> Result<(), Refused> {
+    if !is_trial(image) || level <= kafka_levels(image).get(name).copied().unwrap_or(0) {
+        return Ok(());
+    }
+    let text = format!("the Apache Kafka of this cluster could not return at {name} {level}: {REMEDY}");
+    Err(Refused::new(ErrorCode::InvalidUpdateVersion, text))
+}
+
+/// Checks the settings that a topic or a group gets. What it had before may stay.
+pub(super) fn check_settings(image: &Image, before: &Values, values: &Values) -> Result<(), Refused> {
+    let mut changed = values.iter().filter(|(name, value)| before.get(*name) != Some(value));
+    let own = changed.find(|(name, value)| {
+        let is_tiered = name.as_str() == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true");
+        is_tiered || OWN_SETTINGS.iter().any(|prefix| name.starts_with(prefix))
+    });
+    match own.filter(|_| is_trial(image)) {
+        None => Ok(()),
+        Some((name, _)) => {
+            let text = format!("Apache Kafka could not take this cluster back with {name}: {REMEDY}");
+            Err(Refused::new(ErrorCode::InvalidConfig, text))
+        }
+    }
+}
+
+pub(super) fn check_program(image: &Image, id: BrokerId, features: &[FeatureRange]) -> Result<(), Refused> {
+    if migration_stage(image) != Stage::Finished || !FeatureRange::program_of(features).is_kafka() {
+        return Ok(());
+    }
+    let text = format!("node {id} runs Apache Kafka, but `klamm migrate finish` has closed the way back");
+    Err(Refused::new(ErrorCode::UnsupportedVersion, text))
+}
+
+/// Records that end the trial, and give the cluster the feature levels of a new one. `members` are the voters, and the
+/// observers that fetch the metadata log.
+///
+/// # Errors
+/// `INVALID_UPDATE_VERSION` while a node runs Kafka, and for a cluster that never was Kafka's.
+pub fn finish_migration(
+    image: &Image,
+    file: &Values,
+    release: &Release,
+    members: &[BrokerId],
+) -> Result<Vec<Record>, Refused> {
+    let refuse = |text: String| Err(Refused::new(ErrorCode::InvalidUpdateVersion, text));
+    match migration_stage(image) {
+        Stage::None => return refuse("this cluster was never one of Apache Kafka".to_owned()),
+        Stage::Finished => return Ok(Vec::new()),
+        Stage::Trial => {}
+    }
+
+    if let Some(broker) = image.brokers().find(|one| one.program().is_kafka()) {
+        return refuse(format!(
+            "broker {} last ran Apache Kafka: exchange it, or remove it with `kafka-cluster unregister`",
+            broker.id
+        ));
+    }
+
+    // Kafka up to 4.3 keeps the registration of a removed controller for ever, and it would block the new levels
+    let mut records: Vec<Record> = Vec::new();
+    for controller in image.controllers().filter(|one| one.program().is_kafka()) {
+        if members.contains(&controller.id) {
+            return refuse(format!("controller {} last ran Apache Kafka: exchange it", controller.id));
+        }
+        records.push(UnregisterControllerRecord { controller_id: controller.id.0 }.into());
+    }
+
+    let all_brokers = Resource::all_brokers();
+    records.push(set(&all_brokers, MIGRATION, Some(&Str::from_static(Stage::Finished.name()))));
+    records.push(set(&all_brokers, LEVELS, None));
+
+    let mut next = image.clone();
+    apply(&mut next, &records)?;
+    records.extend(update_features(&next, file, &newer_features(&next, release))?);
+    Ok(records)
+}
+
+/// Returns true if new transactional producers are served. Level 0 keeps the way back to a version of Klamm without
+/// transactions open (ADR 36), but in a cluster of Kafka it only selects the oldest protocol.
+#[must_use]
+pub fn serves_transactions(image: &Image) -> bool {
+    image.features.level(klamm_settings::TRANSACTION_VERSION) > 0 || is_trial(image)
+}

@@ -1,0 +1,93 @@
+use super::*;
+use crate::{FeatureRange, METADATA_VERSION};
+use klamm_protocol::FeatureLevelRecord;
+use klamm_settings::migration::{MIGRATION, Stage};
+
+fn klamm(id: i32) -> Registration {
+    Registration { id: BrokerId(id), directories: vec![volume(id)], ..Registration::default() }
+}
+
+/// A node of Kafka 3.9.
+fn kafka(id: i32) -> Registration {
+    Registration {
+        features: vec![FeatureRange { name: METADATA_VERSION.into(), min: 1, max: 21 }],
+        ..klamm(id)
+    }
+}
+
+/// Registers a combined node, as the driver does it.
+fn start(image: &Image, node: &Registration) -> Image {
+    let image = apply_all(image, &mark_trial(image));
+    let image = apply_all(&image, &register_controller(&image, node).unwrap());
+    let (epoch, records) = register_broker(rules(&image), node, false, Offset(5)).unwrap();
+    let image = apply_all(&image, &records);
+    apply_all(&image, &unfence_broker(rules(&image), node.id, epoch).unwrap())
+}
+
+/// Node 0 ran Kafka 3.9 at the level of 3.8, and runs Klamm now.
+fn exchanged() -> Image {
+    let level = FeatureLevelRecord { name: METADATA_VERSION.into(), feature_level: 20 };
+    start(&start(&apply_all(&Image::default(), &[level.into()]), &kafka(0)), &klamm(0))
+}
+
+fn finish(image: &Image, members: &[BrokerId]) -> Result<Image, Refused> {
+    finish_migration(image, &Values::new(), Release::THIS, members).map(|records| apply_all(image, &records))
+}
+
+#[test]
+fn the_trial_outlasts_the_last_node_of_kafka_and_a_snapshot() {
+    let image = Image::from_records(exchanged().to_records(), Position::default()).unwrap();
+    assert!(!image.has_kafka_nodes() && serves_transactions(&image));
+    assert_eq!(migration_stage(&image), Stage::Trial);
+
+    let replaced = replace_configs(&image, &Resource::all_brokers(), Values::new(), &Values::new());
+    assert_eq!(replaced, Ok(Vec::new()));
+    let delete = Alteration { name: MIGRATION.into(), operation: Operation::Delete, value: None };
+    let deleted = alter_configs(&image, &Resource::all_brokers(), &[delete], &Values::new());
+    refused(deleted, ErrorCode::InvalidRequest, "klamm migrate");
+}
+
+#[test]
+fn levels_rise_only_as_far_as_that_kafka_reads_them() {
+    let raise = |name: &str, level| {
+        let update = FeatureUpdate { name: name.into(), level, change: Some(FeatureChange::Upgrade) };
+        update_features(&exchanged(), &Values::new(), &[update])
+    };
+    assert!(raise(METADATA_VERSION, 21).is_ok());
+    refused(raise(METADATA_VERSION, 22), ErrorCode::InvalidUpdateVersion, "klamm migrate finish");
+    refused(raise("group.version", 1), ErrorCode::InvalidUpdateVersion, "klamm migrate finish");
+}
+
+#[test]
+fn own_settings_wait_for_the_end_of_the_trial() {
+    let image = create(&exchanged(), DEFAULTS, &wanted("old", 1, 1)).unwrap();
+    let topic = |name: &str, value: &str| NewTopic {
+        configs: vec![(name.into(), Some(value.into()))],
+        ..wanted("new", 1, 1)
+    };
+    for (name, value) in [("klamm.durability", "fsync"), ("remote.storage.enable", "true")] {
+        refused(
+            create(&image, DEFAULTS, &topic(name, value)),
+            ErrorCode::InvalidConfig,
+            "klamm migrate finish",
+        );
+        let set = Alteration { name: name.into(), operation: Operation::Set, value: Some(value.into()) };
+        let altered = alter_configs(&image, &Resource::topic("old".into()), &[set], &Values::new());
+        refused(altered, ErrorCode::InvalidConfig, "klamm migrate finish");
+    }
+    assert!(create(&finish(&image, &[]).unwrap(), DEFAULTS, &topic("klamm.durability", "fsync")).is_ok());
+}
+
+#[test]
+fn the_end_needs_all_nodes_and_closes_the_way_back() {
+    refused(finish(&brokers(&[None]), &[]), ErrorCode::InvalidUpdateVersion, "never");
+    refused(finish(&start(&exchanged(), &kafka(1)), &[]), ErrorCode::InvalidUpdateVersion, "broker 1");
+    let image = apply_all(&exchanged(), &register_controller(&exchanged(), &kafka(7)).unwrap());
+    refused(finish(&image, &[BrokerId(7)]), ErrorCode::InvalidUpdateVersion, "controller 7");
+
+    let image = finish(&image, &[BrokerId(0)]).unwrap();
+    assert_eq!(migration_stage(&image), Stage::Finished);
+    assert!(newer_features(&image, Release::THIS).is_empty() && !image.has_kafka_nodes());
+    assert_eq!(finish(&image, &[]), Ok(image.clone()));
+    refused(register_controller(&image, &kafka(0)), ErrorCode::UnsupportedVersion, "way back");
+}

@@ -1,0 +1,79 @@
+//! The requests of `klamm migrate`, and the end of a static quorum (ADR 65).
+
+use crate::api::{call::Call, controller::raft::change_voters};
+use klamm_broker_controller::{Decision, NotController};
+use klamm_metadata::{
+    ResourceKind,
+    decide::{FeatureChange, FeatureUpdate, Refused, finish_migration, migration_stage},
+};
+use klamm_protocol::{
+    DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
+    describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
+};
+use klamm_quorum::{Request, Role};
+use klamm_security::acl::Operation;
+use klamm_settings::migration::{MIGRATION, Stage};
+use std::collections::BTreeMap;
+
+pub(super) fn is_query(request: &DescribeConfigsRequest) -> bool {
+    let [resource] = &request.resources[..] else { return false };
+    let has_key = matches!(resource.configuration_keys.as_deref(), Some([key]) if *key == MIGRATION);
+    has_key && resource.resource_type == ResourceKind::Broker.wire() && resource.resource_name.is_empty()
+}
+
+/// Returns the stage, and the program of each registered node. Clients cannot reach separate controllers themselves.
+pub(super) fn describe(call: &Call) -> DescribeConfigsResponse {
+    let image = call.broker.metadata.image();
+    let controllers = image.controllers().map(|one| (one.id, one.program()));
+    let programs: BTreeMap<_, _> =
+        controllers.chain(image.brokers().map(|one| (one.id, one.program()))).collect();
+
+    let stage = (MIGRATION.to_owned(), migration_stage(&image).name().to_owned());
+    let nodes = programs.into_iter().map(|(id, program)| (id.to_string(), program.encode()));
+    let entries = nodes.chain([stage]).map(|(name, value)| DescribeConfigsResourceResult {
+        name: name.into(),
+        value: Some(value.into()),
+        read_only: true,
+        ..Default::default()
+    });
+
+    let mut result =
+        DescribeConfigsResult { resource_type: ResourceKind::Broker.wire(), ..Default::default() };
+    match call.check_cluster(Operation::DescribeConfigs) {
+        Ok(()) => result.configs = entries.collect(),
+        Err(code) => result.error_code = code.code(),
+    }
+    DescribeConfigsResponse { results: vec![result], ..Default::default() }
+}
+
+pub(super) async fn finish(call: &Call, validate_only: bool) -> Result<Result<(), Refused>, NotController> {
+    let quorum = call.broker.controller.quorum();
+    let Role::Leader(leader) = quorum.role() else { return Err(NotController) };
+    let members: Vec<_> = leader.voters.keys().chain(leader.observers.keys()).map(|key| key.id).collect();
+    let release = call.broker.node.settings.release;
+
+    let decided = call.broker.controller.decide_by_rules(move |rules| {
+        let records = finish_migration(rules.image, rules.file, release, &members);
+        let records = records.map(|records| if validate_only { Vec::new() } else { records });
+        records.map(|records| Decision { records, answer: () }).into()
+    });
+    decided.await
+}
+
+/// The level is in a control record, which cannot be committed together with the records of other features.
+pub(super) async fn raise_kraft_version(
+    call: &Call,
+    updates: &[FeatureUpdate],
+    validate_only: bool,
+) -> Result<Result<(), Refused>, NotController> {
+    let refuse = |text: &str| Ok(Err(Refused::new(ErrorCode::InvalidUpdateVersion, text)));
+    if migration_stage(&call.broker.metadata.image()) == Stage::Trial {
+        return refuse(
+            "kraft.version cannot be lowered again: end the trial with `klamm migrate finish` first",
+        );
+    }
+    if !matches!(updates, [only] if only.change == Some(FeatureChange::Upgrade)) {
+        return refuse("kraft.version needs an upgrade of its own: --feature kraft.version=1");
+    }
+    if validate_only { Ok(Ok(())) } else { change_voters(call, None, Request::LogVoters).await }
+}

@@ -1,0 +1,58 @@
+//! The checks of a start that change nothing and connect to nothing.
+
+use super::{config::BadConfig, export::Export};
+use crate::start::check::check_settings;
+use anyhow::ensure;
+use klamm_broker_controller::{inspect_folders, metadata_directory};
+use klamm_settings::Settings;
+use klamm_storage::LogDir;
+use klamm_world::{World, real};
+use serde_json::{Value, json};
+
+/// Logins start tasks, for example to fetch the keys of an issuer. Here they are on a runtime that never runs.
+pub fn without_tasks<T>(check: impl FnOnce(&World) -> T) -> anyhow::Result<T> {
+    let idle = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let checked = {
+        let _entered = idle.enter();
+        check(&real::world())
+    };
+    idle.shutdown_background();
+    Ok(checked)
+}
+
+pub fn logins_and_certificates(world: &World, settings: &Settings) -> anyhow::Result<()> {
+    check_settings(world, settings)?;
+    Export::check(world, settings)
+}
+
+/// Refuses folders that Klamm cannot take.
+pub fn folders(settings: &Settings) -> anyhow::Result<()> {
+    let obstacles = inspect_folders(real::world().disk.as_ref(), settings);
+    let reasons: Vec<_> = obstacles.iter().map(ToString::to_string).collect();
+    ensure!(reasons.is_empty(), "{}", reasons.join("\n"));
+    Ok(())
+}
+
+/// The document for `klamm migrate check`. `cluster` is null if the folders are not on this machine.
+pub fn report(settings: anyhow::Result<Settings>, notes: &[String]) -> anyhow::Result<Value> {
+    let settings = match settings {
+        Ok(settings) => settings,
+        Err(error) => {
+            let stops = match error.downcast()? {
+                BadConfig::Settings { errors, .. } => errors.0.iter().map(ToString::to_string).collect(),
+                BadConfig::Form { reason, .. } => vec![reason],
+            };
+            return Ok(json!({"stops": stops, "changes": notes}));
+        }
+    };
+
+    without_tasks(|world| {
+        let disk = world.disk.as_ref();
+        let mut stops: Vec<_> = inspect_folders(disk, &settings).iter().map(ToString::to_string).collect();
+        stops.extend(logins_and_certificates(world, &settings).err().map(|error| format!("{error:#}")));
+
+        let identity = LogDir::identity(disk, &metadata_directory(&settings)).ok().flatten();
+        let cluster = identity.map(|meta| meta.cluster_id);
+        json!({"node": settings.node_id().0, "cluster": cluster, "stops": stops, "changes": notes})
+    })
+}
