@@ -18,6 +18,7 @@ mod doctor;
 mod down;
 mod groups;
 mod local;
+mod migrate;
 mod optimisation;
 mod output;
 mod place;
@@ -89,6 +90,8 @@ enum Command {
     Trace(trace::Arguments),
     /// Find what is wrong with machines, cluster, topics, clients and groups, and what to change
     Doctor(doctor::Arguments),
+    /// Replace Apache Kafka in place, node by node
+    Migrate(migrate::Arguments),
     /// Measure a cluster with your records, and show what batch size, compression and partitions would gain
     Bench(bench::Arguments),
     /// Collect a bug report without records and secrets
@@ -138,6 +141,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Trace(arguments) => trace::run(arguments).await,
         Command::Console(arguments) => console::run(arguments).await,
         Command::Doctor(arguments) => doctor::run(arguments).await,
+        Command::Migrate(arguments) => migrate::run(arguments).await,
         Command::Bench(arguments) => bench::run(arguments).await,
         Command::Report(arguments) => report::run(arguments).await,
         Command::Connect(arguments) => connect::run(arguments).await,

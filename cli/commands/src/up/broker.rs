@@ -144,7 +144,7 @@ pub async fn format(folder: &Folder, id: BrokerId) -> anyhow::Result<()> {
 }
 
 /// `klamm-broker` from the folder of this program, else from the PATH.
-fn program() -> Command {
+pub fn program() -> Command {
     let own = std::env::current_exe().unwrap_or_default().with_file_name("klamm-broker");
     Command::new(if own.exists() { own } else { PathBuf::from("klamm-broker") })
 }

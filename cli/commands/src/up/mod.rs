@@ -4,7 +4,7 @@
 //! A call takes the lock of the cluster's folder, and then starts the cluster or changes the running one (ADR 60).
 
 mod addresses;
-mod broker;
+pub mod broker;
 mod brokers;
 mod bucket;
 mod change;

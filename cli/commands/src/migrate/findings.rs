@@ -1,0 +1,205 @@
+//! The obstacles to the exchange and the differences after it, with their remedies.
+
+use super::observe::{Node, Observed};
+use klamm_sdk::{ConfigEntry, ConfigSource};
+use klamm_settings::{
+    ConfigError, Kind, METADATA_VERSION, METADATA_VERSION_3_7, METADATA_VERSION_4_3, Release, Support,
+    broker_def, kafka_file,
+    migration::{KAFKA_TIMEOUTS, Program},
+    parse_listeners, topic_def,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The highest `metadata.version` of Kafka 3.9.
+const KAFKA_3_9: i16 = 21;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    Stops,
+    Changes,
+}
+
+/// Each finding with the nodes or topics that have it.
+#[derive(Debug, Default)]
+pub struct Findings(pub BTreeMap<(Effect, String), BTreeSet<String>>);
+
+impl Findings {
+    pub fn of(observed: &Observed) -> Self {
+        let mut findings = Self::default();
+        if observed.nodes.values().all(|node| node.program == Some(Program::Klamm)) {
+            return findings;
+        }
+
+        findings.check_cluster(observed);
+        for (id, node) in &observed.nodes {
+            let place = format!("node {id}");
+            findings.check_version(&place, node);
+            findings.check_set_values(&place, &node.settings);
+            findings.check_defaults(&place, &node.settings);
+        }
+        findings.check_topics(observed);
+        findings
+    }
+
+    pub fn add(&mut self, effect: Effect, place: &str, text: impl Into<String>) {
+        self.0.entry((effect, text.into())).or_default().insert(place.to_owned());
+    }
+
+    pub fn count(&self, effect: Effect) -> usize {
+        self.0.keys().filter(|(other, _)| *other == effect).count()
+    }
+
+    fn check_cluster(&mut self, observed: &Observed) {
+        let mut add = |effect, text: &str| self.add(effect, "cluster", text);
+        if observed.active_controller.is_none() {
+            return add(Effect::Stops, "the metadata is in ZooKeeper: migrate to KRaft with Kafka 3.9 first");
+        }
+
+        if observed.features.level(METADATA_VERSION) < METADATA_VERSION_3_7 {
+            add(
+                Effect::Stops,
+                "metadata.version is below 3.7-IV4: run `kafka-features upgrade --metadata 3.9`",
+            );
+        }
+        if let Err(newer) = Release::THIS.check(&observed.features) {
+            add(Effect::Stops, &newer.to_string());
+        }
+        if observed.nodes.values().filter(|node| node.is_controller).count() < 3 {
+            add(
+                Effect::Changes,
+                "the quorum has no majority while one controller is down: keep that step short",
+            );
+        }
+        add(Effect::Changes, "there is no JMX: set klamm.http.listener, and read the metrics at /metrics");
+    }
+
+    fn check_version(&mut self, place: &str, node: &Node) {
+        let Some(program @ Program::Kafka(level)) = node.program else { return };
+        if level < KAFKA_3_9 {
+            self.add(Effect::Stops, place, format!("{program} is too old: upgrade it to 3.9 or later first"));
+        } else if level > METADATA_VERSION_4_3 {
+            self.add(
+                Effect::Stops,
+                place,
+                format!("{program} is newer than this Klamm knows: upgrade Klamm"),
+            );
+        } else if level == KAFKA_3_9 {
+            self.add(
+                Effect::Changes,
+                place,
+                "clients older than Kafka 2.1 stop working, as with Kafka 4: upgrade them",
+            );
+        }
+    }
+
+    /// Applies the rules of a start to the values that the broker shows. It hides secrets and unknown settings.
+    fn check_set_values(&mut self, place: &str, settings: &[ConfigEntry]) {
+        let set = settings.iter().filter(|entry| entry.source != ConfigSource::Default);
+        let mut pairs: BTreeMap<_, _> = set
+            .filter_map(|entry| Some((entry.name.to_string(), entry.value.as_ref()?.to_string())))
+            .collect();
+        for note in kafka_file::adapt(&mut pairs) {
+            self.add(Effect::Changes, place, note);
+        }
+
+        let advertised = pairs.get("advertised.listeners").or(pairs.get("listeners"));
+        if advertised
+            .and_then(|list| parse_listeners(list))
+            .is_some_and(|all| all.iter().any(|one| one.host.is_empty()))
+        {
+            let text = "a listener without a host advertises the output of `hostname`, which may lack the domain: set \
+                        the host in advertised.listeners";
+            self.add(Effect::Changes, place, text);
+        }
+
+        for (name, value) in &pairs {
+            let definition = broker_def(name);
+            let is_on = value.eq_ignore_ascii_case("true");
+            if name == "remote.log.storage.system.enable" && is_on {
+                self.add(
+                    Effect::Stops,
+                    place,
+                    format!("{name} loads Kafka's plug-ins for tiered storage: remove it"),
+                );
+            } else if name == "zookeeper.metadata.migration.enable" && is_on {
+                self.add(
+                    Effect::Stops,
+                    place,
+                    "the migration from ZooKeeper is not finished: finish it first",
+                );
+            } else if let Ok(definition) = definition {
+                match (definition.check(value), definition.support) {
+                    (Err(error), _) => self.add(Effect::Stops, place, error.to_string()),
+                    (Ok(()), Support::NoEffect(why)) if !definition.is_default(value) => {
+                        self.add(Effect::Changes, place, format!("{name} has no effect: {why}"));
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    fn check_defaults(&mut self, place: &str, settings: &[ConfigEntry]) {
+        for entry in settings.iter().filter(|entry| entry.source == ConfigSource::Default) {
+            let (Ok(definition), Some(value)) = (broker_def(&entry.name), &entry.value) else { continue };
+            let Some(default) = definition.default.filter(|_| !definition.is_default(value)) else {
+                continue;
+            };
+            let name = definition.name;
+
+            // Kafka shows its node id as broker.id, and lists of Java's classes and protocols
+            let is_comparable =
+                !matches!(definition.kind, Kind::List | Kind::Class | Kind::String) && name != "broker.id";
+            if KAFKA_TIMEOUTS.iter().any(|(key, _)| key.name == name)
+                || name == "broker.heartbeat.interval.ms"
+            {
+                let text = "failures are detected within 0.6 s once Kafka's last node is gone: where nodes stall for \
+                            longer, set broker.session.timeout.ms and controller.quorum.fetch.timeout.ms on all nodes";
+                self.add(Effect::Changes, "cluster", text);
+            } else if is_comparable && matches!(definition.support, Support::Yes) {
+                let text =
+                    format!("the default of {name} is {default}, not {value}: set it to keep the old value");
+                self.add(Effect::Changes, place, text);
+            }
+        }
+    }
+
+    fn check_topics(&mut self, observed: &Observed) {
+        for topic in &observed.metadata.topics {
+            let place = format!("topic {}", topic.name);
+            let Some(settings) = observed.topic_settings.get(&topic.name) else {
+                self.add(
+                    Effect::Stops,
+                    &place,
+                    "the settings cannot be read: give this user DescribeConfigs",
+                );
+                continue;
+            };
+
+            let minimum = settings.iter().find(|entry| entry.name == "min.insync.replicas");
+            let minimum = minimum.and_then(|entry| entry.value.as_ref()?.parse().ok()).unwrap_or(1);
+            if topic.partitions.iter().any(|one| one.replicas.len() <= minimum) {
+                let text =
+                    "producers wait while one broker is down: use more replicas than min.insync.replicas";
+                self.add(Effect::Changes, &place, text);
+            }
+            for entry in settings.iter().filter(|entry| entry.source == ConfigSource::Topic) {
+                self.check_topic_setting(&place, &entry.name, entry.value.as_deref().unwrap_or_default());
+            }
+        }
+    }
+
+    fn check_topic_setting(&mut self, place: &str, name: &str, value: &str) {
+        if name == "remote.storage.enable" && value.eq_ignore_ascii_case("true") {
+            let text = "Klamm cannot read Kafka's tiered storage: mirror the topic, or switch tiering off";
+            return self.add(Effect::Stops, place, text);
+        }
+        match topic_def(name).and_then(|definition| definition.check(value)) {
+            Ok(()) => {}
+            Err(ConfigError::Unknown { .. }) => {
+                self.add(Effect::Changes, place, format!("{name} has no effect: delete it"))
+            }
+            Err(error) => self.add(Effect::Changes, place, format!("{error}: change it")),
+        }
+    }
+}

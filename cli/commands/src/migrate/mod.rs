@@ -1,0 +1,33 @@
+//! `klamm migrate`: accompanies the exchange of Apache Kafka's nodes for Klamm's (docs/start/migrate.md).
+
+mod check;
+mod findings;
+mod finish;
+mod node_file;
+mod observe;
+mod order;
+#[cfg(test)]
+mod tests;
+
+use clap::{Args, Subcommand};
+
+#[derive(Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Show what would stop or change with Klamm, which node runs what, and whether the next one may stop
+    Check(check::Arguments),
+    /// End the trial: allow all features of Klamm, and close the way back to Kafka
+    Finish(finish::Arguments),
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    match arguments.command {
+        Command::Check(arguments) => check::run(arguments).await,
+        Command::Finish(arguments) => finish::run(arguments).await,
+    }
+}

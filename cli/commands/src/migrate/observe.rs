@@ -1,0 +1,137 @@
+//! Reads the state of a cluster of Kafka, of Klamm or of both, through the listeners for clients.
+
+use anyhow::Context;
+use klamm_client::{ClientError, check_error_code};
+use klamm_protocol::{
+    ApiVersionsRequest, DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource,
+};
+use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, Metadata, Quorum};
+use klamm_settings::{
+    Features, METADATA_VERSION,
+    migration::{MIGRATION, Program, Stage},
+};
+use klamm_types::{BrokerId, Str};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The resource type of brokers in DescribeConfigs.
+const BROKER: i8 = 4;
+
+/// A member of the quorum counts as running if it had the whole metadata log within this time.
+const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
+
+#[derive(Default)]
+pub struct Observed {
+    /// Only a broker of Klamm can tell.
+    pub stage: Option<Stage>,
+    pub nodes: BTreeMap<BrokerId, Node>,
+    /// `None` with ZooKeeper.
+    pub active_controller: Option<BrokerId>,
+    pub features: Features,
+    pub metadata: Metadata,
+    pub topic_settings: BTreeMap<Str, Vec<ConfigEntry>>,
+}
+
+#[derive(Default)]
+pub struct Node {
+    /// Unknown for a separate controller or a stopped broker, unless a broker runs Klamm.
+    pub program: Option<Program>,
+    pub is_broker: bool,
+    pub is_controller: bool,
+    pub is_down: bool,
+    /// Those of a running broker of Kafka.
+    pub settings: Vec<ConfigEntry>,
+}
+
+pub async fn observe(cluster: &Cluster) -> anyhow::Result<Observed> {
+    let mut observed = Observed { metadata: cluster.metadata(None).await?, ..Observed::default() };
+    observed.ask_brokers(cluster).await?;
+
+    let quorum = match cluster.quorum().await {
+        Err(ClientError::NotServed { .. }) => None,
+        quorum => Some(quorum?),
+    };
+    let mut running = observed.nodes.iter().filter(|(_, node)| node.program == Some(Program::Klamm));
+    let mut programs = BTreeMap::new();
+    if let Some((id, _)) = running.next() {
+        (observed.stage, programs) = ask_klamm(cluster, *id).await?;
+    }
+    if let Some(quorum) = quorum {
+        observed.add_quorum(&quorum, &programs);
+    }
+    for (id, node) in &mut observed.nodes {
+        node.program = node.program.or(programs.get(id).copied());
+    }
+
+    let topics: Vec<Str> = observed.metadata.topics.iter().map(|topic| topic.name.clone()).collect();
+    observed.topic_settings = cluster.topic_configs(&topics, None).await?;
+    Ok(observed)
+}
+
+impl Observed {
+    async fn ask_brokers(&mut self, cluster: &Cluster) -> anyhow::Result<()> {
+        // Kafka 3.9 lists no fenced brokers, but their replicas remain
+        let with_replicas = self.metadata.partitions().flat_map(|(_, one)| one.replicas.iter().copied());
+        for id in cluster.brokers().await?.iter().map(|broker| broker.id).chain(with_replicas) {
+            self.nodes.insert(id, Node { is_broker: true, is_down: true, ..Node::default() });
+        }
+
+        let request = ApiVersionsRequest {
+            client_software_name: Str::from_static("klamm"),
+            client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+            ..Default::default()
+        };
+        for (id, response) in cluster.ask_all(&request).await? {
+            let Ok(response) = response else { continue };
+            let levels = response.supported_features.iter().find(|one| one.name == METADATA_VERSION);
+            let program = levels.map(|levels| Program::of_levels(levels.min_version, levels.max_version));
+            for feature in &response.finalized_features {
+                self.features.set(&feature.name, feature.max_version_level);
+            }
+
+            let mut node = Node { program, is_broker: true, ..Node::default() };
+            if program != Some(Program::Klamm) {
+                node.settings = cluster.configs(&ConfigResource::Broker(id)).await?;
+            }
+            self.nodes.insert(id, node);
+        }
+        Ok(())
+    }
+
+    fn add_quorum(&mut self, quorum: &Quorum, registered: &BTreeMap<BrokerId, Program>) {
+        self.active_controller = Some(quorum.leader);
+        for member in &quorum.members {
+            let is_caught_up = member.behind.is_some_and(|behind| behind <= CAUGHT_UP_WITHIN);
+            let is_standby =
+                is_caught_up && registered.contains_key(&member.id) && !self.nodes.contains_key(&member.id);
+            if member.is_voter || is_standby {
+                let node = self.nodes.entry(member.id).or_default();
+                node.is_controller = true;
+                node.is_down |= !is_caught_up;
+            }
+        }
+    }
+}
+
+/// Returns the stage, and the programs of all registered nodes.
+async fn ask_klamm(
+    cluster: &Cluster,
+    broker: BrokerId,
+) -> anyhow::Result<(Option<Stage>, BTreeMap<BrokerId, Program>)> {
+    let resource = DescribeConfigsResource {
+        resource_type: BROKER,
+        resource_name: Str::default(),
+        configuration_keys: Some(vec![Str::from_static(MIGRATION)]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let response = cluster.ask_broker(broker, &request).await?;
+    let result = response.results.first().with_context(|| format!("broker {broker} sent no result"))?;
+    check_error_code(result.error_code, result.error_message.as_ref(), || {
+        "describe the migration".to_owned()
+    })?;
+
+    let entries = || result.configs.iter().filter_map(|entry| Some((&entry.name, entry.value.as_ref()?)));
+    let stage = entries().find(|(name, _)| **name == MIGRATION).and_then(|(_, value)| Stage::of_name(value));
+    let programs =
+        entries().filter_map(|(id, value)| Some((BrokerId(id.parse().ok()?), Program::decode(value)?)));
+    Ok((stage, programs.collect()))
+}

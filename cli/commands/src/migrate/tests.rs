@@ -1,0 +1,120 @@
+use super::{
+    findings::{Effect, Findings},
+    observe::{Node, Observed},
+    order,
+};
+use klamm_sdk::{ConfigEntry, ConfigSource, Partition, Topic};
+use klamm_settings::{METADATA_VERSION, migration::Program};
+use klamm_types::{BrokerId, PartitionIndex, TopicId};
+
+/// Kafka 4.3 with the controllers 1 to 3, the brokers 4 and 5, and the topic `orders`.
+fn healthy() -> Observed {
+    let mut observed = Observed { active_controller: Some(BrokerId(1)), ..Observed::default() };
+    observed.features.set(&METADATA_VERSION.into(), 30);
+    for id in 1..=5 {
+        let is_broker = id > 3;
+        let program = is_broker.then_some(Program::Kafka(30));
+        observed
+            .nodes
+            .insert(BrokerId(id), Node { program, is_broker, is_controller: !is_broker, ..Node::default() });
+    }
+
+    let replicas = vec![BrokerId(4), BrokerId(5)];
+    let partitions = vec![Partition {
+        index: PartitionIndex(0),
+        leader: Some(BrokerId(4)),
+        leader_epoch: 0,
+        isr: replicas.clone(),
+        replicas,
+        offline: Vec::new(),
+    }];
+    observed.metadata.topics.push(Topic {
+        name: "orders".into(),
+        id: TopicId::default(),
+        internal: false,
+        partitions,
+    });
+    observed.topic_settings.insert("orders".into(), Vec::new());
+    observed
+}
+
+fn broker(observed: &mut Observed) -> &mut Node {
+    observed.nodes.get_mut(&BrokerId(4)).unwrap()
+}
+
+fn set(source: ConfigSource, line: &str) -> impl FnOnce(&mut Observed) {
+    let (name, value) = line.split_once('=').unwrap();
+    let entry = ConfigEntry {
+        name: name.into(),
+        value: Some(value.into()),
+        source,
+        read_only: false,
+        sensitive: false,
+    };
+    move |observed| match source {
+        ConfigSource::Topic => observed.topic_settings.get_mut("orders").unwrap().push(entry),
+        _ => broker(observed).settings.push(entry),
+    }
+}
+
+/// The change causes exactly one new finding.
+#[track_caller]
+fn check(change: impl FnOnce(&mut Observed), effect: Effect, part: &str) {
+    let mut observed = healthy();
+    let usual = Findings::of(&observed);
+    assert_eq!(usual.count(Effect::Stops), 0);
+
+    change(&mut observed);
+    let new: Vec<_> =
+        Findings::of(&observed).0.into_keys().filter(|key| !usual.0.contains_key(key)).collect();
+    assert!(matches!(&new[..], [(found, text)] if *found == effect && text.contains(part)), "{new:?}");
+}
+
+#[test]
+fn obstacles_stop_the_exchange() {
+    check(|one| one.active_controller = None, Effect::Stops, "ZooKeeper");
+    check(|one| one.features.set(&METADATA_VERSION.into(), 14), Effect::Stops, "kafka-features upgrade");
+    check(|one| one.features.set(&"share.version".into(), 2), Effect::Stops, "share.version 2");
+    check(|one| broker(one).program = Some(Program::Kafka(20)), Effect::Stops, "Kafka 3.8 is too old");
+    check(|one| one.topic_settings.clear(), Effect::Stops, "DescribeConfigs");
+    check(
+        set(ConfigSource::File, "authorizer.class.name=com.example.Mine"),
+        Effect::Stops,
+        "no Java classes",
+    );
+    check(set(ConfigSource::File, "remote.log.storage.system.enable=true"), Effect::Stops, "tiered storage");
+    check(set(ConfigSource::Topic, "remote.storage.enable=true"), Effect::Stops, "mirror the topic");
+}
+
+#[test]
+fn differences_are_listed() {
+    check(set(ConfigSource::File, "listeners=PLAINTEXT://:9092"), Effect::Changes, "advertised.listeners");
+    check(set(ConfigSource::File, "metric.reporters=com.example.Mine"), Effect::Changes, "has no effect");
+    check(set(ConfigSource::Broker, "cordoned.log.dirs=/a"), Effect::Changes, "ignored: cordoned.log.dirs");
+    check(
+        set(ConfigSource::Default, "log.message.timestamp.after.max.ms=5"),
+        Effect::Changes,
+        "is 3600000, not 5",
+    );
+    check(set(ConfigSource::Topic, "message.format.version=3.0"), Effect::Changes, "has no effect");
+    check(set(ConfigSource::Topic, "min.insync.replicas=2"), Effect::Changes, "producers wait");
+}
+
+#[test]
+fn brokers_come_first_and_the_active_controller_last() {
+    let mut observed = healthy();
+    assert_eq!(order::remaining(&observed), [4, 5, 2, 3, 1].map(BrokerId));
+    broker(&mut observed).program = Some(Program::Klamm);
+    assert_eq!(order::remaining(&observed), [5, 2, 3, 1].map(BrokerId));
+}
+
+#[test]
+fn no_node_stops_while_another_is_behind() {
+    let mut observed = healthy();
+    assert!(order::reasons_to_wait(&observed).is_empty());
+    broker(&mut observed).is_down = true;
+    observed.metadata.topics[0].partitions[0].isr.pop();
+    let expected =
+        ["node 4 is down or has not caught up", "replicas of 1 partition are not in sync, such as orders-0"];
+    assert_eq!(order::reasons_to_wait(&observed), expected);
+}
