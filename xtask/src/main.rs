@@ -35,6 +35,8 @@ enum Command {
     Docker(e2e::docker::Args),
     /// Run the end-to-end tests on Kubernetes
     E2e(e2e::Args),
+    /// Replace real Apache Kafka by Klamm in place, and go back (needs Maven and Java)
+    Exchange(counterparts::Args),
     /// Inject faults into three real broker processes under load (needs root)
     Faults(faults::Args),
     /// Write the generated files
@@ -67,6 +69,7 @@ fn main() -> anyhow::Result<()> {
         Command::Bucket(args) => counterparts::run("e2e/bucket", &args),
         Command::Docker(args) => e2e::docker::run(&args),
         Command::E2e(args) => e2e::run(&args),
+        Command::Exchange(args) => counterparts::run("e2e/exchange", &args),
         Command::Faults(args) => faults::run(&args),
         Command::Gen(args) => generate::run(&args),
         Command::Gssapi(args) => gssapi::run(&args),

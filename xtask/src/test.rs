@@ -97,7 +97,7 @@ impl Part {
                 vec![cargo("test --profile=sim -p klamm-sim -p klamm-quorum --features=klamm-sim/broker")]
             }
             Part::Clients => vec![keep_temporary_files_in_memory(xtask(&["clients"])?)],
-            Part::Counterparts => vec![xtask(&["connectors"])?, xtask(&["bucket"])?],
+            Part::Counterparts => vec![xtask(&["connectors"])?, xtask(&["bucket"])?, xtask(&["exchange"])?],
             Part::E2e => vec![xtask(&["faults"])?, xtask(&["e2e"])?],
         })
     }
@@ -131,6 +131,7 @@ impl Part {
                     xtask(&["connectors", "--only-long"])?,
                     xtask(&["connectors", "--release", "-k", "panics or first_steps"])?,
                     xtask(&["bucket", "--only-long"])?,
+                    xtask(&["exchange", "--only-long"])?,
                 ]
             }
             Part::E2e => {

@@ -1,0 +1,217 @@
+"""A cluster that Apache Kafka has formatted. Either program starts each node, with the same file and folders."""
+
+import json
+import os
+import subprocess
+import time
+from pathlib import Path
+
+from confluent_kafka import Consumer, KafkaError, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+from harness import Process, eventually, install, klamm, ports, program, write_properties
+
+CLUSTER_ID = "a2xhbW0tZXhjaGFuZ2UtMQ"
+COMBINED = "broker,controller"
+JAVA = ["java", "-Xmx384M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
+JAVA += ["-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
+LOGGER = "org.slf4j:slf4j-simple:1.7.36"
+SCRAM = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="{0}" password="{0}-secret";'
+
+# Kafka's snapshots are read-only, which root would not notice.
+AS_USER = ["setpriv", "--bounding-set=-dac_override"] if os.getuid() == 0 else []
+
+SMALL = {
+    "offsets.topic.num.partitions": 3,
+    "transaction.state.log.num.partitions": 3,
+    "share.coordinator.state.topic.num.partitions": 3,
+    "group.initial.rebalance.delay.ms": 0,
+    "log.cleaner.dedupe.buffer.size": 2 << 20,
+    "log.cleaner.backoff.ms": 2000,
+    "num.network.threads": 1,
+    "num.io.threads": 2,
+}
+
+
+def java(*artifacts):
+    """The command of a JVM with these artifacts of Kafka."""
+    jars = install.maven(artifacts[0].replace(":", "-"), LOGGER, *(f"org.apache.kafka:{one}" for one in artifacts))
+    return [*JAVA, "-cp", f"{jars}/slf4j-simple-1.7.36.jar:{jars}/*"]
+
+
+class Node:
+    def __init__(self, cluster, number, roles):
+        self.cluster = cluster
+        self.id = number
+        self.roles = roles
+        self.folder = cluster.folder / f"node-{number}"
+        self.file = self.folder / "server.properties"
+        self.client_port, self.controller_port = ports(2)
+        self.kind = None
+        self.process = None
+        self.starts = 0
+
+    def configure(self, shared):
+        listeners = {"broker": f"CLIENTS://127.0.0.1:{self.client_port}"}
+        listeners["controller"] = f"CONTROLLER://127.0.0.1:{self.controller_port}"
+        own = {"node.id": self.id, "process.roles": self.roles, "log.dirs": f"{self.folder}/a"}
+        own["listeners"] = ",".join(listeners[role] for role in self.roles.split(","))
+        if "broker" in self.roles:
+            own["log.dirs"] += f",{self.folder}/b"
+        if self.id % 2 == 0:
+            own["metadata.log.dir"] = self.folder / "metadata"
+        self.folder.mkdir()
+        write_properties(self.file, shared | own)
+
+    def format(self, *options):
+        command = ["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config", self.file, *options]
+        result = subprocess.run([*self.cluster.java, *command], capture_output=True, text=True)
+        assert result.returncode == 0, result.stdout + result.stderr
+
+    def command(self, kind):
+        if kind == "Klamm":
+            return [*AS_USER, program("klamm-broker"), "--config", self.file]
+        return [*self.cluster.java, *self.cluster.kafka_opts, "kafka.Kafka", self.file]
+
+    def start(self, kind, *options):
+        print(time.strftime("%T"), f"node {self.id} starts {kind}", flush=True)
+        if self.cluster.deletes_quorum_state:
+            for file in self.folder.glob("*/*/quorum-state"):
+                file.unlink()
+        self.kind = kind
+        self.starts += 1
+        log = self.folder / f"{self.starts}-{kind}.log"
+        self.process = Process([*self.command(kind), *options], log, self.cluster.environment).start()
+
+    def wait_for_start(self):
+        text = "Kafka Server started" if self.kind == "Kafka" else "listening"
+        self.process.wait_until(f"node {self.id} has started", lambda: text in self.process.output())
+
+
+class Cluster:
+    def __init__(self, folder, version, roles, static, secured=False, settings=None, level=None):
+        self.folder = folder
+        self.java = java(f"kafka_2.13:{version}")
+        self.kafka_opts = []
+        self.environment = {}
+        self.deletes_quorum_state = False
+        self.nodes = [Node(self, number, one) for number, one in enumerate(roles, 1)]
+        self.brokers = [node for node in self.nodes if "broker" in node.roles]
+        self.client = {"bootstrap.servers": ",".join(f"127.0.0.1:{node.client_port}" for node in self.brokers)}
+        write_properties(folder / "client.properties", self.client)
+        write_properties(folder / "admin.properties", self.client)
+
+        shared = SMALL | {"controller.listener.names": "CONTROLLER", "inter.broker.listener.name": "CLIENTS"}
+        shared["listener.security.protocol.map"] = "CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT"
+        voters = {node.id: f"127.0.0.1:{node.controller_port}" for node in self.nodes if "controller" in node.roles}
+        self.options = ["--release-version", level] if level else []
+        if static:
+            shared["controller.quorum.voters"] = ",".join(f"{number}@{at}" for number, at in voters.items())
+        else:
+            shared["controller.quorum.bootstrap.servers"] = ",".join(voters.values())
+            initial = (f"{number}@{at}:ZGlyZWN0b3J5LW9mLW5v{number}A" for number, at in voters.items())
+            self.options += ["--initial-controllers", ",".join(initial)]
+        if secured:
+            shared |= self.secure()
+        for node in self.nodes:
+            node.configure(shared | (settings or {}))
+
+    def secure(self):
+        """Returns the settings for mutual TLS at the controllers, SCRAM from a JAAS file at the brokers, and ACLs."""
+        script = Path(__file__).parent.parent / "clients/secured/certificates.sh"
+        subprocess.run(["bash", script], cwd=self.folder, check=True, capture_output=True)
+        (self.folder / "jaas.conf").write_text(f"KafkaServer {{ {SCRAM.format('admin')} }};")
+        self.kafka_opts = [f"-Djava.security.auth.login.config={self.folder}/jaas.conf"]
+        self.environment = {"KAFKA_OPTS": self.kafka_opts[0]}
+
+        trust = {"ssl.truststore.location": self.folder / "trust.jks", "ssl.truststore.password": "truststore-secret"}
+        self.client |= {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512"}
+        for user in ("admin", "client"):
+            self.options += ["--add-scram", f"SCRAM-SHA-512=[name={user},password={user}-secret]"]
+            login = {"sasl.jaas.config": SCRAM.format(user)}
+            write_properties(self.folder / f"{user}.properties", self.client | trust | login)
+        self.client |= {"sasl.username": "admin", "sasl.password": "admin-secret"}
+        self.client["ssl.ca.location"] = f"{self.folder}/ca.crt"
+        return trust | {
+            "listener.security.protocol.map": "CLIENTS:SASL_SSL,CONTROLLER:SSL",
+            "listener.name.controller.ssl.client.auth": "required",
+            "ssl.keystore.location": self.folder / "broker.p12",
+            "ssl.keystore.password": "keystore-secret",
+            "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+            "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:admin;User:CN=broker",
+        }
+
+    def start(self, nodes=None):
+        for node in nodes or self.nodes:
+            node.format(*self.options)
+        for node in nodes or self.nodes:
+            node.start("Kafka")
+        self.settle()
+        return self
+
+    def klamm(self, *arguments, user="admin", **options):
+        login = ["--command-config", self.folder / f"{user}.properties"]
+        return klamm(*arguments, *login, env=os.environ | self.environment, **options)
+
+    def tool(self, name, *arguments):
+        """Returns the output of one of Kafka's tools."""
+        command = [*java("kafka-tools:4.3.1"), f"org.apache.kafka.tools.{name}"]
+        command += ["--bootstrap-server", self.client["bootstrap.servers"]]
+        command += ["--command-config", self.folder / "admin.properties", *arguments]
+        return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
+
+    def elect_preferred_leaders(self):
+        """Afterwards each broker leads partitions, and coordinates groups and transactions."""
+
+        def elect():
+            output = self.tool("LeaderElectionCommand", "--election-type", "preferred", "--all-topic-partitions")
+            topics = AdminClient(self.client).list_topics(timeout=120).topics.values()
+            assert all(one.leader == one.replicas[0] for topic in topics for one in topic.partitions.values()), output
+            return True
+
+        eventually("the preferred replicas lead", elect)
+
+    def settle(self):
+        """Waits until `klamm migrate check` allows the next stop, and returns its report."""
+        started = [node for node in self.nodes if node.process]
+
+        def report():
+            for node in started:
+                node.wait_for_start()
+            time.sleep(0.5)  # each attempt starts a program
+            found = json.loads(self.klamm("migrate", "check", "-o", "json").stdout)
+            can_tell = any(node.kind == "Klamm" for node in self.brokers)
+            expected = {node.id: node.kind if can_tell or node in self.brokers else "unknown" for node in started}
+            assert {one["node"]: one["runs"].split()[0] for one in found["nodes"]} == expected, found["nodes"]
+            return found
+
+        return eventually("a node may stop", report, 240)
+
+    def active_controller(self):
+        return next(self.nodes[one["node"] - 1] for one in self.settle()["nodes"] if "active" in one["state"])
+
+    def admin(self, method, *arguments):
+        client = AdminClient(self.client)
+        return [result.result(120) for result in getattr(client, method)(*arguments).values()]
+
+    def create(self, name, partitions, replicas, settings=None):
+        self.admin("create_topics", [NewTopic(name, partitions, replicas, config=settings or {})])
+
+    def read(self, topic, partitions=3):
+        """Returns all committed records."""
+        settings = {"group.id": "reader", "enable.auto.commit": False, "enable.partition.eof": True}
+        consumer = Consumer(self.client | settings)
+        consumer.assign([TopicPartition(topic, index, 0) for index in range(partitions)])
+        records = []
+        ended = set()
+        while len(ended) < partitions:
+            record = consumer.poll(120)
+            assert record is not None, f"{topic} has no end"
+            if not record.error():
+                records.append(record)
+                continue
+            assert record.error().code() == KafkaError._PARTITION_EOF, record.error()
+            ended.add(record.partition())
+        consumer.close()
+        return records

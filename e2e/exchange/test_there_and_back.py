@@ -1,0 +1,156 @@
+"""Real Kafka becomes Klamm node by node, and then Kafka again, while applications run."""
+
+import re
+from pathlib import Path
+
+import pytest
+from confluent_kafka import ConsumerGroupTopicPartitions
+from confluent_kafka.admin import AclBinding
+from harness import Process, eventually
+from nodes import COMBINED, Cluster, java
+
+pytestmark = pytest.mark.long
+
+GROUPS = ["classic", "consumer", "share", "streams"]
+SETTINGS = {"min.insync.replicas": 2, "metadata.log.max.snapshot.interval.ms": 20000}
+COMPACTED = {"cleanup.policy": "compact", "segment.ms": "4000", "min.cleanable.dirty.ratio": "0.01"}
+
+# Kafka goes on serving after a fault in the metadata, the end of a thread, a failed directory or an unreadable file.
+KAFKA_FAILS = re.compile("FaultHandler - Encountered|Error due to|LogDirFailureChannel - |as uncleanable|Corrupt\\w+")
+
+
+class Applications(Process):
+    def __init__(self, cluster, groups):
+        source = Path(__file__).with_name("Applications.java")
+        command = [*java("kafka-streams:4.3.1"), "-Dorg.slf4j.simpleLogger.logFile=clients.log", source, *groups]
+        super().__init__(command, cluster.folder / "applications.log", cwd=cluster.folder)
+        self.cluster = cluster
+        self.groups = groups
+
+    def events(self):
+        lines = (line.split() for line in self.output().split("\n")[:-1] if line.startswith("@ "))
+        return [(words[1], tuple(map(int, words[2:]))) for words in lines]
+
+    def records(self, who):
+        """Returns partition, offset and value of each."""
+        return sorted(record for other, record in self.events() if other == who)
+
+    def wait_for_progress(self):
+        """Waits until each group has read a new transaction in all partitions."""
+        known = max((value for _, _, value in self.records("writer")), default=0)
+        goal = known // 4 * 4 + 8  # it is not aborted
+
+        def have_read():
+            readers = [who for who, (_, _, value) in self.events() if value == goal]
+            assert all(readers.count(group) >= 3 for group in self.groups), readers
+            return True
+
+        self.wait_until(f"all groups read {goal}", have_read)
+
+    def check_ledger(self):
+        """The records are at the offsets that the writer was told, and there are no others among them."""
+        written = self.records("writer")
+        last = max(value for _, _, value in written)
+        stored = sorted((one.partition(), one.offset(), int(one.value())) for one in self.cluster.read("ledger"))
+        assert [one for one in stored if one[2] < last] == [one for one in written if one[2] < last]
+
+    def stop_and_check(self):
+        (self.cwd / "stop").touch()
+        self.wait_until("the writer stops", lambda: "the writer has stopped" in self.output())
+        written = self.records("writer")
+        values = sorted(value for _, _, value in written)
+        for group in set(self.groups) - {"streams"}:
+            self.wait_until(f"{group} reads all", lambda who=group: set(self.records(who)) >= set(written))
+            assert set(self.records(group)) == set(written)
+        self.check_ledger()
+
+        for group in set(self.groups) & {"classic", "consumer"}:
+            assert self.records(group) == written
+            [committed] = self.cluster.admin("list_consumer_group_offsets", [ConsumerGroupTopicPartitions(group)])
+            offsets = {one.partition: one.offset for one in committed.topic_partitions}
+            assert all(offset < offsets[partition] for partition, offset, _ in written)
+
+        accepted = set()
+        for who, record in self.events():
+            assert who != "share" or record not in accepted, f"{record} comes again after its acknowledgement"
+            if who == "accepted":
+                accepted.add(record)
+
+        if "streams" in self.groups:
+            eventually("the copy is whole", lambda: len(self.cluster.read("copy")) >= len(values))
+            assert sorted(int(one.value()) for one in self.cluster.read("copy")) == values
+
+        def check_state():
+            state = self.cluster.read("state")
+            assert {int(one.key()): int(one.value()) for one in state} == {value % 7: value for value in values}
+            return len(state) < len(set(values)) / 2
+
+        eventually("the compacted topic has the last values", check_state)
+        assert self.is_running(), self.output()[-3000:]
+
+
+def there_and_back(cluster, groups, in_each_state=lambda: None, kills_controller=True):
+    for topic, settings in [("ledger", {"segment.ms": "30000"}), ("copy", {}), ("state", COMPACTED)]:
+        cluster.create(topic, 3, 3, settings)
+    applications = Applications(cluster, groups).start()
+    applications.wait_for_progress()
+
+    order = [cluster.nodes[number - 1] for number in cluster.settle()["order"]]
+    assert len(order) == len(cluster.nodes)
+    print(cluster.klamm("migrate", "check", "--config", order[0].file).stdout)
+
+    # the same order on the way back gives other mixed states, such as Kafka's brokers with Klamm's controllers
+    steps = [(node, kind) for kind in ("Klamm", "Kafka") for node in order]
+    for step, (node, kind) in enumerate(steps):
+        if step % 3 == 1:
+            node.process.kill()
+        else:
+            node.process.stop()
+        node.start(kind)
+        cluster.settle()
+        cluster.elect_preferred_leaders()
+        applications.wait_for_progress()
+
+        if kills_controller and len({one.kind for one in cluster.nodes}) > 1:
+            active = cluster.active_controller()
+            active.process.kill()
+            applications.wait_for_progress()
+            active.start(active.kind)
+            cluster.settle()
+
+        cluster.create(f"step-{step}", 1, 3)
+        cluster.klamm("produce", f"step-{step}", stdin="made in this state\n")
+        applications.check_ledger()
+        in_each_state()
+        cluster.settle()
+
+    applications.stop_and_check()
+    assert all(len(cluster.read(f"step-{step}", 1)) == 1 for step in range(len(steps)))
+    assert not list(cluster.folder.glob("*/metadata/step-*")), "Kafka finds no partition in metadata.log.dir"
+    for log in cluster.folder.glob("node-*/*-Kafka.log"):
+        assert not KAFKA_FAILS.findall(log.read_text()), log
+
+
+def test_4_3_with_a_dynamic_quorum(tmp_path):
+    there_and_back(Cluster(tmp_path, "4.3.1", [COMBINED] * 3, static=False, settings=SETTINGS).start(), GROUPS)
+
+
+def test_secured_3_9_with_static_separate_controllers(tmp_path):
+    settings = SETTINGS | {"inter.broker.protocol.version": "3.9", "log.message.downconversion.enable": False}
+    roles = ["controller"] * 3 + ["broker"] * 3
+    cluster = Cluster(tmp_path, "3.9.1", roles, static=True, secured=True, settings=settings).start()
+    allowed = [("topic", "ledger"), ("topic", "state"), ("group", "classic"), ("transactional_id", "writer")]
+    cluster.admin("create_acls", [AclBinding(*one, "literal", "User:client", "*", "all", "allow") for one in allowed])
+
+    def check_acls():
+        refused = cluster.klamm("produce", "copy", user="client", stdin="forbidden\n", check=False)
+        assert "TOPIC_AUTHORIZATION_FAILED" in refused.stderr
+
+    there_and_back(cluster, GROUPS[:1], check_acls)
+
+
+@pytest.mark.parametrize(("version", "static", "groups"), [("4.0.1", False, 2), ("4.1.1", True, 2), ("4.2.0", True, 4)])
+def test_the_versions_between(tmp_path, version, static, groups):
+    cluster = Cluster(tmp_path, version, [COMBINED] * 3, static, settings=SETTINGS)
+    cluster.deletes_quorum_state = static  # as Strimzi does
+    there_and_back(cluster.start(), GROUPS[:groups], kills_controller=False)
