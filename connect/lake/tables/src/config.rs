@@ -34,6 +34,16 @@ const BUCKET_CREDENTIALS: Key = Key::optional(
     Type::String,
     "A folder with one file for each variable of the bucket.",
 );
+const SOURCE: Key = Key::optional(
+    "table.restore.url",
+    Type::String,
+    "The bucket from which the cluster was restored. A new table takes the rows there that its topic has lost.",
+);
+const SOURCE_CREDENTIALS: Key = Key::optional(
+    "table.restore.credentials.dir",
+    Type::String,
+    "A folder with one file for each variable of that bucket.",
+);
 const FORMAT: Key = Key::new(
     "table.format",
     Type::Choice(&["Iceberg", "Delta", "Hudi"]),
@@ -87,6 +97,8 @@ pub const REGISTRY: Key = Key::optional(
 pub const KEYS: &[Key] = &[
     BUCKET,
     BUCKET_CREDENTIALS,
+    SOURCE,
+    SOURCE_CREDENTIALS,
     FORMAT,
     NAME,
     NAMESPACE,
@@ -117,6 +129,10 @@ pub struct Config {
     pub namespace: String,
     pub dialect: Dialect,
     pub home: Home,
+    /// The URL of the source of a restore, and the folder with its keys.
+    source: Option<(String, Option<String>)>,
+    /// The tables may have been written at another URL.
+    may_be_moved: bool,
     pub terms: Vec<Term>,
     /// `None` follows the topic.
     pub upserts: Option<bool>,
@@ -203,6 +219,8 @@ impl Config {
             namespace: settings.text(&NAMESPACE).to_owned(),
             dialect,
             home,
+            source: given(settings, &SOURCE).map(|url| (url, given(settings, &SOURCE_CREDENTIALS))),
+            may_be_moved: false,
             terms: terms.map_err(|message| Problem::error(PARTITION_BY.name, message))?,
             upserts: match settings.choice(&MODE) {
                 "auto" if dialect != Dialect::Hudi => None,
@@ -213,6 +231,26 @@ impl Config {
         })
     }
 
+    /// The same tables in the source of a restore.
+    pub fn in_source(&self) -> Result<Option<Self>> {
+        let Some((url, folder)) = &self.source else { return Ok(None) };
+        let mut options = Options::from_environment();
+        if let Some(folder) = folder {
+            // The folder of a missing Secret is empty. Without keys the client would ask the cloud for others.
+            if Options::default().with_folder(Path::new(folder)).map_err(Failure::Restart)?
+                == Options::default()
+            {
+                return Err(Failure::Restart(format!(
+                    "the folder {folder} has no credentials for {}",
+                    SOURCE.name
+                )));
+            }
+            options = options.with_folder(Path::new(folder)).map_err(Failure::Restart)?;
+        }
+        let home = Home::Bucket(klamm_bucket::open(url, &options).map_err(Failure::Fatal)?);
+        Ok(Some(Self { home, source: None, may_be_moved: true, ..self.clone() }))
+    }
+
     pub fn errors_name(&self) -> String {
         format!("{}_errors", self.name)
     }
@@ -220,7 +258,7 @@ impl Config {
     /// `None` if the table is in a catalog.
     pub fn store(&self, name: &str) -> Option<Store> {
         let Home::Bucket(objects) = &self.home else { return None };
-        Some(Store::new(objects.clone(), &format!("tables/{name}/")))
+        Some(Store::new(objects.clone(), &format!("tables/{name}/")).moved(self.may_be_moved))
     }
 
     /// Returns `None` for an Iceberg table that does not exist, unless `creates` is true.
@@ -253,7 +291,7 @@ impl Config {
     }
 
     /// Two formats in one folder would delete each other's files.
-    async fn refuse_other_formats(&self, store: &Store) -> Result<()> {
+    pub async fn refuse_other_formats(&self, store: &Store) -> Result<()> {
         for (dialect, folder) in
             [(Dialect::Iceberg, "metadata"), (Dialect::Delta, "_delta_log"), (Dialect::Hudi, ".hoodie")]
         {

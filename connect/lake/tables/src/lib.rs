@@ -8,6 +8,7 @@ mod keys;
 mod large;
 mod partitions;
 mod plugin;
+mod restore;
 mod routes;
 mod rows;
 mod store;

@@ -20,6 +20,7 @@ pub struct Store {
     objects: Arc<dyn Objects>,
     /// Empty, or with a slash at the end.
     prefix: String,
+    may_be_moved: bool,
 }
 
 pub fn marked_uuid() -> String {
@@ -28,7 +29,12 @@ pub fn marked_uuid() -> String {
 
 impl Store {
     pub fn new(objects: Arc<dyn Objects>, prefix: &str) -> Self {
-        Self { objects, prefix: prefix.to_owned() }
+        Self { objects, prefix: prefix.to_owned(), may_be_moved: false }
+    }
+
+    /// Iceberg names its files by their whole URLs, which a copy of the bucket does not change.
+    pub fn moved(self, may_be_moved: bool) -> Self {
+        Self { may_be_moved, ..self }
     }
 
     pub fn location(&self) -> String {
@@ -44,7 +50,9 @@ impl Store {
         fn path(url: &str) -> &str {
             url.split_once(":/").map_or(url, |(_, path)| path).trim_start_matches('/')
         }
-        let key = path(url).strip_prefix(path(&self.url(""))).map(str::to_owned);
+        let moved =
+            url.rsplit_once(&format!("/{}", self.prefix)).filter(|_| self.may_be_moved).map(|(_, key)| key);
+        let key = path(url).strip_prefix(path(&self.url(""))).or(moved).map(str::to_owned);
         key.ok_or_else(|| Failure::Fatal(format!("the table's file {url} is not in {}", self.location())))
     }
 

@@ -144,6 +144,41 @@ impl Table {
         }
     }
 
+    /// Writes rows with the columns of another table, for [`Table::begin_with`].
+    pub async fn write_copy(&self, schema: &SchemaRef, batch: RecordBatch) -> Result<Vec<NewFile>> {
+        let work = Work { schema, retyped: &BTreeMap::new() };
+        let mut files = Vec::new();
+        for (partition, rows) in partitions::split(batch, schema, &self.format.spec(&self.terms, schema)?)? {
+            files.extend(self.write(&work, &partition, &[], &Positions::new(), Some(rows)).await?);
+        }
+        Ok(files)
+    }
+
+    /// Makes the first commit of a table that continues another.
+    pub async fn begin_with(
+        &mut self,
+        schema: SchemaRef,
+        added: Vec<NewFile>,
+        progress: Progress,
+    ) -> Result<()> {
+        let spec = self.format.spec(&self.terms, &schema)?;
+        let change = Change {
+            progress,
+            schema,
+            spec,
+            added,
+            removed: Vec::new(),
+            deleted: Positions::new(),
+            is_merge: false,
+        };
+        let base = self.base();
+        let mut attempts = 0..ATTEMPTS;
+        while self.must_send(&base, &change, attempts.next()).await? {
+            self.format.offer(&change).await?;
+        }
+        Ok(())
+    }
+
     /// The file with the bad records of a commit.
     pub fn rejected_key(&self, commit: i64) -> String {
         format!("{}{MARK}rejected-{commit}.parquet", self.format.folder())

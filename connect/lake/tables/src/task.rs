@@ -2,6 +2,7 @@
 
 use crate::{
     config::Config,
+    restore::Restore,
     rows::{Content, Envelope, Need},
     topic::Source,
     values::Values,
@@ -29,6 +30,7 @@ pub struct TableTask {
     config: Arc<Config>,
     source: Source,
     values: Values,
+    restore: Restore,
     writer: Option<Writer>,
     /// The arrival of the oldest record that the table does not have.
     waiting_since: Option<Instant>,
@@ -57,6 +59,7 @@ impl TableTask {
             source: Source { cluster: context.cluster.clone(), name: config.topic.as_str().into() },
             config: Arc::new(config),
             values: Values::new(settings).map_err(refused)?,
+            restore: Restore::default(),
             writer: None,
             waiting_since: None,
             checked: Instant::now(),
@@ -157,7 +160,8 @@ impl SinkTask for TableTask {
         if self.writer.is_some() {
             self.check_topic().await?;
         } else {
-            let table = self.config.table(&self.config.name, self.config.terms.clone()).await?;
+            let mut table = self.config.table(&self.config.name, self.config.terms.clone()).await?;
+            self.restore.run(&self.config, &mut table, &topic.id.to_string(), &bounds).await?;
             self.writer = Some(Writer::open(table, self.config.clone()).await?);
         }
         let progress = &mut self.writer()?.progress;

@@ -5,6 +5,7 @@ mod faults;
 mod fixtures;
 mod limits;
 mod memory;
+mod restore;
 mod shapes;
 
 use crate::{

@@ -1,0 +1,178 @@
+//! A new table of a restored cluster takes the rows that its topic has lost from the table in the source.
+//!
+//! That table may be newer than the restore point. But the rows before the start of the restored topic are older than
+//! the point, and the topic provides all others.
+
+use crate::{
+    config::Config,
+    error::{Failure, Result},
+    files::{Input, Matching},
+    formats::{File, Format, NewFile},
+    partitions,
+    rows::{Dialect, OFFSET, PARTITION},
+    table::{Table, random},
+    writer::Opener,
+};
+use arrow_array::{
+    BooleanArray, RecordBatch,
+    cast::AsArray,
+    types::{Int32Type, Int64Type},
+};
+use arrow_select::{concat::concat_batches, filter::filter_record_batch};
+use iceberg::spec::SchemaRef;
+use klamm_connect_api::Error;
+use klamm_connect_commits::{Bounds, Progress};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
+
+const BUFFER_BYTES: usize = 64 << 20;
+
+/// The work of an attempt that has failed.
+#[derive(Default)]
+pub struct Restore {
+    /// The first offset of each partition that the topic provides.
+    starts: BTreeMap<i32, i64>,
+    schema: Option<SchemaRef>,
+    /// By the name of the file in the source, and the number of its deleted rows.
+    copies: HashMap<(String, u64), Vec<NewFile>>,
+}
+
+impl Restore {
+    /// Does nothing for a table that has a commit, or whose topic is not that of the source.
+    pub async fn run(
+        &mut self,
+        config: &Config,
+        table: &mut Table,
+        topic_id: &str,
+        bounds: &BTreeMap<i32, Bounds>,
+    ) -> Result<(), Error> {
+        if table.state().progress.commit != 0 || !table.state().files.is_empty() {
+            return Ok(());
+        }
+        if self.starts.is_empty() {
+            self.starts = bounds.iter().map(|(partition, bounds)| (*partition, bounds.start)).collect();
+        }
+        match self.copy_tables(config, table, topic_id).await {
+            Err(Failure::Restart(cause)) => Err(Error::Retriable(cause)),
+            result => Ok(result?),
+        }
+    }
+
+    async fn copy_tables(&mut self, config: &Config, table: &mut Table, topic_id: &str) -> Result<()> {
+        let Some(source) = config.in_source()?.filter(|_| self.starts.values().any(|start| *start > 0))
+        else {
+            return Ok(());
+        };
+        let Some(main) = open(&source, &source.name).await? else { return Ok(()) };
+        let theirs = &main.state().progress;
+        if theirs.topic_id != topic_id {
+            tracing::warn!(
+                table = config.name,
+                "the table in the source is of another topic, and is not restored"
+            );
+            return Ok(());
+        }
+        if theirs.recreated > 0 {
+            tracing::warn!(
+                table = config.name,
+                "rows of earlier topics of this name are restored only in part"
+            );
+        }
+
+        // The main table comes last, because its commit ends the restore.
+        if let Some(bad) = open(&source, &source.errors_name()).await? {
+            let mut errors = config.errors().await?;
+            if errors.state().progress.commit == 0 {
+                self.copy(&*bad, &mut errors, Progress::default()).await?;
+            }
+        }
+        let mut progress = Progress { commit: 0, rejected: 0, ..theirs.clone() };
+        progress.offsets.retain(|partition, _| self.starts.contains_key(partition));
+        progress.offsets.iter_mut().for_each(|(partition, next)| *next = self.starts[partition].min(*next));
+        self.copy(&*main, table, progress).await
+    }
+
+    async fn copy(&mut self, source: &dyn Format, table: &mut Table, progress: Progress) -> Result<()> {
+        let state = source.state();
+        if self.schema.replace(state.schema.clone()).as_ref() != Some(&state.schema) {
+            self.copies.clear();
+        }
+
+        let mut added = Vec::new();
+        for file in &state.files {
+            let key = (file.name.clone(), state.deleted_rows(file));
+            if !self.copies.contains_key(&key) {
+                let copies = self.copy_file(source, file, table).await?;
+                self.copies.insert(key.clone(), copies);
+            }
+            added.extend_from_slice(&self.copies[&key]);
+        }
+        table.begin_with(state.schema.clone(), added, progress.successor(random())).await?;
+        self.copies.clear();
+        Ok(())
+    }
+
+    async fn copy_file(&self, source: &dyn Format, file: &File, table: &Table) -> Result<Vec<NewFile>> {
+        let state = source.state();
+        let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&state.schema)?);
+        let deleted = state.deleted.get(&file.name);
+        let mut input = Input::open(source.store(), &file.key, file.bytes, |_| true).await?;
+
+        let mut copies = Vec::new();
+        let mut buffer = Vec::new();
+        let mut positions = 0..;
+        loop {
+            let next = input.next().await?;
+            let bytes: usize = buffer.iter().map(RecordBatch::get_array_memory_size).sum();
+            if !buffer.is_empty() && (next.is_none() || bytes >= BUFFER_BYTES) {
+                let rows = concat_batches(&arrow, &std::mem::take(&mut buffer))?;
+                copies.extend(table.write_copy(&state.schema, rows).await?);
+            }
+            let Some(batch) = next else { return Ok(copies) };
+
+            let batch = match source.dialect() {
+                Dialect::Iceberg => Matching::Ids(&BTreeMap::new()).conform(batch, &arrow)?,
+                _ => partitions::fill(Matching::Names.conform(batch, &arrow)?, &file.partition)?,
+            };
+            let rows = self.are_lost(&batch)?.into_iter().zip(positions.by_ref());
+            let kept: BooleanArray = rows
+                .map(|(is_lost, at)| Some(is_lost && deleted.is_none_or(|gone| !gone.contains(&at))))
+                .collect();
+            buffer.extend(Some(filter_record_batch(&batch, &kept)?).filter(|rows| rows.num_rows() > 0));
+        }
+    }
+
+    /// Returns for each row whether the topic lacks it. It lacks those that another program has added.
+    fn are_lost(&self, batch: &RecordBatch) -> Result<Vec<bool>> {
+        let partitions =
+            batch.column_by_name(PARTITION).and_then(|column| column.as_primitive_opt::<Int32Type>());
+        let offsets = batch.column_by_name(OFFSET).and_then(|column| column.as_primitive_opt::<Int64Type>());
+        let Some((partitions, offsets)) = partitions.zip(offsets) else {
+            return Err(Failure::Fatal(format!("the table in the source lacks {PARTITION} or {OFFSET}")));
+        };
+        let is_lost = |(partition, offset)| self.starts.get(&partition).is_some_and(|start| offset < *start);
+        Ok(partitions
+            .iter()
+            .zip(offsets)
+            .map(|(partition, offset)| partition.zip(offset).is_none_or(is_lost))
+            .collect())
+    }
+}
+
+/// Reads a table that has commits. It writes nothing.
+async fn open(source: &Config, name: &str) -> Result<Option<Box<dyn Format>>> {
+    if let Some(store) = source.store(name) {
+        source.refuse_other_formats(&store).await?;
+    }
+    let Some(mut format) = source.format(name, false).await? else { return Ok(None) };
+    format.refresh().await?;
+    if !format.state().is_rewritable {
+        let place = format.store().location();
+        return Err(Failure::Fatal(format!(
+            "{place} has deletions that Klamm cannot read: rewrite its files first"
+        )));
+    }
+    Ok((format.state().progress.commit != 0).then_some(format))
+}

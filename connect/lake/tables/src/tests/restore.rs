@@ -1,0 +1,51 @@
+//! A table of a restored cluster, whose source has gone on and was moved.
+
+use super::{commit_until, expected, open, stored};
+use crate::{config::Config, restore::Restore};
+use klamm_connect_commits::Bounds;
+use klamm_connect_core::Settings;
+use std::sync::Arc;
+
+#[tokio::test]
+async fn a_restored_table_has_the_rows_that_its_topic_has_lost() {
+    // a source that goes on has replaced rows of keys, which no restore brings back
+    let cases = [
+        ("Iceberg", "append", 90),
+        ("Delta", "append", 90),
+        ("Hudi", "append", 90),
+        ("Iceberg", "upsert", 60),
+    ];
+    for (format, mode, source_end) in cases {
+        let folder = std::env::temp_dir().join(format!("klamm-tables-{}", uuid::Uuid::new_v4()));
+        let [old, moved, new] = ["old", "moved", "new"].map(|name| folder.join(name).display().to_string());
+        let config = |bucket: &str| {
+            let settings = Settings::from([
+                ("topics", "t"),
+                ("table.format", format),
+                ("table.mode", mode),
+                ("table.partition.by", "region"),
+                ("table.bucket.url", bucket),
+                ("table.restore.url", &moved),
+            ]);
+            Arc::new(Config::new(&settings).unwrap())
+        };
+        let mut source = open(&config(&old)).await.unwrap();
+        for end in [20, 50, source_end] {
+            commit_until(&mut source, end).await.unwrap();
+        }
+        std::fs::rename(&old, &moved).unwrap();
+
+        let config = config(&new);
+        let bounds = [(0, Bounds { start: 40, end: 60 })].into();
+        for (topic_id, has_rows) in [("another", false), ("id", true), ("id", true)] {
+            let mut table = config.table("t", config.terms.clone()).await.unwrap();
+            Restore::default().run(&config, &mut table, topic_id, &bounds).await.unwrap();
+            assert_eq!(table.state().rows() > 0, has_rows);
+        }
+        std::fs::remove_dir_all(&moved).unwrap();
+
+        commit_until(&mut open(&config).await.unwrap(), 60).await.unwrap();
+        assert_eq!(stored(&config).await, expected(&config, 60), "{format} {mode}");
+        std::fs::remove_dir_all(folder).unwrap();
+    }
+}
