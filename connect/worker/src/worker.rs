@@ -90,11 +90,12 @@ impl Worker {
         loggers: Loggers,
     ) -> Result<Self, String> {
         let cluster = clients::connect(&settings.values, &format!("connect-{id}"))?;
+        let file = settings.group().is_none().then(|| settings.values.text(&OFFSET_FILE));
         let topic = |prefix| InternalTopic::of(&settings, prefix, &cluster);
         Ok(Self {
             configs: Store::new(topic(CONFIG_STORAGE)),
             statuses: Store::new(topic(STATUS_STORAGE)),
-            offsets: Arc::new(OffsetStore::new(topic(OFFSET_STORAGE), settings.values.text(&OFFSET_FILE))),
+            offsets: Arc::new(OffsetStore::new(topic(OFFSET_STORAGE), file)),
             cluster_id: OnceLock::new(),
             reports: watch::Sender::default(),
             metrics: Metrics::default(),

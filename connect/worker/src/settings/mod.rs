@@ -13,6 +13,8 @@ const MILLIS: Type = Type::Long(1, i32::MAX as i64);
 pub const GROUP: Key = Key::optional("group.id", Type::String, "The group of a distributed worker.");
 pub const OFFSET_FILE: Key =
     Key::optional("offset.storage.file.filename", Type::String, "The offsets of sources.");
+pub const OFFSET_COPY: Key =
+    Key::optional("klamm.offset.copy.topic", Type::String, "A copy of the file of offsets, for the backup.");
 pub const COMMIT_INTERVAL: Key =
     Key::new("offset.flush.interval.ms", Type::Long(0, i64::MAX), "60000", "Between commits of a sink.");
 pub const SESSION_TIMEOUT: Key =

@@ -18,9 +18,9 @@ pub struct OffsetStore {
 }
 
 impl OffsetStore {
-    pub fn new(topic: Option<InternalTopic>, file: &str) -> Self {
-        let path = fs::canonicalize(file).unwrap_or_else(|_| file.into());
-        Self { file: topic.is_none().then(|| Mutex::new(path)), table: Store::new(topic) }
+    pub fn new(topic: Option<InternalTopic>, file: Option<&str>) -> Self {
+        let path = file.map(|file| fs::canonicalize(file).unwrap_or_else(|_| file.into()));
+        Self { file: path.map(Mutex::new), table: Store::new(topic) }
     }
 
     /// Says why a worker could not keep its offsets in a file. It changes nothing.
@@ -33,12 +33,14 @@ impl OffsetStore {
             .map(|error| format!("the offsets cannot be kept in {}: {error}", path.display()))
     }
 
+    /// The file wins over its copy in a topic, which may be older. A restore has only the copy.
     pub async fn open(&self) -> Result<()> {
+        self.table.open().await?;
         let Some(path) = self.file.as_ref().map(|path| path.lock().clone()) else {
-            return self.table.open().await;
+            return Ok(());
         };
         let entries = load(&path).map_err(|error| Error::Fatal(format!("{}: {error}", path.display())))?;
-        self.table.append(&entries).await
+        self.table.write(&entries).await
     }
 
     /// `None` removes the offset of a partition.
@@ -55,6 +57,7 @@ impl OffsetStore {
         if self.file.is_none() || entries.is_empty() {
             return Ok(());
         }
+        self.table.catch_up().await?;
         let store = self.clone();
         let saved =
             tokio::task::spawn_blocking(move || store.save()).await.unwrap_or_else(|error| Err(error.into()));

@@ -1,6 +1,6 @@
 //! An internal topic of distributed workers.
 
-use crate::settings::{CONFIG_STORAGE, OFFSET_STORAGE, WorkerSettings, clients::error};
+use crate::settings::{CONFIG_STORAGE, OFFSET_COPY, OFFSET_STORAGE, WorkerSettings, clients::error};
 use klamm_client::{NewTopic, Offsets, Position};
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::Properties;
@@ -26,10 +26,17 @@ pub struct InternalTopic {
 }
 
 impl InternalTopic {
-    /// `None` for a standalone worker.
+    /// `None` for a standalone worker, except for the copy of its offsets.
     pub fn of(settings: &WorkerSettings, prefix: &'static str, cluster: &Cluster) -> Option<Self> {
-        settings.group()?;
-        let mut settings = settings.values.below(prefix).0;
+        let mut settings = match settings.group() {
+            Some(_) => settings.values.below(prefix).0,
+            None => {
+                let topic = settings.text(OFFSET_COPY.name).filter(|_| prefix == OFFSET_STORAGE)?;
+                [("topic", topic), ("partitions", "1")]
+                    .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                    .into()
+            }
+        };
         let name = settings.remove("topic")?.trim().into();
         settings.remove("file.filename");
         Some(Self {
