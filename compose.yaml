@@ -49,6 +49,7 @@ services:
       KLAMM_UP_ADVERTISE: localhost,klamm
       KLAMM_UP_BUCKET: /lake
       KLAMM_UP_RESTORE_FROM: ${KLAMM_UP_RESTORE_FROM:-}
+      KLAMM_UP_RESTORE_TIME: ${KLAMM_UP_RESTORE_TIME:-}
       KLAMM_UP_CONNECT_URL: http://connect:8083
       KLAMM_UP_NO_CONSOLE: "true"
       KLAMM_UP_SAMPLE_DATA: ${KLAMM_UP_SAMPLE_DATA:-true}

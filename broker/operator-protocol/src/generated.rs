@@ -63,6 +63,11 @@ pub struct Bucket {
     /// True while the cluster needs the source of its restore.
     #[prost(bool, tag = "4")]
     pub is_restoring: bool,
+    /// The times of the first and the last restore point, since 1970.
+    #[prost(int64, optional, tag = "5")]
+    pub earliest_millis: ::core::option::Option<i64>,
+    #[prost(int64, optional, tag = "6")]
+    pub latest_millis: ::core::option::Option<i64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Damage {

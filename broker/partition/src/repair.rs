@@ -72,8 +72,7 @@ impl Partition {
         if leadership.replicas.len() == 1 || Mutant::LeadWithShortLog.active() {
             self.log.forget_lost_end();
         }
-        let is_restoring =
-            self.log.config().restored.is_some_and(|one| one.is_local && self.log.end() < one.end);
+        let is_restoring = self.needs_restore();
         if self.log.lost_end().is_none() && !is_restoring {
             return false;
         }
@@ -142,7 +141,7 @@ impl Shard {
         Some(ShortLog {
             epoch: deferred.as_ref()?.0.epoch,
             end: log.batch_order(),
-            committed: log.lost_end().or(log.config().restored.map(|restored| restored.end))?,
+            committed: log.lost_end().or(log.config().restored.map(|restored| restored.tail_end))?,
             is_compacted: log.config().cleanup_policy.compact,
         })
     }

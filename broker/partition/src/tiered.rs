@@ -56,6 +56,7 @@ impl Partition {
             end: log.end(),
             local_bytes: log.size_bytes(),
             offloadable: log.offloadable(),
+            compacted_end: log.compacted_end(),
             belongs_in_backup: log.name().topic != TRANSACTION_STATE,
             config: log.config().clone(),
         }
@@ -69,6 +70,15 @@ impl Partition {
         self.log.delete_records(offset).map_err(|error| self.read_error(&error))?;
         self.watchers.notify(PartitionEvent::LogStartMoved);
         Ok(())
+    }
+
+    /// Returns true if the log lacks restored records, or the markers that end their transactions.
+    pub(super) fn needs_restore(&self) -> bool {
+        self.log.config().restored.is_some_and(|restored| {
+            let lacks_markers = self.log.open_transactions().any(|open| open.last < restored.tail_end);
+            restored.is_copying
+                && (self.log.end() < restored.tail_end || lacks_markers && !self.replica.is_leader())
+        })
     }
 
     /// The markers of these transactions came after the end of the backup, and no coordinator knows them.
@@ -104,7 +114,11 @@ impl Shard {
     /// Deletes the segments beyond the local retention, as far as `head` has the same records.
     pub fn offload(&mut self, id: TopicIdPartition, head: &Head) {
         let now = self.world.clock.now();
-        let Some(Partition { log, .. }) = self.partitions.get_mut(&id) else { return };
+        let Some(partition) = self.partitions.get_mut(&id) else { return };
+        if partition.replica.is_leader() && head.has_erased_records(&partition.view()) {
+            return; // consumers would get them again, until the rewrite
+        }
+        let log = &mut partition.log;
         let archived = match head.common_end(log.start()..log.end(), log.epochs()) {
             _ if Mutant::OffloadUnarchived.active() => log.end(),
             end if head.covered().contains(&log.start()) => end,

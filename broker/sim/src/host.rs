@@ -362,6 +362,13 @@ impl Host {
         self.0.disk().wipe();
     }
 
+    /// Replaces the disk by a snapshot of that of another host.
+    pub fn copy_disk(&self, original: &Host) {
+        self.kill();
+        self.0.event("copied disk", &[], original.name());
+        self.0.disk().copy_from(&original.0.disk());
+    }
+
     /// Flips one bit of a file, on the disk and in the page cache.
     pub fn rot(&self, path: &Path, position: u64) -> io::Result<()> {
         self.0.trace.count_fault("bit rot");

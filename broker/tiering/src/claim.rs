@@ -27,6 +27,9 @@ pub(super) async fn establish(broker: &dyn Host, store: &Store) -> Result<()> {
             store.url("").await
         )));
     }
+    if is_ours {
+        super::ownership::check(broker, store).await?;
+    }
     probe(broker, store).await?;
     if !is_ours {
         let identity = Identity { cluster_id: broker.cluster_id(), token: claim.token };

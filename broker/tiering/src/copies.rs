@@ -6,11 +6,13 @@ use crate::{
     cache::Key,
     claim,
     error::{BucketError, Result, if_present},
+    history, ownership,
     reader::Reader,
     run_all,
     store::Store,
 };
-use klamm_archive::{Extent, Journal, Piece, names};
+use klamm_archive::{Extent, Journal, Piece};
+use klamm_metadata::decide::History;
 use klamm_types::{Bytes, Offset, TopicIdPartition};
 use klamm_world::ListedObject;
 use std::{cmp::Reverse, ops::Range, sync::Arc};
@@ -47,7 +49,12 @@ async fn collect(
     let reader = broker.bucket().own_reader(id)?;
     // a restored cluster has the same ids of topics, and equal epochs prove nothing across clusters
     claim::check(broker, &reader.store).await?;
+    let is_ours = !ownership::check(broker, &reader.store).await?.needs_term;
+    let term = History::of(&broker.image()).unwrap_or_default().term;
     let head = if_present(reader.fresh_head().await)?;
+    if !is_ours || head.as_ref().is_some_and(|head| head.term() != term) {
+        return Ok(());
+    }
 
     while !offsets.is_empty() && batches.len() < bytes_min {
         let extent = match head.as_ref().filter(|head| head.covered().contains(&offsets.start)) {
@@ -70,7 +77,8 @@ async fn find_in_journal(
     id: TopicIdPartition,
     offset: Offset,
 ) -> Result<Option<Extent>> {
-    let mut objects = reader.store.list(names::JOURNAL).await?;
+    let first_period = history::last_entry(&reader.store).await?.map_or(0, |last| last.needed_period);
+    let mut objects = history::journals(&reader.store, first_period).await?;
     objects.sort_by_key(|object| Reverse(object.modified_ms));
     objects.truncate(JOURNALS_MAX);
 

@@ -8,7 +8,7 @@ pub(super) type Result<T> = std::result::Result<T, BucketError>;
 
 /// The texts are for the status, and have no credentials.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum BucketError {
+pub enum BucketError {
     /// The leadership or the log has changed. The next attempt sees the new state, and nobody needs to know.
     #[error("the partition has changed")]
     Outdated,

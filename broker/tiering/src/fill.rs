@@ -1,5 +1,5 @@
-//! Copies a restored compacted or internal partition to the disk of its leader, before it leads. Its followers then
-//! replicate it as usual. A new leader goes on where its log ends.
+//! Copies a restored compacted or internal partition, or the open transactions of another, to the disk of its leader,
+//! before it leads. Its followers then replicate it as usual. A new leader goes on where its log ends.
 
 use super::{
     ask,
@@ -7,6 +7,7 @@ use super::{
     reader::Reader,
     reads::READ_AHEAD_BLOCKS,
     run_all,
+    source::explain,
     status::Task,
 };
 use crate::Host;
@@ -29,9 +30,9 @@ pub(super) async fn run(broker: Arc<dyn Host>) {
             std::mem::take(&mut waiting).into_iter().map(|id| async move { (id, fill(broker, id).await) });
         let mut result = Ok(());
         for (id, filled) in run_all(fills).await {
-            if filled.is_err() {
+            if let Err(error) = filled {
                 waiting.insert(id);
-                result = filled;
+                result = Err(explain(&broker.image(), id, error));
             }
         }
         if broker.bucket().status.report(Task::Restore, result).is_none() {
@@ -40,21 +41,39 @@ pub(super) async fn run(broker: Arc<dyn Host>) {
     }
 }
 
-/// Copies all that the source has now, which may be more than at the start of the restore. A source that goes on may
-/// have compacted records away because of later ones.
 async fn fill(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
     let short_log = || ask(broker, id, move |shard| shard.short_log(id));
-    let Some(mut short) = short_log().await? else { return Ok(()) };
-    let source = broker.bucket().source_reader(id)?;
+    let Some(short) = short_log().await? else { return Ok(()) };
+    // the log threads get a topic before the image has it
+    let deadline = broker.now().plus(broker.bucket().retry_after());
+    if !broker.wait_for_image(deadline, &|image| image.topic_by_id(id.topic).is_some()).await {
+        return Err(BucketError::Outdated);
+    }
+    if short.end.next < Ends(&broker.image()).by_id(id) {
+        copy(broker, id, short).await?;
+    }
+
+    ask(broker, id, move |shard| shard.lead_restored_log(id, short.epoch)).await?;
+    short_log().await?.map_or(Ok(()), |_| Err(BucketError::Outdated))
+}
+
+/// Without a point it copies all that the source has now, which may be more than at the start of the restore. A source
+/// that goes on may have compacted records away because of later ones.
+async fn copy(broker: &dyn Host, id: TopicIdPartition, mut short: ShortLog) -> Result<()> {
+    let short_log = || ask(broker, id, move |shard| shard.short_log(id));
+    let image = broker.image();
+    let source = broker.bucket().source_reader(&image, id)?;
+    let (origin, _) = broker.bucket().origin_of(&image, id)?;
     let head = source.fresh_head().await?;
-    if head.end < Ends(&broker.image()).by_id(id) {
+    if head.end < Ends(&image).by_id(id) {
         return Err(BucketError::NotCovered {
-            url: source.store.url(&names::head(id)).await,
+            url: source.store.url(&names::head(source.id)).await,
             offset: head.end,
         });
     }
-    let (epoch, start, mut next) = (short.epoch, head.start, short.end.next);
+    let (epoch, start, mut next) = (short.epoch, head.covered().start, short.end.next);
     while next < head.end {
+        origin.check_is_kept().await?;
         if next < start {
             ask(broker, id, move |shard| shard.restart_short_log(id, &short, start)).await?;
         } else {
@@ -63,7 +82,7 @@ async fn fill(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
         short = short_log().await?.filter(|now| now.epoch == epoch).ok_or(BucketError::Outdated)?;
         next = next.max(short.end.next);
     }
-    ask(broker, id, move |shard| shard.lead_restored_log(id, epoch)).await
+    Ok(())
 }
 
 /// Returns the offset before which nothing is left to copy, if that is after the end of the log.
@@ -99,7 +118,7 @@ impl Ends<'_> {
         let settings = topic.map(|topic| self.0.config(&Resource::topic(topic.name.clone())));
         settings
             .and_then(|settings| RestoredPartition::of(settings, partition))
-            .map_or(Offset(0), |one| one.end)
+            .map_or(Offset(0), |one| one.tail_end)
     }
 }
 

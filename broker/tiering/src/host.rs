@@ -6,7 +6,7 @@ use klamm_metadata::Image;
 use klamm_partition::{AbortedRange, LocalPartition, ReadResult, Shards};
 use klamm_protocol::ErrorCode;
 use klamm_settings::Settings;
-use klamm_types::{BrokerId, Mono, Str};
+use klamm_types::{BrokerId, Bytes, Mono, Str};
 use klamm_world::{BoxFuture, World};
 use std::sync::Arc;
 use tokio::sync::futures::Notified;
@@ -50,6 +50,12 @@ pub trait Host: Send + Sync {
         partition: LocalPartition,
         read: &'a ReadResult,
     ) -> BoxFuture<'a, Result<Option<Vec<AbortedRange>>, ErrorCode>>;
+
+    /// Sends a poll to the active controller, which passes it to [`crate::serve_poll`]. `None` if that fails.
+    fn poll_controller(&self, poll: Bytes, deadline: Mono) -> BoxFuture<'_, Option<Bytes>>;
+
+    /// The transactional ids of this broker whose commit is decided, and lacks markers. `None` while that is unknown.
+    fn committing_ids(&self) -> BoxFuture<'_, Option<Vec<Str>>>;
 
     fn now(&self) -> Mono {
         self.world().clock.now().mono

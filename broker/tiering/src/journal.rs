@@ -2,51 +2,97 @@
 
 use super::{error::Result, local_log, store::Store};
 use crate::Host;
-use klamm_archive::{JournalBuilder, LogView, Piece};
+use klamm_archive::{
+    JournalBuilder, JournalRef, LogView, Piece,
+    names::{self, Dated},
+};
+use klamm_metadata::decide::History;
+use klamm_storage::Limit;
 use klamm_types::{Mutant, Offset};
 use klamm_world::When;
 
+pub(super) struct Backlog {
+    pub log: LogView,
+    /// The bucket has the stable records before this offset.
+    pub from: Offset,
+    /// A restore point needs the records before this offset, also if their transactions are open.
+    pub needed_end: Offset,
+}
+
 /// The result of a round. It may have stored some objects before it failed.
 pub(super) struct Round {
-    pub stored: Vec<Piece>,
+    pub stored: Vec<(Piece, JournalRef)>,
+    /// The logs after they were read, if compaction may have run meanwhile.
+    pub logs: Vec<LogView>,
     pub result: Result<()>,
 }
 
-/// `logs` has the offset of each partition up to which the bucket has its records.
-pub(super) async fn write(broker: &dyn Host, store: &Store, logs: Vec<(LogView, Offset)>) -> Round {
-    let (world, limits) = (broker.world(), &broker.bucket().limits);
-    let (mut round, mut logs) = (Round { stored: Vec::new(), result: Ok(()) }, logs.into_iter());
-    while logs.len() > 0 {
-        let mut object = JournalBuilder::new(broker.id(), world.random_u64(), limits.block_bytes());
+pub(super) async fn write(broker: &dyn Host, store: &Store, backlogs: Vec<Backlog>) -> Round {
+    let limits = &broker.bucket().limits;
+    let mut round = Round { stored: Vec::new(), logs: Vec::new(), result: Ok(()) };
+    let mut backlogs = backlogs.into_iter();
+    while backlogs.len() > 0 {
+        let period = names::period_of(History::of(&broker.image()).unwrap_or_default().number);
+        let name = Dated { period, unique: broker.world().random_u64() };
+        let mut object = JournalBuilder::new(broker.id(), name, limits.block_bytes());
         while object.bytes() + limits.piece_bytes() <= limits.object_bytes
-            && let Some((log, from)) = logs.next()
+            && let Some(backlog) = backlogs.next()
         {
             // one log that cannot be read must not keep the others from the backup
-            match add(broker, &mut object, &log, from).await {
+            match add(broker, &mut object, &backlog, &mut round.logs).await {
                 Err(error) if !error.is_usual() => round.result = Err(error),
                 _ => {}
             }
         }
+
         let (key, parts, index) = object.finish();
         if index.pieces.is_empty() {
             break;
         }
+        let bytes = parts.iter().map(|part| part.len() as u64).sum();
+        let journal = JournalRef { period, key: key.as_str().into(), bytes };
         match store.put(&key, parts, When::Always).await {
             Err(error) if !Mutant::CountFailedJournal.active() => {
                 return Round { result: Err(error), ..round };
             }
-            _ => round.stored.extend(index.pieces),
+            _ => round.stored.extend(index.pieces.into_iter().map(|piece| (piece, journal.clone()))),
         }
     }
     round
 }
 
-async fn add(broker: &dyn Host, object: &mut JournalBuilder, log: &LogView, from: Offset) -> Result<()> {
-    let (log, epochs) =
-        local_log::on_leader(broker, log, |leader| (leader.view(), leader.log().epochs().clone())).await?;
-    if from < log.stable {
-        let content = local_log::content(broker, &log, from, broker.bucket().limits.piece_bytes()).await?;
-        object.add((log.id, log.epoch), content, epochs, broker.world().clock.now().wall);
+async fn add(
+    broker: &dyn Host,
+    object: &mut JournalBuilder,
+    backlog: &Backlog,
+    logs: &mut Vec<LogView>,
+) -> Result<()> {
+    let state = local_log::on_leader(broker, &backlog.log, |leader| {
+        (leader.view(), leader.log().epochs().clone(), leader.log().high_watermark())
+    });
+    let (log, epochs, high_watermark) = state.await?;
+    let bytes_max = broker.bucket().limits.piece_bytes();
+    let now = broker.world().clock.now().wall;
+
+    let mut end = backlog.from;
+    if end < log.stable {
+        let content = local_log::content(broker, &log, end, bytes_max).await?;
+        if log.config.cleanup_policy.compact {
+            logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
+        }
+        end = content.end;
+        object.add((log.id, log.epoch), content, epochs.clone(), now);
+    }
+
+    // These records are uploaded again when they are stable. If they are many, the point waits for that.
+    let open = end..backlog.needed_end;
+    if end >= log.stable && !open.is_empty() && open.end <= high_watermark {
+        let content = local_log::content_within(broker, &log, open, Limit::HighWatermark, bytes_max).await?;
+        if content.end >= backlog.needed_end {
+            logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
+            object.add((log.id, log.epoch), content, epochs, now);
+            object.mark_unstable();
+        }
     }
     Ok(())
 }

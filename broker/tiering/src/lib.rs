@@ -4,24 +4,32 @@
 //! - `leaders` runs an `archiver` for each led partition, and the `journal` for all of them.
 //! - `replicas` deletes local segments that the bucket has, and starts followers after them.
 //! - `reads` serves consumers through `reader` and `cache`.
-//! - The active controller runs `metadata`, `janitor` and `restore`.
+//! - `points` takes restore points, and `ownership` stops all writes if the bucket belongs to a copy of the cluster.
+//! - The active controller runs `chain`, `metadata`, `janitor` and `restore`.
+//! - `history`, `heads`, `source` and `inspect` only read.
 //!
 //! The crate knows the broker only through [`Host`]. Each log line names a target below `klamm_server::bucket`, because
 //! users have that logger in `KLAMM_LOG`, in changes of levels at run time, and in queries of exported logs.
 
 mod archiver;
 mod cache;
+mod chain;
 mod claim;
 mod copies;
 mod error;
 mod fill;
+mod heads;
+mod history;
 mod host;
+pub mod inspect;
 mod janitor;
 mod journal;
 mod leaders;
 mod local_log;
 mod metadata;
 mod metrics;
+mod ownership;
+mod points;
 mod reader;
 mod reads;
 mod replicas;
@@ -33,22 +41,28 @@ mod store;
 pub use copies::read_copy;
 pub use host::Host;
 pub use metrics::{BucketRequests, MethodLabel};
+pub use points::{CommitGate, complete_backup, serve_poll};
 pub use reads::{ArchivedRecords, READ_AHEAD_BLOCKS, find_offset, read};
-pub use restore::import;
+pub use restore::{TopicRestore, import};
 pub use status::{BucketReport, report};
 pub use store::{OpenStore, Stores};
 
 use cache::Cache;
 use error::{BucketError, Result};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, stream};
 use klamm_archive::Limits;
+use klamm_broker_controller::Decision;
+use klamm_metadata::Image;
 use klamm_net::ShutdownSignal;
 use klamm_partition::{FetchPosition, Shard};
+use klamm_protocol::NoOpRecord;
 use klamm_settings::{Settings, keys};
-use klamm_types::{Mono, TopicIdPartition};
+use klamm_types::{TopicIdPartition, Wall};
 use klamm_world::{BoxFuture, World};
+use leaders::Requests;
+use points::Board;
 use replicas::LateFollowers;
-use source::Source;
+use source::Sources;
 use status::{Status, Task};
 use std::{sync::Arc, time::Duration};
 use store::Store;
@@ -59,7 +73,11 @@ const LANES: usize = 16;
 /// The buckets of a broker.
 pub struct Bucket {
     own: Option<Arc<Store>>,
-    source: Option<Arc<Source>>,
+    source: Option<Arc<Store>>,
+    sources: Sources,
+    board: Board,
+    requests: Requests,
+    pub commits: CommitGate,
     cache: Arc<Cache>,
     status: Status,
     late_followers: LateFollowers,
@@ -81,7 +99,11 @@ impl Bucket {
             },
             tick: settings.read(keys::KLAMM_BACKUP_INTERVAL_MS),
             own: stores.own.map(|open| Arc::new(store(open))),
-            source: stores.source.map(|open| Arc::new(Source::new(store(open)))),
+            source: stores.source.map(|open| Arc::new(store(open))),
+            sources: Sources::default(),
+            board: Board::default(),
+            requests: Requests::default(),
+            commits: CommitGate::new(world.clone()),
             cache: Cache::new(world.clone(), cache_bytes),
             status: Status::new(world.clone()),
             late_followers: LateFollowers::default(),
@@ -92,12 +114,6 @@ impl Bucket {
     /// partition, and calls this again if the log is still at `position` afterwards.
     pub fn add_late_follower(&self, id: TopicIdPartition, position: FetchPosition) {
         self.late_followers.add(id, position);
-    }
-
-    /// The time since which this process should keep a backup. `None` if backups are off.
-    #[must_use]
-    pub fn backup_due_since(&self) -> Option<Mono> {
-        self.limits.has_backup.then_some(self.status.started)
     }
 
     /// The pause after a failure of something that clients wait for.
@@ -113,10 +129,8 @@ pub fn start(broker: Arc<dyn Host>, shutdown: &ShutdownSignal) {
     if let Some(store) = &bucket.own {
         tasks.push(Box::pin(maintain(Arc::clone(&broker), Arc::clone(store))));
     }
-    if bucket.source.is_some() {
+    if bucket.own.is_some() || bucket.source.is_some() {
         tasks.push(Box::pin(fill::run(Arc::clone(&broker))));
-    }
-    if !tasks.is_empty() {
         tasks.push(Box::pin(Arc::clone(&bucket.cache).expire()));
     }
     for task in tasks {
@@ -139,20 +153,45 @@ async fn maintain(broker: Arc<dyn Host>, store: Arc<Store>) {
     let bucket = broker.bucket();
     loop {
         if bucket.status.report(Task::Claim, claim::establish(broker, &store).await).is_some() {
-            let tasks: [BoxFuture<'_, ()>; 7] = [
+            let tasks: [BoxFuture<'_, ()>; 3] = [
                 Box::pin(claim::watch(broker, &store)),
-                Box::pin(leaders::run(broker, &store)),
-                Box::pin(replicas::offload(broker)),
-                Box::pin(replicas::start_followers(broker)),
-                Box::pin(metadata::run(broker, &store)),
-                Box::pin(janitor::run(broker, &store)),
-                Box::pin(restore::finish(broker, &store)),
+                Box::pin(chain::run(broker, &store)),
+                Box::pin(work(broker, &store)),
             ];
             futures::future::select_all(tasks).await;
             bucket.status.forget_backup();
         }
         broker.world().sleep(bucket.tick.min(Duration::from_secs(5))).await;
     }
+}
+
+/// Ends when the bucket belongs to a copy of the cluster.
+async fn work(broker: &dyn Host, store: &Store) {
+    while let Some(term) = ownership::wait_for_permit(broker, store).await {
+        let tasks: [BoxFuture<'_, ()>; 8] = [
+            Box::pin(ownership::guard(broker, store, term)),
+            Box::pin(leaders::run(broker, store)),
+            Box::pin(points::take_part(broker)),
+            Box::pin(replicas::offload(broker)),
+            Box::pin(replicas::start_followers(broker)),
+            Box::pin(metadata::run(broker, store)),
+            Box::pin(janitor::run(broker, store)),
+            Box::pin(restore::finish(broker, store)),
+        ];
+        futures::future::select_all(tasks).await;
+        broker.bucket().status.forget_backup();
+    }
+}
+
+/// Returns metadata that has all decisions before this call. Only the active controller can commit.
+async fn confirmed_image(broker: &dyn Host) -> Result<Image> {
+    let confirm =
+        |image: &Image| Decision { records: vec![NoOpRecord::default().into()], answer: image.clone() };
+    broker.controller().decide(confirm).await.map_err(|_| BucketError::Outdated)
+}
+
+fn utc(time: Wall) -> String {
+    format!("{} UTC", klamm_units::time(time.0))
 }
 
 /// Runs `work` on the log thread of a partition.
@@ -164,12 +203,21 @@ async fn ask<T: Send + 'static>(
     broker.shards().get(broker.shards().index_of(id)).ask(work).await.ok_or(BucketError::Outdated)
 }
 
-/// Returns the results in order, or the first error.
-fn try_all<'a, T: Send + 'a>(
+/// Returns the results before the first error, in order, so that the caller can go on from there.
+fn until_error<'a, T: Send + 'a>(
     calls: impl IntoIterator<Item = impl Future<Output = Result<T>> + Send + 'a>,
-) -> BoxFuture<'a, Result<Vec<T>>> {
-    let calls: Vec<_> = calls.into_iter().collect();
-    Box::pin(stream::iter(calls).buffered(LANES).try_collect())
+) -> BoxFuture<'a, (Vec<T>, Result<()>)> {
+    let mut results = stream::iter(calls.into_iter().collect::<Vec<_>>()).buffered(LANES).boxed();
+    Box::pin(async move {
+        let mut values = Vec::new();
+        while let Some(result) = results.next().await {
+            match result {
+                Ok(value) => values.push(value),
+                Err(error) => return (values, Err(error)),
+            }
+        }
+        (values, Ok(()))
+    })
 }
 
 /// Runs all calls, also after an error of one.

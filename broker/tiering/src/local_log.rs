@@ -10,6 +10,7 @@ use klamm_log::LeaderEpochCache;
 use klamm_partition::{FetchClient, LocalPartition, Partition, PartitionFetch, ReadRequest, ReadResult};
 use klamm_storage::{Limit, read_slice};
 use klamm_types::{Chunk, LeaderEpoch, Mutant, Offset};
+use std::ops::Range;
 
 /// Runs `work` on the partition, if this broker still leads it in the epoch of `log`.
 pub(super) async fn on_leader<T: Send + 'static>(
@@ -32,12 +33,28 @@ pub(super) async fn content(
     offset: Offset,
     bytes_max: usize,
 ) -> Result<Content> {
+    let limit = if Mutant::ArchiveUncommitted.active() { Limit::End } else { Limit::LastStable };
+    content_within(broker, log, offset..log.stable, limit, bytes_max).await
+}
+
+/// Reads batches of `offsets`, which end before `visible`. Only stable ones come with their aborted transactions.
+pub(super) async fn content_within(
+    broker: &dyn Host,
+    log: &LogView,
+    offsets: Range<Offset>,
+    visible: Limit,
+    bytes_max: usize,
+) -> Result<Content> {
+    let offset = offsets.start;
     let mut content = Content::new(offset);
     let local = LocalPartition { id: log.id, shard: broker.shards().index_of(log.id), internal: false };
-    while content.end < log.stable && content.bytes <= bytes_max - bytes_max / 8 {
-        let (from, limit) = (content.end, log.stable);
-        let read = read(broker, log, from, (bytes_max - content.bytes) as u32).await?;
-        let aborted = broker.aborted_of(local, &read).await?.ok_or(BucketError::Outdated)?;
+    while content.end < offsets.end && content.bytes <= bytes_max - bytes_max / 8 {
+        let (from, limit) = (content.end, offsets.end);
+        let read = read(broker, log, from, visible, (bytes_max - content.bytes) as u32).await?;
+        let aborted = match visible {
+            Limit::HighWatermark => Vec::new(),
+            _ => broker.aborted_of(local, &read).await?.ok_or(BucketError::Outdated)?,
+        };
         let Some(Chunk::File(slice)) = read.records.into_iter().next() else { break };
         let add = move || {
             let is_added = read_slice(&slice).is_ok_and(|bytes| content.add(&bytes, &aborted, limit));
@@ -59,7 +76,13 @@ pub(super) async fn content(
     Ok(content)
 }
 
-async fn read(broker: &dyn Host, log: &LogView, offset: Offset, bytes_max: u32) -> Result<ReadResult> {
+async fn read(
+    broker: &dyn Host,
+    log: &LogView,
+    offset: Offset,
+    limit: Limit,
+    bytes_max: u32,
+) -> Result<ReadResult> {
     let mut warmed = 0;
     loop {
         let request = ReadRequest {
@@ -71,7 +94,7 @@ async fn read(broker: &dyn Host, log: &LogView, offset: Offset, bytes_max: u32) 
                 last_fetched_epoch: LeaderEpoch::NONE,
                 log_start: Offset::NONE,
             },
-            limit: if Mutant::ArchiveUncommitted.active() { Limit::End } else { Limit::LastStable },
+            limit,
             client: FetchClient::Peer,
             over_rate: false,
             interest: None,

@@ -1,13 +1,13 @@
-//! The active controller's backup of topics, settings and users.
+//! The active controller's backup of topics, settings and users, for restores without a restore point.
 
 use super::{
-    error::{BucketError, Result, if_present},
+    error::{Result, if_present},
     status::Task,
     store::Store,
 };
 use crate::Host;
 use klamm_archive::{BadObject, MetadataObject, names};
-use klamm_metadata::decide::Backup;
+use klamm_metadata::decide::{Backup, History};
 use klamm_types::Offset;
 use klamm_world::{ObjectVersion, When};
 
@@ -23,7 +23,11 @@ pub(super) async fn run(broker: &dyn Host, store: &Store) {
     let (status, mut stored, mut was_active) = (&broker.bucket().status, None, false);
     loop {
         let began = broker.now();
-        let is_active = broker.bucket().limits.has_backup && broker.controller().leadership().active;
+        // In a bucket without entries this object means the backup of an earlier version.
+        let may_write =
+            broker.bucket().board.last_entry().is_some() || !History::is_possible(&broker.image());
+        let is_active =
+            broker.bucket().limits.has_backup && broker.controller().leadership().active && may_write;
         if !is_active {
             stored = None;
             status.set_metadata(None);
@@ -38,7 +42,8 @@ pub(super) async fn run(broker: &dyn Host, store: &Store) {
             }
         }
         was_active = is_active;
-        let (seen, deadline) = (broker.controller().leadership(), began.plus(broker.bucket().tick));
+        let pause = if may_write { broker.bucket().tick } else { broker.bucket().retry_after() };
+        let (seen, deadline) = (broker.controller().leadership(), began.plus(pause));
         let _ = broker.world().deadline(deadline, broker.controller().leadership_changed(&seen)).await;
     }
 }
@@ -54,11 +59,12 @@ async fn upload(broker: &dyn Host, store: &Store, stored: Option<Stored>) -> Res
         return Ok(stored);
     }
     if stored.position > position {
-        let url = store.url(names::METADATA).await;
-        return Err(BucketError::Unavailable(format!("{url} is newer than the metadata of this controller")));
+        crate::confirmed_image(broker).await?; // the object is from a later controller, or from before a takeover
     }
-    let object =
-        MetadataObject { position, backup: broker.world().blocking(move || Backup::of(&image)).await };
+    let layers = image.layers(broker.id(), broker.settings().values());
+    let defaults = History::of(&image).map(|_| Backup::defaults(layers)).unwrap_or_default();
+    let backup = broker.world().blocking(move || Backup::of(&image, &defaults)).await;
+    let object = MetadataObject { position, backup };
     if stored.backup.as_ref() == Some(&object.backup) {
         return Ok(Stored { position, ..stored });
     }

@@ -10,7 +10,7 @@ pub struct MethodLabel {
     pub method: &'static str,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct BucketRequests {
     pub by_method: Family<MethodLabel, Counter>,
     pub uploaded: Counter,

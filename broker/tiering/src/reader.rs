@@ -16,6 +16,7 @@ use super::{
 };
 use cursors::Window;
 use klamm_archive::{Block, Extent, Footer, Head, Page, Selection, first_record_at, names};
+use klamm_metadata::Image;
 use klamm_partition::TimestampAndOffset;
 use klamm_types::{Bytes, Offset, TopicIdPartition, Wall};
 use klamm_world::BoxFuture;
@@ -30,7 +31,7 @@ const HEAD_BYTES: usize = 16 << 10;
 
 #[derive(Clone)]
 pub(super) struct Reader {
-    id: TopicIdPartition,
+    pub id: TopicIdPartition,
     pub store: Arc<Store>,
     source: Option<Arc<Source>>,
     cache: Arc<Cache>,
@@ -43,11 +44,8 @@ impl Bucket {
         Ok(Reader { id, store, source: None, cache: Arc::clone(&self.cache) })
     }
 
-    pub(super) fn source_reader(&self, id: TopicIdPartition) -> Result<Reader> {
-        let source = self
-            .source
-            .clone()
-            .ok_or_else(|| BucketError::Refused("klamm.restore.url is not set".to_owned()))?;
+    pub(super) fn source_reader(&self, image: &Image, id: TopicIdPartition) -> Result<Reader> {
+        let (source, id) = self.origin_of(image, id)?;
         Ok(Reader {
             id,
             store: Arc::clone(&source.store),
@@ -60,6 +58,12 @@ impl Bucket {
 impl Reader {
     fn key(&self, object: String, position: u64) -> Key {
         Key { is_source: self.source.is_some(), object, position }
+    }
+
+    /// One partition can be restored from several points at once.
+    fn head_key(&self) -> Key {
+        let point = self.source.as_ref().and_then(|source| source.point);
+        self.key(names::head(self.id), point.map_or(0, |point| point.sampled))
     }
 
     pub async fn head(&self) -> Result<Arc<Head>> {
@@ -75,12 +79,12 @@ impl Reader {
             let bytes = size_of_val(&head.extents[..]);
             Ok((head, bytes))
         };
-        self.cache.get(self.key(names::head(id), 0), HEAD_BYTES, Box::pin(load)).await
+        self.cache.get(self.head_key(), HEAD_BYTES, Box::pin(load)).await
     }
 
     /// Returns false if the cached head is younger than `age`, and stays.
     pub fn forget_head(&self, age: Duration) -> bool {
-        self.cache.forget(&self.key(names::head(self.id), 0), age)
+        self.cache.forget(&self.head_key(), age)
     }
 
     /// Reads the head from the store. Later reads use no older one.

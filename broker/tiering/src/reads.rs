@@ -10,7 +10,7 @@ use super::{
 use crate::Host;
 use futures::FutureExt;
 use klamm_archive::Selection;
-use klamm_metadata::decide::RestoreStage;
+use klamm_metadata::decide::Origin;
 use klamm_partition::{AbortedRange, ArchivedRange, TimestampAndOffset};
 use klamm_protocol::ErrorCode;
 use klamm_records::{BatchBuilder, Batches, Compression, NO_TIMESTAMP};
@@ -59,10 +59,11 @@ impl ArchivedRecords {
 fn places(broker: &dyn Host, range: &ArchivedRange, offset: Offset) -> Vec<Result<(Reader, Offset)>> {
     let (bucket, end) = (broker.bucket(), range.offsets.end);
     let own = bucket.own_reader(range.id).map(|reader| (reader, end));
-    if offset >= range.restored_end || RestoreStage::of(&broker.image()) == Some(RestoreStage::Done) {
+    let image = broker.image();
+    if offset >= range.restored_end || Origin::of(&image, range.id.topic).is_none() {
         return vec![own];
     }
-    let source = bucket.source_reader(range.id).map(|reader| (reader, end.min(range.restored_end)));
+    let source = bucket.source_reader(&image, range.id).map(|reader| (reader, end.min(range.restored_end)));
     if own.is_ok() { vec![source, own] } else { vec![source] }
 }
 
@@ -149,6 +150,7 @@ async fn handle_error(
         let (id, start) = (range.id, range.restored_end.min(*start));
         let _ = ask(broker, id, move |shard| shard.leader(id, LeaderEpoch::NONE)?.expire_before(start)).await;
     }
+    broker.bucket().requests.doubt_after(range.id, &error);
     let passes = error.is_usual() || matches!(error, BucketError::Unavailable(_));
     broker.bucket().status.report::<()>(Task::Reads, Err(error));
     if passes { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }

@@ -39,7 +39,8 @@ pub(super) async fn offload(broker: &dyn Host) {
 }
 
 async fn offload_one(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
-    match if_present(broker.bucket().own_reader(id)?.fresh_head().await)? {
+    let head = broker.bucket().own_reader(id)?.fresh_head().await;
+    match if_present(head.inspect_err(|error| broker.bucket().requests.doubt_after(id, error)))? {
         Some(head) => ask(broker, id, move |shard| shard.offload(id, &head)).await,
         None => Ok(()),
     }

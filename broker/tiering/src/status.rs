@@ -2,11 +2,14 @@
 
 use super::error::Result;
 use crate::Host;
-use klamm_metadata::decide::RestoreStage;
-use klamm_types::Mono;
+use klamm_archive::PointRef;
+use klamm_metadata::decide::{History, Origin, RestoreStage};
+use klamm_settings::keys;
+use klamm_types::{Mono, Wall};
 use klamm_world::World;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, time::Duration};
+use tokio::sync::Notify;
 
 /// The time for which a failed read is shown, and between two lines in the log about one task.
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
@@ -19,6 +22,8 @@ pub(super) enum Task {
     Journal,
     Archive,
     Metadata,
+    History,
+    Point,
     Offload,
     Followers,
     Reads,
@@ -33,6 +38,7 @@ impl Task {
             Self::Claim => "the bucket is not used",
             Self::Journal | Self::Archive => "records are not uploaded",
             Self::Metadata => "topics, settings and users are not uploaded",
+            Self::History | Self::Point => "no restore point is taken",
             Self::Offload => "tiered segments stay on the disk",
             Self::Followers => "a new replica cannot begin",
             Self::Reads => "old records cannot be read",
@@ -45,11 +51,20 @@ impl Task {
 pub struct BucketReport {
     /// The backup has all that this broker had acknowledged this long ago. `None` before the first backup.
     pub backup_age: Option<Duration>,
+    /// The same for the metric. Before the first backup of this process it rests on the wall clock, and is at least
+    /// the age of the process, so that the alert fires.
+    pub estimated_age: Duration,
+    /// The times of the first and the last restore point.
+    pub points: Option<(Wall, Wall)>,
+    /// The bucket keeps only the shortest history, because an earlier version has claimed it.
+    pub has_inherited_history: bool,
     /// The size of the records in the bucket of the partitions that this broker leads.
     pub bytes: u64,
     pub error: Option<String>,
     /// True while the cluster needs the source of its restore.
     pub is_restoring: bool,
+    /// The time to which the cluster was restored.
+    pub restored_time: Option<Wall>,
     /// False until the first attempt to use a bucket has ended.
     pub is_tried: bool,
 }
@@ -59,7 +74,10 @@ struct State {
     errors: BTreeMap<Task, (String, Mono)>,
     logged: BTreeMap<Task, Mono>,
     is_tried: bool,
+    /// The bucket has the records before this time, though perhaps in no restore point.
     records_at: Option<Mono>,
+    point_at: Option<Mono>,
+    stopping_since: Option<Mono>,
     /// Set on the active controller.
     metadata_at: Option<Option<Mono>>,
     bytes: u64,
@@ -67,13 +85,14 @@ struct State {
 
 pub(super) struct Status {
     world: World,
-    pub started: Mono,
+    started: Mono,
+    pub stopping: Notify,
     state: Mutex<State>,
 }
 
 impl Status {
     pub fn new(world: World) -> Self {
-        Self { started: world.clock.now().mono, world, state: Mutex::default() }
+        Self { started: world.clock.now().mono, world, stopping: Notify::new(), state: Mutex::default() }
     }
 
     /// Notes the result of a task's last attempt, and returns its value.
@@ -108,6 +127,34 @@ impl Status {
         (state.records_at, state.bytes) = (complete_at, bytes);
     }
 
+    pub fn set_point(&self, complete_at: Mono) {
+        self.state.lock().point_at = Some(complete_at);
+    }
+
+    pub fn is_unclaimed(&self) -> bool {
+        self.state.lock().errors.contains_key(&Task::Claim)
+    }
+
+    pub fn begin_stop(&self) -> Mono {
+        let now = self.world.clock.now().mono;
+        self.state.lock().stopping_since = Some(now);
+        self.stopping.notify_one();
+        now
+    }
+
+    /// Returns true if the broker stops, and no restore point was begun and written since.
+    pub fn lacks_last_point(&self) -> bool {
+        let state = self.state.lock();
+        state.point_at < state.stopping_since
+    }
+
+    /// Returns true if the last point is still lacking.
+    pub fn end_stop(&self) -> bool {
+        let mut state = self.state.lock();
+        let since = state.stopping_since.take();
+        state.point_at < since
+    }
+
     pub fn set_metadata(&self, complete_at: Option<Option<Mono>>) {
         self.state.lock().metadata_at = complete_at;
     }
@@ -116,6 +163,7 @@ impl Status {
         let mut state = self.state.lock();
         state.errors.retain(|task, _| *task <= Task::Claim);
         (state.records_at, state.metadata_at, state.bytes) = (None, None, 0);
+        state.point_at = None;
     }
 }
 
@@ -134,12 +182,38 @@ pub fn report(broker: &dyn Host) -> Option<BucketReport> {
     if is_restoring && bucket.source.is_none() {
         error = Some("the restore waits: this cluster still needs klamm.restore.url".to_owned());
     }
-    let complete_at = state.metadata_at.map_or(state.records_at, |at| at.min(state.records_at));
+
+    let history = History::of(&image);
+    let points = history.filter(|one| one.latest.0 > 0).map(|one| (one.earliest, one.latest));
+    let is_inherited = history.is_none_or(|history| history.is_inherited);
+    // A bucket of an earlier version is restored without a point. A standby controller acknowledges nothing.
+    let is_standby = !broker.settings().is_broker() && !broker.controller().leadership().active;
+    let is_upgrading =
+        is_inherited && points.is_none() && (history.is_some() || !History::is_possible(&image));
+    let complete_at = match is_upgrading || is_standby {
+        true => state.metadata_at.map_or(state.records_at, |at| at.min(state.records_at)),
+        false => state.point_at,
+    };
+    let has_backup = bucket.limits.has_backup;
+    let backup_age = complete_at.filter(|_| has_backup).map(|at| now.since(at));
+    let since_latest =
+        points.map_or(0, |(_, latest)| broker.world().clock.now().wall.0.saturating_sub(latest.0));
+    let unknown_age =
+        Duration::from_millis(since_latest.max(0).cast_unsigned()).max(now.since(bucket.status.started));
+
     (bucket.own.is_some() || bucket.source.is_some() || error.is_some()).then_some(BucketReport {
-        backup_age: complete_at.filter(|_| bucket.limits.has_backup).map(|at| now.since(at)),
+        backup_age,
+        estimated_age: backup_age.or(has_backup.then_some(unknown_age)).unwrap_or_default(),
+        points,
+        has_inherited_history: has_backup
+            && history.is_some_and(|history| history.is_inherited)
+            && broker.settings().read(keys::KLAMM_BACKUP_HISTORY_MS).is_none(),
         bytes: state.bytes,
         error,
         is_restoring,
+        restored_time: Origin::restored_point(&image)
+            .and_then(|text| PointRef::of_text(text))
+            .map(|point| point.time),
         is_tried: state.is_tried || bucket.own.is_none() && stage.is_some(),
     })
 }

@@ -12,7 +12,7 @@ mod tests;
 use super::error::{BucketError, Result, if_present};
 use crate::BucketRequests;
 use klamm_archive::{BadObject, Extent, Footer, Head, Journal, Page, names};
-use klamm_types::{Backoff, Bytes, Mono, Mutant, TopicIdPartition};
+use klamm_types::{Backoff, Bytes, Mono, TopicIdPartition};
 use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When, World};
 use link::{Link, SMALL_CALL_MAX, Transfer};
 use std::{
@@ -197,7 +197,7 @@ impl Store {
     pub async fn put(&self, key: &str, parts: Vec<Bytes>, when: When) -> Result<ObjectVersion> {
         let (result, attempts) = self.put_counting(key, &parts, when).await;
         let is_unclear = attempts > 1 && matches!(result, Err(BucketError::Conflict));
-        if !is_unclear || Mutant::AssumeLostWriteFailed.active() {
+        if !is_unclear {
             return result;
         }
 

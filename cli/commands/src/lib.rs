@@ -6,6 +6,7 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)] // these macros panic when the reader closes the pipe: use `output`
 
 mod acls;
+mod backup;
 mod bench;
 mod cluster;
 mod completions;
@@ -64,12 +65,14 @@ enum Command {
     /// Print an answer of the schema registry for `klamm plan`, inside a broker's pod
     #[command(hide = true)]
     ReadRegistry(plan::schemas::Arguments),
-    /// List, describe, create, change and delete topics
+    /// List, describe, create, change, delete and restore topics
     Topics(topics::Arguments),
     /// List, describe, reset and delete groups
     Groups(groups::Arguments),
     /// Show brokers, quorum and health; elect leaders, move replicas and change settings
     Cluster(cluster::Arguments),
+    /// Show what a bucket holds, and verify it, without a cluster
+    Backup(backup::Arguments),
     /// List, describe and abort transactions
     Transactions(transactions::Arguments),
     /// List, create and delete users with passwords
@@ -132,6 +135,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::ReadRegistry(arguments) => plan::schemas::read_registry(arguments).await,
         Command::Placement(arguments) => plan::placement::run(arguments).await,
         Command::Topics(arguments) => topics::run(arguments).await,
+        Command::Backup(arguments) => backup::run(arguments).await,
         Command::Groups(arguments) => groups::run(arguments).await,
         Command::Transactions(arguments) => transactions::run(arguments).await,
         Command::Users(arguments) => users::run(arguments).await,

@@ -88,6 +88,7 @@ fn the_data_keeps_its_bucket_and_takes_no_restore() {
         ("--bucket other", "old records may be only there"),
         ("--restore-from other", "has the data of a cluster, and a restore starts a new one"),
         ("--restore-from other --data new", "other has no backup"),
+        ("--restore-time 1h --data new", "--restore-time needs --restore-from"),
         ("--bucket s3:/acme --data new", "must begin with s3://"),
     ] {
         let error = home.fail(&format!("{UP} {options}"), b"");

@@ -1,5 +1,6 @@
 //! The bucket of a Cluster, and the backup in it.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +16,28 @@ pub struct Bucket {
     /// environment and the identity of the pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretRef>,
+    /// Time for which the backup keeps restore points, and with them what was deleted since. Default: 24h, or ten
+    /// minutes in a bucket that a version without restore points has claimed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16), regex(pattern = "^([0-9]+(ms|s|m|h))+$"))]
+    pub history: Option<String>,
+}
+
+/// A backup, and a moment in it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RestoreSource {
+    /// Address of the bucket, as in `spec.bucket.url` of the Cluster that has written it.
+    #[schemars(length(min = 1, max = 1024))]
+    pub url: String,
+    /// Secret whose keys are variables of the store, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. Default: the
+    /// environment and the identity of the pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretRef>,
+    /// The Cluster gets the last restore point before this time, such as 2027-01-31T09:30:00Z. Default: the latest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub time: Option<String>,
 }
 
 /// Reference to a Secret in the same namespace.
@@ -36,4 +59,10 @@ pub struct BackupStatus {
     /// Size of the partitions' records in the bucket. It follows changes of more than a sixteenth, and lacks the
     /// records of the last `klamm.bucket.archive.interval.ms`.
     pub bytes: i64,
+    /// Time of the first restore point, rounded up to a second.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub earliest_time: Option<Time>,
+    /// Time of a restore point that is at most a minute before the last one, rounded up to a second.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub latest_time: Option<Time>,
 }

@@ -143,7 +143,7 @@ pub struct ClusterSpec {
     /// Bucket of another Cluster, whose backup a new Cluster starts with. Nothing is written there. Keep the field
     /// until the condition Restoring is False, which needs `bucket`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub restore_from: Option<crate::Bucket>,
+    pub restore_from: Option<crate::RestoreSource>,
     /// Export of telemetry, in addition to the /metrics endpoint of each broker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metrics: Option<Metrics>,

@@ -31,6 +31,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "common/",
             "broker/core/",
+            "broker/tiering/",
             "operator/api/",
             "operator/plan/",
             "registry/",
@@ -191,8 +192,8 @@ mod tests {
         let operator = "operator/ imports only common/, operator/, broker/core/, broker/operator-protocol/, \
                         registry/, connect/client/";
         check("operator/controller/", "broker/controller/", Some(operator));
-        let commands = "cli/commands/ imports only common/, broker/core/, operator/api/, operator/plan/, \
-                        registry/, console/, connect/core/, connect/client/";
+        let commands = "cli/commands/ imports only common/, broker/core/, broker/tiering/, operator/api/, \
+                        operator/plan/, registry/, console/, connect/core/, connect/client/";
         check("cli/commands/", "broker/server/", Some(commands));
     }
 

@@ -7,9 +7,10 @@
 
 use klamm_log::{AbortedRange, EpochEntry, LeaderEpochCache};
 use klamm_types::{
-    Buf, BufMut, Bytes, LeaderEpoch, Offset, PartitionIndex, ProducerId, Str, TopicId, TopicIdPartition,
-    Uuid, Wall,
+    BrokerId, Buf, BufMut, Bytes, LeaderEpoch, Offset, PartitionIndex, ProducerId, Str, TopicId,
+    TopicIdPartition, Uuid, Wall,
 };
+use std::collections::BTreeMap;
 use thiserror::Error;
 
 const MAGIC: &[u8; 4] = b"KLMB";
@@ -24,6 +25,11 @@ pub(crate) enum Kind {
     Page = 4,
     Footer = 5,
     Journal = 6,
+    Entry = 7,
+    Point = 8,
+    Change = 9,
+    Poll = 10,
+    Notice = 11,
 }
 
 /// The reason why an object cannot be used.
@@ -99,6 +105,23 @@ macro_rules! fields {
 }
 pub(crate) use fields;
 
+/// Gives types that are whole objects or messages their envelope.
+macro_rules! sealed {
+    ($($name:ident),*) => {$(
+        impl $name {
+            #[must_use]
+            pub fn encode(&self) -> klamm_types::Bytes {
+                $crate::codec::seal($crate::codec::Kind::$name, self)
+            }
+
+            pub fn decode(bytes: klamm_types::Bytes) -> Result<Self, $crate::BadObject> {
+                $crate::codec::open($crate::codec::Kind::$name, bytes)
+            }
+        }
+    )*};
+}
+pub(crate) use sealed;
+
 macro_rules! wrappers {
     ($($name:ty),*) => {$(
         impl Field for $name {
@@ -112,7 +135,7 @@ macro_rules! wrappers {
         }
     )*};
 }
-wrappers!(Offset, LeaderEpoch, Wall, ProducerId, PartitionIndex, TopicId);
+wrappers!(Offset, LeaderEpoch, Wall, ProducerId, PartitionIndex, TopicId, BrokerId);
 
 fields! {
     TopicIdPartition { topic, partition }
@@ -170,6 +193,33 @@ impl<T: Field> Field for Vec<T> {
 
     fn read(bytes: &mut Bytes) -> Option<Self> {
         (0..u32::read(bytes)?).map(|_| T::read(bytes)).collect()
+    }
+}
+
+impl<T: Field> Field for Option<T> {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.is_some().write(out);
+        if let Some(value) = self {
+            value.write(out);
+        }
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        if bool::read(bytes)? { T::read(bytes).map(Some) } else { Some(None) }
+    }
+}
+
+impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
+    fn write(&self, out: &mut Vec<u8>) {
+        out.put_u32(self.len() as u32);
+        for (key, value) in self {
+            key.write(out);
+            value.write(out);
+        }
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        (0..u32::read(bytes)?).map(|_| Some((K::read(bytes)?, V::read(bytes)?))).collect()
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::{
     BadObject,
     codec::{self, Field, Kind, fields},
-    names,
+    names::{self, Dated},
 };
 use klamm_types::{BrokerId, Bytes, LeaderEpoch, Offset, TopicIdPartition, Wall};
 use std::ops::Range;
@@ -16,8 +16,12 @@ pub enum ObjectName {
     Records(LeaderEpoch, u64),
     /// A [`Page`] from the leader of this epoch.
     Page(LeaderEpoch, u64),
-    /// Batches of many partitions.
+    /// Batches of many partitions, from before the history.
     Journal(BrokerId, u64),
+    /// Batches of many partitions. No head in the bucket names them.
+    DatedJournal(Dated),
+    /// The same object, for batches beyond the last stable offset. Their footer lacks the aborted transactions.
+    Unstable(Dated),
 }
 
 impl ObjectName {
@@ -27,6 +31,7 @@ impl ObjectName {
             Self::Records(epoch, unique) => format!("{}/{epoch}-{unique:016x}.records", names::partition(id)),
             Self::Page(epoch, unique) => format!("{}/{epoch}-{unique:016x}.page", names::partition(id)),
             Self::Journal(node, unique) => Self::journal_key(node, unique),
+            Self::DatedJournal(name) | Self::Unstable(name) => name.key("journal"),
         }
     }
 
@@ -35,7 +40,7 @@ impl ObjectName {
         format!("{}/{node}-{unique:016x}.journal", names::JOURNAL)
     }
 
-    /// Returns `None` for a head, and for the objects of other programs.
+    /// Returns `None` for a head, a change, the history, and the objects of other programs.
     #[must_use]
     pub fn of_key(key: &str) -> Option<Self> {
         let (name, kind) = key.rsplit('/').next()?.split_once('.')?;
@@ -54,7 +59,7 @@ impl ObjectName {
     pub fn epoch(self) -> Option<LeaderEpoch> {
         match self {
             Self::Records(epoch, _) | Self::Page(epoch, _) => Some(epoch),
-            Self::Journal(..) => None,
+            Self::Journal(..) | Self::DatedJournal(_) | Self::Unstable(_) => None,
         }
     }
 }
@@ -65,6 +70,8 @@ impl Field for ObjectName {
             Self::Records(epoch, unique) => (0_u8, epoch.0, unique),
             Self::Page(epoch, unique) => (1, epoch.0, unique),
             Self::Journal(node, unique) => (2, node.0, unique),
+            Self::DatedJournal(name) => (3, name.period.cast_signed(), name.unique),
+            Self::Unstable(name) => (4, name.period.cast_signed(), name.unique),
         };
         kind.write(out);
         writer.write(out);
@@ -76,6 +83,8 @@ impl Field for ObjectName {
             (0, epoch, unique) => Some(Self::Records(LeaderEpoch(epoch), unique)),
             (1, epoch, unique) => Some(Self::Page(LeaderEpoch(epoch), unique)),
             (2, node, unique) => Some(Self::Journal(BrokerId(node), unique)),
+            (3, period, unique) => Some(Self::DatedJournal(Dated { period: period.cast_unsigned(), unique })),
+            (4, period, unique) => Some(Self::Unstable(Dated { period: period.cast_unsigned(), unique })),
             _ => None,
         }
     }
@@ -156,7 +165,10 @@ impl Page {
 
     /// The extents as far as `reference` reaches. A cut of the head may have shortened it.
     pub fn within(&self, reference: &Extent) -> impl Iterator<Item = Extent> {
-        let end = reference.end;
+        self.before(reference.end)
+    }
+
+    pub fn before(&self, end: Offset) -> impl Iterator<Item = Extent> {
         self.extents
             .iter()
             .filter(move |one| one.start < end)

@@ -1,4 +1,4 @@
-//! The offsets of groups in a restore. Partitions end at different times in a backup, so a group may have committed
+//! The offsets of groups in a restore. A group can commit any offset, and in a partial restore it may have read
 //! records that the backup lacks. It would then skip the new records that get their offsets.
 
 use klamm_metadata::decide::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};

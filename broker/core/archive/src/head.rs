@@ -9,9 +9,13 @@ use klamm_log::LeaderEpochCache;
 use klamm_types::{Bytes, LeaderEpoch, Offset, Wall, invariant};
 use std::ops::Range;
 
+const GENERATION_SHIFT: u32 = 24;
+const TERM_SHIFT: u32 = 56;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// Rises with each write, because equal content has an equal ETag.
+    /// Rises with each write, because equal content has an equal ETag. Its upper bits are the generation, whose upper
+    /// bits are the term. Versions without a history only count on, so they can share the heads during an upgrade.
     pub revision: u64,
     /// The epoch of the last leader that has written the head. Earlier leaders stop when they read it.
     pub claim: LeaderEpoch,
@@ -65,6 +69,40 @@ impl Head {
         codec::open(Kind::Head, bytes)
     }
 
+    /// Within a generation the head only grows. A [`Change`](crate::Change) ends it.
+    #[must_use]
+    pub fn generation(&self) -> u64 {
+        self.revision >> GENERATION_SHIFT
+    }
+
+    pub fn begin_generation(&mut self) {
+        self.revision = (self.generation() + 1) << GENERATION_SHIFT;
+    }
+
+    /// The term of the history in which the head was last claimed.
+    #[must_use]
+    pub fn term(&self) -> u8 {
+        (self.revision >> TERM_SHIFT) as u8
+    }
+
+    /// Takes a head that another copy of the cluster may have written. That copy has used the same epochs for other
+    /// records, so only those count that have left this cluster's disks, which was before the two parted.
+    pub fn begin_term(&mut self, term: u8, log: &LogView) {
+        self.revision = u64::from(term) << TERM_SHIFT;
+        self.claim = LeaderEpoch::NONE;
+        self.cut(log.local_start);
+        if self.covered().is_empty() {
+            self.clear(log.start, log.own_start());
+        }
+    }
+
+    /// Returns true if the extents certainly have records that compaction has removed from the log.
+    #[must_use]
+    pub fn has_erased_records(&self, log: &LogView) -> bool {
+        let local = self.extents.iter().filter(|extent| extent.start >= log.local_start);
+        local.map(|extent| extent.bytes).sum::<u64>() > log.local_bytes
+    }
+
     /// The offsets that can be read.
     #[must_use]
     pub fn covered(&self) -> Range<Offset> {
@@ -110,7 +148,7 @@ impl Head {
             self.set_aside.extend(self.extents_from(differing.start).to_vec());
             self.cut(differing.start);
             if self.covered().is_empty() {
-                self.clear(log.start, log.local_start);
+                self.clear(log.start, log.own_start());
             }
         }
         differing

@@ -4,9 +4,10 @@
 use crate::{
     BadObject, Content, Extent, Head, ObjectBuilder, ObjectName,
     codec::{self, Kind, fields},
+    names::Dated,
 };
 use klamm_log::LeaderEpochCache;
-use klamm_types::{BrokerId, Buf, Bytes, LeaderEpoch, Mutant, TopicIdPartition, Wall};
+use klamm_types::{BrokerId, Buf, Bytes, LeaderEpoch, TopicIdPartition, Wall};
 use std::ops::Range;
 
 /// The batches of one partition in a journal object.
@@ -17,7 +18,7 @@ pub struct Piece {
     pub writer: LeaderEpoch,
     pub extent: Extent,
     /// The epochs from the record before the extent on.
-    epochs: LeaderEpochCache,
+    pub(crate) epochs: LeaderEpochCache,
 }
 
 /// The index at the end of a journal object.
@@ -45,26 +46,31 @@ impl Journal {
 }
 
 impl Piece {
-    /// Returns true if no restore needs the piece: the head has its offsets, or all that a later leader has of them.
+    /// Returns true if a partial restore does not need the piece: the head has its offsets, or all that a later
+    /// leader has of them.
     #[must_use]
     pub fn is_obsolete(&self, head: &Head) -> bool {
-        head.end >= self.extent.end
-            || head.claim > self.writer && head.end >= head.inherited_end
-            || Mutant::DeleteJournalEarly.active()
+        head.end >= self.extent.end || head.claim > self.writer && head.end >= head.inherited_end
+    }
+
+    #[must_use]
+    pub fn is_stable(&self) -> bool {
+        !matches!(self.extent.object, ObjectName::Unstable(_))
     }
 
     fn continues(&self, head: &Head) -> bool {
         let last = head.end.plus(-1);
         let epochs = head.epochs.epoch_of(last).zip(self.epochs.epoch_of(last));
         self.extent.start <= head.end
+            && self.is_stable()
             && !self.is_obsolete(head)
             && epochs.is_none_or(|(one, other)| one == other)
     }
 }
 
 impl Head {
-    /// Adds the pieces that continue the log, for a restore. Pieces of two leaders differ only after an unclean
-    /// election, and then the later leader is right. `claim` becomes the latest epoch of all.
+    /// Adds the pieces that continue the log, for a partial restore. Pieces of two leaders differ only after an
+    /// unclean election, and then the later leader is right. `claim` becomes the latest epoch of all.
     pub fn continue_with(&mut self, pieces: &[Piece]) {
         let rank = |piece: &&Piece| (piece.writer, piece.extent.end);
         let mut latest = self.claim;
@@ -85,12 +91,12 @@ pub struct JournalBuilder {
 
 impl JournalBuilder {
     #[must_use]
-    pub fn new(node: BrokerId, unique: u64, block_bytes: usize) -> Self {
-        Self {
-            key: ObjectName::journal_key(node, unique),
-            object: ObjectBuilder::new(ObjectName::Journal(node, unique), block_bytes),
-            journal: Journal::default(),
-        }
+    pub fn new(node: BrokerId, name: Dated, block_bytes: usize) -> Self {
+        let (key, object) = match name.period {
+            0 => (ObjectName::journal_key(node, name.unique), ObjectName::Journal(node, name.unique)),
+            _ => (name.key("journal"), ObjectName::DatedJournal(name)),
+        };
+        Self { key, object: ObjectBuilder::new(object, block_bytes), journal: Journal::default() }
     }
 
     #[must_use]
@@ -110,6 +116,17 @@ impl JournalBuilder {
         epochs.truncate_from_end(content.end);
         let extent = self.object.add(content, Bytes::new(), now);
         self.journal.pieces.push(Piece { id, writer, extent, epochs });
+    }
+
+    /// Notes that the last added batches reach beyond the last stable offset. Earlier versions would take them for
+    /// stable ones, so a journal object from before the history does not list them.
+    pub fn mark_unstable(&mut self) {
+        if let Some(mut piece) = self.journal.pieces.pop()
+            && let ObjectName::DatedJournal(name) = piece.extent.object
+        {
+            piece.extent.object = ObjectName::Unstable(name);
+            self.journal.pieces.push(piece);
+        }
     }
 
     /// Returns the key of the object, its parts, and its index.

@@ -3,27 +3,36 @@
 //!
 //! This crate does no I/O and reads no clock.
 
+mod change;
 mod cluster;
 mod codec;
 mod extent;
 mod freshness;
 mod group_offsets;
 mod head;
+mod history;
 mod journal;
 pub mod names;
 mod plan;
+mod point;
+mod rebuild;
+mod round;
 mod section;
 #[cfg(test)]
 mod tests;
 mod timestamps;
 
+pub use change::Change;
 pub use cluster::{Identity, MetadataObject};
 pub use codec::BadObject;
 pub use extent::{Extent, ObjectName, Page};
 pub use freshness::Freshness;
 pub use group_offsets::{RestoredEnds, lower_group_offsets};
 pub use head::Head;
+pub use history::{Entry, Expiry, Standing};
 pub use journal::{Journal, JournalBuilder, Piece};
 pub use plan::{Action, Agenda, Limits, LogView};
+pub use point::{JournalRef, Mark, Point, PointRef, Rank};
+pub use round::{Answer, Notice, Order, Poll};
 pub use section::{Block, Content, Footer, ObjectBuilder, Selection};
 pub use timestamps::first_record_at;

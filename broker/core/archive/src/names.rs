@@ -1,11 +1,16 @@
 //! The keys of a cluster's objects, below the prefix of its URL.
 
-use klamm_types::{BrokerId, TopicId, TopicIdPartition, Uuid};
+use crate::codec::fields;
+use klamm_types::{BrokerId, PartitionIndex, TopicId, TopicIdPartition, Uuid};
 
 pub const IDENTITY: &str = "cluster/identity";
 pub const METADATA: &str = "cluster/metadata";
 pub const JOURNAL: &str = "cluster/journal";
 pub const TOPICS: &str = "cluster/topics";
+pub const HISTORY: &str = "cluster/history";
+
+/// The entries in one folder of the history. That is about ten minutes.
+const PERIOD_ENTRIES: u64 = 64;
 
 /// The object with which a node tests the conditional writes of the store.
 #[must_use]
@@ -31,7 +36,69 @@ pub fn partition(id: TopicIdPartition) -> String {
     format!("{}/{}", topic(id.topic), id.partition)
 }
 
+/// The partition in whose folder an object is.
+#[must_use]
+pub fn partition_of(key: &str) -> Option<TopicIdPartition> {
+    let mut parts = key.strip_prefix(TOPICS)?.split('/').skip(1);
+    Some(TopicIdPartition {
+        topic: topic_of(parts.next()?)?,
+        partition: PartitionIndex(parts.next()?.parse().ok()?),
+    })
+}
+
 #[must_use]
 pub fn head(id: TopicIdPartition) -> String {
     format!("{}/head", partition(id))
+}
+
+#[must_use]
+pub fn changes(id: TopicIdPartition) -> String {
+    format!("{}/changes", partition(id))
+}
+
+/// The change that has ended a generation of the head.
+#[must_use]
+pub fn change(id: TopicIdPartition, generation: u64) -> String {
+    format!("{}/{generation}.change", changes(id))
+}
+
+/// The number in the key of an object of this kind: `entry` or `change`.
+#[must_use]
+pub fn number_of(key: &str, kind: &str) -> Option<u64> {
+    key.rsplit('/').next()?.strip_suffix(kind)?.strip_suffix('.')?.parse().ok()
+}
+
+/// Period 0 is the time before the first entry.
+#[must_use]
+pub fn period_of(entry: u64) -> u32 {
+    entry.div_ceil(PERIOD_ENTRIES) as u32
+}
+
+#[must_use]
+pub fn period(period: u32) -> String {
+    if period == 0 { JOURNAL.to_owned() } else { format!("{HISTORY}/{period:08}") }
+}
+
+#[must_use]
+pub fn entry(number: u64) -> String {
+    format!("{}/{number:010}.entry", period(period_of(number)))
+}
+
+/// An object in the folder of a period.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Dated {
+    pub period: u32,
+    pub unique: u64,
+}
+
+fields! {
+    Dated { period, unique }
+}
+
+impl Dated {
+    /// `kind` is `point`, `metadata` or `journal`.
+    #[must_use]
+    pub fn key(self, kind: &str) -> String {
+        format!("{}/{:016x}.{kind}", period(self.period), self.unique)
+    }
 }

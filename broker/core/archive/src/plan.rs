@@ -1,9 +1,17 @@
 //! The next step of a leader for its partition in the bucket. An idle partition has none.
 
 use crate::{Extent, Head, ObjectName};
-use klamm_log::LogConfig;
-use klamm_types::{LeaderEpoch, Mono, Now, Offset, TopicIdPartition};
+use klamm_log::{LogConfig, RestoredLog};
+use klamm_types::{LeaderEpoch, Mono, Mutant, Now, Offset, TopicIdPartition, Wall};
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
+
+const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+
+/// The number of small objects from which they are merged.
+const MERGED_MIN: usize = 8;
+
+/// An object loses its deleted records after this many intervals. In a busy partition all of it has expired by then.
+const TRIM_INTERVALS: u32 = 3;
 
 /// A log that this broker leads.
 #[derive(Clone, Debug)]
@@ -14,7 +22,7 @@ pub struct LogView {
     pub start: Offset,
     /// The records before this offset are not on the disk.
     pub local_start: Offset,
-    /// The last stable offset. Only records before it are uploaded, so no transaction in the bucket is open.
+    /// The last stable offset. A head has only records before it, so none of its transactions is open.
     pub stable: Offset,
     /// No record from this offset on was acknowledged with `acks=all`.
     pub committed: Offset,
@@ -22,6 +30,8 @@ pub struct LogView {
     pub local_bytes: u64,
     /// The local retention has passed for the records before this offset.
     pub offloadable: Offset,
+    /// No compaction of this process has removed a record because of one from this offset on.
+    pub compacted_end: Offset,
     /// False for a topic that a restore does not need.
     pub belongs_in_backup: bool,
     pub config: Arc<LogConfig>,
@@ -36,14 +46,27 @@ impl LogView {
         (bytes / count(self.local_start, self.end).max(1)) as usize
     }
 
-    /// The end of the records that are in the source of a restore.
+    /// The end of the records that a running restore copies from bucket to bucket.
     fn restored_end(&self) -> Offset {
-        self.config.restored_in_bucket().map_or(Offset(0), |restored| restored.end)
+        self.config.restored_in_bucket().filter(|one| one.is_copying).map_or(Offset(0), |one| one.end)
     }
 
     /// The end of the records that a running restore copies to the disks.
     fn copied_end(&self) -> Offset {
-        self.config.restored.filter(|restored| restored.is_local).map_or(Offset(0), |restored| restored.end)
+        let copies = |one: &RestoredLog| one.is_copying && (one.is_local || one.tail_end > one.end);
+        self.config.restored.filter(copies).map_or(Offset(0), |one| one.tail_end)
+    }
+
+    /// The head or the disk must have the records from this offset on.
+    #[must_use]
+    pub fn own_start(&self) -> Offset {
+        self.start.max(self.restored_end()).min(self.local_start)
+    }
+
+    /// Returns true if the extents begin too late, and no restore is going to add the others.
+    #[must_use]
+    pub fn lacks_start_in(&self, head: &Head) -> bool {
+        !head.is_complete() && head.covered().start > self.own_start()
     }
 }
 
@@ -94,15 +117,13 @@ impl Limits {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Reads the head, and writes the leader's epoch into it.
+    /// Reads the head, rebuilds what it lacks, and writes the leader's epoch into it.
     Claim,
     /// Uploads records from the end of the head.
     Upload,
     /// Deletes the records before this offset in the log. The head follows.
     RaiseLogStart(Offset),
     DropBefore(Offset),
-    /// Begins anew at the local start, because the head does not reach it.
-    Restart,
     /// Removes all extents, because tiering is off.
     Clear,
     UnfoldFirst,
@@ -112,9 +133,11 @@ pub enum Action {
     CopyRestored,
     /// Uploads the next part of a compacted log again.
     Rewrite,
-    /// Deletes the objects that have left the head some time ago.
+    /// Replaces these extents by one object, without the records before the log start.
+    Merge(Range<usize>),
+    /// Deletes the objects of the oldest change, if the history has passed it.
     Delete,
-    /// Deletes the objects that the head does not name.
+    /// Puts the objects that the head does not name into a change.
     Sweep,
 }
 
@@ -122,7 +145,7 @@ impl Action {
     /// Returns true if the age of the backup or the room on the disk depends on it.
     #[must_use]
     pub fn is_urgent(&self) -> bool {
-        !matches!(self, Self::CopyRestored | Self::Rewrite | Self::Sweep)
+        !matches!(self, Self::CopyRestored | Self::Rewrite | Self::Merge(_) | Self::Sweep)
     }
 }
 
@@ -131,8 +154,16 @@ impl Action {
 pub struct Agenda {
     upload_until: Offset,
     unarchived_since: Option<Mono>,
-    /// Objects that have left the head, with the time of their deletion. A restore may still read them.
-    pub dropped: VecDeque<(Mono, ObjectName)>,
+    /// The first object, and the time since which it has records before the log start.
+    trimmable: Option<(ObjectName, Mono)>,
+    /// The changes in the bucket, oldest first: the generation that each has ended, and its entry, or 0 if not known.
+    pub changes: VecDeque<(u64, u64)>,
+    /// The changes before this entry are due.
+    pub kept: u64,
+    /// The log start of a restore point whose uploads go on. The head keeps it meanwhile.
+    pub pinned_start: Option<Offset>,
+    /// [`LogView::compacted_end`] at the start of the last rewrite.
+    pub rewritten_for: Offset,
     pub sweep_at: Option<Mono>,
     /// The extents of a rewrite that has not reached the end of the head yet.
     pub rewritten: Vec<Extent>,
@@ -142,6 +173,10 @@ impl Agenda {
     /// Decides whether the records after the head get an object now. `is_behind` says that the journal does not take
     /// them.
     pub fn review(&mut self, head: &Head, log: &LogView, limits: &Limits, is_behind: bool, now: Mono) {
+        let first = head.extents.first().filter(|first| first.start < head.start).map(|first| first.object);
+        if first != self.trimmable.map(|(object, _)| object) {
+            self.trimmable = first.map(|object| (object, now));
+        }
         if head.end >= log.stable || !limits.uploads(log) {
             self.unarchived_since = None;
             return;
@@ -169,52 +204,98 @@ impl Agenda {
         let is_due = |time: Mono| time <= now.mono;
         let is_expired = |extent: &Extent| extent.is_expired(log.config.retention_ms, now.wall);
         let uploads = head.end < self.upload_until.min(log.stable) && limits.uploads(log);
-        follow_start(head, log, limits)
+        follow_start(head, log, limits, self.pinned_start)
             .or(uploads.then_some(Action::Upload))
             .or_else(|| retain(head, log, now))
             .or_else(|| head.foldable(limits.page_extents()).map(Action::Fold))
-            .or_else(|| self.dropped.front().filter(|(time, _)| is_due(*time)).map(|_| Action::Delete))
+            .or_else(|| self.has_due_change(head).then_some(Action::Delete))
             .or_else(|| head.set_aside.iter().any(is_expired).then_some(Action::ExpireSetAside))
             .or_else(|| self.sweep_at.is_some_and(is_due).then_some(Action::Sweep))
             .or_else(|| {
                 (!head.is_complete() && head.start < log.restored_end()).then_some(Action::CopyRestored)
             })
-            .or_else(|| self.needs_rewrite(head, log, limits).then_some(Action::Rewrite))
+            .or_else(|| self.needs_rewrite(head, log, limits, now.wall).then_some(Action::Rewrite))
+            .or_else(|| self.needs_trim(head, limits, now.mono).then_some(Action::Merge(0..1)))
+            .or_else(|| mergeable(head, &log.config, limits).map(Action::Merge))
+    }
+
+    /// A change counts once the head has left its generation.
+    #[must_use]
+    pub fn has_due_change(&self, head: &Head) -> bool {
+        let kept = if Mutant::DeleteWithinHistory.active() { u64::MAX } else { self.kept };
+        self.changes
+            .front()
+            .is_some_and(|(generation, entry)| *generation < head.generation() && *entry < kept)
+    }
+
+    fn needs_trim(&self, head: &Head, limits: &Limits, now: Mono) -> bool {
+        self.trimmable.zip(head.extents.first()).is_some_and(|((object, since), first)| {
+            object == first.object && now.since(since) >= TRIM_INTERVALS * limits.interval
+        })
     }
 
     /// The extents of a compacted log have all records as they were written. A rewrite at twice the size of the log
-    /// costs at most as much as their first upload.
-    fn needs_rewrite(&self, head: &Head, log: &LogView, limits: &Limits) -> bool {
-        let local = head.extents_from(log.local_start).iter().map(|extent| extent.bytes).sum::<u64>();
-        let is_wasteful = local > 2 * log.local_bytes + limits.block_bytes() as u64;
-        let is_possible = log.local_start < head.end && head.end <= log.stable;
-        let is_wanted = head.lacks_tombstones || is_wasteful || !self.rewritten.is_empty();
-        log.config.cleanup_policy.compact && limits.uploads(log) && is_possible && is_wanted
+    /// costs at most as much as their first upload. Erased values must not wait for that.
+    fn needs_rewrite(&self, head: &Head, log: &LogView, limits: &Limits, now: Wall) -> bool {
+        let local = head.extents_from(log.local_start);
+        let is_compacted = log.config.cleanup_policy.compact;
+        let bytes = local.iter().map(|extent| extent.bytes).sum::<u64>();
+        let is_wasteful = is_compacted && bytes > 2 * log.local_bytes + limits.block_bytes() as u64;
+
+        let lag_ms = log.config.max_compaction_lag_ms.min(DAY_MS).max(limits.interval.as_millis() as i64);
+        let is_old = local.first().is_some_and(|first| now.0.saturating_sub(first.uploaded.0) >= lag_ms);
+        let has_erased =
+            log.compacted_end > self.rewritten_for.max(log.local_start) || head.has_erased_records(log);
+        // a log that is not compacted any more may become tiered
+        let is_overdue = has_erased && (is_old || !is_compacted);
+
+        let is_possible = limits.uploads(log) && log.local_start < head.end && head.end <= log.stable;
+        is_possible && (head.lacks_tombstones || is_wasteful || is_overdue || !self.rewritten.is_empty())
     }
 }
 
+/// The first run of small extents that fits into one block, which a reader gets with one request. An object expires as
+/// a whole, so a run stays within an eighth of the retention, and within a day.
+fn mergeable(head: &Head, config: &LogConfig, limits: &Limits) -> Option<Range<usize>> {
+    let span_ms = if config.retention_ms < 0 { DAY_MS } else { (config.retention_ms / 8).clamp(1, DAY_MS) };
+    let share = u64::try_from(config.retention_bytes).map_or(u64::MAX, |bytes| bytes / 8);
+    let bytes_max = share.min(limits.block_bytes() as u64);
+
+    head.extents.iter().enumerate().find_map(|(from, first)| {
+        let mut bytes = 0;
+        let run = head.extents[from..].iter().take_while(|extent| {
+            bytes += extent.bytes;
+            !extent.is_page()
+                && bytes <= bytes_max
+                && extent.newest().0 / span_ms == first.newest().0 / span_ms
+        });
+        let count = run.count();
+        (count >= MERGED_MIN).then_some(from..from + count)
+    })
+}
+
 /// Keeps the start of the head equal to that of the log, and its end within the local log.
-fn follow_start(head: &Head, log: &LogView, limits: &Limits) -> Option<Action> {
+fn follow_start(head: &Head, log: &LogView, limits: &Limits, pinned: Option<Offset>) -> Option<Action> {
     if !limits.uploads(log) && !log.config.reads_bucket() {
         return (!head.extents.is_empty()).then_some(Action::Clear);
     }
+    let start =
+        pinned.filter(|_| head.end >= log.local_start).map_or(log.start, |pinned| pinned.min(log.start));
     if head.extents.first().is_some_and(Extent::is_page) {
         Some(Action::UnfoldFirst)
-    } else if head.start < log.start {
-        Some(Action::DropBefore(log.start))
+    } else if head.start < start {
+        Some(Action::DropBefore(start))
     } else {
-        (head.end < log.local_start).then_some(Action::Restart)
+        (head.end < log.local_start || log.lacks_start_in(head)).then_some(Action::Claim)
     }
 }
 
 /// Retention of the records that are only in the bucket. The log start may also be too low after a crash, because its
-/// checkpoint is older than the head, or than the deletion of segments.
+/// checkpoint is older than the head. Records that the head merely lacks never raise it.
 fn retain(head: &Head, log: &LogView, now: Now) -> Option<Action> {
-    let LogConfig { retention_ms, retention_bytes, cleanup_policy, .. } = *log.config;
-    let start = if !head.is_complete() {
-        if head.start < log.restored_end() { head.start } else { head.covered().start }
-    } else if log.config.reads_bucket() && cleanup_policy.delete {
-        head.retained_start(retention_ms, retention_bytes, now.wall)
+    let config = &log.config;
+    let start = if head.is_complete() && config.reads_bucket() && config.cleanup_policy.delete {
+        head.retained_start(config.retention_ms_at(now.wall), config.retention_bytes, now.wall)
     } else {
         head.start
     };

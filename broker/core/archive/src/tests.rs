@@ -121,6 +121,7 @@ fn a_new_leader_sets_aside_what_it_lacks() {
             end: Offset(end),
             local_bytes: 0,
             offloadable: Offset(0),
+            compacted_end: Offset(0),
             belongs_in_backup: true,
             config: Arc::new(LogConfig::default()),
         };
@@ -139,7 +140,8 @@ fn a_new_leader_sets_aside_what_it_lacks() {
 #[test]
 fn a_restore_follows_the_latest_leader() {
     let piece = |writer, offsets: Range<i64>, entries: &[(i32, i64)]| {
-        let mut journal = JournalBuilder::new(BrokerId(1), offsets.start as u64, 200);
+        let mut journal =
+            JournalBuilder::new(BrokerId(1), names::Dated { period: 1, unique: offsets.start as u64 }, 200);
         journal.add((ID, LeaderEpoch(writer)), content(offsets, &[]), epochs(entries), Wall(0));
         let bytes = Bytes::from(journal.finish().1.concat());
         let index = Journal::index_range(bytes.len() as u64, &bytes).unwrap();
@@ -218,4 +220,41 @@ fn offsets_of_groups_end_with_their_partition() {
         let value: ShareSnapshotValue = decode_value(lowered(SHARE_GROUP_STATE, &key, &value, end)).unwrap();
         assert_eq!((value.start_offset, value.state_batches.first().map(|one| one.last_offset)), expected);
     }
+}
+
+#[test]
+fn a_rebuild_follows_the_latest_writer_and_names_the_last_hole() {
+    let check = |objects: &[(i32, Range<i64>)], log: &[(i32, i64)], expected: Result<&[i64], Range<i64>>| {
+        let extent = |(writer, offsets): &(i32, Range<i64>)| {
+            let mut object = ObjectBuilder::new(ObjectName::Records(LeaderEpoch(*writer), 0), 200);
+            object.add(content(offsets.clone(), &[]), Bytes::new(), Wall(0))
+        };
+        let mut head = Head::empty(Offset(0), Offset(0));
+        let result = head.rebuild(&objects.iter().map(extent).collect::<Vec<_>>(), Offset(30), &epochs(log));
+        let ends: Vec<_> = head.extents.iter().map(|extent| extent.end.0).collect();
+        assert_eq!(result.map(|()| &ends[..]).map_err(|hole| hole.start.0..hole.end.0), expected);
+    };
+    check(&[(0, 10..40), (0, 0..5), (0, 0..10)], &[(0, 0)], Ok(&[10, 30]));
+    check(&[(0, 0..30), (1, 15..30)], &[], Ok(&[15, 30]));
+    check(&[(0, 5..10), (0, 20..30)], &[(0, 0)], Err(10..20));
+    // the object of a deposed leader does not stand in for a lost one of its successor
+    check(&[(0, 0..30)], &[(0, 0), (1, 15)], Err(15..30));
+}
+
+#[test]
+fn only_its_own_seals_give_a_cluster_the_bucket() {
+    use klamm_metadata::decide::{History, Seal};
+    let seal = |value| Seal { value, ..Seal::default() };
+    let history = History { number: 7, last: seal(70), next: seal(80), ..History::default() };
+    for (number, seal, expected) in [
+        (7, 70, Standing::Ours),
+        (8, 80, Standing::Ours),
+        (7, 71, Standing::Foreign),
+        (8, 70, Standing::Foreign),
+        (9, 80, Standing::Foreign),
+        (6, 70, Standing::Behind),
+    ] {
+        assert_eq!(Standing::of(&history, Some(&Entry { number, seal, ..Entry::default() })), expected);
+    }
+    assert_eq!(Standing::of(&history, None), Standing::Behind);
 }

@@ -2,6 +2,7 @@
 
 use crate::{RestoredLog, Tiering};
 use klamm_records::TimestampType;
+use klamm_types::Wall;
 
 /// Validated settings of one log.
 ///
@@ -46,6 +47,7 @@ pub struct LogConfig {
     pub producer_id_expiration_ms: i64,
     pub tiering: Tiering,
     pub restored: Option<RestoredLog>,
+    pub restored_at: Option<Wall>,
 }
 
 /// `cleanup.policy`.
@@ -81,6 +83,7 @@ impl Default for LogConfig {
             producer_id_expiration_ms: DAY_MS,
             tiering: Tiering::default(),
             restored: None,
+            restored_at: None,
         }
     }
 }

@@ -38,7 +38,8 @@ pub fn segments_to_delete(
     });
     let by_size = by_size.count();
     let expired = |segment: &&SegmentFacts| {
-        config.retention_ms >= 0 && now.0.saturating_sub(segment.largest_timestamp.0) > config.retention_ms
+        config.retention_ms_at(now) >= 0
+            && now.0.saturating_sub(segment.largest_timestamp.0) > config.retention_ms
     };
     let by_time = segments.iter().take_while(expired).count();
     behind_start.max(by_size).max(by_time).min(deletable.max(behind_start))

@@ -27,9 +27,28 @@ pub struct RestoredLog {
     /// True if the records are copied to the disks, as compaction and coordinators need. Otherwise the local log begins
     /// at `end`.
     pub is_local: bool,
+    /// The leader copies the records before this offset to its disk, and aborts their open transactions.
+    pub tail_end: Offset,
+    /// False once the cluster's bucket has all records of the partition.
+    pub is_copying: bool,
 }
 
+/// The longest time for which a restore suspends `retention.ms`.
+const RESPITE_MS_MAX: i64 = 24 * 60 * 60 * 1000;
+
 impl LogConfig {
+    /// `retention.ms`, or −1 soon after a restore, whose records may be older than that. The respite is no longer than
+    /// the retention, so new records need no more room than usual.
+    #[must_use]
+    pub fn retention_ms_at(&self, now: Wall) -> i64 {
+        let respite = self.retention_ms.min(RESPITE_MS_MAX);
+        if self.restored_at.is_some_and(|at| now.0.saturating_sub(at.0) < respite) {
+            -1
+        } else {
+            self.retention_ms
+        }
+    }
+
     #[must_use]
     pub fn restored_in_bucket(&self) -> Option<RestoredLog> {
         self.restored.filter(|restored| !restored.is_local)

@@ -70,6 +70,8 @@ impl ControlService {
             backup_bytes: report.bytes,
             error: report.error.unwrap_or_default(),
             is_restoring: report.is_restoring,
+            earliest_millis: report.points.map(|(earliest, _)| earliest.0),
+            latest_millis: report.points.map(|(_, latest)| latest.0),
         })
     }
 

@@ -4,7 +4,7 @@ use crate::state::Node;
 use klamm_log::{CleanupPolicy, LogConfig, RestoredLog, Tiering};
 use klamm_metadata::{
     Delta, Image, Partition, Resource, ResourceKind, Topic,
-    decide::{RestoreStage, RestoredPartition},
+    decide::{Origin, RestoredPartition, restored_at},
 };
 use klamm_partition::{Assignment, ReplicaSpec, Role};
 use klamm_replication::{Durability, Leadership, Member, PartitionEpoch, ReplicaSettings};
@@ -73,15 +73,14 @@ impl LocalReplicas<'_> {
     /// A log that is copied to the disks forgets its restore when that has ended, so that no leader waits for the
     /// source.
     fn with_restored(&self, config: &Arc<LogConfig>, topic: &Topic, index: PartitionIndex) -> Arc<LogConfig> {
-        let Some(stage) = RestoreStage::of(self.image) else { return Arc::clone(config) };
-        let restored = RestoredPartition::of(self.image.config(&Resource::topic(topic.name.clone())), index);
-        match restored.filter(|restored| !restored.is_local || stage < RestoreStage::Done) {
-            Some(RestoredPartition { start, end, newest, is_local }) => {
-                let restored = Some(RestoredLog { start, end, newest, is_local });
-                Arc::new(LogConfig { restored, ..LogConfig::clone(config) })
-            }
-            None => Arc::clone(config),
-        }
+        let settings = self.image.config(&Resource::topic(topic.name.clone()));
+        let Some(partition) = RestoredPartition::of(settings, index) else { return Arc::clone(config) };
+
+        let RestoredPartition { start, end, newest, is_local, tail_end } = partition;
+        let is_copying = Origin::of(self.image, topic.id).is_some();
+        let restored = RestoredLog { start, end, newest, is_local, tail_end, is_copying };
+        let restored = (is_copying || !is_local).then_some(restored);
+        Arc::new(LogConfig { restored, restored_at: restored_at(settings), ..LogConfig::clone(config) })
     }
 
     /// The led partitions with a replica on one of `brokers`. These brokers may join an ISR now, or may not any more.
@@ -167,6 +166,7 @@ impl LocalReplicas<'_> {
                 local_retention_bytes: settings.local_retention_bytes,
             },
             restored: None,
+            restored_at: None,
             producer_id_expiration_ms: self
                 .image
                 .layers(self.node.id, self.node.settings.values())

@@ -31,7 +31,7 @@ use klamm_auth::tls::{self, Members};
 use klamm_broker_controller::{self as controller, Controller, ControllerChannel, Peers, leader_balancing};
 use klamm_metadata::{
     FeatureRange,
-    decide::{BUCKET_FEATURE, Registration},
+    decide::{BUCKET_FEATURE, HISTORY_LEVEL, Registration},
 };
 use klamm_net::{Budget, Service, ShutdownSignal, serve};
 use klamm_partition::{LogDirs, Shards, trace::FirstBytes};
@@ -103,7 +103,11 @@ pub async fn start_with_stores(
     let for_partitions = directories::count_for_partitions(&settings, &dirs);
     let mut registrations = node_registrations(&world, &settings, &bound, &dirs[..for_partitions]);
     if stores.own.is_some() {
-        registrations.broker.features.push(FeatureRange { name: BUCKET_FEATURE.into(), min: 0, max: 1 });
+        registrations.broker.features.push(FeatureRange {
+            name: BUCKET_FEATURE.into(),
+            min: 0,
+            max: HISTORY_LEVEL,
+        });
     }
     dirs.iter().for_each(|dir| {
         let leftovers = dir.leftovers();

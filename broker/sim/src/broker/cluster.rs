@@ -251,6 +251,15 @@ impl Cluster {
         Self { layout, nodes: nodes.collect() }
     }
 
+    /// Starts a cluster of one broker on a host that has a copy of its disk.
+    #[cfg(test)]
+    pub fn start_copy(layout: Layout, host: Host) -> Self {
+        let state = Arc::<NodeState>::default();
+        let shared = state.clone();
+        host.start(move |world| node::run(world, layout, 1, shared.clone()));
+        Self { layout, nodes: vec![Node { id: 1, host, state }] }
+    }
+
     #[must_use]
     pub fn hosts(&self) -> Vec<Host> {
         self.nodes.iter().map(|node| node.host.clone()).collect()

@@ -106,6 +106,10 @@ impl DiskState {
         Ok(())
     }
 
+    pub(crate) fn copy_from(&mut self, other: &Self) {
+        self.tree = other.tree.clone();
+    }
+
     pub(crate) fn wipe(&mut self) {
         let mounts = std::mem::take(&mut self.mounts);
         *self = Self { faults: self.faults.clone(), ..Self::new(self.random.clone()) };

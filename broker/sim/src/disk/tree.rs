@@ -14,13 +14,13 @@ pub(super) struct Inode(pub(super) u64);
 
 const ROOT: Inode = Inode(0);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Node {
     File { pages: Pages, modified: Wall, linked: bool },
     Directory(Directory),
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Directory {
     names: BTreeMap<String, Inode>,
     durable: BTreeMap<String, Inode>,
@@ -61,7 +61,7 @@ impl Directory {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Tree {
     nodes: BTreeMap<Inode, Node>,
     next: u64,

@@ -70,6 +70,7 @@ pub struct Log {
     offloadable: Offset,
     /// Unknown after a restart, until the bucket has answered.
     offloaded: Option<tiered::Offloaded>,
+    compacted_end: Offset,
     end: Offset,
     high_watermark: Mark,
     recovery_point: Offset,

@@ -88,6 +88,7 @@ impl Log {
             tiered_start: start,
             offloadable: Offset(0),
             offloaded: None,
+            compacted_end: Offset(0),
             end: start,
             high_watermark: Mark { offset: start, at: None },
             recovery_point: parameters.recovery_point.unwrap_or(Offset(0)),

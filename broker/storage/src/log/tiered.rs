@@ -27,6 +27,12 @@ impl Log {
         self.offloadable
     }
 
+    /// No compaction of this process has removed a record because of one from this offset on.
+    #[must_use]
+    pub fn compacted_end(&self) -> Offset {
+        self.compacted_end.min(self.end)
+    }
+
     #[must_use]
     pub fn epochs(&self) -> &LeaderEpochCache {
         &self.epochs
@@ -50,14 +56,14 @@ impl Log {
         self.tiered_start = self.earliest();
         if let Some(restored) = config.restored_in_bucket()
             && config.cleanup_policy.delete
-            && (0..now.0.saturating_sub(restored.newest.0)).contains(&config.retention_ms)
+            && (0..now.0.saturating_sub(restored.newest.0)).contains(&config.retention_ms_at(now))
         {
             self.raise_start(restored.end.min(self.start));
         }
         if let Some(Offloaded { end, newest }) = self.offloaded
             && config.cleanup_policy.delete
             && config.restored_in_bucket().is_none_or(|restored| restored.end <= self.tiered_start)
-            && (0..now.0.saturating_sub(newest.0)).contains(&config.retention_ms)
+            && (0..now.0.saturating_sub(newest.0)).contains(&config.retention_ms_at(now))
         {
             self.raise_start(end.min(self.start));
         }

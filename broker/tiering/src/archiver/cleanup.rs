@@ -1,25 +1,29 @@
-//! Deletes the objects of a partition that its head does not name.
+//! Changes, and the deletion of their objects when the history has passed them.
 //!
-//! This is safe for a deposed leader too. Its successor has inherited the last head that it has written, and can only
-//! have added objects of later epochs. Names are never used twice.
+//! A change counts only once the head has left its generation. A deposed leader cannot write the head, and its
+//! successor replaces its change. Names are never used twice.
 
 use super::Step;
-use crate::{LANES, error::Result, try_all};
-use klamm_archive::{Extent, Head, ObjectName, names};
-use klamm_types::{Mono, Mutant};
+use crate::{
+    LANES,
+    error::{BucketError, Result, if_present},
+    heads, until_error,
+};
+use klamm_archive::{Change, Extent, Head, ObjectName, names};
+use klamm_metadata::decide::History;
+use klamm_world::When;
 use std::collections::BTreeSet;
 
 /// A day, with the default interval.
 const ROUTINE_INTERVALS: u32 = 144;
 
-impl Step<'_> {
-    fn after_grace(&self) -> Mono {
-        self.broker.now().plus(self.broker.bucket().limits.interval)
-    }
+/// The entry of the newest change after its objects are deleted. It is not due again before there is another.
+const EXECUTED: u64 = u64::MAX;
 
-    /// A sweep waits for puts that arrive late, and for restores that have read an older head.
+impl Step<'_> {
+    /// A sweep waits for puts that arrive late.
     pub(super) fn plan_sweep(&mut self) {
-        self.archiver.agenda.sweep_at = Some(self.after_grace());
+        self.archiver.agenda.sweep_at = Some(self.broker.now().plus(self.broker.bucket().limits.interval));
     }
 
     /// A deposed leader may leave an object after the first sweep of its successor.
@@ -28,45 +32,152 @@ impl Step<'_> {
         self.archiver.agenda.sweep_at.get_or_insert(at);
     }
 
-    /// Plans the deletion of objects that have left the extents.
-    pub(super) fn retire(&mut self, objects: Vec<ObjectName>) {
-        let at = self.after_grace();
-        if self.archiver.head().is_some_and(|head| head.set_aside.is_empty()) {
-            self.archiver.agenda.dropped.extend(objects.into_iter().map(|object| (at, object)));
-        } else {
-            // a part of one may be set aside
-            self.archiver.agenda.sweep_at =
-                Some(self.archiver.agenda.sweep_at.map_or(at, |planned| planned.min(at)));
-        }
+    /// Writes a head that has lost something.
+    pub(super) async fn change(&mut self, mut head: Head, strays: Vec<ObjectName>) -> Result<()> {
+        let (before, version) = self.archiver.claimed.take().ok_or(BucketError::Outdated)?;
+        self.save_change(before, &mut head, strays).await?;
+        self.replace(head, Some(version)).await
     }
 
-    pub(super) async fn delete_dropped(&mut self) -> Result<()> {
-        let (dropped, now) = (&mut self.archiver.agenda.dropped, self.broker.now());
-        let due = dropped.iter().take(4 * LANES).take_while(|(at, _)| *at <= now);
-        let deleted = try_all(due.map(|(_, object)| self.store.delete(object.key(self.log.id)))).await?;
-        dropped.drain(..deleted.len());
+    pub(super) async fn save_change(
+        &mut self,
+        before: Head,
+        after: &mut Head,
+        strays: Vec<ObjectName>,
+    ) -> Result<()> {
+        after.begin_generation();
+        let generation = before.generation();
+        let entry = History::of(&self.broker.image()).unwrap_or_default().number;
+        let change = Change { entry, before, after: after.clone(), strays };
+
+        // An attempt that has not reached the head may have left a change. The conditions keep late puts out.
+        let key = names::change(self.log.id, generation);
+        let mut written = self.store.put(&key, vec![change.encode()], When::Absent).await;
+        if matches!(written, Err(BucketError::Conflict)) {
+            let found = self.store.get(&key, None).await?;
+            if self.store.checked(&key, Change::decode(found.bytes)).await?.before.revision
+                < change.before.revision
+            {
+                written = self.store.put(&key, vec![change.encode()], When::Unchanged(found.version)).await;
+            }
+        }
+        written?;
+
+        let changes = &mut self.archiver.agenda.changes;
+        changes.pop_back_if(|(last, _)| *last == generation);
+        if let Some((_, first @ EXECUTED)) = changes.front_mut() {
+            *first = 0;
+        }
+        changes.push_back((generation, entry));
         Ok(())
     }
 
-    pub(super) async fn sweep(&mut self, head: &Head) -> Result<()> {
-        let (store, id, agenda) = (self.store, self.log.id, &self.archiver.agenda);
-        let extents: Vec<Extent> = [&head.extents[..], &head.set_aside, &agenda.rewritten].concat();
-        let mut used: BTreeSet<_> = extents.iter().map(|extent| extent.object).collect();
-        used.extend(agenda.dropped.iter().map(|(_, object)| *object));
-        for reference in extents {
-            if reference.is_page() {
-                used.extend(store.page(id, reference).await?.within(&reference).map(|extent| extent.object));
+    /// Deletes some objects of the oldest change, and at last the change itself.
+    pub(super) async fn execute_change(&mut self, head: &Head) -> Result<()> {
+        let Self { store, log, .. } = *self;
+        let generation = self.archiver.agenda.changes[0].0;
+        let Some(change) = heads::change(store, log.id, generation).await? else {
+            self.archiver.agenda.changes.pop_front();
+            self.archiver.doomed.clear();
+            return Ok(());
+        };
+        self.archiver.agenda.changes[0].1 = change.entry;
+        if !self.archiver.agenda.has_due_change(head) {
+            return Ok(());
+        }
+
+        if self.archiver.doomed.is_empty() {
+            self.archiver.doomed = self.doomed_by(&change, head).await?;
+        }
+        let doomed = &mut self.archiver.doomed;
+        let deletions = doomed.iter().rev().take(4 * LANES).map(|name| store.delete(name.key(log.id)));
+        let (deleted, result) = until_error(deletions).await;
+        doomed.truncate(doomed.len() - deleted.len());
+        if !doomed.is_empty() {
+            return result;
+        }
+
+        let key = names::change(log.id, generation);
+        let changes = &mut self.archiver.agenda.changes;
+        if changes.len() > 1 {
+            store.delete(key).await?;
+            changes.pop_front();
+        } else {
+            if change != change.executed() {
+                store.put(&key, vec![change.executed().encode()], When::Always).await?;
+            }
+            changes[0].1 = EXECUTED;
+        }
+        Ok(())
+    }
+
+    /// The objects that the change has dropped and no later head names, pages first. `after` alone is no proof: a late
+    /// put can bring back a change that never counted, and a rebuild can take a stray.
+    async fn doomed_by(&self, change: &Change, head: &Head) -> Result<Vec<ObjectName>> {
+        let kept: Vec<_> = change.after.named().collect();
+        let dropped: Vec<_> = change.before.named().filter(|extent| !kept.contains(extent)).collect();
+        let mut doomed = BTreeSet::from_iter(change.strays.iter().copied());
+        for extent in &dropped {
+            // a page is deleted after its objects
+            doomed.extend(if_present(self.objects_of(&[*extent]).await)?.unwrap_or_default());
+        }
+        if doomed.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let mut later: Vec<_> = head.named().collect();
+        if let Some((next, _)) = self.archiver.agenda.changes.get(1) {
+            later.extend(
+                heads::change(self.store, self.log.id, *next)
+                    .await?
+                    .iter()
+                    .flat_map(|one| one.before.named()),
+            );
+        }
+        let may_share =
+            |page: &Extent| dropped.iter().any(|one| one.start <= page.end && page.start <= one.end);
+        later.retain(|extent| !extent.is_page() || !change.strays.is_empty() || may_share(extent));
+        let mut used = BTreeSet::new();
+        for extent in later {
+            match self.objects_of(&[extent]).await {
+                // a late put has brought this change back after the next one was executed
+                Err(BucketError::Missing(_)) if !head.named().any(|named| named == extent) => {}
+                objects => used.extend(objects?),
             }
         }
-        let listed = store.list(&names::partition(id)).await?;
-        let is_unused = |name: ObjectName| {
-            let is_ours = name.epoch().is_some_and(|epoch| epoch <= self.log.epoch)
-                || Mutant::SweepLaterEpochs.active();
-            is_ours && !used.contains(&name)
-        };
-        let unused =
-            listed.into_iter().filter(|object| ObjectName::of_key(&object.key).is_some_and(is_unused));
-        try_all(unused.map(|object| store.delete(object.key))).await?;
+        Ok(doomed.into_iter().rev().filter(|name| !used.contains(name)).collect())
+    }
+
+    /// The objects of extents, and those in their pages.
+    async fn objects_of(&self, extents: &[Extent]) -> Result<BTreeSet<ObjectName>> {
+        let mut objects = BTreeSet::new();
+        for extent in extents {
+            objects.insert(extent.object);
+            if extent.is_page() {
+                objects.extend(
+                    self.store.page(self.log.id, *extent).await?.within(extent).map(|one| one.object),
+                );
+            }
+        }
+        Ok(objects)
+    }
+
+    /// The head and the disk have the whole log, or the claim would have failed. So the present needs no other object,
+    /// and the past needs one only until the history has passed this change.
+    pub(super) async fn sweep(&mut self, head: Head) -> Result<()> {
+        let extents: Vec<_> = head.named().chain(self.archiver.agenda.rewritten.iter().copied()).collect();
+        let used = self.objects_of(&extents).await?;
+        let listed = self.store.list(&names::partition(self.log.id)).await?;
+        let listed: BTreeSet<_> =
+            listed.iter().filter_map(|object| ObjectName::of_key(&object.key)).collect();
+
+        // A deposed leader that has rebuilt a lost head does not know the objects of its successor.
+        let is_ours = |name: &ObjectName| name.epoch().is_some_and(|epoch| epoch <= self.log.epoch);
+        let strays: Vec<_> = listed.difference(&used).copied().filter(is_ours).collect();
+        // a stray may be the last copy of records whose object is lost
+        if !strays.is_empty() && used.is_subset(&listed) {
+            self.change(head, strays).await?;
+        }
         self.archiver.agenda.sweep_at = None;
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! `klamm topics`.
 
 mod describe;
+mod restore;
 mod trim;
 
 use crate::{
@@ -79,6 +80,8 @@ enum Action {
     /// Delete the oldest records of a topic
     #[command(alias = "trim")]
     DeleteRecords(trim::Arguments),
+    /// Bring a topic back from the history in the cluster's bucket
+    Restore(restore::Arguments),
     /// Delete a topic and all its records
     Delete {
         topic: String,
@@ -96,6 +99,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
             topics.retain(|topic| internal || !topic.internal);
             describe::print_summaries(format, &topics)
         }
+        Action::Restore(arguments) => restore::run(&cluster, &arguments, format).await,
         Action::Describe { topic, all } => describe::run(&cluster, &topic, all, format).await,
         Action::Create { topic, partitions, replicas, config, if_not_exists } => {
             let new = NewTopic {

@@ -2,13 +2,15 @@
 
 use super::{broker::ask, manifest::Manifest};
 use crate::{
+    backup::{iso, parse_time},
     local::{Folder, down_command},
     output,
 };
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use futures::future::join_all;
-use klamm_operator_api::{Bucket, ClusterSpec};
+use klamm_operator_api::{Bucket, ClusterSpec, RestoreSource};
+use klamm_types::Wall;
 use serde::{Deserialize, Serialize};
 use std::{
     path::Path,
@@ -18,6 +20,7 @@ use std::{
 /// Files in the cluster's folder. A later start needs the same buckets, because old records may be only there.
 const BUCKET_FILE: &str = "bucket.url";
 const SOURCE_FILE: &str = "restore.url";
+const TIME_FILE: &str = "restore.time";
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// `klamm up` goes on after this time if the bucket has not answered.
@@ -35,6 +38,14 @@ pub struct Options {
     /// Start a new cluster with the backup in this bucket or folder, which stays unchanged
     #[arg(long, env = "KLAMM_UP_RESTORE_FROM", value_name = "URL|FOLDER")]
     restore_from: Option<String>,
+    /// Restore the cluster as it was at this time, such as 2027-01-31T09:30:00Z, or 10m (ago) [default: the latest]
+    #[arg(long, env = "KLAMM_UP_RESTORE_TIME", value_name = "TIME", value_parser = fixed_time)]
+    restore_time: Option<String>,
+}
+
+/// An age becomes a date, so that it means the same later. Compose passes an empty variable.
+fn fixed_time(text: &str) -> Result<String, klamm_units::TimeError> {
+    if text.trim().is_empty() { Ok(String::new()) } else { parse_time(text).map(|millis| iso(Wall(millis))) }
 }
 
 impl Options {
@@ -53,21 +64,28 @@ impl Options {
 pub fn select(options: &Options, manifest: &mut Manifest, data: &Path) -> anyhow::Result<()> {
     let path = data.join(manifest.cluster.metadata.name.as_deref().unwrap_or_default());
     let (spec, notes) = (&mut manifest.cluster.spec, &mut manifest.notes);
-    let mut wanted = |option: &Option<String>, field: &mut Option<Bucket>, name: &str, flag: &str| {
+    let mut wanted = |option: &Option<String>, url: String, needs_secret: bool, name: &str, flag: &str| {
         // Such a file describes a real cluster, and this one must not write into its tables.
-        if field.take_if(|bucket| bucket.secret_ref.is_some()).is_some() && option.is_none() {
+        if needs_secret && option.is_none() {
             notes.insert(format!(
                 "spec.{name} has no effect here, because it needs a Secret; {flag} takes its place"
             ));
         }
-        let of_file = field.take().map(|bucket| bucket.url);
-        option.clone().filter(|text| !text.trim().is_empty()).or(of_file).as_deref().map(absolute).transpose()
+        let mut given = option.clone().into_iter().chain((!needs_secret).then_some(url));
+        given.find(|text| !text.trim().is_empty()).as_deref().map(absolute).transpose()
     };
-    let bucket = wanted(&options.bucket, &mut spec.bucket, "bucket", "--bucket")?;
-    let source = wanted(&options.restore_from, &mut spec.restore_from, "restoreFrom", "--restore-from")?;
-    let [last_bucket, last_source] =
-        [BUCKET_FILE, SOURCE_FILE].map(|file| std::fs::read_to_string(path.join(file)).ok());
-    if let Some(source) = source.as_ref().filter(|_| source != last_source) {
+    let Bucket { url, secret_ref, history } = spec.bucket.take().unwrap_or_default();
+    let bucket = wanted(&options.bucket, url, secret_ref.is_some(), "bucket", "--bucket")?;
+    let RestoreSource { url, secret_ref, time } = spec.restore_from.take().unwrap_or_default();
+    let source = wanted(&options.restore_from, url, secret_ref.is_some(), "restoreFrom", "--restore-from")?;
+    let time =
+        options.restore_time.clone().filter(|time| !time.is_empty()).or(time.filter(|_| source.is_some()));
+
+    let [last_bucket, last_source, last_time] =
+        [BUCKET_FILE, SOURCE_FILE, TIME_FILE].map(|file| std::fs::read_to_string(path.join(file)).ok());
+    let has_new_time = time.is_some() && time != last_time;
+    ensure!(!has_new_time || source.is_some(), "--restore-time needs --restore-from");
+    if let Some(source) = source.as_ref().filter(|_| source != last_source || has_new_time) {
         check_restore(source, data, &path)?;
     }
     if let Some(last) = last_bucket.as_ref().filter(|_| bucket != last_bucket) {
@@ -78,8 +96,9 @@ pub fn select(options: &Options, manifest: &mut Manifest, data: &Path) -> anyhow
             file.display()
         );
     }
-    spec.bucket = bucket.or(last_bucket).map(|url| Bucket { url, secret_ref: None });
-    spec.restore_from = source.or(last_source).map(|url| Bucket { url, secret_ref: None });
+    spec.bucket = bucket.or(last_bucket).map(|url| Bucket { url, secret_ref: None, history });
+    spec.restore_from =
+        source.or(last_source).map(|url| RestoreSource { url, secret_ref: None, time: time.or(last_time) });
     Ok(())
 }
 
@@ -113,9 +132,16 @@ pub fn is_remembered(folder: &Folder) -> bool {
 }
 
 pub fn remember(spec: &ClusterSpec, folder: &Folder) -> anyhow::Result<()> {
-    for (file, bucket) in [(BUCKET_FILE, &spec.bucket), (SOURCE_FILE, &spec.restore_from)] {
-        if let Some(Bucket { url, .. }) = bucket.as_ref().filter(|_| !folder.path.join(file).exists()) {
-            std::fs::write(folder.path.join(file), url).with_context(|| folder.path.display().to_string())?;
+    let source = spec.restore_from.as_ref();
+    let files = [
+        (BUCKET_FILE, spec.bucket.as_ref().map(|bucket| &bucket.url)),
+        (SOURCE_FILE, source.map(|source| &source.url)),
+        (TIME_FILE, source.and_then(|source| source.time.as_ref())),
+    ];
+    for (file, text) in files {
+        if let Some(text) = text.filter(|_| !folder.path.join(file).exists()) {
+            std::fs::write(folder.path.join(file), text)
+                .with_context(|| folder.path.display().to_string())?;
         }
     }
     Ok(())
@@ -138,9 +164,17 @@ async fn health(folder: &Folder) -> Health {
     }
 }
 
+/// The source of a restored cluster, with the time of its restore point.
+pub async fn restored(spec: &ClusterSpec, folder: &Folder) -> Option<String> {
+    let url = &spec.restore_from.as_ref()?.url;
+    let answers = join_all(folder.state.brokers.values().map(|node| ask(node.ports.http, "/bucketz"))).await;
+    let time = answers.iter().flatten().find_map(|(_, text)| text.split_once("; restored to "));
+    Some(time.map_or_else(|| url.clone(), |(_, time)| format!("{url}, as of {}", time.trim())))
+}
+
 /// Returns only if the cluster restores a backup that it cannot read. The brokers would try without end.
 pub async fn failed_restore(spec: &ClusterSpec, folder: &Folder, data: &Path) -> anyhow::Result<()> {
-    let Some(Bucket { url, .. }) = &spec.restore_from else { return std::future::pending().await };
+    let Some(RestoreSource { url, .. }) = &spec.restore_from else { return std::future::pending().await };
     let mut worked = Instant::now();
     loop {
         tokio::time::sleep(INTERVAL).await;

@@ -102,7 +102,7 @@ impl Deployment {
             ("Connect worker", workers.connectors),
             ("worker for tables", workers.tables),
             ("bucket", spec.bucket.clone().map(|bucket| bucket.url)),
-            ("restored backup", spec.restore_from.clone().map(|bucket| bucket.url)),
+            ("restored backup", super::bucket::restored(spec, &self.folder).await),
         ];
         let manifest = &self.wanted.manifest;
         output::write(

@@ -169,7 +169,8 @@ fn last_manifest(applied: &Applied) -> anyhow::Result<Manifest> {
     }
 
     // The folder has the buckets, also those that were relative to the folder of that call.
-    manifest.cluster.spec.bucket = None;
+    let history = manifest.cluster.spec.bucket.take().and_then(|bucket| bucket.history);
+    manifest.cluster.spec.bucket = Some(klamm_operator_api::Bucket { history, ..Default::default() });
     manifest.cluster.spec.restore_from = None;
     Ok(manifest)
 }

@@ -47,6 +47,8 @@ pub struct Evidence {
     /// By the path of the log directory.
     pub disks: BTreeMap<String, DiskSyncs>,
     pub clients: BTreeMap<ClientName, ClientActivity>,
+    /// The bucket keeps minutes of history, because an earlier version has claimed it and nobody has set more.
+    pub has_short_history: bool,
 }
 
 /// Counters since the broker has had a replica of the topic. Replication does not count.
@@ -96,6 +98,7 @@ enum Part {
     Process(Process),
     Disk(String, DiskSyncs),
     Client(ClientName, ClientActivity),
+    ShortHistory(bool),
 }
 
 impl Evidence {
@@ -104,6 +107,7 @@ impl Evidence {
     pub fn encode(self) -> Vec<String> {
         let parts = std::iter::once(Part::Version(self.version))
             .chain(self.topics.into_iter().map(|(name, traffic)| Part::Topic(name, traffic)))
+            .chain(self.has_short_history.then_some(Part::ShortHistory(true)))
             .chain(self.process.map(Part::Process))
             .chain(self.disks.into_iter().map(|(path, syncs)| Part::Disk(path, syncs)))
             .chain(self.clients.into_iter().map(|(name, activity)| Part::Client(name, activity)));
@@ -117,6 +121,7 @@ impl Evidence {
             match part {
                 Part::Version(version) => evidence.version = version,
                 Part::Topic(name, traffic) => _ = evidence.topics.insert(name, traffic),
+                Part::ShortHistory(is_short) => evidence.has_short_history = is_short,
                 Part::Process(process) => evidence.process = Some(process),
                 Part::Disk(path, syncs) => _ = evidence.disks.insert(path, syncs),
                 Part::Client(name, activity) => _ = evidence.clients.insert(name, activity),
@@ -138,11 +143,13 @@ mod tests {
             r#"{"process":{"open_files":9}}"#,
             r#"{"disk":["/data",{"median_micros":300}]}"#,
             r#"{"client":[{"id":"shop","user":"ann"},{"batches":4}]}"#,
+            r#"{"short_history":true}"#,
             r#"{"added_later":[]}"#,
         ];
         let client = ClientName { id: "shop".into(), user: "ann".into() };
         let expected = Evidence {
             version: "0.1.0".into(),
+            has_short_history: true,
             topics: [("orders".into(), TopicTraffic { bytes_in: 70, records_out: 2, ..Default::default() })]
                 .into(),
             process: Some(Process { open_files: 9, ..Default::default() }),

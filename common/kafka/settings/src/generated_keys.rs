@@ -194,6 +194,8 @@ pub const INTER_BROKER_LISTENER_NAME: Key<Option<Str>> =
     Key::new("inter.broker.listener.name", None);
 pub const KLAMM_BACKUP_ENABLE: Key<bool> =
     Key::new("klamm.backup.enable", Some("true"));
+pub const KLAMM_BACKUP_HISTORY_MS: Key<Option<Duration>> =
+    Key::new("klamm.backup.history.ms", None);
 pub const KLAMM_BACKUP_INTERVAL_MS: Key<Duration> =
     Key::new("klamm.backup.interval.ms", Some("10000"));
 pub const KLAMM_BUCKET_ARCHIVE_INTERVAL_MS: Key<Duration> =
@@ -204,6 +206,8 @@ pub const KLAMM_BUCKET_CREDENTIALS_DIR: Key<Option<Str>> =
     Key::new("klamm.bucket.credentials.dir", None);
 pub const KLAMM_BUCKET_OBJECT_BYTES: Key<u32> =
     Key::new("klamm.bucket.object.bytes", Some("16777216"));
+pub const KLAMM_BUCKET_TAKEOVER: Key<Option<Str>> =
+    Key::new("klamm.bucket.takeover", None);
 pub const KLAMM_BUCKET_URL: Key<Option<Str>> =
     Key::new("klamm.bucket.url", None);
 pub const KLAMM_CHECK_RECORDS: Key<bool> =
@@ -242,6 +246,10 @@ pub const KLAMM_REPLICATION_FACTOR_EXCESS: Key<Str> =
     Key::new("klamm.replication.factor.excess", Some("reject"));
 pub const KLAMM_RESTORE_CREDENTIALS_DIR: Key<Option<Str>> =
     Key::new("klamm.restore.credentials.dir", None);
+pub const KLAMM_RESTORE_PARTIAL: Key<bool> =
+    Key::new("klamm.restore.partial", Some("false"));
+pub const KLAMM_RESTORE_TIME: Key<Option<Str>> =
+    Key::new("klamm.restore.time", None);
 pub const KLAMM_RESTORE_URL: Key<Option<Str>> =
     Key::new("klamm.restore.url", None);
 pub const KLAMM_SCRUB_BYTES_PER_SECOND: Key<u64> =
@@ -664,11 +672,13 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(INITIAL_BROKER_REGISTRATION_TIMEOUT_MS);
     let _ = settings.read(INTER_BROKER_LISTENER_NAME);
     let _ = settings.read(KLAMM_BACKUP_ENABLE);
+    let _ = settings.read(KLAMM_BACKUP_HISTORY_MS);
     let _ = settings.read(KLAMM_BACKUP_INTERVAL_MS);
     let _ = settings.read(KLAMM_BUCKET_ARCHIVE_INTERVAL_MS);
     let _ = settings.read(KLAMM_BUCKET_CACHE_BYTES);
     let _ = settings.read(KLAMM_BUCKET_CREDENTIALS_DIR);
     let _ = settings.read(KLAMM_BUCKET_OBJECT_BYTES);
+    let _ = settings.read(KLAMM_BUCKET_TAKEOVER);
     let _ = settings.read(KLAMM_BUCKET_URL);
     let _ = settings.read(KLAMM_CHECK_RECORDS);
     let _ = settings.read(KLAMM_CONTROL_LISTENER);
@@ -688,6 +698,8 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_REPLICA_LISTENER_NAMES);
     let _ = settings.read(KLAMM_REPLICATION_FACTOR_EXCESS);
     let _ = settings.read(KLAMM_RESTORE_CREDENTIALS_DIR);
+    let _ = settings.read(KLAMM_RESTORE_PARTIAL);
+    let _ = settings.read(KLAMM_RESTORE_TIME);
     let _ = settings.read(KLAMM_RESTORE_URL);
     let _ = settings.read(KLAMM_SCRUB_BYTES_PER_SECOND);
     let _ = settings.read(KLAMM_SCRUB_INTERVAL_MS);

@@ -202,10 +202,6 @@ mutants! {
     ArchiveUncommitted,
     /// A leader replaces the head of a partition although a later leader has claimed it.
     IgnoreLaterClaim,
-    /// A leader takes a write of the head without an answer for one that has failed.
-    AssumeLostWriteFailed,
-    /// A sweep also deletes the objects of later leaders.
-    SweepLaterEpochs,
     /// A replica deletes local segments that the bucket does not have.
     OffloadUnarchived,
     /// A journal object is deleted before the heads have its records.
@@ -216,6 +212,16 @@ mutants! {
     KeepOffsetsBeyondRestore,
     /// Uploaded records lack their aborted transactions.
     ArchiveWithoutAborted,
+    /// A restore point is sampled while markers of commits are on their way.
+    SampleDuringCommits,
+    /// A restore point samples the offsets of groups after the records.
+    SampleOffsetsLast,
+    /// Objects that have left a head are deleted although a restore point needs them.
+    DeleteWithinHistory,
+    /// A cluster writes to a bucket whose last entry has the seal of another one.
+    IgnoreForeignSeal,
+    /// A leader whose head is lost or older gives up the records that are only in the bucket.
+    GiveUpUnnamedRecords,
     /// The SDK's producer sends batches without its id, so that a retry writes them twice.
     ProduceWithoutIdentity,
     /// The SDK's reader goes back to the end of a log without checking that its broker still leads.

@@ -9,6 +9,7 @@ use klamm_protocol::{
 use klamm_sdk::{Cluster, ProducerSettings};
 use std::time::Duration;
 
+pub const INHERITED: Expected = &[("short-history", "")];
 pub const HIDDEN: Expected = &[("broker-unreachable", "1")];
 
 pub const SETTINGS: Expected = &[
@@ -93,4 +94,13 @@ async fn create_on_broker_3(cluster: &Cluster, name: &str) {
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 60_000, ..Default::default() };
     assert_eq!(cluster.ask(&request).await.unwrap().topics[0].error_code, 0);
     until_known(cluster, name).await;
+}
+
+/// A bucket of an earlier version has the object `metadata`, and no history.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_bucket_is_from_an_earlier_version() {
+    let wrapper = r#"mkdir -p lake/cluster; echo > lake/cluster/metadata; exec "$@""#;
+    let patient = Patient::start("inherited", 1, "klamm.bucket.url=FOLDER/lake", wrapper);
+    patient.until_serving().await;
+    patient.until_found(0, INHERITED);
 }

@@ -23,6 +23,7 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         machine::PROCESS,
         machine::STARVED,
         cluster::HIDDEN,
+        cluster::INHERITED,
         cluster::SETTINGS,
         cluster::BALANCE,
         cluster::FAILURE,

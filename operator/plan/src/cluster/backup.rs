@@ -9,6 +9,7 @@ use super::{
     requeue,
 };
 use crate::{ConditionState, Reason};
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use klamm_operator_api::{BackupStatus, Cluster, ClusterSpec};
 use klamm_types::BrokerId;
 
@@ -25,6 +26,8 @@ pub struct ObservedBucket {
     pub backup_age_millis: Option<u64>,
     /// This broker's share of the backup.
     pub backup_bytes: u64,
+    /// The times of the first and the last restore point, in milliseconds since 1970.
+    pub points: Option<(i64, i64)>,
     pub error: Option<String>,
     /// True while the cluster needs the source of its restore.
     pub is_restoring: bool,
@@ -64,10 +67,24 @@ pub(super) fn status(spec: &ClusterSpec, observed: &Observed) -> Option<BackupSt
     let oldest = ages.into_iter().collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
     let bytes = reports(observed).map(|report| report.backup_bytes).fold(0, u64::saturating_add);
     let is_current = |old: &i64| !is_complete(observed) || old.unsigned_abs().abs_diff(bytes) <= bytes / 16;
+
+    let points = reports(observed).filter_map(|report| report.points).max_by_key(|(_, latest)| *latest);
+    let latest = points.and_then(|(_, latest)| next_second(latest));
+    let is_close =
+        |old: &Time| latest.as_ref().is_none_or(|new| new.0.as_second().abs_diff(old.0.as_second()) < 60);
     Some(BackupStatus {
+        earliest_time: points
+            .and_then(|(earliest, _)| next_second(earliest))
+            .or_else(|| previous?.earliest_time.clone()),
+        latest_time: previous.and_then(|old| old.latest_time.clone()).filter(is_close).or(latest),
         age_seconds: oldest.map(round_up),
         bytes: previous.map(|old| old.bytes).filter(is_current).unwrap_or(bytes.cast_signed()),
     })
+}
+
+/// A restore to the result finds the point.
+fn next_second(millis: i64) -> Option<Time> {
+    Timestamp::from_second(millis.saturating_add(999) / 1000).ok().map(Time)
 }
 
 /// The result is never younger than the backup.
@@ -77,7 +94,7 @@ fn round_up(millis: u64) -> i64 {
 }
 
 pub(super) fn bucket_available(spec: &ClusterSpec, observed: &Observed) -> Option<ConditionState> {
-    BUCKET.of(spec)?;
+    BUCKET.url(spec)?;
     let previous = condition(&observed.cluster, BUCKET_AVAILABLE);
     Some(match (secret_error(BUCKET, spec, observed), broker_error(observed, previous.as_ref())) {
         (Some(error), _) => ConditionState::no(Reason::SecretUnusable, error),
@@ -91,7 +108,7 @@ pub(super) fn bucket_available(spec: &ClusterSpec, observed: &Observed) -> Optio
 
 /// The condition becomes false only when all brokers agree, because that lets the user remove the source.
 pub(super) fn restoring(spec: &ClusterSpec, observed: &Observed) -> Option<ConditionState> {
-    RESTORE.of(spec)?;
+    RESTORE.url(spec)?;
     let previous = condition(&observed.cluster, RESTORING);
     let was_done = previous.as_ref().is_some_and(|old| !old.is_true);
     if reports(observed).all(|report| !report.is_restoring) && (was_done || is_complete(observed)) {

@@ -2,7 +2,7 @@
 
 use super::{Accepted, DATA_FOLDER, backup};
 use crate::{Reason, Refusal};
-use klamm_operator_api::{Bucket, Cluster, ClusterSpec};
+use klamm_operator_api::{Cluster, ClusterSpec};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::Path};
 
@@ -18,12 +18,22 @@ pub(crate) const BUCKET: BucketField = BucketField { name: "spec.bucket", word: 
 pub(crate) const RESTORE: BucketField = BucketField { name: "spec.restoreFrom", word: "restore" };
 
 impl BucketField {
-    pub(crate) fn of(self, spec: &ClusterSpec) -> Option<&Bucket> {
-        if self == BUCKET { spec.bucket.as_ref() } else { spec.restore_from.as_ref() }
+    pub(crate) fn url(self, spec: &ClusterSpec) -> Option<&str> {
+        Some(if self == BUCKET { &spec.bucket.as_ref()?.url } else { &spec.restore_from.as_ref()?.url })
+    }
+
+    /// The URL in a form that can be compared.
+    pub(super) fn place(self, spec: &ClusterSpec) -> Option<&str> {
+        Some(self.url(spec)?.trim().trim_start_matches("file://").trim_end_matches('/'))
     }
 
     pub(crate) fn secret(self, spec: &ClusterSpec) -> Option<&String> {
-        Some(&self.of(spec)?.secret_ref.as_ref()?.name)
+        let secret = if self == BUCKET {
+            &spec.bucket.as_ref()?.secret_ref
+        } else {
+            &spec.restore_from.as_ref()?.secret_ref
+        };
+        Some(&secret.as_ref()?.name)
     }
 
     /// The folder in which pods have the Secret.
@@ -46,7 +56,7 @@ impl BucketField {
 
     /// The error does not contain the URL, in which a user may have put a key.
     fn check(self, spec: &ClusterSpec) -> Result<(), Refusal> {
-        match self.of(spec).and_then(|bucket| url_error(&bucket.url)) {
+        match self.url(spec).and_then(url_error) {
             Some(error) => Err(Refusal::new(Reason::InvalidSpec, format!("{}.url {error}", self.name))),
             None => Ok(()),
         }
@@ -80,8 +90,19 @@ fn url_error(url: &str) -> Option<&'static str> {
     })
 }
 
-pub(super) fn place(bucket: &Bucket) -> &str {
-    bucket.url.trim().trim_start_matches("file://").trim_end_matches('/')
+/// An age such as `1h` would mean another moment at each start.
+fn restore_millis(spec: &ClusterSpec) -> Result<Option<i64>, Refusal> {
+    let Some(text) = spec.restore_from.as_ref().and_then(|source| source.time.as_ref()) else {
+        return Ok(None);
+    };
+    let millis = klamm_units::parse_time(text, 0).ok().filter(|millis| *millis > 0);
+    let message = || format!("spec.restoreFrom.time: {text:?} is not a time such as 2027-01-31T09:30:00Z");
+    millis.map(Some).ok_or_else(|| Refusal::new(Reason::InvalidSpec, message()))
+}
+
+pub(super) fn history_millis(spec: &ClusterSpec) -> Result<Option<u64>, Refusal> {
+    let text = spec.bucket.as_ref().and_then(|bucket| bucket.history.as_ref());
+    text.map(|text| super::validated::duration::millis("spec.bucket.history", text)).transpose()
 }
 
 pub(super) fn check(
@@ -91,18 +112,23 @@ pub(super) fn check(
 ) -> Result<(), Refusal> {
     BUCKET.check(spec)?;
     RESTORE.check(spec)?;
-    let source = spec.restore_from.as_ref().map(place);
-    if source.is_some() && source == spec.bucket.as_ref().map(place) {
+    let source = RESTORE.place(spec);
+    if source.is_some() && source == BUCKET.place(spec) {
         let message = "spec.bucket.url must differ from spec.restoreFrom.url, because a restore never writes to its \
                        source; choose another prefix";
         return Err(Refusal::new(Reason::InvalidSpec, message));
     }
     let Some(accepted) = accepted else { return Ok(()) };
-    let message = match (accepted.spec.restore_from.as_ref().map(place), source) {
+    let message = match (RESTORE.place(&accepted.spec), source) {
         (None, Some(_)) => "spec.restoreFrom is only for a new Cluster; create one with another name",
         // A Cluster with a misspelled source is never ready.
         (Some(old), Some(new)) if old != new && backup::has_served(cluster) => {
             "spec.restoreFrom.url cannot change, because the Cluster has started with that backup"
+        }
+        (Some(_), Some(_))
+            if restore_millis(&accepted.spec)? != restore_millis(spec)? && backup::has_served(cluster) =>
+        {
+            "spec.restoreFrom.time cannot change, because the Cluster has started with that moment"
         }
         (Some(_), None) if backup::is_restoring(cluster) => {
             "spec.restoreFrom must stay until the condition Restoring is False, because the brokers read records there"
@@ -114,9 +140,17 @@ pub(super) fn check(
 
 pub(super) fn add_settings(config: &mut BTreeMap<String, String>, spec: &ClusterSpec) -> Result<(), Refusal> {
     for field in [BUCKET, RESTORE] {
-        let url = field.of(spec).map(|bucket| bucket.url.trim().to_owned());
-        for (setting, value) in [("url", url), ("credentials.dir", field.folder(spec))] {
-            let key = format!("klamm.{}.{setting}", field.word);
+        let url = field.url(spec).map(|url| url.trim().to_owned());
+        let own = match field == BUCKET {
+            true => {
+                ("klamm.backup.history.ms".to_owned(), history_millis(spec)?.map(|millis| millis.to_string()))
+            }
+            false => {
+                ("klamm.restore.time".to_owned(), restore_millis(spec)?.map(|millis| format!("@{millis}")))
+            }
+        };
+        let key = |setting| format!("klamm.{}.{setting}", field.word);
+        for (key, value) in [(key("url"), url), (key("credentials.dir"), field.folder(spec)), own] {
             if config.contains_key(&key) {
                 let message = format!("spec.config: the operator sets {key}; use {} instead", field.name);
                 return Err(Refusal::new(Reason::InvalidConfig, message));

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 mod changes;
-mod duration;
+pub(super) mod duration;
 mod limits;
 mod listeners;
 mod resources;

@@ -6,7 +6,11 @@ use super::{
     validated::ValidatedPool,
 };
 use crate::{
-    cluster::{CONFIG_FOLDER, bucket::BUCKET, merge},
+    cluster::{
+        CONFIG_FOLDER,
+        bucket::{BUCKET, RESTORE},
+        merge,
+    },
     resources::CONFIG_ANNOTATION,
 };
 use klamm_operator_api::WorkerKind;
@@ -42,6 +46,7 @@ pub(super) fn build(pool: &ValidatedPool<'_>, observed: &Observed, config_hash: 
     });
     if pool.kind == WorkerKind::Native {
         BUCKET.mount(&observed.cluster.spec, &mut template);
+        RESTORE.mount(&observed.cluster.spec, &mut template);
     }
     merge(&mut template, &pool.template, defaults.assigned_ids);
     template

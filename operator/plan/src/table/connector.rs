@@ -3,7 +3,10 @@
 use super::Observed;
 use crate::{
     Kind, Reason, Refusal, Resource,
-    cluster::{bucket::BUCKET, names},
+    cluster::{
+        bucket::{BUCKET, RESTORE},
+        names,
+    },
     connect::{Settings, names::COMPONENT_LABEL, objects::owned_metadata},
     hash,
     labels::is_domain,
@@ -98,6 +101,11 @@ pub(super) fn build(
     if let Some((secret, folder)) = BUCKET.secret(spec).zip(BUCKET.folder(spec)) {
         keys(observed, "spec.bucket.secretRef of the Cluster", secret)?;
         config.insert("table.bucket.credentials.dir".to_owned(), folder);
+    }
+    if let Some(url) = RESTORE.url(spec).filter(|_| table.catalog.is_none()) {
+        config.insert("table.restore.url".to_owned(), url.to_owned());
+        config
+            .extend(RESTORE.folder(spec).map(|folder| ("table.restore.credentials.dir".to_owned(), folder)));
     }
     let names = names(&observed.cluster);
     let mut spec = json!({

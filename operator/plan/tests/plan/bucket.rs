@@ -181,3 +181,29 @@ fn a_misspelled_source_can_be_corrected_before_the_cluster_is_ready() {
     fake.settle();
     assert_eq!(fake.observed.accepted.unwrap().spec.restore_from.unwrap().url, "s3://acme/old");
 }
+
+#[test]
+fn the_status_has_times_that_can_be_restored_and_follows_them_by_the_minute() {
+    let mut fake = started(json!({"bucket": {"url": "s3://acme", "history": "72h"}}));
+    for (latest, expected) in [(10_500, "00:11"), (60_000, "00:11"), (80_000, "01:20")] {
+        report(&mut fake, &ObservedBucket { points: Some((1_001, latest)), ..backup(0, 1) });
+        let status = json!(fake.observed.cluster.status.as_ref().unwrap().backup);
+        assert_eq!(status["earliestTime"], "1970-01-01T00:00:02Z");
+        assert_eq!(status["latestTime"], format!("1970-01-01T00:{expected}Z"));
+    }
+}
+
+#[test]
+fn the_time_of_a_restore_is_a_date_and_stays() {
+    let source = |time: &str| json!({"restoreFrom": {"url": "s3://acme/old", "time": time}});
+    let mut fake = started(source("2027-01-31T09:30:00Z"));
+    for (time, expected) in [
+        ("2027-01-31T10:30:00+01:00", "False"),
+        ("2027-01-31T09:00:00Z", "True ImmutableField spec.restoreFrom.time cannot change"),
+        ("1h", "True InvalidSpec spec.restoreFrom.time"),
+    ] {
+        fake.change_spec(source(time));
+        fake.settle();
+        check(&fake, "Stalled", expected);
+    }
+}

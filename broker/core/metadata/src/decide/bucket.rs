@@ -16,7 +16,7 @@ const CLAIMED: &str = "klamm.bucket.claimed";
 const TIERED: &str = "remote.storage.enable";
 
 pub(super) fn is_marker(name: &str) -> bool {
-    [TOKEN, CLAIMED].contains(&name) || restore::is_marker(name)
+    [TOKEN, CLAIMED].contains(&name) || restore::is_marker(name) || super::history::is_marker(name)
 }
 
 /// The token is committed before it is written to the bucket, so each node can tell its own prefix from that of another

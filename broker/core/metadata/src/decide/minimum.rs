@@ -17,7 +17,7 @@ pub(super) const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// Marker next to the value of all brokers. It has the same value if that comes from a file. It is not a setting, so it is
 /// never shown.
-const FROM_FILE: &str = "klamm.min.insync.replicas.from.file";
+pub(super) const FROM_FILE: &str = "klamm.min.insync.replicas.from.file";
 
 /// Records with which a new active controller, whose file sets `file`, establishes the cluster-wide minimum.
 #[must_use]
@@ -103,11 +103,11 @@ fn set_by_file(value: &Str) -> Vec<Record> {
     [MIN_IN_SYNC, FROM_FILE].map(|name| set(&Resource::all_brokers(), name, Some(value))).into()
 }
 
-pub(super) fn set(resource: &Resource, name: &'static str, value: Option<&Str>) -> Record {
+pub(super) fn set(resource: &Resource, name: &str, value: Option<&Str>) -> Record {
     Record::from(ConfigRecord {
         resource_type: resource.kind.wire(),
         resource_name: resource.name.clone(),
-        name: Str::from_static(name),
+        name: name.into(),
         value: value.cloned(),
     })
 }

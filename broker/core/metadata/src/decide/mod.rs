@@ -19,6 +19,7 @@ mod elect;
 mod fencing;
 mod format;
 mod hand_over;
+pub(crate) mod history;
 mod local_retention;
 mod migration;
 mod minimum;
@@ -55,6 +56,7 @@ pub use fencing::{
 };
 pub use format::bootstrap_records;
 pub use hand_over::{LedPartition, hand_overs};
+pub use history::{DeletedTopic, HISTORY_LEVEL, History, Seal};
 pub use klamm_protocol::Refused;
 pub use local_retention::RetentionDefaults;
 pub use migration::{finish_migration, mark_trial, migration_stage, serves_transactions};
@@ -65,7 +67,9 @@ pub use producer_ids::{PRODUCER_IDS_PER_BLOCK, ProducerIdBlock, allocate_produce
 pub use reassign::{Reassignment, list_reassignments, reassign_partition};
 pub use request_size::{PARTITIONS_MAX, RECORDS_MAX, check_new_partitions, check_new_topics, check_records};
 pub use restart_ticket::{RestartTicket, required_in_sync};
-pub use restore::{Backup, BackupTopic, RestoreStage, RestoredPartition, restore_cluster, restore_topic};
+pub use restore::{
+    Backup, BackupTopic, Origin, RestoreStage, RestoredPartition, restore_cluster, restore_topic, restored_at,
+};
 pub use rules::Rules;
 pub use scram_credentials::{CredentialChange, alter_scram_credentials};
 pub use topic_name::{

@@ -7,16 +7,20 @@ use super::{
     Load, Refused, TRANSACTION_STATE,
     create_topics::{new_partition, set_config},
     is_internal,
-    minimum::{MIN_IN_SYNC, set},
+    minimum::{FROM_FILE, MIN_IN_SYNC, set},
     missing_replicas::REQUESTED_FACTOR,
 };
 use crate::{Image, Partition, Record, Resource, ResourceKind, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ProducerIdsRecord, TopicRecord};
-use klamm_settings::{Values, broker_def};
+use klamm_settings::{Layers, Values, broker_def, keys};
 use klamm_types::{LeaderEpoch, Offset, PartitionIndex, Str, TopicId, Wall};
+use std::collections::BTreeMap;
 
 const STAGE: &str = "klamm.restore.stage";
+const POINT: &str = "klamm.restore.point";
 const PARTITION_PREFIX: &str = "klamm.restored.";
+const RESTORED_AT: &str = "klamm.restored.at";
+const RESTORED_FROM: &str = "klamm.restored.from";
 
 /// The source may have used more epochs and producer ids than its backup knows. Clients that outlive it refuse
 /// metadata with lower epochs.
@@ -31,11 +35,13 @@ const OF_THE_SOURCE: [&str; 3] = [
 ];
 
 pub(super) fn is_marker(name: &str) -> bool {
-    name == STAGE || name.starts_with(PARTITION_PREFIX)
+    [STAGE, POINT].contains(&name) || name.starts_with(PARTITION_PREFIX)
 }
 
 pub(super) fn has_records_in_bucket(values: &Values) -> bool {
-    values.iter().any(|(name, value)| name.starts_with(PARTITION_PREFIX) && value.ends_with("bucket"))
+    values
+        .iter()
+        .any(|(name, value)| name.starts_with(PARTITION_PREFIX) && value.split(',').nth(3) == Some("bucket"))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,6 +71,65 @@ impl RestoreStage {
     }
 }
 
+/// The place of the records that a restored topic has not copied yet. `klamm-archive` defines the text of a point.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// `klamm.restore.url`. Without a point, all that this bucket has.
+    Source { point: Option<Str> },
+    /// The cluster's own bucket, in which the topic had another id.
+    Own { point: Str, topic: TopicId },
+}
+
+impl Origin {
+    /// `None` if the restore of the cluster has ended, or there was none.
+    #[must_use]
+    pub fn of_cluster(image: &Image) -> Option<Self> {
+        RestoreStage::of(image).filter(|stage| *stage < RestoreStage::Done)?;
+        Some(Self::Source { point: Self::restored_point(image).cloned() })
+    }
+
+    #[must_use]
+    pub fn restored_point(image: &Image) -> Option<&Str> {
+        image.config(&Resource::all_brokers()).get(POINT)
+    }
+
+    /// `None` if no restore concerns the topic.
+    #[must_use]
+    pub fn of(image: &Image, id: TopicId) -> Option<Self> {
+        let settings = image.config(&Resource::topic(image.topic_by_id(id)?.name.clone()));
+        let Some(text) = settings.get(RESTORED_FROM) else { return Self::of_cluster(image) };
+        let (topic, point) = text.split_once(',')?;
+        Some(Self::Own { point: point.into(), topic: TopicId(topic.parse().ok()?) })
+    }
+
+    /// The topics that are being restored from the cluster's own bucket.
+    pub fn own_restores(image: &Image) -> impl Iterator<Item = TopicId> {
+        let marked = image.configs().filter(|(_, values)| values.contains_key(RESTORED_FROM));
+        marked.filter_map(|(resource, _)| Some(image.topic(&resource.name)?.id))
+    }
+
+    #[must_use]
+    pub fn begin_cluster(point: Option<&Str>) -> Vec<Record> {
+        vec![set(&Resource::all_brokers(), POINT, point), RestoreStage::Importing.record()]
+    }
+
+    #[must_use]
+    pub fn begin_topic(name: &Str, former: TopicId, point: &str) -> Record {
+        set(&Resource::topic(name.clone()), RESTORED_FROM, Some(&format!("{},{point}", former.0).into()))
+    }
+
+    #[must_use]
+    pub fn end_topic(topic: &Topic) -> Record {
+        set(&Resource::topic(topic.name.clone()), RESTORED_FROM, None)
+    }
+}
+
+/// The time at which the topic with these settings was restored.
+#[must_use]
+pub fn restored_at(values: &Values) -> Option<Wall> {
+    values.get(RESTORED_AT)?.parse().ok().map(Wall)
+}
+
 /// The records of a partition in a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RestoredPartition {
@@ -74,6 +139,8 @@ pub struct RestoredPartition {
     pub newest: Wall,
     /// True if the replicas copy the records to their disks.
     pub is_local: bool,
+    /// The records from `end` up to here always go to the disks, because transactions are open in them.
+    pub tail_end: Offset,
 }
 
 impl RestoredPartition {
@@ -83,12 +150,14 @@ impl RestoredPartition {
         let mut parts = values.get(format!("{PARTITION_PREFIX}{index}").as_str())?.split(',');
         let mut number = || parts.next()?.parse().ok();
         let (start, end, newest) = (Offset(number()?), Offset(number()?), Wall(number()?));
-        Some(Self { start, end, newest, is_local: parts.next()? == "local" })
+        let is_local = parts.next()? == "local";
+        let tail_end = parts.next().and_then(|text| text.parse().ok()).map_or(end, Offset);
+        Some(Self { start, end, newest, is_local, tail_end })
     }
 
     fn record(self, topic: &Str, index: PartitionIndex) -> Record {
         let place = if self.is_local { "local" } else { "bucket" };
-        let value = format!("{},{},{},{place}", self.start, self.end, self.newest.0);
+        let value = format!("{},{},{},{place},{}", self.start, self.end, self.newest.0, self.tail_end);
         set_config(topic, &format!("{PARTITION_PREFIX}{index}").into(), &value.into())
     }
 }
@@ -106,21 +175,70 @@ pub struct BackupTopic {
 pub struct Backup {
     pub brokers: u32,
     pub topics: Vec<BackupTopic>,
-    /// Settings, users, ACLs, quotas, tokens and the next producer id.
+    /// Settings, users, ACLs, quotas, tokens and the next producer id. The settings of the topic with the empty name
+    /// are the [defaults](Backup::defaults).
     pub records: Vec<Record>,
 }
 
 impl Backup {
-    /// Transactions are left out. The backup has only records whose transactions have ended.
+    /// The values that topics and groups have without a setting of their own, on a broker with these settings.
     #[must_use]
-    pub fn of(image: &Image) -> Self {
+    pub fn defaults(layers: Layers<'_>) -> Values {
+        let described = layers.describe_topic(&Values::new()).into_iter();
+        let mut defaults: Values = described.filter_map(|one| Some((one.name, one.value?))).collect();
+        defaults.remove(MIN_IN_SYNC); // it has to fit the number of brokers
+
+        let minutes = layers.read(keys::OFFSETS_RETENTION_MINUTES).to_string();
+        defaults.insert(keys::OFFSETS_RETENTION_MINUTES.name.into(), minutes.into());
+        defaults
+    }
+
+    fn settings_of_topics(&self) -> impl Iterator<Item = (&Str, &Str, &Str)> {
+        self.records.iter().filter_map(|record| match record {
+            Record::Config(one) if one.resource_type == ResourceKind::Topic.wire() => {
+                Some((&one.resource_name, &one.name, one.value.as_ref()?))
+            }
+            _ => None,
+        })
+    }
+
+    /// `offsets.retention.minutes` of the source. Earlier versions did not save it.
+    #[must_use]
+    pub fn offsets_retention_minutes(&self) -> Option<u32> {
+        let key = keys::OFFSETS_RETENTION_MINUTES.name;
+        self.settings_of_topics().find(|(_, name, _)| *name == key)?.2.parse().ok()
+    }
+
+    /// The settings with which each topic behaves as it did, in a cluster whose defaults are `here`.
+    #[must_use]
+    pub fn effective_settings(&self, here: &Values) -> BTreeMap<Str, Values> {
+        let differing: Values = self
+            .settings_of_topics()
+            .filter(|(topic, name, _)| topic.is_empty() && *name != keys::OFFSETS_RETENTION_MINUTES.name)
+            .filter(|(_, name, value)| here.get(*name) != Some(value))
+            .map(|(_, name, value)| (name.clone(), value.clone()))
+            .collect();
+
+        let mut all: BTreeMap<_, _> =
+            self.topics.iter().map(|one| (one.name.clone(), differing.clone())).collect();
+        for (topic, name, value) in self.settings_of_topics() {
+            if let Some(settings) = all.get_mut(topic) {
+                settings.insert(name.clone(), value.clone());
+            }
+        }
+        all
+    }
+
+    /// Transactions are left out. A restore aborts those that were open.
+    #[must_use]
+    pub fn of(image: &Image, defaults: &Values) -> Self {
         let topics = image.topics().filter(|topic| topic.name != TRANSACTION_STATE).map(|topic| {
             let replicas = topic.partitions.iter().map(|one| one.replicas.len() - one.adding.len()).max();
             let (partitions, replicas) = (topic.partitions.len() as u32, replicas.unwrap_or(1) as u32);
             BackupTopic { name: topic.name.clone(), id: topic.id, partitions, replicas }
         });
         let settings = image.configs().flat_map(|(resource, values)| {
-            values.iter().filter(|(name, _)| is_portable(resource, name)).map(|(name, value)| {
+            values.iter().filter(|(name, _)| is_portable(resource, name, values)).map(|(name, value)| {
                 Record::from(ConfigRecord {
                     resource_type: resource.kind.wire(),
                     resource_name: resource.name.clone(),
@@ -129,6 +247,8 @@ impl Backup {
                 })
             })
         });
+        let settings =
+            settings.chain(defaults.iter().map(|(name, value)| set_config(&Str::default(), name, value)));
         let next_producer_id = image.next_producer_id().0;
         let producers = ProducerIdsRecord { broker_id: -1, broker_epoch: -1, next_producer_id };
         Self {
@@ -140,13 +260,14 @@ impl Backup {
 }
 
 /// Returns true for a setting that means the same on other machines.
-fn is_portable(resource: &Resource, name: &str) -> bool {
+fn is_portable(resource: &Resource, name: &str, values: &Values) -> bool {
     match resource.kind {
         ResourceKind::Topic => {
             resource.name != TRANSACTION_STATE && !is_marker(name) && !OF_THE_SOURCE.contains(&name)
         }
         ResourceKind::Broker => {
-            let is_of_machines = name.contains("listener") || name.starts_with("ssl.") || name == MIN_IN_SYNC;
+            let is_from_file = name == MIN_IN_SYNC && values.get(FROM_FILE) == values.get(MIN_IN_SYNC);
+            let is_of_machines = name.contains("listener") || name.starts_with("ssl.") || is_from_file;
             resource.name.is_empty() && !is_of_machines && broker_def(name).is_ok()
         }
         ResourceKind::Group | ResourceKind::ClientMetrics => true,
@@ -179,7 +300,11 @@ pub fn restore_cluster(image: &Image, records: &[Record]) -> Vec<Record> {
         }
         other => Some(other.clone()),
     };
-    records.iter().filter_map(restored).collect()
+    let mut records: Vec<Record> = records.iter().filter_map(restored).collect();
+    if records.iter().any(|record| matches!(record, Record::Config(config) if config.name == MIN_IN_SYNC)) {
+        records.push(set(&Resource::all_brokers(), FROM_FILE, None));
+    }
+    records
 }
 
 /// Returns the records that create a topic with its id, on the brokers that the cluster has now. `partitions` has the
@@ -193,6 +318,7 @@ pub fn restore_topic(
     saved: &BackupTopic,
     settings: &Values,
     partitions: &[(RestoredPartition, LeaderEpoch)],
+    now: Wall,
 ) -> Result<Vec<Record>, Refused> {
     if image.topic(&saved.name).is_some() {
         return Ok(Vec::new()); // an earlier controller has restored it
@@ -200,13 +326,14 @@ pub fn restore_topic(
     let topic = Topic { name: saved.name.clone(), id: saved.id, partitions: Vec::new() };
     let mut records = vec![TopicRecord { name: topic.name.clone(), topic_id: topic.id.0 }.into()];
     let mut settings = settings.clone();
+    settings.insert(RESTORED_AT.into(), now.0.to_string().into());
     let replicas = load.usable().min(saved.replicas as usize).max(1);
     if replicas < saved.replicas as usize && !is_internal(&topic.name) {
         settings.entry(Str::from_static(REQUESTED_FACTOR)).or_insert(saved.replicas.to_string().into());
     }
     records.extend(settings.iter().map(|(name, value)| set_config(&topic.name, name, value)));
     for (index, (restored, epoch)) in (0..).map(PartitionIndex).zip(partitions) {
-        records.extend((restored.end > Offset(0)).then(|| restored.record(&topic.name, index)));
+        records.extend((restored.tail_end > Offset(0)).then(|| restored.record(&topic.name, index)));
         let leader_epoch = LeaderEpoch(epoch.0.saturating_add(EPOCH_MARGIN));
         let partition = Partition { leader_epoch, ..new_partition(image, load.place(replicas)?)? };
         records.push(partition_record(&topic, index, &partition).into());

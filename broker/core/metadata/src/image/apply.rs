@@ -292,7 +292,10 @@ impl Image {
         if !values.is_empty() {
             self.configs.insert(resource.clone(), shared);
         }
-        delta.configs.insert(resource);
+        // These change every few seconds, and a change of the brokers' settings configures all logs anew.
+        if !crate::decide::history::is_marker(&record.name) {
+            delta.configs.insert(resource);
+        }
         Ok(())
     }
 }

@@ -37,6 +37,13 @@ pub async fn handle(call: Arc<Call>, mut request: DescribeConfigsRequest) -> Des
         let allowed = if call.may_on_cluster(Operation::ClusterAction) { keys } else { &[] };
         return compacted_ends::answer(&call.broker, allowed).await;
     }
+    if let [only] = &request.resources[..]
+        && only.resource_type == crate::tiering_host::POLL_RESOURCE_TYPE
+        && call.scope == crate::api::Scope::Controller
+        && call.may_on_cluster(Operation::ClusterAction)
+    {
+        return call.broker.serve_poll(only).await;
+    }
     if let Some(query) = evidence::query_of(&request) {
         return evidence::handle(&call, query).await;
     }

@@ -46,6 +46,8 @@ async fn collect(call: &Call, query: Query) -> Result<Evidence, ErrorCode> {
         // The same permission shows the log directories, and the names of users in ACLs.
         Query::Broker => {
             call.check_cluster(Operation::Describe)?;
+            evidence.has_short_history =
+                call.broker.bucket_report().is_some_and(|one| one.has_inherited_history);
             evidence.disks = node.metrics.machine.recent_syncs();
             evidence.clients = node.metrics.clients.report(node.now());
             evidence.process = node.world.usage().await.map(|usage| Process {

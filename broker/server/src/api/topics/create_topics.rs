@@ -17,13 +17,21 @@ use klamm_types::{BrokerId, PartitionIndex, Str, TopicId};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// The first version whose clients can handle `THROTTLING_QUOTA_EXCEEDED` (KIP-599).
-const REFUSED_FROM: i16 = 6;
+pub(super) const REFUSED_FROM: i16 = 6;
 
 pub async fn decide(
     call: Arc<Call>,
     mut request: CreateTopicsRequest,
 ) -> Result<CreateTopicsResponse, NotController> {
     let refused = refuse_topics(&call, &mut request);
+    if let [topic] = &request.topics[..]
+        && let Some(wanted) = super::restore_topic::Wanted::of(topic)
+    {
+        let restored = Box::pin(wanted.restore(&call, request.validate_only)).await?;
+        let mut topics = vec![restored.unwrap_or_else(|error| error_result(&topic.name, &error))];
+        topics.extend(refused);
+        return Ok(CreateTopicsResponse { topics, ..Default::default() });
+    }
     let (new_topics, validate_only): (Vec<_>, _) =
         (request.topics.iter().map(parse).collect(), request.validate_only);
     let caller = Arc::clone(&call);

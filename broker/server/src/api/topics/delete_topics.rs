@@ -107,6 +107,7 @@ fn delete(
         results.push(match deleted {
             Ok((found, record)) => {
                 records.push(record);
+                records.extend(klamm_metadata::decide::DeletedTopic::note(image, &found));
                 DeletableTopicResult {
                     name: Some(found.name.clone()),
                     topic_id: found.id.0,

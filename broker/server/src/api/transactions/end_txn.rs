@@ -18,6 +18,7 @@ pub async fn handle(call: Arc<Call>, request: EndTxnRequest) -> EndTxnResponse {
     };
     let ending = async {
         call.check_transactional_id(Operation::Write, &request.transactional_id)?;
+        let _passed = if request.committed { Some(call.broker.bucket.commits.pass().await) } else { None };
         transaction::change(&call.broker, &request.transactional_id, end).await
     };
     match ending.await {

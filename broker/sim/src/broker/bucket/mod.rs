@@ -24,11 +24,13 @@ use klamm_protocol::{
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 use klamm_server::{OpenStore, Stores};
+use klamm_types::{PartitionIndex, TopicIdPartition, Wall};
 use klamm_world::World;
 use std::{sync::Arc, time::Duration};
 pub(super) use store::Store;
 
 const FAULTS: u32 = 12;
+const TAMPERINGS: u32 = 4;
 
 /// The buckets of a cluster. Without any, its brokers run as in the other scenarios.
 #[derive(Clone, Default)]
@@ -36,6 +38,9 @@ pub(super) struct Buckets {
     own: Option<Store>,
     source: Option<Store>,
     object_bytes: u64,
+    history_ms: u64,
+    round_ms: u64,
+    restore_time: Option<Wall>,
 }
 
 impl std::fmt::Debug for Buckets {
@@ -47,7 +52,47 @@ impl std::fmt::Debug for Buckets {
 impl Buckets {
     pub(super) fn new(simulation: &Simulation, source: Option<Store>) -> Self {
         let object_bytes = 1 << simulation.random().within(15..20);
-        Self { own: Some(Store::new(simulation)), source, object_bytes }
+        let history_ms = simulation.random().within(2000..10_000);
+        Self {
+            own: Some(Store::new(simulation)),
+            source,
+            object_bytes,
+            history_ms,
+            round_ms: 500,
+            restore_time: None,
+        }
+    }
+
+    /// The buckets of a cluster that is restored to a random time at which it had `topic`.
+    pub(super) fn of_random_time(simulation: &Simulation, source: Store, topic: &str) -> Option<Self> {
+        Some(Self { restore_time: Some(source.random_time(topic)?), ..Self::new(simulation, Some(source)) })
+    }
+
+    /// For scripts, which mostly wait.
+    #[cfg(test)]
+    pub(super) fn with_few_rounds(self) -> Self {
+        Self { round_ms: 3000, ..self }
+    }
+
+    #[cfg(test)]
+    pub(super) fn for_copy(&self) -> Self {
+        Self { own: Some(self.own().for_copy()), ..self.clone() }
+    }
+
+    /// Loses all volumes. The new cluster begins with a faulty bucket, and loses a broker.
+    pub(super) async fn replace_cluster(&self, simulation: &Simulation, cluster: &Cluster) {
+        simulation.note("all volumes are lost");
+        cluster.nodes.iter().for_each(|node| node.destroy());
+        self.attach(cluster);
+        self.set_faulty(true);
+        cluster.nodes.iter().for_each(|node| node.host.restart());
+
+        let millis = simulation.random().by_magnitude(500..6000);
+        simulation.sleep(Duration::from_millis(millis)).await;
+        let victim = simulation.random().within(0..cluster.nodes.len() as u64) as usize;
+        cluster.nodes[victim].host.kill();
+        cluster.nodes[victim].host.restart();
+        self.set_faulty(false);
     }
 
     pub(super) fn own(&self) -> Store {
@@ -59,10 +104,13 @@ impl Buckets {
         if self.own.is_none() && self.source.is_none() {
             return String::new();
         }
+        let time =
+            self.restore_time.map(|time| format!("klamm.restore.time=@{}\n", time.0)).unwrap_or_default();
         format!(
-            "klamm.bucket.object.bytes={}\nklamm.bucket.cache.bytes=2000000\nklamm.backup.interval.ms=500\n\
-             klamm.bucket.archive.interval.ms=2000\nlog.retention.check.interval.ms=1000\nlog.retention.ms=-1\n",
-            self.object_bytes
+            "klamm.bucket.object.bytes={}\nklamm.bucket.cache.bytes=2000000\nklamm.backup.interval.ms={}\n\
+             klamm.bucket.archive.interval.ms=2000\nlog.retention.check.interval.ms=1000\nlog.retention.ms=-1\n\
+             klamm.backup.history.ms={}\n{time}",
+            self.object_bytes, self.round_ms, self.history_ms
         )
     }
 
@@ -98,6 +146,9 @@ pub(super) async fn play(simulation: Simulation) -> Result<(), Violation> {
     let workload = start_workload(&simulation, &cluster).await?;
     let disasters = restore::Disasters::watch(&simulation, &cluster, &workload, &store).await?;
     store.set_faulty(true);
+    if !layout.compacts && simulation.random().once_in(2) {
+        simulation.spawn("tampering", tamper(simulation.clone(), store.clone()));
+    }
     let scheduler = FaultScheduler::new(&simulation, &cluster, &workload);
     let faults = scheduler.run(FAULTS).await;
     store.result().and(faults)?;
@@ -110,6 +161,20 @@ pub(super) async fn play(simulation: Simulation) -> Result<(), Violation> {
     simulation.set_tap(Arc::new(|_, _| {})); // the rules know nothing of a second cluster
     check_orphans(&simulation, &cluster, &store).await?;
     disasters.restore().await
+}
+
+/// The heads of compacted logs are left alone: their leaders upload them again, but their past is lost with them.
+async fn tamper(simulation: Simulation, store: Store) {
+    for _ in 0..TAMPERINGS {
+        let millis = simulation.random().within(1000..6000);
+        simulation.sleep(Duration::from_millis(millis)).await;
+        store.lose_entry();
+
+        let partition = PartitionIndex(simulation.random().within(0..2) as i32);
+        if let Some(topic) = store.topic_id(TOPIC) {
+            store.tamper_with_head(TopicIdPartition { topic, partition });
+        }
+    }
 }
 
 fn random_layout(simulation: &Simulation) -> Layout {

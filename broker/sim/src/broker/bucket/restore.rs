@@ -112,28 +112,21 @@ impl Disasters {
         self.check_groups(&self.read(0).await?).await
     }
 
-    /// The new cluster begins with a faulty bucket, and loses a broker.
     async fn replace_cluster(&self, buckets: &Buckets) {
-        self.simulation.note("all volumes are lost");
-        self.cluster.nodes.iter().for_each(|node| node.destroy());
-        buckets.attach(&self.cluster);
-        buckets.set_faulty(true);
-        self.cluster.nodes.iter().for_each(|node| node.host.restart());
-        let millis = self.simulation.random().by_magnitude(500..6000);
-        self.simulation.sleep(Duration::from_millis(millis)).await;
-        let victim = self.simulation.random().within(0..self.cluster.nodes.len() as u64) as usize;
-        self.cluster.nodes[victim].host.kill();
-        self.cluster.nodes[victim].host.restart();
-        buckets.set_faulty(false);
+        buckets.replace_cluster(&self.simulation, &self.cluster).await;
     }
 
+    /// The latest point must have what the age has promised. An earlier one must be that of its time.
     async fn restore_moment(&self, disaster: Disaster) -> Result<(), Violation> {
-        let buckets = Buckets::new(&self.simulation, Some(disaster.store));
+        let is_latest = self.simulation.random().once_in(2);
+        let earlier =
+            Buckets::of_random_time(&self.simulation, disaster.store.clone(), TOPIC).filter(|_| !is_latest);
+        let buckets = earlier.unwrap_or_else(|| Buckets::new(&self.simulation, Some(disaster.store)));
         self.replace_cluster(&buckets).await;
         let shared = self.workload.shared();
         for (partition, promised) in (0..).zip(disaster.promised) {
             let log = self.read(partition).await?;
-            if promised.is_some_and(|offset| offset >= log.end) {
+            if buckets.restore_time.is_none() && promised.is_some_and(|offset| offset >= log.end) {
                 let what =
                     format!("partition {partition} ends at {}, but the age promised {promised:?}", log.end);
                 return Err(Violation(format!("records missing: {what}")));
@@ -144,6 +137,13 @@ impl Disasters {
                     Violation(format!("two values: restored partition {partition}: {what}"))
                 })?;
             }
+        }
+        let time = self.cluster.nodes.iter().find_map(|node| node.broker()?.bucket_report()?.restored_time);
+        if buckets.restore_time.is_some_and(|wanted| time != Some(wanted)) {
+            return Err(Violation(format!(
+                "a restore to {:?} has the point of {time:?}",
+                buckets.restore_time
+            )));
         }
         self.simulation.trace().count_reached("restore of a running cluster's bucket");
         buckets.result()

@@ -3,8 +3,8 @@
 
 use super::rules::{Contents, Rules};
 use crate::{Simulation, Violation};
-use klamm_archive::names;
-use klamm_types::Bytes;
+use klamm_archive::{Entry, Point, names};
+use klamm_types::{Bytes, TopicId, TopicIdPartition, Wall};
 use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When, World};
 use parking_lot::Mutex;
 use std::{
@@ -25,8 +25,7 @@ struct State {
     violation: Option<String>,
     is_faulty: bool,
     is_read_only: bool,
-    refuses_sweeps: bool,
-    refuses_puts: bool,
+    refuses_records: bool,
     down_until: Duration,
     calls: u64,
 }
@@ -36,6 +35,7 @@ struct State {
 pub struct Store {
     simulation: Simulation,
     state: Arc<Mutex<State>>,
+    is_of_copy: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -49,13 +49,13 @@ enum Fault {
 
 impl Store {
     pub fn new(simulation: &Simulation) -> Self {
-        Self { simulation: simulation.clone(), state: Arc::default() }
+        Self { simulation: simulation.clone(), state: Arc::default(), is_of_copy: false }
     }
 
     /// A copy of the objects as they are now. A write to it is a violation.
     pub fn frozen(&self) -> Self {
         let state = State { contents: self.contents(), is_read_only: true, ..State::default() };
-        Self { simulation: self.simulation.clone(), state: Arc::new(Mutex::new(state)) }
+        Self { simulation: self.simulation.clone(), state: Arc::new(Mutex::new(state)), is_of_copy: false }
     }
 
     pub fn contents(&self) -> Contents {
@@ -72,15 +72,72 @@ impl Store {
         self.state.lock().down_until = self.simulation.elapsed() + duration;
     }
 
-    /// Lets the listings of partitions fail.
+    /// The same store for a copy of the cluster. A write through it is a violation.
     #[cfg(test)]
-    pub fn refuse_sweeps(&self, refuses: bool) {
-        self.state.lock().refuses_sweeps = refuses;
+    pub fn for_copy(&self) -> Self {
+        Self { is_of_copy: true, ..self.clone() }
+    }
+
+    pub fn with_rules<T>(&self, read: impl FnOnce(&Rules) -> T) -> T {
+        read(&self.state.lock().rules)
+    }
+
+    pub fn topic_id(&self, name: &str) -> Option<TopicId> {
+        super::rules::topic_id(&self.state.lock().contents, name)
+    }
+
+    /// Loses the head of a partition, or puts an older version back.
+    pub fn tamper_with_head(&self, id: TopicIdPartition) {
+        let State { contents, rules, .. } = &mut *self.state.lock();
+        let Some(versions) = rules.heads.get(&id) else { return };
+        let chosen = self.simulation.random().within(0..2 * versions.len() as u64) as usize;
+        let fault = match versions.get(chosen) {
+            Some(older) => {
+                contents.insert(names::head(id), older.encode());
+                "bucket has an older head"
+            }
+            None => {
+                contents.remove(&names::head(id));
+                "bucket loses a head"
+            }
+        };
+        rules.tampered.insert(id);
+        self.simulation.trace().count_fault(fault);
+    }
+
+    /// Loses an entry of the history. Only a person can make up for the last ones.
+    pub fn lose_entry(&self) {
+        let contents = &mut self.state.lock().contents;
+        let skipped = self.simulation.random().within(3..20) as usize;
+        if let Some(key) = contents.keys().rev().filter(|key| key.ends_with(".entry")).nth(skipped).cloned() {
+            contents.remove(&key);
+            self.simulation.trace().count_fault("bucket loses an entry");
+        }
+    }
+
+    /// The time of a random restore point with records of a topic. `None` if a jump of the clock has mixed them up.
+    pub fn random_time(&self, topic: &str) -> Option<Wall> {
+        let contents = self.contents();
+        let entries = contents.iter().filter(|(key, _)| key.ends_with(".entry"));
+        let entries: Vec<_> = entries.filter_map(|(_, bytes)| Entry::decode(bytes.clone()).ok()).collect();
+        let mut points: Vec<_> = entries.iter().filter_map(|entry| entry.point).collect();
+        let is_in_order = points.is_sorted_by_key(|point| point.time);
+
+        let kept = entries.last()?.expiry.kept;
+        points.retain(|point| is_in_order && point.sampled >= kept);
+        let topic = self.topic_id(topic)?;
+        points.retain(|point| {
+            let content =
+                contents.get(&point.name.key("point")).and_then(|bytes| Point::decode(bytes.clone()).ok());
+            content.is_some_and(|content| content.marks.keys().any(|id| id.topic == topic))
+        });
+        let chosen = self.simulation.random().within(0..points.len().max(1) as u64) as usize;
+        Some(points.get(chosen)?.time)
     }
 
     #[cfg(test)]
-    pub fn refuse_puts(&self) {
-        self.state.lock().refuses_puts = true;
+    pub fn refuse_records(&self) {
+        self.state.lock().refuses_records = true;
     }
 
     #[cfg(test)]
@@ -130,8 +187,9 @@ impl Store {
         let State { contents, rules, violation, is_read_only, .. } = &mut *self.state.lock();
         let checked = match &value {
             _ if *is_read_only => Err(format!("a restore writes {key} in its source")),
+            _ if self.is_of_copy => Err(format!("a copy of the cluster writes {key}")),
             Some(bytes) => rules.check_put(contents, key, bytes),
-            None => Rules::check_delete(contents, key),
+            None => rules.check_delete(contents, key),
         };
         if let Err(what) = checked {
             self.simulation.note(&what);
@@ -220,7 +278,8 @@ impl Objects for Client {
     fn put<'a>(&'a self, key: &'a str, parts: Vec<Bytes>, when: When) -> ObjectFuture<'a, ObjectVersion> {
         let (key, bytes) = (key.to_owned(), Bytes::from(parts.concat()));
         self.call(move |store| {
-            if store.state.lock().refuses_puts {
+            if store.state.lock().refuses_records && (key.ends_with(".journal") || key.ends_with(".records"))
+            {
                 return Err(ObjectError::Unavailable("the simulated store is full".to_owned()));
             }
             let holds = match when {
@@ -240,12 +299,7 @@ impl Objects for Client {
 
     fn list<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<ListedObject>> {
         let folder = folder.to_owned();
-        self.call(move |store| {
-            if store.state.lock().refuses_sweeps && folder.starts_with(names::TOPICS) {
-                return Err(ObjectError::Unavailable("the simulated store lists nothing".to_owned()));
-            }
-            Ok(store.below(&folder))
-        })
+        self.call(move |store| Ok(store.below(&folder)))
     }
 
     fn folders<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<String>> {

@@ -35,8 +35,11 @@ async fn idle_partitions(simulation: Simulation) -> Result<(), Violation> {
         simulation.sleep(Duration::from_secs(60)).await;
         counts.push(store.calls() - before);
     }
-    // each interval has the check of the identity and two listings, whatever the partitions are
-    assert!(counts.iter().all(|count| (60..=93).contains(count)), "{counts:?}");
+    // each round has an entry and a check of the identity, and each interval a search for the end of the history
+    assert!(
+        counts.iter().all(|count| (240..1200).contains(count)) && counts[1] < counts[0] * 5 / 4,
+        "{counts:?}"
+    );
     Ok(())
 }
 

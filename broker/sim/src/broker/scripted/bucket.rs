@@ -1,4 +1,4 @@
-//! Deposed leaders that still reach the bucket, and a bucket that can only be read.
+//! Deposed leaders that still reach the bucket, copies of a cluster, and a bucket that takes no records.
 
 use super::{SETTLE, Setup, check, require};
 use crate::{
@@ -6,9 +6,16 @@ use crate::{
     broker::{
         bucket::{Buckets, Store},
         cluster::{Cluster, Durability, Layout, Node},
+        workload::TOPIC,
     },
 };
-use klamm_types::Mutant;
+use klamm_archive::Mark;
+use klamm_protocol::{
+    CreateTopicsRequest, OffsetCommitRequest,
+    create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
+    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+};
+use klamm_types::{Mutant, TopicIdPartition};
 use std::time::Duration;
 
 /// Enough for a claim, an upload and a sweep.
@@ -16,9 +23,9 @@ const ROUNDS: Duration = Duration::from_secs(8);
 
 async fn start(simulation: &Simulation) -> (Setup, Store) {
     let cluster = Cluster::start(simulation, Layout { brokers: 3, ..Layout::single(Durability::Replicated) });
-    let buckets = Buckets::new(simulation, None);
+    let buckets = Buckets::new(simulation, None).with_few_rounds();
     buckets.attach(&cluster);
-    simulation.sleep(SETTLE).await;
+    simulation.sleep(ROUNDS).await;
     (Setup { cluster, world: simulation.host("clients").boot() }, buckets.own())
 }
 
@@ -32,24 +39,6 @@ async fn depose(simulation: &Simulation, setup: &Setup, old: &Node) {
     simulation.sleep(SETTLE).await;
     setup.produce(setup.leader(others[0]).await, "second", -1).await;
     simulation.sleep(ROUNDS).await;
-}
-
-/// The first sweep of a leader fails until its successor has added objects.
-async fn deposed_leader_sweeps(simulation: Simulation) -> Result<(), Violation> {
-    let (setup, store) = start(&simulation).await;
-    let old = setup.create_topic("delete").await;
-    store.refuse_sweeps(true);
-    setup.produce(old, "first", -1).await;
-    simulation.sleep(ROUNDS).await;
-    depose(&simulation, &setup, old).await;
-    store.refuse_sweeps(false);
-    simulation.sleep(ROUNDS).await;
-    store.result()
-}
-
-#[test]
-fn a_deposed_leader_deletes_no_objects_of_its_successor() {
-    check(deposed_leader_sweeps, Mutant::SweepLaterEpochs);
 }
 
 /// A leader pauses before it has uploaded its record, and goes on after its successor has.
@@ -77,13 +66,117 @@ async fn bucket_is_full(simulation: Simulation) -> Result<(), Violation> {
     setup.produce(leader, "first", -1).await;
     simulation.sleep(ROUNDS).await;
     assert!(age() < ROUNDS / 2);
-    store.refuse_puts();
+    store.refuse_records();
     setup.produce(leader, "second", -1).await;
     simulation.sleep(ROUNDS).await;
+    store.result()?;
     require(age() >= ROUNDS, "the age promises a record that the bucket lacks")
 }
 
 #[test]
 fn the_age_grows_while_uploads_fail() {
     check(bucket_is_full, Mutant::CountFailedJournal);
+}
+
+async fn start_alone(simulation: &Simulation) -> (Setup, Buckets) {
+    let cluster = Cluster::start(simulation, Layout::single(Durability::Replicated));
+    let buckets = Buckets::new(simulation, None).with_few_rounds();
+    buckets.attach(&cluster);
+    simulation.sleep(ROUNDS).await;
+    let setup = Setup { cluster, world: simulation.host("clients").boot() };
+    create(&setup, setup.node(1), TOPIC, 1).await;
+    (setup, buckets)
+}
+
+/// Creates a topic whose only replicas are on `node`.
+async fn create(setup: &Setup, node: &Node, name: &str, partitions: i32) {
+    let assign = |partition_index| CreatableReplicaAssignment { partition_index, broker_ids: vec![node.id] };
+    let assignments = (0..partitions).map(assign).collect();
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments,
+        ..Default::default()
+    };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false };
+    assert_eq!(setup.call(node, 5, &request).await.topics[0].error_code, 0);
+}
+
+/// A snapshot of the running or the stopped broker starts beside it. Its logs outgrow those of the original.
+async fn copy_runs_beside(simulation: Simulation) -> Result<(), Violation> {
+    let (setup, buckets) = start_alone(&simulation).await;
+    let original = setup.node(1);
+    setup.produce(original, "both", -1).await;
+    let host = simulation.host("copy");
+    simulation.cut(&host, &original.host);
+    let is_stopped = simulation.random().once_in(2);
+    if is_stopped {
+        original.host.kill();
+    }
+    host.copy_disk(&original.host);
+    if is_stopped {
+        original.host.restart();
+    }
+    simulation.sleep(SETTLE).await;
+
+    let copy = Cluster::start_copy(setup.cluster.layout, host);
+    buckets.for_copy().attach(&copy);
+    let copy = &copy.nodes[0];
+    simulation.sleep(SETTLE).await;
+    setup.produce(copy, "copy", -1).await;
+    original.host.kill();
+    create(&setup, copy, "long", 100).await;
+    copy.host.kill();
+    copy.host.restart();
+    simulation.sleep(SETTLE).await;
+    buckets.result()?;
+
+    original.host.restart();
+    simulation.sleep(ROUNDS).await;
+    let [original, copy] = [original, copy].map(|node| node.broker().unwrap());
+    assert!(copy.metadata.image().position.end > original.metadata.image().position.end);
+    require(original.bucket_report().unwrap().backup_age.is_some(), "the original has lost its bucket")?;
+    let error = copy.bucket_report().unwrap().error.unwrap_or_default();
+    require(error.contains("is ahead of this cluster"), "the copy does not say why it has no backup")
+}
+
+#[test]
+fn a_copy_of_the_cluster_writes_nothing() {
+    check(copy_runs_beside, Mutant::IgnoreForeignSeal);
+}
+
+/// A client commits an offset after each record, while a slow broker draws the rounds out. So no restore point may
+/// have more commits than records.
+async fn offsets_follow_output(simulation: Simulation) -> Result<(), Violation> {
+    let (setup, store) = start(&simulation).await;
+    let leader = setup.quorum().await.0;
+    let slow = setup.others(leader)[0];
+    for (name, node) in [(TOPIC, leader), ("__consumer_offsets", leader), ("elsewhere", slow)] {
+        create(&setup, node, name, 1).await;
+    }
+    slow.host.slow_links(Duration::from_millis(200));
+    simulation.sleep(ROUNDS).await;
+
+    let partitions = vec![OffsetCommitRequestPartition::default()];
+    let topics = vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }];
+    let commit = OffsetCommitRequest { group_id: "app".into(), topics, ..Default::default() };
+    for _ in 0..50 {
+        setup.produce(leader, "output", -1).await;
+        assert_eq!(setup.call(leader, 8, &commit).await.topics[0].partitions[0].error_code, 0);
+        simulation.sleep(Duration::from_millis(100)).await;
+    }
+
+    let topic = store.topic_id(TOPIC).unwrap();
+    let leads: Vec<i64> = store.with_rules(|rules| {
+        let signed =
+            |(id, mark): (&TopicIdPartition, &Mark)| if id.topic == topic { mark.end.0 } else { -mark.end.0 };
+        rules.points.values().map(|point| point.marks.iter().map(signed).sum()).collect()
+    });
+    require(leads.iter().all(|lead| *lead >= 0), "a restore point has an offset without its output")
+}
+
+#[test]
+fn no_restored_offset_is_ahead_of_its_output() {
+    check(offsets_follow_output, Mutant::SampleOffsetsLast);
 }

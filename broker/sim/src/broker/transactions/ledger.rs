@@ -129,6 +129,32 @@ impl Ledger {
         Ok(())
     }
 
+    /// Forgets what came after a restore point: the reads, and each writer's commits after its last restored one. All
+    /// earlier transactions in `logs` must be restored.
+    pub fn rewind_to(&mut self, restored: &[Records], logs: &[Records]) -> Result<(), String> {
+        let visible = self.visible(logs)?;
+        let mut last = BTreeMap::new();
+        for (restored, log) in restored.iter().zip(logs) {
+            for (offset, value) in restored {
+                if log.get(offset) != Some(value) {
+                    return Err(format!("aborted read: the restore has {value:?} at offset {offset}"));
+                }
+                let known = last.entry(self.transactions[value.0 as usize].writer).or_insert(value.0);
+                *known = value.0.max(*known);
+            }
+        }
+
+        for ((number, transaction), is_visible) in (0..).zip(&mut self.transactions).zip(visible) {
+            if is_visible {
+                let is_before = last.get(&transaction.writer).is_some_and(|last| number <= *last);
+                transaction.outcome = if is_before { Outcome::Committed } else { Outcome::InDoubt };
+            }
+        }
+        self.reads.clear();
+        self.offsets.clear();
+        Ok(())
+    }
+
     /// Returns for each transaction whether the logs have it. They must have all of its records or none.
     fn visible(&self, logs: &[Records]) -> Result<Vec<bool>, String> {
         let mut found: BTreeMap<Number, Vec<(i32, u32)>> = BTreeMap::new();

@@ -4,6 +4,7 @@ mod connections;
 mod ledger;
 mod reader;
 mod requests;
+mod restore;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -46,7 +47,7 @@ pub(super) async fn play(simulation: Simulation) -> Result<(), Violation> {
     play_on(simulation, layout, Buckets::default()).await
 }
 
-/// The same with a tiered topic, whose readers go back into the bucket.
+/// The same with a tiered topic, whose readers go back into the bucket, and a restore.
 pub(super) async fn play_tiered(simulation: Simulation) -> Result<(), Violation> {
     let layout = Layout { transactions: true, ..Layout::random(&simulation, Durability::Replicated) };
     let buckets = Buckets::new(&simulation, None);
@@ -61,7 +62,8 @@ async fn play_on(simulation: Simulation, layout: Layout, buckets: Buckets) -> Re
     buckets.attach(&cluster);
     let workload = Workload::start(&simulation, &cluster.hosts(), config(&layout, 1)).await?;
     let clients = Clients::create_topic(workload.world(), workload.shared(), &layout).await?;
-    if buckets.set_faulty(true) {
+    let has_bucket = buckets.set_faulty(true);
+    if has_bucket {
         bucket::enable_tiering(&workload, TOPIC).await?;
     }
     let ended = clients.start();
@@ -78,6 +80,7 @@ async fn play_on(simulation: Simulation, layout: Layout, buckets: Buckets) -> Re
         goals.iter().enumerate().all(|(writer, goal)| clients.ledger().commits_of(writer) >= *goal)
     };
     clients.wait("a writer cannot commit", have_committed).await?;
+    let under_load = has_bucket.then(|| buckets.own().frozen());
     workload.finish(&simulation).await?;
     clients.wait("a writer does not end", || ended.lock().len() == WRITERS.len()).await?;
 
@@ -91,7 +94,11 @@ async fn play_on(simulation: Simulation, layout: Layout, buckets: Buckets) -> Re
     }
     workload.result()?;
     clients.ledger().verify(&logs).map_err(Violation)?;
-    invariants.result()
+    invariants.result()?;
+
+    let Some(source) = under_load else { return Ok(()) };
+    restore::check_points(&buckets.own(), &logs)?;
+    restore::check_restore(&simulation, &cluster, &clients, source, &logs).await
 }
 
 fn config(layout: &Layout, partitions: i32) -> WorkloadConfig {

@@ -47,6 +47,8 @@ pub fn connector(deployment: &Deployment, topic: &Topic) -> Option<(Connector, S
             place += ", where it stays, because it is older than the bucket";
         }
         settings.insert("table.bucket.url".to_owned(), bucket);
+        let source = manifest.cluster.spec.restore_from.as_ref();
+        settings.extend(source.map(|source| ("table.restore.url".to_owned(), source.url.clone())));
     }
 
     let config = Config(settings.into_iter().map(|(key, value)| (key, value.into())).collect());

@@ -65,6 +65,13 @@ impl Process {
         let offsets = folder.path.join(format!("{name}.offsets")).display().to_string();
         settings.insert("bootstrap.servers".to_owned(), servers.join(","));
         settings.insert("offset.storage.file.filename".to_owned(), offsets);
+        let spec = &deployment.wanted.manifest.cluster.spec;
+        if kind == WorkerKind::Native
+            && name == super::MAIN
+            && (spec.bucket.is_some() || spec.restore_from.is_some())
+        {
+            settings.insert("klamm.offset.copy.topic".to_owned(), "_klamm-connect-offsets".to_owned());
+        }
         // The REST API has no login and connectors read files, so it stays on the loopback interface.
         settings.insert("listeners".to_owned(), format!("http://127.0.0.1:{port}"));
 

@@ -17,6 +17,12 @@ pub(super) const RULES: &[Rule] = &[
         check: broker_down,
     },
     Rule {
+        name: "short-history",
+        title: "The backup cannot undo a mistake",
+        effect: "A deleted topic, or a wrong retention, is in all restore points after some minutes.",
+        check: short_history,
+    },
+    Rule {
         name: "broker-unreachable",
         title: "A broker does not answer at its advertised address",
         effect: "Clients on this machine cannot use the partitions and groups of this broker.",
@@ -58,6 +64,15 @@ const EXCESS_BYTES_PER_SECOND_MIN: u64 = 512 << 10;
 
 fn partitions(state: &State) -> impl Iterator<Item = &Partition> {
     state.topics.values().flat_map(|topic| topic.partitions.values())
+}
+
+fn short_history(check: &mut Check<'_>) {
+    if check.of_brokers(|broker| &broker.evidence).iter().any(|(_, evidence)| evidence.has_short_history) {
+        let evidence =
+            "An earlier version has claimed the bucket, so it keeps ten minutes of history.".to_owned();
+        let change = "Set spec.bucket.history to 24h, or klamm.backup.history.ms=86400000 on all nodes.";
+        check.report(Hint, Subject::Cluster, evidence, change);
+    }
 }
 
 fn broker_down(check: &mut Check<'_>) {

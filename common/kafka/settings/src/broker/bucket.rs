@@ -13,18 +13,25 @@ pub(super) const BUCKET: &[ConfigDef] = &[
         "Keeps a backup of all topics, settings and users in klamm.bucket.url. With false the bucket has only the \
          tiered topics.",
     ),
+    unset(
+        "klamm.backup.history.ms",
+        Kind::Long,
+        From(0),
+        "Time for which the bucket keeps restore points, and with them what was deleted since. The default is a day. \
+         A bucket that a version without restore points has claimed keeps klamm.bucket.archive.interval.ms.",
+    ),
     long(
         "klamm.backup.interval.ms",
         "10000",
         From(100),
-        "Interval at which a broker uploads the new records of all partitions that it leads, in one object.",
+        "Interval at which the cluster takes a restore point. Each broker then uploads its new records in one object.",
     ),
     long(
         "klamm.bucket.archive.interval.ms",
         "600000",
         From(100),
-        "Longest time until new records are in an object of their own partition. Objects that are no longer \
-         needed are deleted after this time.",
+        "Longest time until new records are in an object of their own partition. It is also the shortest \
+         history.",
     ),
     long(
         "klamm.bucket.cache.bytes",
@@ -46,6 +53,13 @@ pub(super) const BUCKET: &[ConfigDef] = &[
         "Size of the objects with records. Uploads need five times as much memory.",
     ),
     unset(
+        "klamm.bucket.takeover",
+        Kind::String,
+        Any,
+        "Lets the cluster write to a bucket that does not match its metadata. The error names the value, which works \
+         once. Stop any other cluster that uses the bucket first.",
+    ),
+    unset(
         "klamm.bucket.url",
         Kind::String,
         Any,
@@ -57,6 +71,18 @@ pub(super) const BUCKET: &[ConfigDef] = &[
         Kind::String,
         Any,
         "Like klamm.bucket.credentials.dir, for klamm.restore.url.",
+    ),
+    flag(
+        "klamm.restore.partial",
+        "false",
+        "Restores all that the bucket has in place of a restore point. Partitions then end at different moments, and \
+         may lack records.",
+    ),
+    unset(
+        "klamm.restore.time",
+        Kind::String,
+        Any,
+        "Restores the last restore point before this time, such as 2027-01-31T09:30:00Z. The default is the latest.",
     ),
     unset(
         "klamm.restore.url",

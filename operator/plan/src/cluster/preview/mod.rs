@@ -128,9 +128,16 @@ fn console_change(before: Option<&ValidatedCluster>, after: &ValidatedCluster) -
 }
 
 fn abandoned_bucket(before: &ValidatedCluster, after: &ValidatedCluster) -> Option<Effect> {
-    let [old, new] = [before, after].map(|one| one.accepted.spec.bucket.as_ref().map(bucket::place));
+    let [old, new] = [before, after].map(|one| bucket::BUCKET.place(&one.accepted.spec));
     let detail = format!("the backup in {} ends, and records that are only there become unreadable", old?);
-    (old != new).then(|| effect("warn", detail, 0))
+    (old != new).then(|| effect("warn", detail, 0)).or_else(|| shortened_history(before, after))
+}
+
+fn shortened_history(before: &ValidatedCluster, after: &ValidatedCluster) -> Option<Effect> {
+    const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+    let [old, new] = [before, after]
+        .map(|one| bucket::history_millis(&one.accepted.spec).ok().flatten().unwrap_or(DAY_MILLIS));
+    (new < old).then(|| effect("warn", "restore points beyond the shorter history are deleted".to_owned(), 0))
 }
 
 fn revocations(before: &ValidatedCluster, after: &ValidatedCluster) -> Vec<Effect> {

@@ -3,21 +3,31 @@
 //! The journal does not wait for the archivers, and urgent steps do not wait for long copies. So the age stays low
 //! while a partition uploads its history.
 
+mod marks;
+mod requests;
+
+pub(crate) use requests::Requests;
+
 use super::{
     LANES,
     archiver::{Archiver, Context},
     error::{BucketError, Result},
-    journal::{self, Round},
+    journal::{self, Backlog, Round},
     local_log::on_leader,
     status::Task,
     store::Store,
 };
 use crate::Host;
 use futures::{StreamExt, stream::FuturesUnordered};
-use klamm_archive::{Freshness, LogView};
+use klamm_archive::{Freshness, JournalRef, LogView, names};
+use klamm_metadata::decide::History;
 use klamm_types::{Mono, Offset, TopicIdPartition};
 use klamm_world::BoxFuture;
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Range,
+    time::Duration,
+};
 use tokio::sync::Semaphore;
 
 /// The number of steps that run at the same time: others, and urgent ones.
@@ -25,6 +35,9 @@ const LANES_BY_URGENCY: [usize; 2] = [2, LANES];
 
 /// The number of whole objects that are in memory for their upload.
 const OBJECTS_IN_MEMORY: usize = 4;
+
+/// The longest time for which work is gathered.
+const SOON_MAX: Duration = Duration::from_millis(500);
 
 struct Led {
     log: LogView,
@@ -38,8 +51,14 @@ struct Led {
     /// The head reaches back to the log start.
     is_complete: bool,
     bytes: u64,
-    /// The journal has the records from the end of the head up to here.
-    journaled: Offset,
+    /// The stable records after the head, in the journal.
+    pieces: VecDeque<(Range<Offset>, JournalRef)>,
+    /// Records of open transactions in the journal.
+    unstable: Option<(Range<Offset>, JournalRef)>,
+    /// [`LogView::compacted_end`] after the last read for an upload.
+    compacted_end: Offset,
+    /// A reader has missed records in the head.
+    is_doubted: bool,
     /// The last journal object had no room for all records.
     is_behind: bool,
     freshness: Freshness,
@@ -56,7 +75,10 @@ impl Led {
             archived: None,
             is_complete: true,
             bytes: 0,
-            journaled: Offset(0),
+            pieces: VecDeque::new(),
+            unstable: None,
+            compacted_end: Offset(0),
+            is_doubted: false,
             is_behind: false,
             freshness: Freshness::new(complete_at),
             error: None,
@@ -65,7 +87,24 @@ impl Led {
 
     /// The bucket has the records before this offset.
     fn stored_end(&self) -> Option<Offset> {
-        self.archived.map(|end| end.max(self.journaled))
+        self.archived.map(|end| self.pieces.back().map_or(end, |(offsets, _)| offsets.end))
+    }
+
+    /// Keeps the pieces that continue the head. One that was lost or older may end before them.
+    fn follow_head(&mut self, end: Offset) {
+        self.archived = Some(end);
+        self.pieces.retain(|(offsets, _)| offsets.end > end);
+        if self.pieces.front().is_some_and(|(offsets, _)| offsets.start > end) {
+            self.pieces.clear();
+        }
+    }
+
+    /// The records are then uploaded again.
+    fn forget_journal_before(&mut self, period: u32) {
+        self.unstable.take_if(|(_, journal)| journal.period < period);
+        if self.pieces.front().is_some_and(|(_, journal)| journal.period < period) {
+            self.pieces.clear();
+        }
     }
 }
 
@@ -81,9 +120,14 @@ struct Leaders<'a> {
     busy_lanes: [usize; 2],
     running: FuturesUnordered<BoxFuture<'a, Done>>,
     sampled_at: Mono,
+    history: History,
     journal_at: Option<Mono>,
     is_journal_running: bool,
     publish_at: Option<Mono>,
+}
+
+pub(crate) async fn led_logs(broker: &dyn Host) -> Vec<LogView> {
+    broker.shards().ask_all(|shard| shard.led_logs()).await.into_iter().flatten().collect()
 }
 
 pub(super) async fn run(broker: &dyn Host, store: &Store) {
@@ -95,9 +139,7 @@ pub(super) async fn run(broker: &dyn Host, store: &Store) {
     loop {
         let now = broker.now();
         if tick_at <= now || look_at.is_some_and(|at| at <= now) {
-            let logs =
-                broker.shards().ask_all(|shard| shard.led_logs()).await.into_iter().flatten().collect();
-            leaders.update(logs, now, tick_at <= now);
+            leaders.update(led_logs(broker).await, now, tick_at <= now);
             (tick_at, look_at) = (if tick_at <= now { now.plus(bucket.tick) } else { tick_at }, None);
         }
         leaders.start_work();
@@ -107,6 +149,11 @@ pub(super) async fn run(broker: &dyn Host, store: &Store) {
         tokio::select! {
             biased;
             () = broker.world().clock.sleep_until(wake_at) => {}
+            () = bucket.requests.flush.notified() => {
+                let now = broker.now();
+                leaders.update(led_logs(broker).await, now, true);
+                tick_at = now.plus(bucket.tick * 3 / 2); // the next round comes first, and one upload serves both
+            }
             Some(done) = leaders.running.next() => leaders.finish(done),
             () = &mut changed => {
                 changed.set(broker.metadata_changed());
@@ -125,6 +172,7 @@ impl<'a> Leaders<'a> {
             busy_lanes: [0; 2],
             running: FuturesUnordered::new(),
             sampled_at: context.broker.now(),
+            history: History::default(),
             journal_at: None,
             is_journal_running: false,
             publish_at: None,
@@ -132,7 +180,7 @@ impl<'a> Leaders<'a> {
     }
 
     fn soon(&self) -> Mono {
-        self.context.broker.now().plus(self.context.broker.bucket().tick / 20)
+        self.context.broker.now().plus(SOON_MAX.min(self.context.broker.bucket().tick / 20))
     }
 
     /// Takes the logs as they were after `now`. Between two ticks only new leaderships get work.
@@ -141,6 +189,9 @@ impl<'a> Leaders<'a> {
         // The backup of the former leader is not known. Its rounds are at other times than those of this broker.
         let margin = Mono(0).plus(2 * bucket.tick).0;
         let inherited = bucket.status.records_at().map(|at| Mono(at.0.saturating_sub(margin)));
+        self.history = History::of(&self.context.broker.image()).unwrap_or_default();
+        let doubted =
+            if is_tick { std::mem::take(&mut *bucket.requests.doubted.lock()) } else { Default::default() };
         let mut before = std::mem::take(&mut self.led);
         for log in logs.into_iter().filter(|log| bucket.limits.concerns(log)) {
             let known = before.remove(&log.id).filter(|led| led.log.epoch == log.epoch);
@@ -148,6 +199,9 @@ impl<'a> Leaders<'a> {
             let mut led = known.unwrap_or_else(|| Led::new(log.clone(), inherited));
             led.freshness.sample(now, log.committed);
             led.log = log;
+            led.is_doubted |= doubted.contains(&id);
+            // a transaction that stays open must not keep old periods
+            led.unstable.take_if(|(_, journal)| journal.period < names::period_of(self.history.number));
             self.led.insert(id, led);
             if is_tick || is_new {
                 self.review(id);
@@ -155,10 +209,9 @@ impl<'a> Leaders<'a> {
         }
         self.sampled_at = now;
         if is_tick {
-            // transactions that are open now mostly end within a moment
-            let has_open = self.led.values().any(|led| led.log.stable < led.log.committed);
-            self.journal_at = Some(if has_open { self.soon() } else { now });
+            self.journal_at = Some(now);
         }
+        self.settle_all();
         self.publish();
     }
 
@@ -170,6 +223,9 @@ impl<'a> Leaders<'a> {
         let is_behind = led.is_behind || led.stored_end().is_some_and(is_large);
         led.needs_review = led.archiver.is_none();
         if let Some(archiver) = &mut led.archiver {
+            if std::mem::take(&mut led.is_doubted) {
+                archiver.forget_head();
+            }
             archiver.review(broker, &led.log, is_behind);
             led.is_behind = false;
         }
@@ -177,8 +233,11 @@ impl<'a> Leaders<'a> {
     }
 
     fn enqueue(&mut self, id: TopicIdPartition) {
+        let mark = self.open_mark(id);
         let Some(led) = self.led.get_mut(&id).filter(|led| !led.is_queued) else { return };
-        let Some(archiver) = &led.archiver else { return };
+        let Some(archiver) = &mut led.archiver else { return };
+        archiver.agenda.kept = self.history.kept;
+        archiver.agenda.pinned_start = mark.map(|mark| mark.start);
         match archiver.next_action(self.context.broker, &led.log) {
             Some(action) => {
                 self.queues[usize::from(action.is_urgent())].push_back(id);
@@ -201,8 +260,10 @@ impl<'a> Leaders<'a> {
             while self.busy_lanes[lane] < LANES_BY_URGENCY[lane]
                 && let Some(id) = self.queues[lane].pop_front()
             {
+                let mark = self.open_mark(id);
                 let Some(led) = self.led.get_mut(&id).filter(|led| led.is_queued) else { continue };
-                let Some(archiver) = led.archiver.take() else { continue };
+                let Some(mut archiver) = led.archiver.take() else { continue };
+                archiver.agenda.pinned_start = mark.map(|mark| mark.start);
                 led.is_queued = false;
                 self.busy_lanes[lane] += 1;
                 self.running.push(Box::pin(step(context, Box::new(archiver), led.log.clone(), is_urgent)));
@@ -213,13 +274,19 @@ impl<'a> Leaders<'a> {
         }
     }
 
-    fn unjournaled(&self) -> Vec<(LogView, Offset)> {
+    fn unjournaled(&self) -> Vec<Backlog> {
         let limits = &self.context.broker.bucket().limits;
         let unjournaled = |led: &Led| {
             let (log, from) = (&led.log, led.stored_end()?);
             let is_small = log.stable_bytes_from(from) <= limits.piece_bytes();
             let has_new = (log.local_start..log.committed.max(log.stable)).contains(&from);
-            (limits.backs_up(log) && has_new && is_small).then(|| (log.clone(), from))
+            let needed = self.open_mark(log.id).map(|mark| mark.end).filter(|end| Some(*end) > led.reach());
+            let needed_end = needed.unwrap_or(Offset(0));
+            (limits.backs_up(log) && has_new && is_small).then(|| Backlog {
+                log: log.clone(),
+                from,
+                needed_end,
+            })
         };
         self.led.values().filter_map(unjournaled).collect()
     }
@@ -237,16 +304,29 @@ impl<'a> Leaders<'a> {
 
     fn finish_journal(&mut self, round: Round) {
         self.is_journal_running = false;
-        for piece in round.stored {
+        for log in round.logs {
+            self.led
+                .entry(log.id)
+                .and_modify(|led| led.compacted_end = led.compacted_end.max(log.compacted_end));
+        }
+        for (piece, journal) in round.stored {
             let Some(led) = self.led.get_mut(&piece.id).filter(|led| led.log.epoch == piece.writer) else {
                 continue;
             };
-            led.journaled = led.journaled.max(piece.extent.end);
+            let offsets = piece.extent.start..piece.extent.end;
+            if !piece.is_stable() {
+                led.unstable = Some((offsets, journal));
+                continue;
+            }
+            if led.stored_end().is_some_and(|end| offsets.contains(&end)) {
+                led.pieces.push_back((offsets, journal));
+            }
             if piece.extent.end < led.log.stable {
                 led.is_behind = true;
                 self.review(piece.id);
             }
         }
+        self.settle_all();
         self.context.broker.bucket().status.report(Task::Journal, round.result);
     }
 
@@ -256,9 +336,12 @@ impl<'a> Leaders<'a> {
         let is_same = |led: &&mut Led| led.log.epoch == log.epoch && led.archiver.is_none();
         let Some(led) = self.led.get_mut(&id).filter(is_same) else { return };
         let is_first = led.archived.is_none() && archiver.head().is_some();
+        let has_moved = archiver.head().is_some_and(|head| Some(head.end) != led.archived);
         if let Some(head) = archiver.head() {
-            (led.archived, led.is_complete, led.bytes) = (Some(head.end), head.is_complete(), head.bytes());
+            led.follow_head(head.end);
+            (led.is_complete, led.bytes) = (head.is_complete(), head.bytes());
         }
+        led.compacted_end = led.compacted_end.max(log.compacted_end);
         (led.log, led.archiver) = (log, Some(archiver));
         led.error = result.as_ref().err().filter(|error| !error.is_usual()).cloned();
         if is_first {
@@ -273,6 +356,15 @@ impl<'a> Leaders<'a> {
             self.review(id);
         } else if result.is_ok() {
             self.enqueue(id);
+        }
+
+        // The journal takes what a mark still lacks after a large upload.
+        self.settle(id);
+        if has_moved && result.is_ok() && self.open_mark(id).is_some() {
+            self.review(id);
+            if !self.led[&id].is_queued {
+                self.journal_at = Some(self.journal_at.map_or(soon, |at| at.min(soon)));
+            }
         }
     }
 
@@ -294,6 +386,9 @@ async fn step(context: Context<'_>, mut archiver: Box<Archiver>, log: LogView, i
     let result = archiver.advance(context, &log).await;
     match on_leader(context.broker, &log, |leader| leader.view()).await {
         Ok(log) => Done::Step { log, archiver, is_urgent, result },
-        Err(error) => Done::Step { log, archiver, is_urgent, result: Err(error) },
+        Err(error) => {
+            archiver.forget_head(); // no mark may rest on an upload of a log whose compaction is unknown
+            Done::Step { log, archiver, is_urgent, result: Err(error) }
+        }
     }
 }

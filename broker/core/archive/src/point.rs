@@ -1,0 +1,142 @@
+//! A restore point is one moment of the cluster: its metadata, and the start and the end of each partition.
+
+use crate::{
+    Head, LogView, Piece,
+    codec::{fields, sealed},
+    names::Dated,
+};
+use klamm_metadata::decide::{SCHEMAS, is_internal};
+use klamm_types::{LeaderEpoch, Mutant, Offset, Str, TopicIdPartition, Wall};
+use std::collections::BTreeMap;
+
+/// The order in which topics are sampled. What a record refers to was written before it, and is sampled after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rank(pub u8);
+
+impl Rank {
+    /// Kafka Connect and MirrorMaker let users name their topics of offsets, and all defaults have that word.
+    #[must_use]
+    pub fn of(topic: &str) -> Self {
+        Self(match topic {
+            SCHEMAS => 3,
+            _ if is_internal(topic) && Mutant::SampleOffsetsLast.active() => 3,
+            _ if is_internal(topic) => 0,
+            _ if topic.to_ascii_lowercase().contains("offset") => 1,
+            _ => 2,
+        })
+    }
+}
+
+/// One partition in a restore point.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Mark {
+    pub epoch: LeaderEpoch,
+    pub start: Offset,
+    /// Each transaction that begins before this offset has its marker before `end`.
+    pub stable: Offset,
+    pub end: Offset,
+    pub is_compacted: bool,
+    /// The head of this generation has the records before `archived`, and the journal has the others.
+    pub generation: u64,
+    pub archived: Offset,
+}
+
+impl Mark {
+    /// The place of the records is filled in when the bucket has them.
+    #[must_use]
+    pub fn of(log: &LogView) -> Self {
+        let end = log.committed.max(log.start);
+        Self {
+            epoch: log.epoch,
+            start: log.start,
+            stable: log.stable.clamp(log.start, end),
+            end,
+            is_compacted: log.config.cleanup_policy.compact,
+            generation: 0,
+            archived: log.start,
+        }
+    }
+
+    /// Makes a head the log of this mark, as far as it and the pieces reach.
+    pub fn complete(&self, head: &mut Head, pieces: &[Piece]) {
+        // A later leader has records before `end` only after an unclean election, and they are other ones.
+        let later = head.epochs.entries().iter().find(|entry| entry.epoch > self.epoch);
+        head.cut(later.map_or(self.end, |entry| entry.start.min(self.end)));
+        if head.end <= self.start {
+            head.clear(self.start, self.start);
+        }
+
+        while let Some(next) = self.next_piece(head.end, pieces) {
+            head.append(next.extent, &next.epochs);
+        }
+        head.cut(self.end);
+        head.start = head.start.max(self.start);
+        head.claim = self.epoch;
+    }
+
+    fn next_piece<'a>(&self, offset: Offset, pieces: &'a [Piece]) -> Option<&'a Piece> {
+        pieces
+            .iter()
+            .filter(|piece| {
+                piece.writer == self.epoch && (piece.extent.start..piece.extent.end).contains(&offset)
+            })
+            .filter(|piece| piece.is_stable() || offset >= self.stable)
+            .max_by_key(|piece| piece.extent.end)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct JournalRef {
+    pub period: u32,
+    pub key: Str,
+    pub bytes: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Point {
+    pub metadata: Dated,
+    /// Without the partitions that never had a record.
+    pub marks: BTreeMap<TopicIdPartition, Mark>,
+    pub journals: Vec<JournalRef>,
+}
+
+impl Point {
+    #[must_use]
+    pub fn needed_period(&self) -> u32 {
+        let journals = self.journals.iter().filter(|_| !Mutant::DeleteJournalEarly.active());
+        journals.map(|journal| journal.period).fold(self.metadata.period, u32::min)
+    }
+}
+
+/// The points of a quiet cluster share one object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PointRef {
+    pub name: Dated,
+    /// The last entry before the sample.
+    pub sampled: u64,
+    /// The controller's clock after the sample. Nothing that happened later is in the point.
+    pub time: Wall,
+}
+
+impl PointRef {
+    /// The form in the metadata of a restored cluster or topic.
+    #[must_use]
+    pub fn to_text(self) -> Str {
+        format!("{},{},{},{}", self.name.period, self.name.unique, self.sampled, self.time.0).into()
+    }
+
+    #[must_use]
+    pub fn of_text(text: &str) -> Option<Self> {
+        let [period, unique, sampled, time] = text.split(',').collect::<Vec<_>>()[..] else { return None };
+        let name = Dated { period: period.parse().ok()?, unique: unique.parse().ok()? };
+        Some(Self { name, sampled: sampled.parse().ok()?, time: Wall(time.parse().ok()?) })
+    }
+}
+
+fields! {
+    Mark { epoch, start, stable, end, is_compacted, generation, archived }
+    JournalRef { period, key, bytes }
+    Point { metadata, marks, journals }
+    PointRef { name, sampled, time }
+}
+sealed!(Point);

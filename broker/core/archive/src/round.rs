@@ -1,0 +1,115 @@
+//! The messages with which the active controller and the brokers take a restore point. The brokers poll, because a
+//! controller may have no way to connect to them.
+
+use crate::{
+    Point, Rank,
+    codec::{Field, fields, sealed},
+};
+use klamm_types::{BrokerId, Bytes, Offset, Str};
+use std::collections::BTreeMap;
+
+/// The steps of a round, in their order. Each begins when all leaders have answered the one before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Order {
+    /// No round runs.
+    #[default]
+    Rest,
+    /// Reach this end of the metadata log, and check that nothing would make the next steps wait.
+    Check(Offset),
+    /// Hold new commits back, and wait for the markers of the others.
+    Hold,
+    Sample(Rank),
+    /// Let commits go on, and upload what was sampled. Journal objects before this period do not count.
+    Store(u32),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    Done,
+    /// With the broker's defaults for topics.
+    Checked(BTreeMap<Str, Str>),
+    /// The broker's part of the point.
+    Stored(Point),
+    /// The uploads go on.
+    Waiting,
+    /// This round cannot give a point, for this reason.
+    Failed(Str),
+}
+
+/// A broker's request. The controller answers when it has another notice, or after some seconds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Poll {
+    pub node: BrokerId,
+    /// The notice to which this is the answer.
+    pub notice: u64,
+    pub answer: Answer,
+    /// The broker waits for a round before it stops.
+    pub is_urgent: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Notice {
+    /// Random, like the numbers of the rounds.
+    pub id: u64,
+    pub round: u64,
+    pub order: Order,
+    /// The last round whose point is in the history.
+    pub completed: u64,
+}
+
+fields! {
+    Poll { node, notice, answer, is_urgent }
+    Notice { id, round, order, completed }
+}
+sealed!(Poll, Notice);
+
+fn tagged(tag: u8, value: &impl Field, out: &mut Vec<u8>) {
+    out.push(tag);
+    value.write(out);
+}
+
+impl Field for Order {
+    fn write(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Rest => out.push(0),
+            Self::Check(position) => tagged(1, position, out),
+            Self::Hold => out.push(2),
+            Self::Sample(rank) => tagged(3, &rank.0, out),
+            Self::Store(period) => tagged(4, period, out),
+        }
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        match u8::read(bytes)? {
+            0 => Some(Self::Rest),
+            1 => Field::read(bytes).map(Self::Check),
+            2 => Some(Self::Hold),
+            3 => Field::read(bytes).map(Rank).map(Self::Sample),
+            4 => Field::read(bytes).map(Self::Store),
+            _ => None,
+        }
+    }
+}
+
+impl Field for Answer {
+    fn write(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Done => out.push(0),
+            Self::Checked(defaults) => tagged(1, defaults, out),
+            Self::Stored(part) => tagged(2, part, out),
+            Self::Waiting => out.push(3),
+            Self::Failed(reason) => tagged(4, reason, out),
+        }
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        match u8::read(bytes)? {
+            0 => Some(Self::Done),
+            1 => Field::read(bytes).map(Self::Checked),
+            2 => Field::read(bytes).map(Self::Stored),
+            3 => Some(Self::Waiting),
+            4 => Field::read(bytes).map(Self::Failed),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The steps that copy records from objects to an object: from the source of a restore, or within the partition.
+
+use super::{
+    Step,
+    upload::{BATCH_FOR, reserve},
+};
+use crate::{
+    error::{BucketError, Result},
+    reader::Reader,
+    source::explain,
+    store::Store,
+    until_error,
+};
+use klamm_archive::{BadObject, Content, Extent, Footer, Head, Selection};
+use klamm_types::{Bytes, Offset, TopicIdPartition};
+use std::ops::Range;
+
+/// The most extents of the source that are merged into one object.
+const MERGED_MAX: usize = 128;
+
+/// The records of consecutive extents.
+struct Joined {
+    content: Content,
+    /// The producer snapshot of the last extent.
+    producers: Bytes,
+    extents: usize,
+}
+
+impl Step<'_> {
+    /// Copies backwards, so that the extents of the head have no hole.
+    pub(super) async fn copy_restored(&mut self, mut head: Head) -> Result<()> {
+        let image = self.broker.image();
+        let source = self.broker.bucket().source_reader(&image, self.log.id)?;
+        let until = self.broker.now().plus(BATCH_FOR);
+        match self.prepend(&source, &mut head).await {
+            // the retention of the source was faster
+            Err(BucketError::Expired(_)) => return self.raise_log_start(head.covered().start).await,
+            result => result.map_err(|error| explain(&image, self.log.id, error))?,
+        }
+
+        // the next step reports an error
+        while !head.is_complete()
+            && self.broker.now() < until
+            && self.prepend(&source, &mut head).await.is_ok()
+        {}
+        self.write(head).await
+    }
+
+    async fn prepend(&mut self, source: &Reader, head: &mut Head) -> Result<()> {
+        let _memory = reserve(self.memory, self.broker.bucket().limits.object_bytes).await;
+        let content = match self.read_restored(source, head).await {
+            Err(error) if source.may_retry(&error) => self.read_restored(source, head).await,
+            content => content,
+        };
+        head.prepend(self.put_content(content?, Bytes::new()).await?);
+        Ok(())
+    }
+
+    async fn read_restored(&self, source: &Reader, head: &Head) -> Result<Content> {
+        let theirs = source.head().await?;
+        let offsets = head.start.max(theirs.covered().start)..head.covered().start;
+        let mut extents = vec![source.extent(&theirs, offsets.end.plus(-1)).await?];
+        let mut bytes = extents[0].bytes;
+        while extents[0].start > offsets.start && extents.len() < MERGED_MAX {
+            let earlier = source.extent(&theirs, extents[0].start.plus(-1)).await?;
+            bytes += earlier.bytes;
+            if bytes > self.broker.bucket().limits.object_bytes as u64 {
+                break;
+            }
+            extents.insert(0, earlier);
+        }
+        Ok(join_last(&source.store, source.id, &extents, offsets, 1).await?.content)
+    }
+
+    pub(super) async fn merge(&mut self, mut head: Head, indexes: Range<usize>) -> Result<()> {
+        let extents = &head.extents[indexes.clone()];
+        let bytes = extents.iter().map(|extent| extent.bytes as usize).sum::<usize>();
+        let _memory = reserve(self.memory, bytes.min(self.broker.bucket().limits.object_bytes)).await;
+        let joined =
+            join_last(self.store, self.log.id, extents, head.start..head.end, extents.len().min(2)).await?;
+
+        // Retention counts from the last upload if there are no timestamps, and a rewrite is due after the first.
+        let indexes = indexes.end - joined.extents..indexes.end;
+        let last = head.extents[indexes.end - 1];
+        let merged = self.put_content(joined.content, joined.producers).await?;
+        let uploaded =
+            if merged.max_timestamp.0 < 0 { last.uploaded } else { head.extents[indexes.start].uploaded };
+        head.extents.splice(indexes, [Extent { end: last.end, uploaded, ..merged }]);
+        self.change(head, Vec::new()).await
+    }
+}
+
+/// Reads `offsets` of the last extents: as many as the store gives before an error, but at least `count_min`.
+async fn join_last(
+    store: &Store,
+    id: TopicIdPartition,
+    extents: &[Extent],
+    offsets: Range<Offset>,
+    count_min: usize,
+) -> Result<Joined> {
+    let (sections, result) =
+        until_error(extents.iter().rev().map(|extent| read_section(store, id, *extent))).await;
+    if sections.len() < count_min {
+        result?;
+    }
+
+    let extents = &extents[extents.len() - sections.len()..];
+    let mut content = Content::new(extents[0].start.max(offsets.start));
+    for (extent, (footer, blocks)) in extents.iter().zip(sections.iter().rev()) {
+        let limit = extent.end.min(offsets.end);
+        let added = blocks.iter().try_for_each(|block| add_block(&mut content, block, footer, limit));
+        store.checked(&extent.object.key(id), added).await?;
+    }
+    Ok(Joined { content, producers: sections[0].0.producers.clone(), extents: extents.len() })
+}
+
+/// Reads past the cache, which is for consumers.
+async fn read_section(store: &Store, id: TopicIdPartition, extent: Extent) -> Result<(Footer, Vec<Bytes>)> {
+    let (key, footer) = (extent.object.key(id), store.footer(id, extent).await?);
+    let start = footer.blocks.first().map_or(extent.index_position, |first| first.position);
+    let mut all = store.get(&key, Some(start..extent.index_position)).await?.bytes;
+    let blocks =
+        footer.blocks.iter().map(|block| block.check(all.split_to(all.len().min(block.length as usize))));
+    let blocks: std::result::Result<Vec<_>, _> = blocks.collect();
+    Ok((footer, store.checked(&key, blocks).await?))
+}
+
+fn add_block(
+    content: &mut Content,
+    block: &Bytes,
+    footer: &Footer,
+    limit: Offset,
+) -> std::result::Result<(), BadObject> {
+    loop {
+        let selection = Selection::of(block, footer, content.end..limit, usize::MAX);
+        if selection.records.is_empty() {
+            return Ok(());
+        }
+        if !content.add(&selection.records, &selection.aborted, limit) {
+            return Err(BadObject::Malformed);
+        }
+    }
+}

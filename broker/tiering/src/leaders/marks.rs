@@ -1,0 +1,79 @@
+//! Decides when the bucket has the records of a mark, and where.
+
+use super::{Leaders, Led};
+use klamm_archive::{JournalRef, Mark};
+use klamm_types::{Offset, TopicIdPartition};
+
+enum Place {
+    Stored(Mark, Vec<JournalRef>),
+    Pending,
+    /// The bucket will never have the log as it was.
+    Lost(&'static str),
+}
+
+impl Led {
+    /// The end of the records in the bucket, with those of open transactions.
+    pub(super) fn reach(&self) -> Option<Offset> {
+        let stable = self.stored_end()?;
+        let unstable = self.unstable.as_ref().filter(|(offsets, _)| offsets.contains(&stable));
+        Some(unstable.map_or(stable, |(offsets, _)| offsets.end))
+    }
+
+    /// Only a head between two steps counts. The change that ends its generation then begins after the sample, and is
+    /// kept for as long as the point.
+    fn place_of(&self, mark: Mark) -> Place {
+        let Some(head) = self.archiver.as_ref().and_then(|archiver| archiver.head()) else {
+            return Place::Pending;
+        };
+        if head.start > mark.start {
+            return Place::Lost("records were deleted before their upload");
+        }
+        let is_whole = head.covered().start <= mark.start && !head.lacks_tombstones;
+        if !is_whole || self.stored_end() < Some(mark.stable) || self.reach() < Some(mark.end) {
+            return Place::Pending;
+        }
+        if self.compacted_end > mark.end {
+            return Place::Lost("records were compacted before their upload");
+        }
+
+        let unstable = self.unstable.iter().filter(|_| self.stored_end() < Some(mark.end));
+        let pieces =
+            self.pieces.iter().chain(unstable).filter(|(offsets, _)| head.end.max(offsets.start) < mark.end);
+        let mark = Mark { generation: head.generation(), archived: head.end.min(mark.end), ..mark };
+        Place::Stored(mark, pieces.map(|(_, journal)| journal.clone()).collect())
+    }
+}
+
+impl Leaders<'_> {
+    pub(super) fn open_mark(&self, id: TopicIdPartition) -> Option<Mark> {
+        self.context.broker.bucket().requests.marks.lock().open.get(&id).copied()
+    }
+
+    pub(super) fn settle(&mut self, id: TopicIdPartition) {
+        let requests = &self.context.broker.bucket().requests;
+        let mut marks = requests.marks.lock();
+        let Some((mark, first_period)) = marks.open.get(&id).copied().zip(marks.first_period) else { return };
+        let mut led = self.led.get_mut(&id).filter(|led| led.log.epoch == mark.epoch);
+        if let Some(led) = &mut led {
+            led.forget_journal_before(first_period);
+        }
+
+        match led.map_or(Place::Lost("a partition has got another leader"), |led| led.place_of(mark)) {
+            Place::Pending => return,
+            Place::Lost(reason) => marks.failure = Some(reason),
+            Place::Stored(mark, journals) => {
+                marks.open.remove(&id);
+                marks.stored.insert(id, mark);
+                marks.journals.extend(journals);
+            }
+        }
+        if marks.open.is_empty() || marks.failure.is_some() {
+            requests.settled.notify_waiters();
+        }
+    }
+
+    pub(super) fn settle_all(&mut self) {
+        let open: Vec<_> = self.context.broker.bucket().requests.marks.lock().open.keys().copied().collect();
+        open.into_iter().for_each(|id| self.settle(id));
+    }
+}

@@ -1,0 +1,128 @@
+//! The state that the tasks of the active controller share with each other, and with the polls of brokers.
+
+use crate::Host;
+use klamm_archive::{Answer, Entry, Expiry, Notice, Order, Poll};
+use klamm_types::{BrokerId, Bytes};
+use parking_lot::Mutex;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use tokio::sync::Notify;
+
+pub(super) const POLL_MAX: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+struct State {
+    /// `None` unless this node writes the history.
+    notice: Option<Notice>,
+    answers: BTreeMap<BrokerId, Answer>,
+    is_urgent: bool,
+    last: Option<Entry>,
+    expiry: Expiry,
+}
+
+#[derive(Default)]
+pub(crate) struct Board {
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+/// Clears the board, and ends the polls, when it is dropped.
+pub(crate) struct Open<'a>(&'a Board);
+
+impl Drop for Open<'_> {
+    fn drop(&mut self) {
+        self.0.change(|state| *state = State::default());
+    }
+}
+
+impl Board {
+    pub fn open(&self) -> Open<'_> {
+        self.change(|state| *state = State { notice: Some(Notice::default()), ..State::default() });
+        Open(self)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.state.lock());
+        self.changed.notify_waiters();
+    }
+
+    async fn wait_until(&self, holds: impl Fn(&State) -> bool) {
+        loop {
+            let changed = self.changed.notified();
+            if holds(&self.state.lock()) {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    pub(super) fn post(&self, id: u64, round: u64, order: Order) {
+        self.change(|state| {
+            state.notice = state.notice.map(|notice| Notice { id, round, order, ..notice });
+            state.answers.clear();
+        });
+    }
+
+    /// Waits until all of `nodes` have answered, or one has failed.
+    pub(super) async fn wait_for_answers(&self, nodes: &BTreeSet<BrokerId>) {
+        self.wait_until(|state| {
+            nodes.iter().all(|node| state.answers.contains_key(node))
+                || nodes.iter().any(|node| matches!(state.answers.get(node), Some(Answer::Failed(_))))
+        })
+        .await;
+    }
+
+    pub(super) fn take_answers(&self) -> BTreeMap<BrokerId, Answer> {
+        std::mem::take(&mut self.state.lock().answers)
+    }
+
+    /// Completes when a broker waits for a round.
+    pub async fn urgency(&self) {
+        self.wait_until(|state| state.is_urgent).await;
+        self.state.lock().is_urgent = false;
+    }
+
+    /// Notes a committed entry, and tells the brokers if it has the point of `round`.
+    pub fn note_entry(&self, entry: Entry, round: Option<u64>) {
+        self.change(|state| {
+            state.last = Some(entry);
+            if let Some(round) = round {
+                state.notice = Some(Notice { id: entry.seal, round, order: Order::Rest, completed: round });
+                state.is_urgent = false; // a broker that needs another round says so again
+            }
+        });
+    }
+
+    /// `None` unless this node has proved that its cluster owns the bucket.
+    pub fn last_entry(&self) -> Option<Entry> {
+        self.state.lock().last
+    }
+
+    /// The janitor's proposal for the next entry.
+    pub fn expiry(&self) -> Expiry {
+        self.state.lock().expiry
+    }
+
+    pub fn propose(&self, expiry: Expiry) {
+        self.state.lock().expiry = expiry;
+    }
+}
+
+/// Answers the poll of a broker. `None` if it is malformed, or this node does not write the history.
+pub async fn serve_poll(broker: &dyn Host, poll: Bytes) -> Option<Bytes> {
+    let Poll { node, notice: seen, answer, is_urgent } = Poll::decode(poll).ok()?;
+    let board = &broker.bucket().board;
+    let is_current = |state: &State| state.notice.is_some_and(|notice| notice.id == seen);
+    board.change(|state| {
+        if is_current(state) {
+            state.is_urgent |= is_urgent;
+            state.answers.insert(node, answer);
+        }
+    });
+
+    let changed = board.wait_until(|state| !is_current(state));
+    let _ = broker.world().deadline(broker.now().plus(POLL_MAX), changed).await;
+    board.state.lock().notice.map(|notice| notice.encode())
+}

@@ -1,0 +1,100 @@
+//! Notes in the metadata when the source of a restore is no longer needed.
+
+use crate::{
+    Host,
+    error::{BucketError, Result},
+    status::Task,
+    store::Store,
+    until_error,
+};
+use klamm_broker_controller::Decision;
+use klamm_metadata::{
+    Image, Resource,
+    decide::{Origin, RestoreStage, RestoredPartition},
+};
+use klamm_types::{TopicId, TopicIdPartition};
+use std::collections::BTreeSet;
+
+/// Never returns.
+pub(crate) async fn finish(broker: &dyn Host, store: &Store) {
+    let mut copied = BTreeSet::new();
+    loop {
+        let image = broker.image();
+        let mut result = Ok(());
+        if Origin::of_cluster(&image).is_none() && Origin::own_restores(&image).next().is_none() {
+            copied.clear();
+            broker.bucket().sources.forget();
+        } else if broker.controller().leadership().active {
+            result = end_restores(broker, store, &image, &mut copied).await;
+        }
+        broker.bucket().status.report(Task::Progress, result);
+        broker.world().sleep(broker.bucket().tick).await;
+    }
+}
+
+async fn end_restores(
+    broker: &dyn Host,
+    store: &Store,
+    image: &Image,
+    copied: &mut BTreeSet<TopicIdPartition>,
+) -> Result<()> {
+    let topics: Vec<_> = Origin::own_restores(image).collect();
+    for topic in topics {
+        if are_copied(store, image, &[topic], copied).await? {
+            let done = move |image: &Image| Decision {
+                records: image.topic_by_id(topic).map(|topic| Origin::end_topic(topic)).into_iter().collect(),
+                answer: (),
+            };
+            broker.controller().decide(done).await.map_err(|_| BucketError::Outdated)?;
+        }
+    }
+
+    let all: Vec<_> = image.topics().map(|topic| topic.id).collect();
+    // the bucket is no backup before its first restore point
+    let has_point = broker.bucket().board.last_entry().is_some_and(|last| last.point.is_some());
+    if RestoreStage::of(image) == Some(RestoreStage::Copying)
+        && are_copied(store, image, &all, copied).await?
+        && (has_point || !broker.bucket().limits.has_backup)
+    {
+        let done = |_: &Image| Decision { records: vec![RestoreStage::Done.record()], answer: () };
+        broker.controller().decide(done).await.map_err(|_| BucketError::Outdated)?;
+        tracing::info!(
+            target: "klamm_server::bucket::restore",
+            "the restore is complete: the folder `cluster` of its source is no longer needed"
+        );
+    }
+    Ok(())
+}
+
+/// Stops at the first partition that is not copied yet, so that a round needs few requests.
+async fn are_copied(
+    store: &Store,
+    image: &Image,
+    topics: &[TopicId],
+    copied: &mut BTreeSet<TopicIdPartition>,
+) -> Result<bool> {
+    let mut checks = Vec::new();
+    for topic in topics.iter().filter_map(|id| image.topic_by_id(*id)) {
+        let settings = image.config(&Resource::topic(topic.name.clone()));
+        for (partition, _) in topic.indexed() {
+            let id = TopicIdPartition { topic: topic.id, partition };
+            let Some(restored) = RestoredPartition::of(settings, partition).filter(|_| !copied.contains(&id))
+            else {
+                continue;
+            };
+            checks.push(async move {
+                let head = store.head(id).await?;
+                let is_copied =
+                    head.is_some_and(|(head, _)| head.is_complete() && head.end >= restored.tail_end);
+                if is_copied { Ok(id) } else { Err(BucketError::Outdated) }
+            });
+        }
+    }
+
+    let (ids, result) = until_error(checks).await;
+    copied.extend(ids);
+    match result {
+        Err(BucketError::Outdated) => Ok(false),
+        other => other.map(|()| true),
+    }
+}
