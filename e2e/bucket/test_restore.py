@@ -187,14 +187,17 @@ def test_the_bucket_alone_brings_the_cluster_back(tmp_path, seaweed, kills):
     check_metadata(laptop)
 
 
-def test_a_drill_leaves_its_running_source_alone(tmp_path):
+@pytest.mark.parametrize("outlives_history", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_drill_leaves_its_running_source_alone(tmp_path, outlives_history):
     source = cluster_with(tmp_path / "source", tmp_path / "lake").start()
     source.create_topic("events")
     source.produce("events", ["one", "two"])
     wait_for_backup(source)
     drill = cluster_with(tmp_path / "drill", source=tmp_path / "lake").start()
     source.produce("events", ["of the source"])
-    eventually("the journal is deleted", lambda: not list(tmp_path.glob("lake/cluster/journal/*.journal")))
+    eventually("the source has gone on", lambda: list(tmp_path.glob("lake/cluster/topics/*/0/*.records")))
+    if outlives_history:
+        eventually("the journal is deleted", lambda: not list(tmp_path.glob("lake/cluster/**/*.journal")))
     drill.produce("events", ["of the drill"])
     assert [record.value() for record in drill.consume("events")] == [b"one", b"two", b"of the drill"]
     assert [record.value() for record in source.consume("events")] == [b"one", b"two", b"of the source"]

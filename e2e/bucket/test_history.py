@@ -1,0 +1,244 @@
+"""Restores to a time, the clean stop, and what leaves the bucket."""
+
+import json
+import shutil
+import time
+
+import pytest
+from buckets import KEEPS_HISTORY, cluster_with, configure, metric, stop, values, wait_for_backup, wait_for_error
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AclBinding, AclOperation, AclPermissionType, ResourcePatternType, ResourceType
+from harness.klamm import Worker, klamm
+from harness.processes import eventually, http
+
+VALUES = [b"%d" % number for number in range(100)]
+MONTH_MS = 30 * 86_400_000
+
+
+def now():
+    return int(time.time() * 1000)
+
+
+def topics(cluster, *arguments, check=True):
+    return klamm("topics", *arguments, "-b", cluster.bootstrap, check=check)
+
+
+def trim(cluster, topic, offset):
+    admin = cluster.admin()
+    next(iter(admin.delete_records([TopicPartition(topic, 0, offset)]).values())).result()
+
+
+def is_in_bucket(lake, text):
+    return any(text in path.read_bytes() for path in lake.glob("cluster/**/*") if path.is_file())
+
+
+def test_mistakes_are_undone(tmp_path):
+    lake = tmp_path / "lake"
+    settings = KEEPS_HISTORY | {"log.retention.ms": -1, "klamm.bucket.archive.interval.ms": 500}
+    cluster = cluster_with(tmp_path / "first", lake, settings=settings).start()
+    for topic, policy in {"deleted": "delete", "trimmed": "delete", "state": "compact"}.items():
+        cluster.create_topic(topic, config={"cleanup.policy": policy})
+        cluster.produce(topic, [{"key": value, "value": value, "timestamp": now() - MONTH_MS} for value in VALUES])
+    trim(cluster, "deleted", 10)
+    wait_for_backup(cluster)
+    before = f"@{now()}"
+
+    topics(cluster, "delete", "deleted")
+    trim(cluster, "trimmed", 100)
+    cluster.produce("state", [{"key": "1", "value": "wrong"}])
+    wait_for_backup(cluster)
+    described = json.loads(klamm("backup", "describe", lake, "--time", before, "-o", "json").stdout)
+    assert {one["topic"]: one["offsets"] for one in described["topics"]} == {
+        "deleted": 90,
+        "state": 100,
+        "trimmed": 100,
+    }
+
+    assert "--as" in topics(cluster, "restore", "trimmed", check=False).stderr
+    assert "history begins at" in topics(cluster, "restore", "deleted", "--time", "1h", check=False).stderr
+    topics(cluster, "restore", "deleted")
+    assert [(one.offset(), one.value()) for one in cluster.consume("deleted")] == list(enumerate(VALUES))[10:]
+    for topic in ("trimmed", "state"):
+        topics(cluster, "restore", topic, "--time", before, "--as", f"{topic}-2")
+        assert values(cluster, f"{topic}-2") == VALUES
+    wait_for_backup(cluster)
+    assert "0 problems" in klamm("backup", "verify", lake).stdout
+
+    restored = cluster_with(tmp_path / "second", source=lake, settings={"klamm.restore.time": before}).start()
+    assert [values(restored, topic) for topic in ("deleted", "trimmed", "state")] == [VALUES[10:], VALUES, VALUES]
+    assert described["time"][11:-1] in http("GET", f"{restored.http[0]}/bucketz")[1]
+    assert "retention.ms" in topics(restored, "describe", "trimmed").stdout
+
+
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_a_clean_stop_leaves_all_records_also_behind_an_open_transaction(tmp_path, size):
+    rarely = {"klamm.backup.interval.ms": 600_000, "klamm.bucket.archive.interval.ms": 600_000}
+    cluster = cluster_with(tmp_path / "first", tmp_path / "lake", size=size, settings=rarely).start()
+    cluster.create_topic("events")
+    cluster.produce("events", VALUES[:50])
+    producer = Producer(cluster.client_settings() | {"transactional.id": "open"})
+    producer.init_transactions(120)
+    producer.begin_transaction()
+    producer.produce("events", "open")
+    producer.flush(120)
+    cluster.produce("events", VALUES[50:])
+    stop(cluster)
+
+    restored = cluster_with(tmp_path / "second", source=tmp_path / "lake").start()
+    assert values(restored, "events") == VALUES
+
+
+@pytest.mark.long
+def test_verify_names_each_damaged_or_missing_object(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "cluster", lake, settings=KEEPS_HISTORY).start()
+    cluster.create_topic("events")
+    cluster.produce("events", VALUES)
+    eventually("the records have an object", lambda: list(lake.glob("**/*.records")))
+    wait_for_backup(cluster)
+    trim(cluster, "events", 10)
+    eventually("the head has changed", lambda: list(lake.glob("**/*.change")))
+    wait_for_backup(cluster)
+    stop(cluster)
+
+    klamm("backup", "verify", lake)
+    for pattern in ("identity", "head", "*.records", "*.journal", "*.change", "*.point", "?*.metadata", "*.entry"):
+        path = min(lake.glob(f"cluster/**/{pattern}"))
+        whole = path.read_bytes()
+        path.write_bytes(whole[:9] + bytes([whole[9] ^ 1]) + whole[10:])
+        result = klamm("backup", "verify", lake, check=False)
+        assert result.returncode == 1 and f"{path.name} is damaged" in result.stdout, result
+        path.unlink()
+        assert pattern == "*.entry" or "is missing" in klamm("backup", "verify", lake, check=False).stdout, pattern
+        path.write_bytes(whole)
+
+
+@pytest.mark.long
+def test_an_incomplete_backup_needs_consent(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "first", lake, settings={"offsets.retention.minutes": 99_999}).start()
+    for topic in ("whole", "lost"):
+        cluster.create_topic(topic)
+        cluster.produce(topic, [f"of {topic}"])
+    eventually("both have an object", lambda: len(list(lake.glob("**/*.records"))) == 2)
+    wait_for_backup(cluster)
+    stop(cluster)
+    for path in list(lake.glob("**/*.records")):
+        (path.parent / "head").unlink()
+        if b"of lost" in path.read_bytes():
+            path.unlink()
+
+    restored = cluster_with(tmp_path / "second", source=lake)
+    for text, remedy in [
+        ("offsets.retention.minutes=99999", {"offsets.retention.minutes": 99_999}),
+        ("the backup of lost-0 is incomplete", {"klamm.restore.partial": True}),
+    ]:
+        restored.nodes[0].start()
+        wait_for_error(restored, text)
+        configure(restored, remedy).kill()
+    assert values(restored.start(), "whole") == [b"of whole"]
+
+
+@pytest.mark.long
+def test_a_topic_that_the_source_has_lost_is_named(tmp_path):
+    lake = tmp_path / "lake"
+    source = cluster_with(tmp_path / "first", lake).start()
+    source.create_topic("events")
+    source.produce("events", VALUES)
+    wait_for_backup(source)
+    restored = cluster_with(tmp_path / "second", source=lake).start()
+    stop(restored)
+    topics(source, "delete", "events")
+    eventually("its objects are gone", lambda: not [*lake.glob("**/head"), *lake.glob("**/*.journal")])
+
+    wait_for_error(configure(restored, {"klamm.bucket.url": tmp_path / "own"}).start(), "the records of events-0")
+    topics(restored, "delete", "events")
+    eventually("the restore ends", lambda: metric(restored.http[0], "klamm_restoring") == 0)
+
+
+@pytest.mark.long
+def test_erased_values_leave_and_small_objects_are_merged(tmp_path):
+    lake = tmp_path / "lake"
+    settings = {"klamm.backup.interval.ms": 100, "klamm.bucket.archive.interval.ms": 200}
+    settings |= {"klamm.bucket.object.bytes": 1 << 24, "log.cleaner.backoff.ms": 100}
+    cluster = cluster_with(tmp_path / "cluster", lake, settings=settings).start()
+    cluster.create_topic("state", config={"cleanup.policy": "compact", "max.compaction.lag.ms": 500})
+    cluster.create_topic("events")
+    cluster.produce("state", [{"key": "ann", "value": "secret"}, *({"key": one, "value": one} for one in VALUES)])
+    cluster.produce("events", ["secret"])
+    wait_for_backup(cluster)
+    assert is_in_bucket(lake, b"secret")
+
+    for value in VALUES[:20]:
+        cluster.produce("state", [{"key": "ann", "value": None}])
+        cluster.produce("events", [b"event " + value])
+        wait_for_backup(cluster)
+    trim(cluster, "events", 1)
+    eventually("the values have left", lambda: not is_in_bucket(lake, b"secret"))
+    assert sum(b"event " in path.read_bytes() for path in lake.glob("**/*.records")) < 15
+    stop(cluster)
+    restored = cluster_with(tmp_path / "restored", source=lake).start()
+    assert values(restored, "events") == [b"event " + value for value in VALUES[:20]]
+
+
+@pytest.mark.long
+def test_the_age_survives_a_restart_in_an_outage(tmp_path):
+    cluster = cluster_with(tmp_path / "cluster", tmp_path / "lake").start()
+    wait_for_backup(cluster)
+    stop(cluster)
+    stopped = now()
+    shutil.rmtree(tmp_path / "lake")
+    (tmp_path / "lake").write_text("no folder")
+    stop(cluster.start())
+    cluster.start()
+    assert (now() - stopped) / 1000 <= metric(cluster.http[0], "klamm_backup_age_seconds")
+
+
+@pytest.mark.long
+def test_a_restored_topic_gets_no_new_readers(tmp_path):
+    settings = KEEPS_HISTORY | {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+    cluster = cluster_with(tmp_path, tmp_path / "lake", settings=settings | {"super.users": "User:ANONYMOUS"}).start()
+    cluster.create_topic("salaries")
+    admin = cluster.admin()
+    rule = (ResourceType.TOPIC, "public-", ResourcePatternType.PREFIXED, "User:guest", "*")
+    next(iter(admin.create_acls([AclBinding(*rule, AclOperation.READ, AclPermissionType.ALLOW)]).values())).result()
+    wait_for_backup(cluster)
+    assert "User:guest may read" in topics(cluster, "restore", "salaries", "--as", "public-1", check=False).stderr
+    topics(cluster, "restore", "salaries", "--as", "private-1")
+
+
+@pytest.mark.long
+def test_a_standalone_source_goes_on_after_a_restore(tmp_path):
+    file = tmp_path / "in.txt"
+    reader = {"name": "reader", "connector.class": "FileStreamSource", "file": file, "topic": "lines"}
+    settings = {"klamm.offset.copy.topic": "offsets", "value.converter": "StringConverter"}
+    for name, lines, urls in [
+        ("first", [b"1"], [tmp_path / "lake"]),
+        ("second", [b"1", b"2"], [None, tmp_path / "lake"]),
+    ]:
+        cluster = cluster_with(tmp_path / name, *urls).start()
+        with open(file, "ab") as out:
+            out.write(lines[-1] + b"\n")
+        worker = Worker(tmp_path / f"{name}-worker", cluster, [reader], settings).start()
+        eventually("the line arrives", lambda c=cluster, last=lines[-1]: last in values(c, "lines"))
+        worker.stop()
+        assert values(cluster, "lines") == lines
+        stop(cluster)
+
+
+@pytest.mark.long
+def test_retention_spares_what_was_just_restored(tmp_path):
+    old = [{"key": value, "value": value, "timestamp": now() - MONTH_MS} for value in VALUES]
+    lazy = {"log.retention.check.interval.ms": MONTH_MS}
+    cluster = cluster_with(tmp_path / "first", tmp_path / "lake", settings=lazy).start()
+    for topic, policy in {"events": "delete", "windows": "compact,delete"}.items():
+        cluster.create_topic(topic, config={"cleanup.policy": policy})
+        cluster.produce(topic, old)
+    stop(cluster)
+
+    restored = cluster_with(tmp_path / "second", tmp_path / "own", tmp_path / "lake").start()
+    eventually("the restore ends", lambda: metric(restored.http[0], "klamm_restoring") == 0)
+    restored.create_topic("new")
+    restored.produce("new", old)
+    eventually("retention has run", lambda: not values(restored, "new"))
+    assert values(restored, "events") == values(restored, "windows") == VALUES
