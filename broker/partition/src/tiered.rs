@@ -56,7 +56,7 @@ impl Partition {
             end: log.end(),
             local_bytes: log.size_bytes(),
             offloadable: log.offloadable(),
-            compacted_end: log.compacted_end(),
+            compaction_reach: log.compaction_reach(),
             belongs_in_backup: log.name().topic != TRANSACTION_STATE,
             config: log.config().clone(),
         }

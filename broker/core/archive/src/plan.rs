@@ -31,7 +31,7 @@ pub struct LogView {
     /// The local retention has passed for the records before this offset.
     pub offloadable: Offset,
     /// No compaction of this process has removed a record because of one from this offset on.
-    pub compacted_end: Offset,
+    pub compaction_reach: Offset,
     /// False for a topic that a restore does not need.
     pub belongs_in_backup: bool,
     pub config: Arc<LogConfig>,
@@ -162,7 +162,7 @@ pub struct Agenda {
     pub kept: u64,
     /// The log start of a restore point whose uploads go on. The head keeps it meanwhile.
     pub pinned_start: Option<Offset>,
-    /// [`LogView::compacted_end`] at the start of the last rewrite.
+    /// [`LogView::compaction_reach`] at the start of the last rewrite.
     pub rewritten_for: Offset,
     pub sweep_at: Option<Mono>,
     /// The extents of a rewrite that has not reached the end of the head yet.
@@ -245,7 +245,7 @@ impl Agenda {
         let lag_ms = log.config.max_compaction_lag_ms.min(DAY_MS).max(limits.interval.as_millis() as i64);
         let is_old = local.first().is_some_and(|first| now.0.saturating_sub(first.uploaded.0) >= lag_ms);
         let has_erased =
-            log.compacted_end > self.rewritten_for.max(log.local_start) || head.has_erased_records(log);
+            log.compaction_reach > self.rewritten_for.max(log.local_start) || head.has_erased_records(log);
         // a log that is not compacted any more may become tiered
         let is_overdue = has_erased && (is_old || !is_compacted);
 

@@ -121,7 +121,7 @@ fn a_new_leader_sets_aside_what_it_lacks() {
             end: Offset(end),
             local_bytes: 0,
             offloadable: Offset(0),
-            compacted_end: Offset(0),
+            compaction_reach: Offset(0),
             belongs_in_backup: true,
             config: Arc::new(LogConfig::default()),
         };

@@ -70,7 +70,7 @@ pub struct Log {
     offloadable: Offset,
     /// Unknown after a restart, until the bucket has answered.
     offloaded: Option<tiered::Offloaded>,
-    compacted_end: Offset,
+    compaction_reach: Offset,
     end: Offset,
     high_watermark: Mark,
     recovery_point: Offset,

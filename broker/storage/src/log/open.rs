@@ -88,7 +88,7 @@ impl Log {
             tiered_start: start,
             offloadable: Offset(0),
             offloaded: None,
-            compacted_end: Offset(0),
+            compaction_reach: Offset(0),
             end: start,
             high_watermark: Mark { offset: start, at: None },
             recovery_point: parameters.recovery_point.unwrap_or(Offset(0)),
@@ -257,7 +257,7 @@ impl Log {
             first -= 1; // bytes of a failed write after its end may have been removed, but not durably
         }
         self.end = self.segments[first].base;
-        let compacted_end = self.compacted_end(from)?;
+        let gaps_end = self.end_of_gaps(from)?;
         self.load_producers(from)?;
         let total: u64 = self.segments.iter().map(|segment| segment.size).sum();
         let mut at = first;
@@ -266,7 +266,7 @@ impl Log {
             at += 1;
             // a segment starts at the end of the previous one, unless a power loss removed the end of that one
             let Some(next) = self.segments.get(at) else { break };
-            if whole && next.base > from && next.base <= compacted_end {
+            if whole && next.base > from && next.base <= gaps_end {
                 self.end = self.end.max(next.base);
             }
             let follows = next.base == self.end || whole && next.base <= from;
@@ -306,7 +306,7 @@ impl Log {
     /// Apache Kafka removes the last batches of segments, and stores recovery points only once a minute. It may have
     /// compacted all up to its last producer snapshot, which it writes with each new segment. The recovery deletes that
     /// snapshot, so a second one relies on the cleaner's checkpoint.
-    fn compacted_end(&self, from: Offset) -> io::Result<Offset> {
+    fn end_of_gaps(&self, from: Offset) -> io::Result<Offset> {
         let cleaned = self.device.first_dirty(&self.name).unwrap_or(Offset(0));
         let may_have_gaps =
             self.config.cleanup_policy.compact && self.segment_of(from) + 1 < self.segments.len();

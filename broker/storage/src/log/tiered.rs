@@ -29,8 +29,8 @@ impl Log {
 
     /// No compaction of this process has removed a record because of one from this offset on.
     #[must_use]
-    pub fn compacted_end(&self) -> Offset {
-        self.compacted_end.min(self.end)
+    pub fn compaction_reach(&self) -> Offset {
+        self.compaction_reach.min(self.end)
     }
 
     #[must_use]

@@ -28,7 +28,7 @@ pub(super) struct Archiver {
     claimed: Option<(Head, ObjectVersion)>,
     pub agenda: Agenda,
     scan: Scan,
-    /// [`LogView::compacted_end`] at the start of the running rewrite.
+    /// [`LogView::compaction_reach`] at the start of the running rewrite.
     rewriting_for: Offset,
     /// The objects of the oldest change that are still to be deleted, from the back.
     doomed: Vec<ObjectName>,

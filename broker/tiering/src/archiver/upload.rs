@@ -75,7 +75,7 @@ impl Step<'_> {
         rewritten.retain(|extent| extent.end > local_start);
         let next = rewritten.last().map_or(local_start, |last| last.end);
         if rewritten.is_empty() {
-            self.archiver.rewriting_for = self.log.compacted_end;
+            self.archiver.rewriting_for = self.log.compaction_reach;
         }
         if next < head.end {
             let (extent, _) = self.put_local(next).await?;

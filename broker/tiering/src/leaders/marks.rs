@@ -32,7 +32,7 @@ impl Led {
         if !is_whole || self.stored_end() < Some(mark.stable) || self.reach() < Some(mark.end) {
             return Place::Pending;
         }
-        if self.compacted_end > mark.end {
+        if self.compaction_reach > mark.end {
             return Place::Lost("records were compacted before their upload");
         }
 

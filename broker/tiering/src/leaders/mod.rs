@@ -55,8 +55,8 @@ struct Led {
     pieces: VecDeque<(Range<Offset>, JournalRef)>,
     /// Records of open transactions in the journal.
     unstable: Option<(Range<Offset>, JournalRef)>,
-    /// [`LogView::compacted_end`] after the last read for an upload.
-    compacted_end: Offset,
+    /// [`LogView::compaction_reach`] after the last read for an upload.
+    compaction_reach: Offset,
     /// A reader has missed records in the head.
     is_doubted: bool,
     /// The last journal object had no room for all records.
@@ -77,7 +77,7 @@ impl Led {
             bytes: 0,
             pieces: VecDeque::new(),
             unstable: None,
-            compacted_end: Offset(0),
+            compaction_reach: Offset(0),
             is_doubted: false,
             is_behind: false,
             freshness: Freshness::new(complete_at),
@@ -307,7 +307,7 @@ impl<'a> Leaders<'a> {
         for log in round.logs {
             self.led
                 .entry(log.id)
-                .and_modify(|led| led.compacted_end = led.compacted_end.max(log.compacted_end));
+                .and_modify(|led| led.compaction_reach = led.compaction_reach.max(log.compaction_reach));
         }
         for (piece, journal) in round.stored {
             let Some(led) = self.led.get_mut(&piece.id).filter(|led| led.log.epoch == piece.writer) else {
@@ -341,7 +341,7 @@ impl<'a> Leaders<'a> {
             led.follow_head(head.end);
             (led.is_complete, led.bytes) = (head.is_complete(), head.bytes());
         }
-        led.compacted_end = led.compacted_end.max(log.compacted_end);
+        led.compaction_reach = led.compaction_reach.max(log.compaction_reach);
         (led.log, led.archiver) = (log, Some(archiver));
         led.error = result.as_ref().err().filter(|error| !error.is_usual()).cloned();
         if is_first {

@@ -114,7 +114,7 @@ impl Log {
             index_bytes: u64::from(segment.index.size_bytes().max(segment.times.size_bytes())),
         });
         let segments = sizes.collect();
-        self.compacted_end = self.compacted_end.max(part.end);
+        self.compaction_reach = self.compaction_reach.max(part.end);
         let grant = self.compaction.grant();
         Ok(Some(Compaction::new(self, grant, segments, part, producers, limits, now.wall)))
     }
