@@ -1,10 +1,7 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569): the settings of resources, with values, sources and documentation.
 
-use super::{evidence, loggers, migration, record_traces, resource};
-use crate::{
-    api::{call::Call, limits::remove_repeated},
-    background::compacted_ends,
-};
+use super::{loggers, own_questions, resource};
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_metadata::{
     Image, ResourceKind,
     decide::{Refused, is_legal},
@@ -18,38 +15,14 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_settings::{ConfigDescription, Layers, Scope, Source, SynonymValue};
-use klamm_trace::TraceQuery;
 use klamm_types::{BrokerId, Str};
 use std::sync::Arc;
 
 pub async fn handle(call: Arc<Call>, mut request: DescribeConfigsRequest) -> DescribeConfigsResponse {
-    if let [only] = &request.resources[..]
-        && only.resource_type == TraceQuery::RESOURCE_TYPE
-    {
-        return record_traces::handle(&call, &only.resource_name).await;
+    if let Some(response) = own_questions::answer(&call, &request).await {
+        return response;
     }
-    if let [only] = &request.resources[..]
-        && only.resource_type == klamm_client::RegistryCall::RESOURCE_TYPE
-    {
-        return super::call_registry::handle(&call, only).await;
-    }
-    if let Some(keys) = compacted_ends::question_of(&request) {
-        let allowed = if call.may_on_cluster(Operation::ClusterAction) { keys } else { &[] };
-        return compacted_ends::answer(&call.broker, allowed).await;
-    }
-    if let [only] = &request.resources[..]
-        && only.resource_type == crate::tiering_host::POLL_RESOURCE_TYPE
-        && call.scope == crate::api::Scope::Controller
-        && call.may_on_cluster(Operation::ClusterAction)
-    {
-        return call.broker.serve_poll(only).await;
-    }
-    if let Some(query) = evidence::query_of(&request) {
-        return evidence::handle(&call, query).await;
-    }
-    if migration::is_query(&request) {
-        return migration::describe(&call);
-    }
+
     remove_repeated(&mut request.resources, |one| {
         // a broker's id can be written in many ways
         let is_broker = ResourceKind::from_wire(one.resource_type) == Some(ResourceKind::Broker);

@@ -12,6 +12,7 @@ pub mod incremental_alter_configs;
 pub mod list_config_resources;
 mod loggers;
 mod migration;
+mod own_questions;
 mod record_traces;
 mod resource;
 pub mod telemetry;

@@ -1,0 +1,49 @@
+//! The requests that only Klamm knows. They travel as DescribeConfigs with one resource, whose type or keys Kafka does
+//! not use. So they need no port or login of their own, and Kafka answers them without closing the connection.
+
+use super::{call_registry, evidence, migration, record_traces};
+use crate::{
+    api::{Scope, call::Call},
+    background::compacted_ends,
+    tiering_host::POLL_RESOURCE_TYPE,
+};
+use klamm_client::RegistryCall;
+use klamm_protocol::{DescribeConfigsRequest, DescribeConfigsResponse};
+use klamm_security::acl::Operation;
+use klamm_trace::TraceQuery;
+use std::sync::Arc;
+
+/// Returns `None` for a request that asks for settings.
+pub(super) async fn answer(
+    call: &Arc<Call>,
+    request: &DescribeConfigsRequest,
+) -> Option<DescribeConfigsResponse> {
+    let [only] = &request.resources[..] else { return None };
+
+    match only.resource_type {
+        TraceQuery::RESOURCE_TYPE => Some(record_traces::handle(call, &only.resource_name).await),
+        RegistryCall::RESOURCE_TYPE => Some(call_registry::handle(call, only).await),
+        POLL_RESOURCE_TYPE
+            if call.scope == Scope::Controller && call.may_on_cluster(Operation::ClusterAction) =>
+        {
+            Some(call.broker.serve_poll(only).await)
+        }
+        _ => answer_by_keys(call, request).await,
+    }
+}
+
+async fn answer_by_keys(
+    call: &Arc<Call>,
+    request: &DescribeConfigsRequest,
+) -> Option<DescribeConfigsResponse> {
+    if let Some(keys) = compacted_ends::question_of(request) {
+        let allowed = if call.may_on_cluster(Operation::ClusterAction) { keys } else { &[] };
+        return Some(compacted_ends::answer(&call.broker, allowed).await);
+    }
+
+    if let Some(query) = evidence::query_of(request) {
+        return Some(evidence::handle(call, query).await);
+    }
+
+    migration::is_query(request).then(|| migration::describe(call))
+}
