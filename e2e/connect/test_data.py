@@ -99,7 +99,7 @@ def with_rounded_floats(answer):
 def is_documented_difference(case, native, kafka):
     """Those of docs/reference/converters.md."""
     if "error" in native:
-        return "beyond the year 9999" in native["error"]
+        return False
     if "error" in kafka:
         name = case["settings"].get("transforms.t.type", "").split(".")[-1].split("$")[0]
         return any(reason in kafka["error"] for reason in ONLY_JAVA_REFUSES.get(name, []))

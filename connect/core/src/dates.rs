@@ -1,7 +1,11 @@
-//! Java's patterns of dates, with English names and the Gregorian calendar for all years.
+//! Java's patterns of dates, with English names.
 
-use crate::DataError;
-use jiff::{Timestamp, Zoned, civil::Date, tz::TimeZone};
+use crate::{
+    DataError,
+    calendar::{Calendar, equivalent_time},
+    java::DAY_MILLIS,
+};
+use jiff::{Zoned, tz::TimeZone};
 
 const MONTHS: [&str; 12] = [
     "January",
@@ -44,29 +48,45 @@ impl DatePattern {
     }
 
     pub fn format(&self, millis: i64, zone: &TimeZone) -> Result<String, DataError> {
-        let time = Timestamp::from_millisecond(millis)
-            .map_err(|_| DataError("a time is beyond the year 9999; is its unit milliseconds?".to_owned()))?;
-        let (time, mut text) = (time.to_zoned(zone.clone()), String::new());
+        let time = equivalent_time(millis).to_zoned(zone.clone());
+        let days = millis.saturating_add(i64::from(time.offset().seconds()) * 1000).div_euclid(DAY_MILLIS);
+        // These patterns name folders, of which a wrong unit would create one for each record.
+        if self.is_joda && self.calendar().year_month_day(days).0.abs() > 9999 {
+            return Err(DataError("a time is beyond the year 9999; is its unit milliseconds?".to_owned()));
+        }
+
+        let mut text = String::new();
         for part in &self.parts {
             match *part {
                 Part::Literal(letter) => text.push(letter),
-                Part::Field(letter, count) => text.push_str(&self.field(letter, count, &time)),
+                Part::Field(letter, count) => text.push_str(&self.field(letter, count, &time, days)),
             }
         }
         Ok(text)
     }
 
-    fn field(&self, letter: char, count: usize, time: &Zoned) -> String {
-        let number = |number: i16| format!("{number:0count$}");
+    fn calendar(&self) -> Calendar {
+        if self.is_joda { Calendar::Gregorian } else { Calendar::Hybrid }
+    }
+
+    fn day_of_year(&self, days: i64) -> i64 {
+        let (year, ..) = self.calendar().year_month_day(days);
+        days + 1 - self.calendar().days(year, 1, 1).expect("each year has a first day")
+    }
+
+    /// `time` has the clock and the weekday, and `days` the date.
+    fn field(&self, letter: char, count: usize, time: &Zoned, days: i64) -> String {
+        let (this_year, month, day) = self.calendar().year_month_day(days);
+        let number = |number: i64| format!("{number:0count$}");
         let small = |small: i8| number(small.into());
         let name = |name: &str| if count < 4 { &name[..3] } else { name }.to_owned();
-        let year = |year: i16| {
+        let year = |year: i64| {
             let of_era = if year > 0 { year } else { 1 - year };
             number(if count == 2 { of_era % 100 } else { of_era })
         };
         // In the United States a week begins on Sunday, and belongs to the year of its Saturday.
         let since_sunday = time.weekday().to_sunday_zero_offset();
-        let saturday = || time.date().saturating_add(jiff::Span::new().days(6 - since_sunday));
+        let saturday = days + i64::from(6 - since_sunday);
         let offset = |colon: &str| {
             let minutes = time.offset().seconds() / 60;
             format!(
@@ -77,18 +97,18 @@ impl DatePattern {
             )
         };
         match (letter, self.is_joda) {
-            ('G', _) => if time.year() > 0 { "AD" } else { "BC" }.to_owned(),
-            ('y', _) | ('Y', true) => year(time.year()),
-            ('Y', _) => year(saturday().year()),
-            ('x', _) => year(time.date().iso_week_date().year()),
+            ('G', _) => if this_year > 0 { "AD" } else { "BC" }.to_owned(),
+            ('y', _) | ('Y', true) => year(this_year),
+            ('Y', _) => year(self.calendar().year_month_day(saturday).0),
+            ('x', _) => year(this_year + i64::from(time.date().iso_week_date().year() - time.year())),
             ('w', true) => small(time.date().iso_week_date().week()),
-            ('w', _) => number((saturday().day_of_year() - 1) / 7 + 1),
-            ('W', _) => small((time.day() + 5 - since_sunday) / 7 + 1),
-            ('M' | 'L', _) if count > 2 => name(MONTHS[time.month() as usize - 1]),
-            ('M' | 'L', _) => small(time.month()),
-            ('D', _) => number(time.day_of_year()),
-            ('d', _) => small(time.day()),
-            ('F', _) => small((time.day() - 1) / 7 + 1),
+            ('w', _) => number((self.day_of_year(saturday) - 1) / 7 + 1),
+            ('W', _) => small((day + 5 - since_sunday) / 7 + 1),
+            ('M' | 'L', _) if count > 2 => name(MONTHS[month as usize - 1]),
+            ('M' | 'L', _) => small(month),
+            ('D', _) => number(self.day_of_year(days)),
+            ('d', _) => small(day),
+            ('F', _) => small((day - 1) / 7 + 1),
             ('E', _) => name(DAYS[time.weekday().to_monday_zero_offset() as usize]),
             ('u' | 'e', _) => small(time.weekday().to_monday_one_offset()),
             ('a', _) => if time.hour() < 12 { "AM" } else { "PM" }.to_owned(),
@@ -99,7 +119,7 @@ impl DatePattern {
             ('m', _) => small(time.minute()),
             ('s', _) => small(time.second()),
             ('S', true) => format!("{:0<count$.count$}", format!("{:03}", time.millisecond())),
-            ('S', _) => number(time.millisecond()),
+            ('S', _) => number(time.millisecond().into()),
             ('z', _) => time.time_zone().to_offset_info(time.timestamp()).abbreviation().to_owned(),
             ('X', _) if time.offset().is_zero() => "Z".to_owned(),
             ('X', _) if count == 1 => offset("")[..3].to_owned(),
@@ -157,10 +177,12 @@ impl DatePattern {
                 }
             }
         }
-        let year = i16::try_from(year + (month - 1).div_euclid(12)).ok()?;
-        let first = Date::new(year, (month - 1).rem_euclid(12) as i8 + 1, 1).ok()?;
-        let first = first.duration_since(jiff::civil::date(1970, 1, 1)).as_secs() * 1000;
-        Some(first + (day - 1) * crate::java::DAY_MILLIS + millis)
+        let year = year + (month - 1).div_euclid(12);
+        let month = (month - 1).rem_euclid(12) as i8 + 1;
+        // October 1582 lacks ten days, so counting from the first day is only for a day beyond its month.
+        let exact = i8::try_from(day).ok().and_then(|day| self.calendar().days(year, month, day));
+        let days = exact.unwrap_or(self.calendar().days(year, month, 1)? + day - 1);
+        days.checked_mul(DAY_MILLIS)?.checked_add(millis)
     }
 }
 
@@ -210,6 +232,23 @@ fn take_offset(rest: &mut &str) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_years_have_the_dates_of_java() {
+        let pattern = DatePattern::new("EEE yyyy-MM-dd").unwrap();
+        for (days, text) in [
+            (2_932_896, "Fri 9999-12-31"),
+            (2_932_897, "Sat 10000-01-01"),
+            (-141_427, "Fri 1582-10-15"),
+            (-141_428, "Thu 1582-10-04"),
+            (-719_164, "Sat 0001-01-01"),
+        ] {
+            assert_eq!(pattern.format(days * DAY_MILLIS, &TimeZone::UTC).unwrap(), text);
+            assert_eq!(pattern.parse(text), Ok(days * DAY_MILLIS));
+        }
+
+        assert_eq!(pattern.format(i64::MAX, &TimeZone::UTC).unwrap(), "Sun 292278994-08-17");
+    }
 
     #[test]
     fn the_week_year_is_the_year_only_in_joda() {

@@ -118,10 +118,9 @@ fn structure(fields: &Struct) -> String {
     format!("Struct{{{}}}", parts.join(","))
 }
 
-/// A time beyond the year 9999 stays a number.
 pub(crate) fn date(pattern: &str, millis: i64) -> String {
-    let text = DatePattern::new(pattern).ok().and_then(|pattern| pattern.format(millis, &TimeZone::UTC).ok());
-    text.unwrap_or_else(|| millis.to_string())
+    let pattern = DatePattern::new(pattern).expect("the callers have fixed patterns");
+    pattern.format(millis, &TimeZone::UTC).expect("SimpleDateFormat prints each time")
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //!
 //! This crate does no I/O and reads no clock.
 
+pub mod calendar;
 pub mod common;
 pub mod dates;
 pub mod file;
