@@ -14,14 +14,15 @@ pub fn resolve_class(given: &str, classes: &[&str], suffix: &str) -> bool {
 }
 
 /// The class with a name that is one letter away. A name that differs more, or in its first letter, is likely that
-/// of a plug-in: `SqsSinkConnector` and `BsonConverter` exist.
+/// of a plug-in: `SqsSinkConnector` and `BsonConverter` exist. No plug-in has quotes in its name.
 pub fn misspelled_class<'a>(
     given: &str,
     classes: impl IntoIterator<Item = &'a str>,
     suffix: &str,
 ) -> Option<&'a str> {
-    let (given, initial) =
-        (given.trim(), |name: &str| name.bytes().next().map(|byte| byte.to_ascii_lowercase()));
+    let (given, initial) = (given.trim().trim_matches(['"', '\'']), |name: &str| {
+        name.bytes().next().map(|byte| byte.to_ascii_lowercase())
+    });
     classes.into_iter().find(|class| {
         let names = spellings(class, suffix).into_iter().filter(|name| initial(name) == initial(given));
         closest(given, names, 1).is_some()
@@ -90,7 +91,14 @@ mod tests {
     #[test]
     fn each_spelling_of_a_class_gets_a_hint() {
         let is_meant = |name| misspelled_class(name, ["org.kafka.JsonConverter"], "Converter").is_some();
-        for name in ["org.kafak.JsonConverter", "JsonConvertor", "JSONConverter", "Jsno"] {
+        for name in [
+            "org.kafak.JsonConverter",
+            "JsonConvertor",
+            "JSONConverter",
+            "Jsno",
+            "\"org.kafka.JsonConverter\"",
+            "'Json'",
+        ] {
             assert!(is_meant(name), "{name}");
         }
         for name in ["BsonConverter", "com.acme.JsonConverter", "JsonataConverter"] {

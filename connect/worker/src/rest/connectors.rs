@@ -145,12 +145,12 @@ async fn put(worker: &Worker, name: &str, mut config: Properties, initial: Optio
             format!("The setting name ({named}) differs from the name of the connector ({name})"),
         ));
     }
-    let errors: Vec<_> = check_connector(&worker.settings, &worker.plugins, &config)
-        .await
-        .1
-        .into_iter()
-        .filter(is_error)
-        .collect();
+    let (_, problems) = check_connector(&worker.settings, &worker.plugins, &config).await;
+    let (errors, warnings): (Vec<_>, Vec<_>) = problems.into_iter().partition(is_error);
+    // Kafka's answer has no place for them.
+    for warning in warnings {
+        tracing::warn!(connector = name, "{warning}");
+    }
     if !errors.is_empty() {
         let lines: String = errors.iter().map(|error| format!("\n{error}")).collect();
         return Err(Failure(

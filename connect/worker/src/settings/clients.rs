@@ -137,14 +137,18 @@ fn may_override(worker: &Settings, name: &str) -> bool {
     }
 }
 
-/// Classes that would change the records or their partitions.
+/// Classes that would change the records or their partitions, and a start that only Java's consumer has.
 pub fn java_only(settings: &Settings) -> Vec<Problem> {
     let is_class = |name: &str| {
         [PRODUCER, CONSUMER].iter().any(|client| name.starts_with(client))
             && [".interceptor.classes", ".partitioner.class"].iter().any(|end| name.ends_with(end))
     };
     let classes = settings.0.iter().filter(|(name, value)| is_class(name) && !value.trim().is_empty());
-    classes.map(|(name, _)| Problem::needs_java(name)).collect()
+    let starts = settings
+        .0
+        .iter()
+        .filter(|(name, value)| name.ends_with(RESET.name) && value.trim().starts_with("by_duration:"));
+    classes.chain(starts).map(|(name, _)| Problem::needs_java(name)).collect()
 }
 
 pub fn error(error: ClientError) -> Error {
