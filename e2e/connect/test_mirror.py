@@ -159,3 +159,20 @@ def test_worker_takes_over_from_java_and_hands_back(tmp_path, cluster):
     assert {record.key() for record in checkpoints} == {b"\0\7billing\0\12old.orders\0\0\0\0"}
     assert (0, 35, 22, 0) in [struct.unpack(">hqqh", record.value()) for record in checkpoints]
     assert len({(record.key(), len(record.value())) for record in cluster.consume("heartbeats")}) == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("count", "size"), [(200_000, 10_000), (800_000, 1)])
+def test_memory_does_not_follow_compression(tmp_path, cluster, count, size):
+    cluster.create_topic("orders", 4)
+    producer = Producer(cluster.client_settings() | {"compression.type": "zstd", "linger.ms": 200})
+    for n in range(count):
+        producer.produce("orders", b"x" * size, partition=n * 4 // count)
+        if n % 10_000 == 9999:
+            assert producer.flush(120) == 0
+
+    source = connectors(cluster.bootstrap, {"tasks.max": 4})[0]
+    worker = Worker(tmp_path, cluster, [source], {"producer.compression.type": "zstd"}).start()
+    eventually("the copy exists", lambda: "old.orders" in cluster.admin().list_topics().topics)
+    eventually("it is complete", lambda: cluster.count("old.orders") == count, 900)
+    assert worker.resident_mib("VmHWM") < 256

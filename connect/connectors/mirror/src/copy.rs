@@ -18,6 +18,10 @@ use std::{
     sync::Arc,
 };
 
+/// A poll ends with the record that reaches one of these. A fetch can unpack to hundreds of times its size.
+const POLL_RECORDS: usize = 8192;
+const POLL_BYTES: usize = 4 << 20;
+
 /// As `topic-0,topic-1`.
 const ASSIGNED: &str = "task.assigned.partitions";
 
@@ -44,8 +48,28 @@ struct Route {
     position: Arc<Position>,
 }
 
+/// The part of a fetch that no poll has returned yet. It is unpacked one batch at a time.
+struct Rest {
+    partition: PartitionKey,
+    records: Box<dyn Iterator<Item = klamm_sdk::Result<klamm_records::Record>> + Send>,
+}
+
+impl Rest {
+    fn of(fetched: Fetched) -> Self {
+        let (topic, index) = &fetched.partition;
+        if let Some(lost) = fetched.lost.as_ref().filter(|lost| lost.start.0 > 0) {
+            let wanted = lost.start.0;
+            let next = lost.end.0;
+            tracing::warn!(%topic, partition = index.0, wanted, next, "the source no longer has the next offset");
+        }
+
+        Self { partition: fetched.partition.clone(), records: Box::new(fetched.into_records()) }
+    }
+}
+
 pub struct Task {
     reader: Reader,
+    rest: Option<Rest>,
     routes: BTreeMap<PartitionKey, Route>,
     syncs: Option<Writer>,
     /// The source's offsets of each poll that is not yet written.
@@ -87,27 +111,28 @@ impl Task {
         let syncs = settings
             .flag(&keys::SYNCS)
             .then(|| Writer::new(syncs, names.syncs(), settings.number(&keys::LAG)));
-        Ok(Self { reader, routes, syncs, unwritten: VecDeque::new() })
+        Ok(Self { reader, rest: None, routes, syncs, unwritten: VecDeque::new() })
     }
 
-    fn records(&mut self, fetched: &Fetched) -> Result<Vec<SourceRecord>> {
-        let (topic, index) = &fetched.partition;
-        if let Some(lost) = fetched.lost.as_ref().filter(|lost| lost.start.0 > 0) {
-            let (wanted, next) = (lost.start.0, lost.end.0);
-            tracing::warn!(%topic, partition = index.0, wanted, next, "the source no longer has the next offset");
-        }
-        let Some(route) = self.routes.get(&fetched.partition) else { return Ok(Vec::new()) };
-        let (mut records, mut offsets) = (Vec::new(), Vec::new());
-        for record in fetched.records() {
+    fn records(&mut self, mut rest: Rest) -> Result<Vec<SourceRecord>> {
+        let partition = rest.partition.clone();
+        let Some(route) = self.routes.get(&partition) else { return Ok(Vec::new()) };
+
+        let mut records = Vec::new();
+        let mut offsets = Vec::new();
+        let mut bytes = 0;
+        while let Some(record) = rest.records.next() {
             // The reader has moved on, so a repeated poll would skip these records.
             let record = record.map_err(|error| Error::Fatal(error.to_string()))?;
+            bytes += size(&record);
+
             let headers = record.headers.into_iter().map(|header| Header {
                 name: String::from_utf8_lossy(&header.key).into_owned(),
                 data: data(header.value),
             });
             let copy = Record {
                 topic: route.remote.clone(),
-                partition: Some(index.0),
+                partition: Some(partition.1.0),
                 timestamp: Some(record.timestamp.0).filter(|millis| *millis >= 0),
                 key: data(record.key),
                 value: data(record.value),
@@ -116,12 +141,25 @@ impl Task {
             let offset = Some(position(json!({"offset": record.offset.0})));
             records.push(SourceRecord { record: copy, partition: route.position.clone(), offset });
             offsets.push(record.offset.0);
+
+            if records.len() >= POLL_RECORDS || bytes >= POLL_BYTES {
+                self.rest = Some(rest);
+                break;
+            }
         }
+
         if !offsets.is_empty() {
-            self.unwritten.push_back((fetched.partition.clone(), offsets));
+            self.unwritten.push_back((partition, offsets));
         }
         Ok(records)
     }
+}
+
+/// The bytes of its copy. An empty header takes memory too.
+fn size(record: &klamm_records::Record) -> usize {
+    let names: usize = record.headers.iter().map(|header| size_of::<Header>() + header.key.len()).sum();
+    let values = record.headers.iter().map(|header| &header.value).chain([&record.key, &record.value]);
+    names + values.flatten().map(|bytes| bytes.len()).sum::<usize>()
 }
 
 #[async_trait]
@@ -132,11 +170,14 @@ impl SourceTask for Task {
         {
             tracing::warn!(%error, "cannot write offset syncs, so the offsets of groups stay behind");
         }
+        if let Some(rest) = self.rest.take() {
+            return self.records(rest);
+        }
         if self.routes.is_empty() {
             tokio::time::sleep(ReaderSettings::default().wait).await;
         }
         match self.reader.next().await {
-            Ok(Some(fetched)) => self.records(&fetched),
+            Ok(Some(fetched)) => self.records(Rest::of(fetched)),
             Ok(None) => Ok(Vec::new()),
             // A deleted topic must not hold up the others until the next search for topics.
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(Vec::new()),
