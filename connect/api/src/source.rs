@@ -20,6 +20,9 @@ pub struct SourceRecord {
 #[async_trait]
 pub trait SourceOffsets: Send + Sync {
     async fn get(&self, partition: &Position) -> Result<Option<Position>>;
+
+    /// Replaces an offset. A task may call it only before its first record of the partition.
+    async fn put(&self, partition: Arc<Position>, offset: Position) -> Result<()>;
 }
 
 #[async_trait]

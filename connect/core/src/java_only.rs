@@ -10,7 +10,8 @@ impl Problem {
         Self::error(key, NEEDS_JAVA)
     }
 
-    pub(crate) fn feature_needs_java(key: &str, feature: &str) -> Self {
+    #[must_use]
+    pub fn feature_needs_java(key: &str, feature: &str) -> Self {
         Self::error(key, format!("{feature} {NEEDS_JAVA}"))
     }
 

@@ -2,9 +2,10 @@
 
 use crate::{Class, PREDICATES, Step, TRANSFORMATIONS, parts::Side};
 use klamm_connect_core::{
-    DataError, Key, Problem, Record, Settings, Severity, Type, common, misspelled_class, nearest,
-    resolve_class, unknown_settings,
+    Data, DataError, Key, Problem, Record, Settings, Severity, Type, Value, common, misspelled_class,
+    nearest, resolve_class, unknown_settings,
 };
+use std::sync::Arc;
 
 const TYPE: Key = Key::required("type", Type::Class, "It names the class.");
 const PREDICATE: Key = Key::optional("predicate", Type::String, "");
@@ -67,6 +68,18 @@ impl Chain {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.links.is_empty()
+    }
+
+    /// The topic to which the records of `topic` go, unless they are tombstones or a predicate asks for their headers.
+    pub fn route(mut self, topic: &str) -> Option<Arc<str>> {
+        self.links.retain(|link| link.class.ends_with("Router"));
+
+        let record = Record {
+            topic: topic.into(),
+            value: Data::schemaless(Value::Boolean(true)),
+            ..Record::default()
+        };
+        Some(self.apply(record, None).ok()??.topic)
     }
 
     /// Only the record of a sink has an offset. Returns nothing for a record that is filtered out.

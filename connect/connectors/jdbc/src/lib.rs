@@ -6,6 +6,7 @@ mod database;
 mod rest;
 mod sink;
 mod source;
+mod style;
 mod time;
 
 use klamm_connect_api::Plugin;

@@ -5,13 +5,18 @@
 
 use klamm_connect_core::{Data, Header, Value};
 
-/// The parameter of a field's schema that tells the sink which column to create.
+/// The parameter that tells the sink which column to create. The legacy mapping has it in the field's schema.
 pub const TYPE_PARAMETER: &str = "klamm.sql.type";
 pub const UNSIGNED: &str = "unsigned";
 pub const DURATION: &str = "duration";
 pub const YEAR: &str = "year";
 
 const PREFIX: &str = "klamm.rest.";
+
+/// The same parameter in the schema of the row. From there `ValueToKey` does not copy it into the bytes of a key.
+pub fn type_parameter(field: &str) -> String {
+    format!("{TYPE_PARAMETER}.{field}")
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rest {

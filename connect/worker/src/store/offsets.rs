@@ -100,4 +100,8 @@ impl SourceOffsets for ConnectorOffsets {
         self.store.table.catch_up().await?;
         Ok(self.store.table.read().get(&self.connector, partition).cloned())
     }
+
+    async fn put(&self, partition: Arc<Position>, offset: Position) -> Result<()> {
+        self.store.put(&self.connector, &[(partition, Some(offset))]).await
+    }
 }

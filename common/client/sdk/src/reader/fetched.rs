@@ -67,6 +67,11 @@ impl Fetched {
         Self { partition, next: at, high_watermark, bytes: 0, lost: None, from: at, batches: Vec::new() }
     }
 
+    #[must_use]
+    pub fn batches(&self) -> &[Batch] {
+        &self.batches
+    }
+
     /// Checks and decompresses one batch at a time.
     pub fn records(&self) -> impl Iterator<Item = Result<Record>> + Send {
         RecordsOf { fetched: self, opened: 0, records: None }

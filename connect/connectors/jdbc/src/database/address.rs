@@ -1,23 +1,24 @@
 //! JDBC URLs. They may contain a password, so no message repeats one.
 
-use super::{Dialect, PASSWORD, TIME_ZONE, URL, USER, options::REFUSED};
-use crate::time::Zone;
+use super::{Dialect, PASSWORD, TIME_ZONE, URL, USER, parameters};
+use crate::{style::Style, time::Zone};
 use klamm_connect_core::{Problem, Settings, nearest};
 use percent_encoding::percent_decode_str;
-use std::collections::BTreeMap;
 
 #[derive(Clone)]
 pub struct Address {
     pub dialect: Dialect,
+    /// The URL selects MariaDB's driver, whatever the server is.
+    pub is_mariadb: bool,
     /// They are tried in this order.
     pub hosts: Vec<(String, u16)>,
     pub database: Option<String>,
     pub user: Option<String>,
     pub password: Option<String>,
-    /// `None` if neither the settings nor the URL name one.
-    pub zone: Option<Zone>,
-    /// The names are in lower case.
-    parameters: BTreeMap<String, String>,
+    /// That of `db.timezone`.
+    zone: Option<Zone>,
+    /// Of two with one name, the last counts.
+    pub(super) parameters: Vec<(String, String)>,
 }
 
 impl Address {
@@ -28,44 +29,78 @@ impl Address {
         address.user = given(settings.get(&USER)).or(given(address.parameter("user"))).or(address.user);
         address.password =
             given(settings.get(&PASSWORD)).or(given(address.parameter("password"))).or(address.password);
-        let in_url = address.parameter("connectionTimeZone").or(address.parameter("serverTimezone"));
-        let in_url = given(in_url.filter(|name| !["LOCAL", "SERVER"].contains(name)));
-        let zone = given(settings.get(&TIME_ZONE)).map(|name| (TIME_ZONE.name, name));
-        if let Some((key, name)) = zone.or(in_url.map(|name| (URL.name, name))) {
-            let unknown = format!("{name:?} is no time zone. Examples are UTC, Europe/Berlin and +02:00.");
-            address.zone = Some(Zone::named(&name).ok_or(Problem::error(key, unknown))?);
+        if let Some(name) = given(settings.get(&TIME_ZONE)) {
+            address.zone = Some(Zone::named(&name).ok_or_else(|| unknown_zone(TIME_ZONE.name, &name))?);
+        }
+        if let Some(problem) = address.check_parameters().into_iter().find(Problem::is_java_only) {
+            return Err(problem);
+        }
+        if address.zone.is_none()
+            && let Some(name) = address.url_zone()
+            && !["LOCAL", "SERVER"].contains(&name)
+        {
+            Zone::named(name).ok_or_else(|| unknown_zone(URL.name, name))?;
         }
         address.check_options().map_err(|why| Problem::error(URL.name, why))?;
         Ok(address)
     }
 
     /// Reports a database or a parameter for which only Java has a driver. A misspelled name of one of ours is none.
-    pub fn java_only(settings: &Settings) -> Option<Problem> {
+    pub fn java_only(settings: &Settings) -> Vec<Problem> {
+        if let Ok(mut address) = Self::parse(settings.text(&URL)) {
+            address.add_parameters(settings);
+            return address.check_parameters().into_iter().filter(Problem::is_java_only).collect();
+        }
+
         let url = settings.text(&URL).to_lowercase();
-        let (driver, rest) = url.strip_prefix("jdbc:")?.split_once(':')?;
-        let is_needed = match Self::parse(settings.text(&URL)) {
-            Ok(mut address) => {
-                address.add_parameters(settings);
-                REFUSED.iter().any(|name| address.parameter(name).is_some())
-            }
-            // `jdbc:mysql:replication://` and the like select features of the driver.
-            Err(_) => {
-                nearest(driver, ["mysql", "mariadb", "postgresql"]).is_none()
-                    || rest.find("://").is_some_and(|at| rest[..at].chars().all(char::is_alphabetic))
-            }
+        let Some((driver, rest)) = url.strip_prefix("jdbc:").and_then(|rest| rest.split_once(':')) else {
+            return Vec::new();
         };
-        is_needed.then(|| Problem::needs_java(URL.name))
+        // `jdbc:mysql:replication://` and the like select features of the driver.
+        let is_needed = nearest(driver, ["mysql", "mariadb", "postgresql"]).is_none()
+            || rest.find("://").is_some_and(|at| rest[..at].chars().all(char::is_alphabetic));
+        Vec::from_iter(is_needed.then(|| Problem::needs_java(URL.name)))
     }
 
-    /// The drivers also take their parameters from settings such as `connection.sslmode`.
+    /// Errors and warnings.
+    pub fn check(settings: &Settings) -> Vec<Problem> {
+        match settings.get(&URL).map(|_| Self::of(settings)) {
+            Some(Ok(address)) => {
+                address.check_parameters().into_iter().chain(address.check_trust()).collect()
+            }
+            Some(Err(problem)) => vec![problem],
+            None => Vec::new(),
+        }
+    }
+
+    /// The drivers also take their parameters from settings such as `connection.sslmode`. Only Connector/J prefers
+    /// these to the URL.
     fn add_parameters(&mut self, settings: &Settings) {
+        let overrides = self.dialect == Dialect::MySql && !self.is_mariadb;
         for (name, value) in settings.below("connection.").0 {
-            self.parameters.entry(name.to_lowercase()).or_insert_with(|| value.trim().to_owned());
+            if parameters::is_known(&name)
+                && (self.parameter(&name).is_none() || (overrides && !value.trim().is_empty()))
+            {
+                self.parameters.push((name, value.trim().to_owned()));
+            }
         }
     }
 
     pub fn parameter(&self, name: &str) -> Option<&str> {
-        self.parameters.get(&name.to_lowercase()).map(String::as_str)
+        self.parameters
+            .iter()
+            .rfind(|(own, _)| own.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value.as_str())
+    }
+
+    /// The zone of values, if one is named. In Java that of the URL converts nothing.
+    pub fn zone(&self, style: Style) -> Option<Zone> {
+        let in_url = self.url_zone().filter(|name| style == Style::Legacy && !name.is_empty());
+        self.zone.clone().or_else(|| Zone::named(in_url?))
+    }
+
+    pub(super) fn url_zone(&self) -> Option<&str> {
+        self.parameter("connectionTimeZone").or(self.parameter("serverTimezone"))
     }
 
     pub fn flag(&self, name: &str) -> Option<bool> {
@@ -96,11 +131,14 @@ impl Address {
         let present = |text: &str| (!text.is_empty()).then(|| decode(text));
         let parameter = |pair: &str| {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            (name.trim_start_matches("amp;").trim().to_lowercase(), decode(value))
+            let name = name.trim_start_matches("amp;").trim();
+            let value = if name == "options" { decode(&value.replace('+', " ")) } else { decode(value) };
+            (name.to_owned(), value)
         };
         let hosts: Option<_> = hosts.split(',').map(|host| parse_host(host.trim(), port)).collect();
         Ok(Self {
             dialect,
+            is_mariadb: scheme.starts_with("jdbc:mariadb") || query.contains("permitMysqlScheme"),
             hosts: hosts.ok_or("must have host or host:port between // and /")?,
             database: present(database),
             user: present(user),
@@ -109,6 +147,10 @@ impl Address {
             parameters: query.split('&').filter(|pair| !pair.is_empty()).map(parameter).collect(),
         })
     }
+}
+
+fn unknown_zone(key: &str, name: &str) -> Problem {
+    Problem::error(key, format!("{name:?} is no time zone. Examples are UTC, Europe/Berlin and +02:00."))
 }
 
 fn decode(text: &str) -> String {
@@ -156,7 +198,11 @@ mod tests {
             ("jdbc:postgres://db/shop", false),
             ("mysql://db/shop", false),
         ] {
-            assert_eq!(Address::java_only(&[("connection.url", url)].into()).is_some(), needs_java, "{url}");
+            assert_eq!(
+                !Address::java_only(&[("connection.url", url)].into()).is_empty(),
+                needs_java,
+                "{url}"
+            );
         }
     }
 
@@ -166,7 +212,7 @@ mod tests {
             ("jdbc:oracle:thin:u/secret@db", "must begin with"),
             ("jdbc:mysql://u:secret/x@db/shop", "host:port"),
             ("jdbc:mysql://db/shop?password=secret&sslMode=maybe", "sslMode"),
-            ("jdbc:mysql://db/shop?trustCertificateKeyStoreUrl=file:secret", "PEM"),
+            ("jdbc:mysql://db/shop?trustCertificateKeyStoreUrl=file:secret", "trustCertificateKeyStoreUrl"),
             ("jdbc:mysql://db/shop?serverTimezone=Mars", "no time zone"),
         ] {
             let message = parse(url).err().unwrap().message;

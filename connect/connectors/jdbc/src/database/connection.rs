@@ -1,22 +1,16 @@
 //! One connection to either database.
 
 use super::{Address, Cause, Dialect, Failure};
+use crate::style::Style;
 use bigdecimal::BigDecimal;
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use sqlx::{
-    AssertSqlSafe, ConnectOptions, Executor, MySql, MySqlConnection, PgConnection, Postgres, Row as _,
+    AssertSqlSafe, Executor, MySql, MySqlConnection, PgConnection, Postgres, Row as _,
     mysql::{MySqlArguments, MySqlRow},
     postgres::{PgArguments, PgRow},
     query::Query,
 };
 use std::time::Duration;
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
-const FIRST_PATIENCE: Duration = Duration::from_secs(120);
-
-/// A strict mode refuses what MySQL would cut. The timeout lets a source wait for the brokers within a result.
-const MYSQL_SESSION: &str = "SET sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES', \
-                             'NO_AUTO_VALUE_ON_ZERO'), net_write_timeout = 3600, autocommit = 1";
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Parameter {
@@ -100,15 +94,22 @@ pub(super) enum Link {
 pub struct Connection {
     pub(super) link: Link,
     pub dialect: Dialect,
-    patience: Patience,
+    pub(super) patience: Patience,
+    /// The zone in which MySQL's session began.
+    pub server_zone: String,
+    style: Style,
+    /// Behind a pool, a statement must be prepared and run in one transaction, and only that keeps a setting.
+    is_pooled: bool,
+    search_path: Option<String>,
+    is_in_transaction: bool,
 }
 
 /// The longest silence of a server. Without a limit, a server that vanished would stop the task for ever. The limit
 /// doubles whenever it is reached, so that a slow statement ends in a later attempt.
 #[derive(Clone, Copy)]
 pub struct Patience {
-    limit: Duration,
-    is_exhausted: bool,
+    pub(super) limit: Duration,
+    pub(super) is_exhausted: bool,
 }
 
 impl Patience {
@@ -133,16 +134,94 @@ impl Rows<'_> {
 }
 
 impl Connection {
-    /// Rows are read from the socket only as the caller takes them.
+    pub(super) fn new(link: Link, address: &Address, patience: Patience) -> Self {
+        Self {
+            link,
+            dialect: address.dialect,
+            patience,
+            server_zone: String::new(),
+            style: Style::Java,
+            is_pooled: address.is_pooled(),
+            search_path: address.parameter("currentSchema").map(str::to_owned),
+            is_in_transaction: false,
+        }
+    }
+
+    /// MySQL's session has the server's zone for Java, and UTC for the legacy mapping.
+    pub async fn set_style(&mut self, style: Style) -> Result<(), Failure> {
+        if self.dialect == Dialect::MySql && style != self.style {
+            let zone = if style == Style::Java { self.server_zone.clone() } else { "+00:00".to_owned() };
+            self.set_zone(&zone).await?;
+        }
+        self.style = style;
+        Ok(())
+    }
+
+    pub(super) async fn set_zone(&mut self, zone: &str) -> Result<(), Failure> {
+        self.run(Statement::new("SET time_zone = ?", &[zone])).await.map(drop)
+    }
+
+    pub async fn begin(&mut self) -> Result<(), Failure> {
+        self.command("BEGIN").await?;
+        self.is_in_transaction = true;
+
+        if self.is_pooled
+            && let Some(path) = &self.search_path
+        {
+            let statement = Statement::new("SELECT set_config('search_path', $1, true)", &[path]);
+            self.collect(statement).await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps the session of a pool until [`Connection::commit`].
+    pub async fn pin(&mut self) -> Result<(), Failure> {
+        if self.is_pooled { self.begin().await } else { Ok(()) }
+    }
+
+    pub async fn commit(&mut self) -> Result<(), Failure> {
+        self.end("COMMIT").await
+    }
+
+    pub async fn roll_back(&mut self) -> Result<(), Failure> {
+        self.end("ROLLBACK").await
+    }
+
+    async fn end(&mut self, sql: &str) -> Result<(), Failure> {
+        if std::mem::take(&mut self.is_in_transaction) { self.command(sql).await } else { Ok(()) }
+    }
+
+    /// Rows are read from the socket only as the caller takes them. The caller pins the session.
     pub fn stream(&mut self, statement: Statement) -> Rows<'_> {
         let stream = match &mut self.link {
             Link::MySql(link) => link.fetch(statement.mysql()).map_ok(Row::MySql).boxed(),
-            Link::Postgres(link) => link.fetch(statement.postgres()).map_ok(Row::Postgres).boxed(),
+            Link::Postgres(link) => {
+                link.fetch(statement.postgres().persistent(!self.is_pooled)).map_ok(Row::Postgres).boxed()
+            }
         };
         Rows { stream, patience: &mut self.patience }
     }
 
     pub async fn run(&mut self, statement: Statement) -> Result<Vec<Row>, Failure> {
+        if self.is_in_transaction {
+            return self.collect(statement).await;
+        }
+
+        self.pin().await?;
+        let rows = self.collect(statement).await?;
+        self.commit().await?;
+        Ok(rows)
+    }
+
+    /// For a statement that has one row.
+    pub async fn row(&mut self, statement: Statement) -> Result<Row, Failure> {
+        self.run(statement)
+            .await?
+            .pop()
+            .ok_or_else(|| Failure::new(Cause::Changed, "the database has returned no row"))
+    }
+
+    async fn collect(&mut self, statement: Statement) -> Result<Vec<Row>, Failure> {
         let (mut stream, mut rows) = (self.stream(statement), Vec::new());
         while let Some(row) = stream.next().await? {
             rows.push(row);
@@ -168,86 +247,4 @@ impl Connection {
     pub(super) fn parts(&mut self) -> (&mut Link, &mut Patience) {
         (&mut self.link, &mut self.patience)
     }
-}
-
-/// Connects when a connection is needed.
-pub struct Database {
-    pub address: Address,
-    connection: Option<Connection>,
-    patience: Duration,
-}
-
-impl Database {
-    pub fn new(address: Address) -> Self {
-        Self {
-            patience: address.timeout("socketTimeout").unwrap_or(FIRST_PATIENCE),
-            address,
-            connection: None,
-        }
-    }
-
-    pub async fn connection(&mut self) -> Result<&mut Connection, Failure> {
-        let connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => self.connect().await?,
-        };
-        Ok(self.connection.insert(connection))
-    }
-
-    /// Follows each failure: the server then rolls back, and no unread result or stale statement remains.
-    pub fn disconnect(&mut self) {
-        if self.connection.take().is_some_and(|connection| connection.patience.is_exhausted) {
-            self.patience = self.patience.saturating_mul(2);
-        }
-    }
-
-    /// Says goodbye, so that the server logs no aborted connection.
-    pub async fn close(self) {
-        use sqlx::Connection as _;
-        let Some(Connection { link, mut patience, .. }) = self.connection else { return };
-        let _ = match link {
-            Link::MySql(link) => patience.wait(link.close()).await,
-            Link::Postgres(link) => patience.wait(link.close()).await,
-        };
-    }
-
-    async fn connect(&mut self) -> Result<Connection, Failure> {
-        let mut last = Failure::other("the URL names no host");
-        for (host, port) in &self.address.hosts {
-            match connect(&self.address, host, *port, self.patience).await {
-                Ok(connection) => return Ok(connection),
-                Err(failure) => last = failure.during(format_args!("cannot connect to {host}:{port}")),
-            }
-        }
-        Err(last)
-    }
-}
-
-async fn connect(address: &Address, host: &str, port: u16, limit: Duration) -> Result<Connection, Failure> {
-    let timeout = address.timeout("connectTimeout").unwrap_or(CONNECT_TIMEOUT);
-    let mut patience = Patience { limit: timeout, is_exhausted: false };
-    let link = match address.dialect {
-        Dialect::MySql => {
-            let options = address.mysql_options(host, port).map_err(Failure::other)?;
-            Link::MySql(patience.wait(options.connect()).await?)
-        }
-        Dialect::Postgres => {
-            let options = address.postgres_options(host, port).map_err(Failure::other)?;
-            Link::Postgres(patience.wait(options.connect()).await?)
-        }
-    };
-    let mut connection = Connection { link, dialect: address.dialect, patience };
-    if address.dialect == Dialect::MySql {
-        connection.command(MYSQL_SESSION).await?;
-    } else {
-        if let Some(schema) = address.parameter("currentSchema") {
-            connection.run(Statement::new("SELECT set_config('search_path', $1, false)", &[schema])).await?;
-        }
-        let wants_primary = matches!(address.parameter("targetServerType"), Some("primary" | "master"));
-        if wants_primary && connection.text("SELECT pg_is_in_recovery()::text").await? == "true" {
-            return Err(Failure::new(Cause::Outage, "the server is a standby"));
-        }
-    }
-    connection.patience.limit = limit;
-    Ok(connection)
 }

@@ -36,6 +36,16 @@ impl Failure {
         Self::new(self.cause, format!("{what}: {}", self.message))
     }
 
+    /// A table that is still not as described after `most` repetitions is no passing change. Outages do not count.
+    pub fn counted(self, count: &mut i64, most: i64) -> Self {
+        *count += i64::from(self.cause == Cause::Changed);
+        if self.cause == Cause::Changed && most >= 0 && *count > most {
+            Self::other(self.message)
+        } else {
+            self
+        }
+    }
+
     /// An outage does not prevent the start, because the database may start after the worker.
     pub fn problem(self) -> Problem {
         match self.cause {
@@ -66,6 +76,10 @@ impl From<sqlx::Error> for Failure {
                 let state = answer.code().unwrap_or_default();
                 Self::new(number.and_then(mysql_cause).unwrap_or_else(|| cause(&state)), answer.message())
             }
+            sqlx::Error::Io(io) if io.to_string().contains("CaUsedAsEndEntity") => Self::other(
+                "the server's certificate is that of an authority, which the native worker cannot verify. Create \
+                 one with basicConstraints=CA:FALSE, or take Java's worker",
+            ),
             // A certificate is refused, or its file is missing.
             sqlx::Error::Io(io) if [InvalidData, NotFound].contains(&io.kind()) => {
                 Self::other(io.to_string())
@@ -97,7 +111,8 @@ fn mysql_cause(number: u16) -> Option<Cause> {
         1021 | 1114 | 1203 | 1226 | 1205 | 1290 | 1836 | 1927 | 3024 | 3169 | 4031 => Some(Cause::Outage),
         // A value that is cut, wrong or missing, a row that is too large or has no partition, a check.
         1265 | 1366 | 1364 | 1118 | 1526 | 3819 | 3854 | 3988 => Some(Cause::Row),
-        1412 | 1615 => Some(Cause::Changed),
+        // A right can be revoked between the description and the statement.
+        1412 | 1615 | 1142 => Some(Cause::Changed),
         _ => None,
     }
 }

@@ -5,12 +5,16 @@ mod catalog;
 mod connection;
 mod failure;
 mod options;
+mod parameters;
+mod query;
+mod session;
 mod types;
 
 pub use address::Address;
 pub use catalog::{Column, TableName, find_column, list_names};
-pub use connection::{Connection, Database, Parameter, Row, Statement};
+pub use connection::{Connection, Parameter, Row, Statement};
 pub use failure::{Cause, Failure};
+pub use session::Database;
 pub use types::SqlType;
 
 use klamm_connect_core::{Key, Problem, Settings, Type};
@@ -25,12 +29,15 @@ pub const PASSWORD: Key = Key::optional("connection.password", Type::Password, "
 pub const TIME_ZONE: Key = Key::optional(
     "db.timezone",
     Type::String,
-    "The zone of timestamps that have none. The default is the URL's `serverTimezone`, or UTC.",
+    "The zone of times and timestamps that have none. The default is UTC.",
 );
 pub const ATTEMPTS: Key =
     Key::optional("connection.attempts", Type::Int(1, i32::MAX as i64), "No effect: attempts have no limit.");
-pub const DIALECT: Key =
-    Key::optional("dialect.name", Type::String, "No effect: the URL selects the dialect.");
+pub const DIALECT: Key = Key::optional(
+    "dialect.name",
+    Type::String,
+    "The URL selects the dialect. Those of other databases need Java.",
+);
 pub const CREDENTIALS: Key = Key::optional(
     "jdbc.credentials.provider.class",
     Type::Class,
@@ -38,17 +45,31 @@ pub const CREDENTIALS: Key = Key::optional(
 );
 pub const CALENDAR: Key = Key::optional(
     "date.calendar.system",
-    Type::String,
-    "Dates before 1582 are Gregorian too. LEGACY needs Java.",
+    Type::Choice(&["LEGACY", "PROLEPTIC_GREGORIAN"]),
+    "How fields count the days before 1582-10-15. The default is LEGACY, the Julian calendar.",
+);
+pub const MAPPING: Key = Key::new(
+    "klamm.mapping",
+    Type::Choice(&["auto", "java", "legacy"]),
+    "auto",
+    "Types and times as in the Java connector, or as in Klamm at commit 309b13e5 (legacy). With auto a source keeps \
+     those of its topic, and a sink takes Java's.",
 );
 
 /// Reports what needs Java in both directions, and those of `features` that are used.
 pub fn java_only(settings: &Settings, features: &[&str]) -> Vec<Problem> {
-    const COMMON: &[&str] = &["sql.complex.types.enable", "date.calendar.system=LEGACY"];
-    let mut problems = Vec::from_iter(Address::java_only(settings));
+    const COMMON: &[&str] = &["sql.complex.types.enable"];
+    let mut problems = Address::java_only(settings);
     problems.extend(settings.java_features(COMMON));
     problems.extend(settings.java_features(features));
     problems.extend(settings.foreign_classes(&[CREDENTIALS.name], "io.confluent.connect.jdbc.util.Default"));
+
+    let dialect = settings.text(&DIALECT).to_lowercase();
+    if !dialect.is_empty()
+        && !["mysql", "maria", "postgres", "generic"].iter().any(|ours| dialect.contains(ours))
+    {
+        problems.push(Problem::needs_java(DIALECT.name));
+    }
     problems
 }
 
@@ -66,6 +87,16 @@ pub const PARAMETERS: &[&str] = &[
     "connection.currentSchema",
     "connection.targetServerType",
     "connection.ApplicationName",
+    "connection.useSsl",
+    "connection.trustServerCertificate",
+    "connection.disableSslHostnameVerification",
+    "connection.forceConnectionTimeZoneToSession",
+    "connection.timezone",
+    "connection.sessionVariables",
+    "connection.options",
+    "connection.prepareThreshold",
+    "connection.tinyInt1isBit",
+    "connection.transformedBitIsBoolean",
     "connection.yearIsDateType",
     "connection.zeroDateTimeBehavior",
 ];
@@ -108,7 +139,9 @@ mod tests {
         for (name, value, count) in [
             (CREDENTIALS.name, "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider", 0),
             (CREDENTIALS.name, "com.example.Vault", 1),
-            (CALENDAR.name, "LEGACY", 1),
+            (CALENDAR.name, "LEGACY", 0),
+            (DIALECT.name, "SqlServerDatabaseDialect", 1),
+            (DIALECT.name, "MySqlDatabaseDialect", 0),
             ("query.masked", "SELECT 1", 1),
         ] {
             let problems = java_only(&Settings::from([(name, value)]), &["query.masked"]);

@@ -1,6 +1,7 @@
 //! From the parameters of the JDBC drivers to those of sqlx.
 
-use super::{Address, Dialect};
+use super::{Address, Dialect, URL, parameters::server_options};
+use klamm_connect_core::Problem;
 use klamm_http::authorities;
 use sqlx::{
     ConnectOptions,
@@ -12,26 +13,37 @@ use std::time::Duration;
 /// A prepared statement for a thousand rows takes megabytes in MySQL.
 const CACHED_STATEMENTS: usize = 24;
 
-/// To ignore one of these would trust other certificates than the user wants, or connect to another server.
-pub(super) const REFUSED: &[&str] = &[
-    "trustCertificateKeyStoreUrl",
-    "clientCertificateKeyStoreUrl",
-    "trustStore",
-    "keyStore",
-    "sslpassword",
-    "socketFactory",
-];
-
 impl Address {
     pub(super) fn check_options(&self) -> Result<(), String> {
-        if let Some(name) = REFUSED.iter().find(|name| self.parameter(name).is_some()) {
-            return Err(format!(
-                "the parameter {name} needs Java. Name PEM files in sslrootcert, sslcert and sslkey instead."
-            ));
-        }
         match self.dialect {
             Dialect::MySql => self.mysql_ssl_mode().map(drop),
             Dialect::Postgres => self.postgres_ssl_mode().map(drop),
+        }
+    }
+
+    /// sqlx adds the system's authorities to a file, and they sign a certificate for the host of anybody.
+    pub(super) fn check_trust(&self) -> Option<Problem> {
+        let ignores_host = match self.dialect {
+            Dialect::MySql => matches!(self.mysql_ssl_mode(), Ok(MySqlSslMode::VerifyCa)),
+            Dialect::Postgres => matches!(self.postgres_ssl_mode(), Ok(PgSslMode::VerifyCa)),
+        };
+        let why = "verify-ca also accepts any certificate from the system's authorities. Use verify-full.";
+        ignores_host.then(|| Problem::warning(URL.name, why))
+    }
+
+    /// Users of PgBouncer set this parameter. Each transaction may then get another session.
+    pub(super) fn is_pooled(&self) -> bool {
+        self.dialect == Dialect::Postgres && self.parameter("prepareThreshold") == Some("0")
+    }
+
+    /// The zone that the URL gives MySQL's session. Where the drivers take that of the JVM, it is UTC.
+    pub(super) fn session_zone(&self) -> Option<&str> {
+        let is_forced = self.flag("forceConnectionTimeZoneToSession") == Some(true);
+        let forced = is_forced.then(|| self.url_zone().unwrap_or("LOCAL"));
+        match self.parameter("timezone").filter(|_| self.is_mariadb).or(forced)? {
+            "SERVER" | "disable" | "disabled" => None,
+            "LOCAL" | "auto" | "UTC" | "GMT" | "Z" => Some("+00:00"),
+            name => Some(name.trim_start_matches("GMT").trim_start_matches("UTC")),
         }
     }
 
@@ -43,7 +55,9 @@ impl Address {
 
     pub(super) fn mysql_options(&self, host: &str, port: u16) -> Result<MySqlConnectOptions, String> {
         let mut options = MySqlConnectOptions::new().host(host).port(port).ssl_mode(self.mysql_ssl_mode()?);
-        options = options.pipes_as_concat(false).statement_cache_capacity(CACHED_STATEMENTS);
+        options = options.pipes_as_concat(false).timezone(None).statement_cache_capacity(CACHED_STATEMENTS);
+        let collation = self.parameter("connectionCollation").filter(|name| name.starts_with("utf8mb4"));
+        options = with(options, collation, MySqlConnectOptions::collation);
         options = with(options, self.user.as_deref(), MySqlConnectOptions::username);
         options = with(options, self.password.as_deref(), MySqlConnectOptions::password);
         options = with(options, self.database.as_deref(), MySqlConnectOptions::database);
@@ -61,7 +75,12 @@ impl Address {
 
     pub(super) fn postgres_options(&self, host: &str, port: u16) -> Result<PgConnectOptions, String> {
         let mut options = PgConnectOptions::new_without_pgpass().host(host).port(port);
-        options = options.ssl_mode(self.postgres_ssl_mode()?).statement_cache_capacity(CACHED_STATEMENTS);
+        // Without a cache, sqlx gives statements no name.
+        let cached = if self.is_pooled() { 0 } else { CACHED_STATEMENTS };
+        options = options.ssl_mode(self.postgres_ssl_mode()?).statement_cache_capacity(cached);
+        if let Some(variables) = self.parameter("options").and_then(server_options) {
+            options = options.options(variables);
+        }
         options = options.application_name(self.parameter("ApplicationName").unwrap_or("klamm"));
         options = with(options, self.user.as_deref(), PgConnectOptions::username);
         options = with(options, self.password.as_deref(), PgConnectOptions::password);
@@ -79,6 +98,17 @@ impl Address {
     }
 
     fn mysql_ssl_mode(&self) -> Result<MySqlSslMode, String> {
+        // For MariaDB's driver this parameter verifies, and overrides sslMode.
+        if self.is_mariadb && self.flag("useSsl") == Some(true) {
+            return Ok(
+                match (self.flag("trustServerCertificate"), self.flag("disableSslHostnameVerification")) {
+                    (Some(true), _) => MySqlSslMode::Required,
+                    (_, Some(true)) => MySqlSslMode::VerifyCa,
+                    _ => MySqlSslMode::VerifyIdentity,
+                },
+            );
+        }
+
         let Some(mode) = self.parameter("sslMode") else {
             let verifies = self.flag("verifyServerCertificate") == Some(true)
                 || self.parameter("serverSslCert").is_some();
@@ -90,11 +120,11 @@ impl Address {
             });
         };
         match mode.to_lowercase().replace('-', "_").as_str() {
-            "disabled" | "disable" => Ok(MySqlSslMode::Disabled),
+            "disabled" | "disable" | "false" | "0" => Ok(MySqlSslMode::Disabled),
             "preferred" => Ok(MySqlSslMode::Preferred),
             "required" | "trust" => Ok(MySqlSslMode::Required),
             "verify_ca" => Ok(MySqlSslMode::VerifyCa),
-            "verify_identity" | "verify_full" => Ok(MySqlSslMode::VerifyIdentity),
+            "verify_identity" | "verify_full" | "true" | "1" => Ok(MySqlSslMode::VerifyIdentity),
             _ => {
                 Err("sslMode must be DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY".to_owned())
             }
@@ -114,5 +144,29 @@ fn with<'a, O>(options: O, value: Option<&'a str>, set: impl FnOnce(O, &'a str) 
     match value {
         Some(value) => set(options, value),
         None => options,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_verifies_what_its_driver_does() {
+        for (url, mode, expected) in [
+            ("mysql://a?useSSL=true", None, "Required"),
+            ("mysql://a?sslMode=DISABLED", Some("VERIFY_CA"), "VerifyCa"),
+            ("mariadb://a?useSsl=true", None, "VerifyIdentity"),
+            ("mariadb://a?useSSL&serverSslCert=a.pem", Some("trust"), "VerifyIdentity"),
+            ("mariadb://a?useSsl=1&disableSslHostnameVerification=true", None, "VerifyCa"),
+            ("mariadb://a?useSsl=true&trustServerCertificate=true", None, "Required"),
+        ] {
+            let mut settings =
+                klamm_connect_core::Settings::from([("connection.url", &*format!("jdbc:{url}"))]);
+            settings.0.extend(mode.map(|mode| ("connection.sslMode".to_owned(), mode.to_owned())));
+
+            let mode = Address::of(&settings).unwrap().mysql_ssl_mode().unwrap();
+            assert_eq!(format!("{mode:?}"), expected, "{url}");
+        }
     }
 }

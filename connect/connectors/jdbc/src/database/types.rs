@@ -5,19 +5,30 @@ pub enum SqlType {
     Boolean,
     /// The bits of the smallest signed integer that holds all values.
     Integer(u8),
+    /// MySQL's `TINYINT(1)`, which is also its `BOOLEAN`.
+    Flag {
+        is_unsigned: bool,
+    },
+    UnsignedMedium,
     /// MySQL's `BIGINT UNSIGNED`.
     Unsigned,
     /// MySQL's `BIT`, with its width.
     Bits(u8),
+    /// PostgreSQL's `bit`, with its width, or -1.
+    BitString(i32),
     Float32,
     Float64,
     Decimal {
         precision: i32,
         scale: i32,
     },
+    /// PostgreSQL's `numeric` in which each value has its own scale.
+    Number,
+    Money,
     Date,
     Year,
     Time,
+    ZonedTime,
     /// MySQL's `TIME`, from -838 to 838 hours.
     Duration,
     /// A timestamp without a zone.
@@ -26,8 +37,9 @@ pub enum SqlType {
     Bytes,
     /// An array of PostgreSQL.
     Array,
-    /// Also each type without a counterpart in Connect, as the database prints it.
     Text,
+    /// A type of PostgreSQL that the Java connector leaves out.
+    Other,
 }
 
 impl SqlType {
@@ -36,6 +48,7 @@ impl SqlType {
         match (name, is_unsigned) {
             ("tinyint" | "boolean", false) => Self::Integer(8),
             ("tinyint", true) | ("smallint", false) => Self::Integer(16),
+            ("mediumint", true) => Self::UnsignedMedium,
             ("smallint" | "mediumint", _) | ("int", false) => Self::Integer(32),
             ("int", true) | ("bigint", false) => Self::Integer(64),
             ("bigint", true) => Self::Unsigned,
@@ -54,7 +67,7 @@ impl SqlType {
     }
 
     /// `name` is that of `format_type`, and `modifier` the column's `atttypmod`.
-    pub(super) fn of_postgres(name: &str, modifier: i32) -> Self {
+    pub(super) fn of_postgres(name: &str, modifier: i32, is_enum: bool) -> Self {
         match name {
             "boolean" => Self::Boolean,
             "smallint" => Self::Integer(16),
@@ -62,25 +75,42 @@ impl SqlType {
             "bigint" | "oid" => Self::Integer(64),
             "real" => Self::Float32,
             "double precision" => Self::Float64,
-            // The scale has 11 bits with a sign. Without a modifier each value has its own scale, and stays text.
+            // The scale has 11 bits with a sign.
             "numeric" if modifier >= 4 => Self::Decimal {
                 precision: (modifier - 4) >> 16,
                 scale: (((modifier - 4) & 0x7ff) ^ 1024) - 1024,
             },
+            "numeric" => Self::Number,
+            "money" => Self::Money,
+            "\"bit\"" => Self::BitString(modifier),
+            "time with time zone" => Self::ZonedTime,
             "date" => Self::Date,
             "time without time zone" => Self::Time,
             "timestamp without time zone" => Self::Local,
             "timestamp with time zone" => Self::Instant,
             "bytea" => Self::Bytes,
             _ if name.ends_with("[]") => Self::Array,
-            _ => Self::Text,
+            _ if is_enum || POSTGRES_TEXT.contains(&name) => Self::Text,
+            _ => Self::Other,
+        }
+    }
+
+    /// The legacy mapping tells fewer types apart.
+    pub(super) fn legacy(self) -> Self {
+        match self {
+            Self::Flag { is_unsigned } => Self::Integer(if is_unsigned { 16 } else { 8 }),
+            Self::UnsignedMedium => Self::Integer(32),
+            Self::BitString(_) | Self::Number | Self::Money | Self::ZonedTime | Self::Other => Self::Text,
+            kind => kind,
         }
     }
 
     pub fn is_integer(self) -> bool {
-        matches!(self, Self::Integer(_) | Self::Unsigned | Self::Decimal { scale: 0, .. })
+        matches!(self.legacy(), Self::Integer(_) | Self::Unsigned | Self::Decimal { scale: 0, .. })
     }
 }
 
+const POSTGRES_TEXT: &[&str] =
+    &["text", "character varying", "bpchar", "name", "\"char\"", "json", "jsonb", "uuid", "xml"];
 const MYSQL_BINARY: &[&str] =
     &["binary", "blob", "vector", "geometry", "point", "linestring", "polygon", "collection"];

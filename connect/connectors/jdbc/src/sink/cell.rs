@@ -3,16 +3,19 @@
 use crate::{
     database::{Dialect, Parameter, SqlType},
     rest::Rest,
-    time::{self, Zone},
+    style::{Style, Times},
+    time::{self, DAY},
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
-use bigdecimal::BigDecimal;
+use bigdecimal::{BigDecimal, RoundingMode};
 use klamm_connect_core::Value;
 use serde_json::Value as Json;
 
 pub struct Encoder {
     pub dialect: Dialect,
-    pub zone: Zone,
+    pub times: Times,
+    /// A date is the day that the zone has at midnight in UTC.
+    pub has_zoned_dates: bool,
 }
 
 impl Encoder {
@@ -22,6 +25,9 @@ impl Encoder {
         Ok(match value {
             Value::Null => Parameter::Null,
             Value::Bytes(bytes) if self.dialect == Dialect::MySql => Parameter::Bytes(bytes.to_vec()),
+            Value::Boolean(flag) if self.dialect == Dialect::MySql && self.is_java() && !is_typed => {
+                Parameter::Text(u8::from(*flag).to_string())
+            }
             _ if !is_typed => Parameter::Text(self.text(value, rest, target)?),
             Value::Boolean(flag) => Parameter::Signed((*flag).into()),
             Value::Int8(number) => Parameter::Signed((*number).into()),
@@ -29,11 +35,16 @@ impl Encoder {
             Value::Int32(number) => Parameter::Signed((*number).into()),
             Value::Int64(bits) if rest == Some(Rest::Unsigned) => Parameter::Unsigned(bits.cast_unsigned()),
             Value::Int64(number) => Parameter::Signed(*number),
+            // The drivers send the shortest digits.
+            Value::Float32(number) if self.is_java() && target != SqlType::Float32 => {
+                finite(number.to_string().parse().unwrap_or(f64::NAN))?
+            }
+            Value::Float64(number) if self.is_java() && target.is_integer() => finite(number.round())?,
             Value::Float32(number) => finite((*number).into())?,
             Value::Float64(number) => finite(*number)?,
             Value::Decimal(number) => Parameter::Decimal(number.clone()),
             Value::Date(days) if target == SqlType::Year => {
-                Parameter::Signed(time::year_month_day((*days).into()).0)
+                Parameter::Signed(self.times.calendar.year_month_day((*days).into()).0)
             }
             Value::String(text) if target.is_integer() => match (text.parse(), text.parse()) {
                 (Ok(number), _) => Parameter::Signed(number),
@@ -44,20 +55,33 @@ impl Encoder {
         })
     }
 
+    fn is_java(&self) -> bool {
+        self.times.style == Style::Java
+    }
+
     fn text(&self, value: &Value, rest: Option<Rest>, target: SqlType) -> Result<String, String> {
+        let calendar = self.times.calendar;
+        let is_whole = matches!(target, SqlType::Integer(_));
         let micros = |millis: i64| {
             let rest = if let Some(Rest::Micros(micros)) = rest { micros } else { 0 };
             let sum = millis.checked_mul(1000).and_then(|micros| micros.checked_add(rest));
             sum.ok_or("the time is out of range")
         };
         Ok(match value {
-            Value::Boolean(flag) if target == SqlType::Text => flag.to_string(),
+            Value::Boolean(flag) if matches!(target, SqlType::Text | SqlType::Other) => flag.to_string(),
             Value::Boolean(flag) => u8::from(*flag).to_string(),
             Value::Int8(number) => number.to_string(),
             Value::Int16(number) => number.to_string(),
             Value::Int32(number) => number.to_string(),
             Value::Int64(bits) if rest == Some(Rest::Unsigned) => bits.cast_unsigned().to_string(),
             Value::Int64(number) => number.to_string(),
+            // PostgreSQL converts a number so when it assigns one, but does not when it parses a text.
+            Value::Float32(number) if is_whole => number.round_ties_even().to_string(),
+            Value::Float64(number) if is_whole => number.round_ties_even().to_string(),
+            Value::Decimal(number) if is_whole => decimal(&number.with_scale_round(0, RoundingMode::HalfUp)),
+            Value::Float32(number) if target == SqlType::Float64 && self.is_java() => {
+                f64::from(*number).to_string()
+            }
             Value::Float32(number) => number.to_string(),
             Value::Float64(number) => number.to_string(),
             Value::Decimal(number) => decimal(number),
@@ -70,16 +94,29 @@ impl Encoder {
             Value::Bytes(bytes) => hex(bytes),
             Value::Date(i32::MAX) | Value::Timestamp(time::INFINITY) => "infinity".to_owned(),
             Value::Date(i32::MIN) | Value::Timestamp(time::MINUS_INFINITY) => "-infinity".to_owned(),
-            Value::Date(days) if target.is_integer() => match time::year_month_day((*days).into()) {
-                (year, 1, 1) => year.to_string(),
-                _ => return Err("a date does not fit an integer column".to_owned()),
-            },
-            Value::Date(days) => time::format_date((*days).into()),
-            Value::Time(millis) => time::format_time(micros((*millis).into())?),
-            Value::Timestamp(millis) if target == SqlType::Instant => {
-                time::format_timestamp(micros(*millis)?)
+            Value::Date(days) if target.is_integer() => {
+                match self.times.calendar.year_month_day((*days).into()) {
+                    (year, 1, 1) => year.to_string(),
+                    _ => return Err("a date does not fit an integer column".to_owned()),
+                }
             }
-            Value::Timestamp(millis) => time::format_timestamp(self.zone.to_local(micros(*millis)?)),
+            Value::Date(days) if self.has_zoned_dates => {
+                let midnight = micros(i64::from(*days) * (DAY / 1000))?;
+                time::format_date(self.times.to_shown(SqlType::Local, midnight).div_euclid(DAY), calendar)
+            }
+            Value::Date(days) => time::format_date((*days).into(), calendar),
+            Value::Time(millis) => {
+                let offset = if target == SqlType::ZonedTime { 0 } else { self.times.time_offset() };
+                let shown = if offset == 0 {
+                    (*millis).into()
+                } else {
+                    (i64::from(*millis) + offset / 1000).rem_euclid(DAY / 1000)
+                };
+                time::format_time(micros(shown)?)
+            }
+            Value::Timestamp(millis) => {
+                time::format_timestamp_in(self.times.to_shown(target, micros(*millis)?), calendar)
+            }
             Value::Array(items) if target == SqlType::Array => {
                 let items: Result<Vec<_>, _> = items.iter().map(|item| self.array_item(item)).collect();
                 format!("{{{}}}", items?.join(","))

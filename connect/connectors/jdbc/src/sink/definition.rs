@@ -29,29 +29,26 @@ pub fn add_column(dialect: Dialect, table: &TableName, name: &str, part: &Part) 
 }
 
 fn column(dialect: Dialect, name: &str, part: &Part) -> String {
+    let origin = part.origin.as_deref().unwrap_or_default();
     let kind = match dialect {
-        Dialect::MySql => mysql_type(&part.schema, part.is_key),
-        Dialect::Postgres => postgres_type(&part.schema),
+        Dialect::MySql => mysql_type(&part.schema, origin, part.is_key),
+        Dialect::Postgres => postgres_type(&part.schema, origin),
     };
     format!("{} {kind}", dialect.quote(name))
 }
 
-fn origin(schema: &Schema) -> &str {
-    schema.parameters.get(rest::TYPE_PARAMETER).map_or("", String::as_str)
-}
-
-fn postgres_type(schema: &Schema) -> String {
+fn postgres_type(schema: &Schema, origin: &str) -> String {
     let name = match (schema.logical(), &schema.kind) {
         (Some(Logical::Decimal { .. }), _) => "NUMERIC",
-        (Some(Logical::Date), _) if origin(schema) == rest::YEAR => "SMALLINT",
+        (Some(Logical::Date), _) if origin == rest::YEAR => "SMALLINT",
         (Some(Logical::Date), _) => "DATE",
-        (Some(Logical::Time), _) if origin(schema) == rest::DURATION => "INTERVAL",
+        (Some(Logical::Time), _) if origin == rest::DURATION => "INTERVAL",
         (Some(Logical::Time), _) => "TIME",
         (Some(Logical::Timestamp), _) => "TIMESTAMP",
         (None, Kind::Boolean) => "BOOLEAN",
         (None, Kind::Int8 | Kind::Int16) => "SMALLINT",
         (None, Kind::Int32) => "INT",
-        (None, Kind::Int64) if origin(schema) == rest::UNSIGNED => "NUMERIC(20)",
+        (None, Kind::Int64) if origin == rest::UNSIGNED => "NUMERIC(20)",
         (None, Kind::Int64) => "BIGINT",
         (None, Kind::Float32) => "REAL",
         (None, Kind::Float64) => "DOUBLE PRECISION",
@@ -60,28 +57,28 @@ fn postgres_type(schema: &Schema) -> String {
         (None, Kind::Array(item))
             if !matches!(item.kind, Kind::Array(_) | Kind::Map(..) | Kind::Struct(_)) =>
         {
-            return format!("{}[]", postgres_type(item));
+            return format!("{}[]", postgres_type(item, ""));
         }
         (None, Kind::Array(_) | Kind::Map(..) | Kind::Struct(_)) => "JSONB",
     };
     name.to_owned()
 }
 
-fn mysql_type(schema: &Schema, is_key: bool) -> String {
+fn mysql_type(schema: &Schema, origin: &str, is_key: bool) -> String {
     let name = match (schema.logical(), &schema.kind) {
         (Some(Logical::Decimal { scale: scale @ ..=30 }), _) => {
             return format!("DECIMAL(65, {})", scale.max(0));
         }
         // A DECIMAL would round it.
         (Some(Logical::Decimal { .. }), _) => "TEXT",
-        (Some(Logical::Date), _) if origin(schema) == rest::YEAR => "YEAR",
+        (Some(Logical::Date), _) if origin == rest::YEAR => "YEAR",
         (Some(Logical::Date), _) => "DATE",
         (Some(Logical::Time), _) => "TIME(6)",
         (Some(Logical::Timestamp), _) => "DATETIME(6)",
         (None, Kind::Boolean | Kind::Int8) => "TINYINT",
         (None, Kind::Int16) => "SMALLINT",
         (None, Kind::Int32) => "INT",
-        (None, Kind::Int64) if origin(schema) == rest::UNSIGNED => "BIGINT UNSIGNED",
+        (None, Kind::Int64) if origin == rest::UNSIGNED => "BIGINT UNSIGNED",
         (None, Kind::Int64) => "BIGINT",
         (None, Kind::Float32) => "FLOAT",
         (None, Kind::Float64) => "DOUBLE",

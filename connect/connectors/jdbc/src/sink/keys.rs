@@ -1,6 +1,6 @@
 //! The settings of the sink.
 
-use crate::database::{ATTEMPTS, CALENDAR, CREDENTIALS, DIALECT, PASSWORD, TIME_ZONE, URL, USER};
+use crate::database::{ATTEMPTS, CALENDAR, CREDENTIALS, DIALECT, MAPPING, PASSWORD, TIME_ZONE, URL, USER};
 use klamm_connect_core::{Key, Type};
 
 const COUNT: Type = Type::Int(0, i32::MAX as i64);
@@ -30,8 +30,12 @@ pub const DELETE: Key = Key::new(
     "false",
     "A record without a value deletes its row. It needs pk.mode=record_key.",
 );
-pub const TABLE: Key =
-    Key::new("table.name.format", Type::String, "${topic}", "The table, as `table` or `schema.table`.");
+pub const TABLE: Key = Key::new(
+    "table.name.format",
+    Type::String,
+    "${topic}",
+    "The table, as `table` or `schema.table`. Parts may have quotes.",
+);
 pub const CREATE: Key = Key::new("auto.create", Type::Boolean, "false", "Creates a missing table.");
 pub const EVOLVE: Key =
     Key::new("auto.evolve", Type::Boolean, "false", "Adds missing columns. They allow NULL.");
@@ -59,7 +63,14 @@ pub const DEFAULTS: Key = Key::new(
 pub const DATE_ZONE: Key = Key::optional(
     "date.timezone",
     Type::Choice(&["DB_TIMEZONE", "UTC"]),
-    "A date keeps its day, as with UTC. DB_TIMEZONE needs Java if db.timezone is another zone.",
+    "A date keeps its day, as with UTC. DB_TIMEZONE writes the day before if db.timezone is west of UTC.",
+);
+
+pub const RETRIES: Key = Key::new(
+    "max.retries",
+    COUNT,
+    "10",
+    "How often a batch is repeated that misses a table or a column. Outages have no limit.",
 );
 
 pub const JAVA_ONLY: &[&str] = &[
@@ -92,6 +103,7 @@ pub const ALL: &[Key] = &[
     DIALECT,
     CREDENTIALS,
     CALENDAR,
+    MAPPING,
     DATE_ZONE,
     Key::optional(
         "timestamp.precision.mode",
@@ -100,7 +112,7 @@ pub const ALL: &[Key] = &[
     ),
     Key::optional("mssql.use.merge.holdlock", Type::Boolean, "No effect: it belongs to SQL Server."),
     Key::optional("table.types", Type::List, "No effect: any table or view is written."),
-    Key::optional("max.retries", COUNT, "No effect: attempts have no limit."),
+    RETRIES,
     Key::optional("retry.backoff.ms", COUNT, "No effect: the worker chooses the pause."),
     Key::optional(
         "connection.backoff.ms",

@@ -1,7 +1,7 @@
 //! Which parts of a record become columns.
 
 use super::keys;
-use crate::database::list_names;
+use crate::{database::list_names, rest};
 use klamm_connect_api::SinkRecord;
 use klamm_connect_core::{Data, Kind, Schema, SchemaRef, Settings, Value};
 use std::borrow::Cow;
@@ -21,6 +21,8 @@ pub struct Part {
     pub name: String,
     pub schema: SchemaRef,
     pub is_key: bool,
+    /// The type in the source's database, if the field does not tell it.
+    pub origin: Option<String>,
     place: Place,
 }
 
@@ -63,8 +65,13 @@ pub fn parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, Stri
         let is_wanted = wanted.is_empty() || wanted.contains(&field.name.as_str());
         if is_wanted && !parts.iter().any(|part| part.name == field.name) {
             let (name, schema) = (field.name.clone(), field.schema.clone());
-            parts.push(Part { name, schema, is_key: false, place: Place::ValueField(index) });
+            parts.push(Part { name, schema, is_key: false, origin: None, place: Place::ValueField(index) });
         }
+    }
+    for part in &mut parts {
+        let of_row =
+            value.schema.as_ref().and_then(|row| row.parameters.get(&rest::type_parameter(&part.name)));
+        part.origin = of_row.or(part.schema.parameters.get(rest::TYPE_PARAMETER)).cloned();
     }
     if parts.is_empty() {
         let names = list_names(fields.iter().map(|field| &field.name));
@@ -75,7 +82,8 @@ pub fn parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, Stri
 
 fn key_parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, String> {
     let names = settings.list(&keys::PK_FIELDS);
-    let part = |name: &str, schema, place| Part { name: name.to_owned(), schema, is_key: true, place };
+    let part =
+        |name: &str, schema, place| Part { name: name.to_owned(), schema, is_key: true, origin: None, place };
     let (what, data, place): (_, _, fn(usize) -> Place) = match settings.choice(&keys::PK_MODE) {
         "record_key" => ("key", &record.record.key, Place::KeyField),
         "record_value" => ("value", &record.record.value, Place::ValueField),

@@ -4,11 +4,13 @@ mod cell;
 mod definition;
 mod keys;
 mod layout;
+mod names;
 mod plan;
 mod statement;
 mod task;
 
-use crate::database::{Address, Database, Failure, PARAMETERS, TIME_ZONE, URL, java_only, list_names};
+use crate::database::{Address, Database, Failure, PARAMETERS, TIME_ZONE, java_only, list_names};
+use crate::style::{Style, Times};
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
 use klamm_connect_core::{Key, Problem, Settings};
 
@@ -30,7 +32,8 @@ impl Plugin for Sink {
     }
 
     fn check(&self, settings: &Settings) -> Vec<Problem> {
-        let mut problems = Vec::from_iter(settings.get(&URL).and_then(|_| Address::of(settings).err()));
+        let mut problems = Address::check(settings);
+        problems.extend(Address::of(settings).ok().and_then(|address| check_zone(settings, &address)));
         let mut refuse = |key: &Key, why: &str| problems.push(Problem::error(key.name, why));
         let (pk_mode, insert_mode) = (settings.choice(&keys::PK_MODE), settings.choice(&keys::INSERT_MODE));
         if pk_mode == "none" && matches!(insert_mode, "upsert" | "update") {
@@ -55,14 +58,7 @@ impl Plugin for Sink {
     }
 
     fn java_only(&self, settings: &Settings) -> Vec<Problem> {
-        let mut problems = java_only(settings, keys::JAVA_ONLY);
-        // Java takes a date as midnight in UTC, which is the day before in a zone west of it.
-        if settings.choice(&keys::DATE_ZONE) == "DB_TIMEZONE"
-            && !matches!(settings.text(&TIME_ZONE), "" | "UTC")
-        {
-            problems.push(Problem::needs_java(keys::DATE_ZONE.name));
-        }
-        problems
+        java_only(settings, keys::JAVA_ONLY)
     }
 
     async fn probe(&self, settings: &Settings) -> Vec<Problem> {
@@ -79,6 +75,20 @@ impl Plugin for Sink {
     }
 }
 
+/// Warns where the Java connector, or Klamm at 309b13e5, writes other times with the same settings.
+fn check_zone(settings: &Settings, address: &Address) -> Option<Problem> {
+    let [java, legacy] =
+        [Style::Java, Style::Legacy].map(|style| Times::of(settings, address, style).zone.to_local(0));
+
+    if java != legacy && Style::given(settings).is_none() {
+        let why = "is missing, so timestamps are written in UTC. The zone of the URL converts nothing.";
+        return Some(Problem::warning(TIME_ZONE.name, why));
+    }
+    let why = "is missing, so a date keeps its day. In this zone the Java connector writes the day before.";
+    (java < 0 && settings.get(&keys::DATE_ZONE).is_none())
+        .then(|| Problem::warning(keys::DATE_ZONE.name, why))
+}
+
 async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<Problem>, Failure> {
     let connection = database.connection().await?;
     let given = |name: &str| settings.0.get(name).map_or("", |value| value.trim());
@@ -89,7 +99,7 @@ async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<Probl
         return Ok(problems);
     }
     for topic in given("topics").split(',').map(str::trim).filter(|topic| !topic.is_empty()) {
-        let (table, columns) = plan::find_table(settings, connection, topic).await?;
+        let (table, columns) = names::find_table(settings, connection, topic).await?;
         if columns.is_empty() {
             let tables = connection.tables(&table.schema).await?;
             let existing = list_names(tables.iter().map(|(table, _)| &table.name));

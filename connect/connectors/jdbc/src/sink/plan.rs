@@ -4,10 +4,11 @@ use super::{
     cell::Encoder,
     definition, keys,
     layout::{self, Part},
+    names::{find_table, fold},
     statement::{Action, Target},
 };
 use crate::{
-    database::{Cause, Column, Connection, Dialect, Failure, Parameter, TableName, find_column, list_names},
+    database::{Cause, Column, Connection, Failure, Parameter, TableName, find_column, list_names},
     rest::Rest,
 };
 use klamm_connect_api::SinkRecord;
@@ -105,48 +106,6 @@ impl Plan {
 
 pub fn missing_table(table: &TableName) -> String {
     format!("the table {table} does not exist. Create it, or set auto.create=true")
-}
-
-/// The columns are empty if the table does not exist. A dot that comes from the topic separates a schema only if that
-/// table exists, so that a topic such as `mysql.orders` can have a table of its name.
-pub async fn find_table(
-    settings: &Settings,
-    connection: &mut Connection,
-    topic: &str,
-) -> Result<(TableName, Vec<Column>), Failure> {
-    let (dialect, format) = (connection.dialect, settings.text(&keys::TABLE));
-    let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '_' };
-    let normalized: String = format.replace("${topic}", topic).chars().map(plain).collect();
-    let format = if settings.flag(&keys::NORMALIZE) { normalized.as_str() } else { format };
-    let expand = |part: &str| fold(settings, dialect, &part.replace("${topic}", topic));
-    let table = match format.rsplitn(3, '.').collect::<Vec<_>>()[..] {
-        [name, schema, ..] => TableName { schema: expand(schema), name: expand(name) },
-        _ => TableName { schema: connection.current_schema().await?, name: expand(format) },
-    };
-    if table.schema.is_empty() {
-        return Err(Failure::other(
-            "the URL selects no existing database or schema, nor does table.name.format",
-        ));
-    }
-    dialect.check_name(&table.schema).and(dialect.check_name(&table.name)).map_err(Failure::other)?;
-    let columns = connection.columns(&table).await?;
-    if let (true, false, Some((schema, name))) =
-        (columns.is_empty(), format.contains('.'), table.name.split_once('.'))
-    {
-        let qualified = TableName { schema: schema.to_owned(), name: name.to_owned() };
-        // The list has no tables of the system.
-        if connection.tables(schema).await?.iter().any(|(table, _)| *table == qualified) {
-            let columns = connection.columns(&qualified).await?;
-            return Ok((qualified, columns));
-        }
-    }
-    Ok((table, columns))
-}
-
-fn fold(settings: &Settings, dialect: Dialect, name: &str) -> String {
-    let is_unquoted = settings.choice(&keys::QUOTE) == "never" || !settings.flag(&keys::AIVEN_QUOTE);
-    let folds = dialect == Dialect::Postgres && is_unquoted;
-    if folds { name.to_ascii_lowercase() } else { name.to_owned() }
 }
 
 /// Returns the columns after the statement. Another task may run the same statement at the same time. Only the

@@ -53,7 +53,15 @@ impl Target {
             bytes += row.size();
             bytes <= MOST_BYTES
         };
-        let count = rows.iter().take(most).take_while(fits).count().max(1);
+        // A statement of PostgreSQL can change a row only once, and triggers must see each change.
+        let allows_repeats =
+            self.dialect == Dialect::MySql || matches!(self.action, Action::Insert | Action::Delete);
+        let mut keys = HashSet::new();
+        let distinct = rows.iter().take_while(|&row| {
+            allows_repeats || keys.insert(row.cells[..self.keys].iter().map(text).collect::<Vec<_>>())
+        });
+
+        let count = distinct.take(most).take_while(fits).count().max(1);
         match (self.dialect, self.action) {
             (Dialect::Postgres, _) => count,
             (Dialect::MySql, Action::Update) => 1,
@@ -129,23 +137,10 @@ impl Target {
             }
             Action::Delete => format!("DELETE FROM {table} t USING {input} WHERE {is_row}"),
         };
-        let rows = self.last_of_each_key(rows);
+
         let column =
             |number: &usize| rows.iter().map(|row| text(&row.cells[*number]).map(str::to_owned)).collect();
         Statement { sql, parameters: numbers.iter().map(|number| Parameter::Texts(column(number))).collect() }
-    }
-
-    /// A statement of PostgreSQL can change a row only once.
-    fn last_of_each_key<'a>(&self, rows: &'a [Row]) -> Vec<&'a Row> {
-        if matches!(self.action, Action::Insert | Action::Delete) {
-            return rows.iter().collect();
-        }
-        let mut seen = HashSet::with_capacity(rows.len());
-        let is_last =
-            |row: &&'a Row| seen.insert(row.cells[..self.keys].iter().map(text).collect::<Vec<_>>());
-        let mut last: Vec<&Row> = rows.iter().rev().filter(is_last).collect();
-        last.reverse();
-        last
     }
 
     fn names(&self) -> Vec<String> {

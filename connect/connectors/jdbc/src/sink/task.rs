@@ -3,7 +3,11 @@
 //! 1. Each record gets a plan. Tables are created and extended here, because MySQL commits when it does so.
 //! 2. One transaction writes all rows in their order. So a batch that is repeated after an outage is doubled only if
 //!    the answer to its commit was lost.
-//! 3. A statement that fails for a row is rolled back to a savepoint and halved, until that row is alone.
+//! 3. A statement that fails for a row is halved, until that row is alone. PostgreSQL needs savepoints for this, which
+//!    triple the round trips, so it gets them only in a second attempt.
+//! 4. The tables are described again before the commit, and before a record is called bad. A plan that is outdated
+//!    may have cut values without an error, so the batch then starts again. The transaction's locks keep the tables
+//!    as they are between this check and the commit.
 
 use super::{
     cell::Encoder,
@@ -13,11 +17,14 @@ use super::{
 };
 use crate::{
     database::{Address, Cause, Connection, Database, Dialect, Failure},
-    time::Zone,
+    style::{Style, Times},
 };
 use klamm_connect_api::{Error, Rejected, Result, SinkRecord, SinkTask, async_trait};
-use klamm_connect_core::{DataError, Settings};
-use std::{collections::HashMap, sync::Arc};
+use klamm_connect_core::{DataError, Settings, common};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 const PLANS_OF_A_TOPIC: usize = 16;
 
@@ -28,6 +35,8 @@ pub struct Task {
     plans: HashMap<Arc<str>, Vec<Arc<Plan>>>,
     /// The bytes that the server accepts in a request. It closes the connection after more, which looks like an outage.
     largest_request: Option<usize>,
+    /// The attempts at this batch that have missed a table or a column.
+    changes: i64,
 }
 
 /// Consecutive records with the same plan.
@@ -42,12 +51,15 @@ impl SinkTask for Task {
         if records.is_empty() {
             return Ok(Vec::new());
         }
-        self.write(records).await.map_err(|failure| {
+        let rejected = self.write(records).await.map_err(|failure| {
             self.database.disconnect();
             self.plans.clear();
             self.largest_request = None;
-            Error::from(failure)
-        })
+            // The first repetition only replaces the plans.
+            Error::from(failure.counted(&mut self.changes, self.settings.number(&keys::RETRIES) + 1))
+        })?;
+        self.changes = 0;
+        Ok(rejected)
     }
 
     fn writes_through(&self) -> bool {
@@ -57,46 +69,73 @@ impl SinkTask for Task {
 
 impl Task {
     pub fn new(settings: Settings, address: Address) -> Self {
-        let encoder = Encoder { dialect: address.dialect, zone: address.zone.clone().unwrap_or(Zone::UTC) };
+        let times = Times::of(&settings, &address, Style::given(&settings).unwrap_or(Style::Java));
+        let has_zoned_dates = settings.choice(&keys::DATE_ZONE) == "DB_TIMEZONE";
+        let encoder = Encoder { dialect: address.dialect, times, has_zoned_dates };
         Self {
             settings,
             database: Database::new(address),
             encoder,
             plans: HashMap::new(),
             largest_request: None,
+            changes: 0,
         }
     }
 
     async fn write(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>, Failure> {
-        let tolerance = self.settings.0.get("errors.tolerance");
-        let is_tolerant = tolerance.is_some_and(|value| value.trim().eq_ignore_ascii_case("all"));
-        let mut rejects = Rejects { records, is_tolerant, rejected: Vec::new() };
-        let runs = self.encode(records, &mut rejects).await?;
+        loop {
+            let mut rejects = Rejects::new(&self.settings, records);
+            let mut runs = Vec::new();
+            let outcome = self.attempt(records, &mut runs, &mut rejects).await;
+            if let Err(failure @ Failure { cause: Cause::Outage | Cause::Login, .. }) = outcome {
+                return Err(failure);
+            }
+
+            let connection = self.database.connection().await?;
+            if outcome.is_err() {
+                connection.roll_back().await?;
+            }
+            if are_current(connection, &runs).await? {
+                outcome?;
+                connection.commit().await?;
+                rejects.rejected.sort_by_key(|rejected| rejected.index);
+                return Ok(rejects.rejected);
+            }
+
+            connection.roll_back().await?;
+            self.plans.clear();
+        }
+    }
+
+    /// Leaves the transaction open. `runs` gets each plan that was used, also after a failure.
+    async fn attempt(
+        &mut self,
+        records: &[SinkRecord],
+        runs: &mut Vec<Run>,
+        rejects: &mut Rejects<'_>,
+    ) -> Result<(), Failure> {
+        self.encode(records, runs, rejects).await?;
         let most = usize::try_from(self.settings.number(&keys::BATCH)).unwrap_or(1);
         let connection = self.database.connection().await?;
-        // A deferred constraint would fail the commit, which does not tell the row.
-        let is_mysql = connection.dialect == Dialect::MySql;
-        connection.command(if is_mysql { "BEGIN" } else { "BEGIN; SET CONSTRAINTS ALL IMMEDIATE" }).await?;
-        for Run { plan, rows } in &runs {
-            let mut rows = rows.as_slice();
-            while !rows.is_empty() {
-                let (first, rest) = rows.split_at(plan.target.capacity(rows, most));
-                write_rows(connection, &plan.target, first, &mut rejects).await?;
-                rows = rest;
+
+        // MySQL rolls back a failed statement by itself.
+        if connection.dialect == Dialect::Postgres {
+            match write_runs(connection, runs, most, None).await {
+                Err(Failure { cause: Cause::Row, .. }) => connection.roll_back().await?,
+                outcome => return outcome,
             }
         }
-        connection.command("COMMIT").await?;
-        rejects.rejected.sort_by_key(|rejected| rejected.index);
-        Ok(rejects.rejected)
+        write_runs(connection, runs, most, Some(rejects)).await
     }
 
     async fn encode(
         &mut self,
         records: &[SinkRecord],
+        runs: &mut Vec<Run>,
         rejects: &mut Rejects<'_>,
-    ) -> Result<Vec<Run>, Failure> {
-        let largest = self.largest_request().await?;
-        let mut runs: Vec<Run> = Vec::new();
+    ) -> Result<(), Failure> {
+        let largest = self.prepare_session().await?;
+
         for (index, record) in records.iter().enumerate() {
             let plan = match self.plan(record).await {
                 Err(Failure { cause: Cause::Row, message }) => {
@@ -105,19 +144,22 @@ impl Task {
                 }
                 plan => plan?,
             };
-            match (plan.row(&self.encoder, record).map(|cells| Row { index, cells }), runs.last_mut()) {
-                (Err(why), _) => rejects.add(index, why)?,
-                (Ok(row), _) if row.size() > largest => {
+            if !runs.last().is_some_and(|run| Arc::ptr_eq(&run.plan, &plan)) {
+                runs.push(Run { plan, rows: Vec::new() });
+            }
+            let run = runs.last_mut().expect("there is one for the plan");
+            match run.plan.row(&self.encoder, record).map(|cells| Row { index, cells }) {
+                Err(why) => rejects.add(index, why)?,
+                Ok(row) if row.size() > largest => {
                     rejects.add(
                         index,
                         format!("the row is larger than the {largest} bytes that the server accepts"),
                     )?;
                 }
-                (Ok(row), Some(run)) if Arc::ptr_eq(&run.plan, &plan) => run.rows.push(row),
-                (Ok(row), _) => runs.push(Run { plan, rows: vec![row] }),
+                Ok(row) => run.rows.push(row),
             }
         }
-        Ok(runs)
+        Ok(())
     }
 
     async fn plan(&mut self, record: &SinkRecord) -> Result<Arc<Plan>, Failure> {
@@ -138,15 +180,66 @@ impl Task {
         Ok(plan)
     }
 
-    async fn largest_request(&mut self) -> Result<usize, Failure> {
+    /// Returns the size of the largest request.
+    async fn prepare_session(&mut self) -> Result<usize, Failure> {
         const POSTGRES: usize = 1 << 29;
         if self.largest_request.is_none() && self.encoder.dialect == Dialect::MySql {
-            let text =
-                self.database.connection().await?.text("SELECT CAST(@@max_allowed_packet AS CHAR)").await?;
+            let connection = self.database.connection().await?;
+            if self.encoder.times.style == Style::Legacy {
+                connection.set_style(Style::Legacy).await?;
+                connection.command("SET sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO')").await?;
+            }
+
+            let text = connection.text("SELECT CAST(@@max_allowed_packet AS CHAR)").await?;
             self.largest_request = text.parse().ok();
         }
         Ok(self.largest_request.unwrap_or(POSTGRES))
     }
+}
+
+/// True if each column that the plans write to is still as they have found it.
+async fn are_current(connection: &mut Connection, runs: &[Run]) -> Result<bool, Failure> {
+    let mut tables = BTreeMap::new();
+    for Target { table, columns, .. } in runs.iter().map(|run| &run.plan.target) {
+        if !tables.contains_key(table) {
+            tables.insert(table, connection.columns(table).await?);
+        }
+        if !columns.iter().all(|column| tables[table].contains(column)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Without `rejects`, a bad row fails the transaction.
+async fn write_runs(
+    connection: &mut Connection,
+    runs: &[Run],
+    most: usize,
+    mut rejects: Option<&mut Rejects<'_>>,
+) -> Result<(), Failure> {
+    connection.begin().await?;
+    if connection.dialect == Dialect::Postgres {
+        // A deferred constraint would fail the commit, which does not tell the row.
+        connection.command("SET CONSTRAINTS ALL IMMEDIATE").await?;
+    }
+
+    for Run { plan, rows } in runs {
+        let target = &plan.target;
+        let mut rows = rows.as_slice();
+        while !rows.is_empty() {
+            let (first, rest) = rows.split_at(target.capacity(rows, most));
+            if let Some(rejects) = &mut rejects {
+                write_rows(connection, target, first, rejects).await?;
+            } else if let Some(statement) = target.statement(first) {
+                let outcome = connection.run(statement).await;
+                outcome
+                    .map_err(|failure| failure.during(format_args!("cannot write to {}", target.table)))?;
+            }
+            rows = rest;
+        }
+    }
+    Ok(())
 }
 
 async fn write_rows(
@@ -158,7 +251,6 @@ async fn write_rows(
     let mut pending = vec![rows];
     while let Some(rows) = pending.pop() {
         let Some(statement) = target.statement(rows) else { continue };
-        // MySQL rolls back a failed statement by itself.
         let needs_savepoint = target.dialect == Dialect::Postgres;
         if needs_savepoint {
             connection.command("SAVEPOINT statement").await?;
@@ -187,17 +279,34 @@ async fn write_rows(
 struct Rejects<'a> {
     records: &'a [SinkRecord],
     is_tolerant: bool,
+    /// As in Java, a row is left out only if it leaves a trace. One missing column would drop all rows.
+    is_reported: bool,
     rejected: Vec<Rejected>,
 }
 
-impl Rejects<'_> {
+impl<'a> Rejects<'a> {
+    fn new(settings: &Settings, records: &'a [SinkRecord]) -> Self {
+        Self {
+            records,
+            is_tolerant: settings.choice(&common::TOLERANCE) == "all",
+            is_reported: settings.flag(&common::LOG_ENABLE)
+                || !settings.text(&common::DEAD_LETTER_TOPIC).is_empty(),
+            rejected: Vec::new(),
+        }
+    }
+
     /// A task that fails must not commit the other rows, because it gets them again after its restart.
     fn add(&mut self, index: usize, why: String) -> Result<(), Failure> {
-        if !self.is_tolerant {
+        if !self.is_tolerant || !self.is_reported {
+            let hint = if self.is_tolerant {
+                " (errors.tolerance=all skips it only with a dead-letter topic or errors.log.enable=true)"
+            } else {
+                ""
+            };
             let origin = &self.records[index].origin;
             let ((topic, partition), offset) = (&origin.partition, origin.offset);
             return Err(Failure::other(format!(
-                "cannot write offset {offset} of {topic}-{partition}: {why}"
+                "cannot write offset {offset} of {topic}-{partition}: {why}{hint}"
             )));
         }
         self.rejected.push(Rejected { index, reason: DataError(why) });

@@ -7,11 +7,12 @@ use super::{
     tables::{self, Found, Input},
 };
 use crate::database::{Address, Cause, Database, Failure, URL, list_names};
+use crate::style::Style;
 use klamm_connect_core::{Key, Problem, Settings, pattern::Pattern};
 use std::collections::BTreeMap;
 
 pub fn check(settings: &Settings) -> Vec<Problem> {
-    let mut problems = Vec::from_iter(settings.get(&URL).and_then(|_| Address::of(settings).err()));
+    let mut problems = Address::check(settings);
     let mut refuse = |key: &Key, why: &str| problems.push(Problem::error(key.name, why));
     let has = |key: &Key| !settings.text(key).is_empty();
     let mode = Mode::of(settings);
@@ -65,7 +66,8 @@ pub fn check_patterns(settings: &Settings) -> Vec<Problem> {
 
 pub async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<Problem>, Failure> {
     let address = database.address.clone();
-    database.connection().await?;
+    database.connection().await?.pin().await?;
+    let style = Style::given(settings).unwrap_or(Style::Java);
     let (mut problems, inputs) = match tables::query(settings) {
         Some(query) => (Vec::new(), vec![Input::Query(query.to_owned())]),
         // `check` reports these, and no table can be selected without them.
@@ -88,9 +90,8 @@ pub async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<P
             ));
         }
         match input.columns(database.connection().await?).await {
-            Ok(columns) => {
-                problems.extend(Scan::new(settings, &address, input, columns).err().unwrap_or_default())
-            }
+            Ok(columns) => problems
+                .extend(Scan::new(settings, &address, input, &columns, style).err().unwrap_or_default()),
             Err(failure) if failure.cause != Cause::Outage && matches!(input, Input::Query(_)) => {
                 problems.push(Problem::error(keys::QUERY.name, failure.message));
             }

@@ -36,7 +36,7 @@ impl Mode {
 /// Rows are read in the order of time and id. All up to this one have been read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cursor {
-    /// Microseconds, as the column shows them.
+    /// Microseconds on the scan's axis. To and from an offset, they are as the session shows them.
     pub time: Option<i64>,
     /// In the mode `timestamp` it is the primary key, and set only while more rows of this time follow.
     pub id: Option<i128>,
@@ -65,7 +65,7 @@ impl Cursor {
             offset.insert(if is_tie { TIE } else { "incrementing" }.to_owned(), id);
         }
         if let Some(time) = self.time {
-            let instant = zone.to_instant(time) - i64::from(is_tie);
+            let instant = zone.to_instant_or_earlier(time) - i64::from(is_tie);
             offset.insert("timestamp".to_owned(), instant.div_euclid(1000).into());
             offset.insert("timestamp_nanos".to_owned(), (instant.rem_euclid(SECOND) * 1000).into());
         }

@@ -4,10 +4,14 @@ use super::keys;
 use crate::{
     database::{Address, Column, Dialect, SqlType},
     rest::{self, Rest},
-    time::{self, DAY, Zone},
+    style::{Style, Times},
+    time::{self, DAY},
 };
 use bigdecimal::BigDecimal;
-use klamm_connect_core::{Kind, Logical, Schema, Settings, Value};
+use klamm_connect_core::{Kind, Logical, Schema, Settings, Value, calendar::Calendar};
+
+/// The scale that the Java connector gives a `numeric` without one.
+const ANY_SCALE: i32 = 127;
 
 /// The handling of a date of MySQL that is not in the calendar.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -20,7 +24,11 @@ enum ZeroDate {
 #[derive(Clone)]
 pub struct Mapping {
     pub dialect: Dialect,
-    pub zone: Zone,
+    pub times: Times,
+    is_mariadb: bool,
+    /// The driver takes `TINYINT(1)` for a bit, and a bit for a boolean.
+    is_flag_a_bit: bool,
+    is_bit_a_boolean: bool,
     numeric: &'static str,
     granularity: &'static str,
     is_unsigned_precise: bool,
@@ -31,19 +39,27 @@ pub struct Mapping {
 type Decoded = (Value, Option<Rest>);
 
 impl Mapping {
-    pub fn of(settings: &Settings, address: &Address) -> Self {
+    pub fn of(settings: &Settings, address: &Address, style: Style) -> Self {
         let numeric = match settings.choice(&keys::NUMERIC) {
+            // It applies to JDBC's NUMERIC, and MySQL's drivers report DECIMAL.
+            _ if style == Style::Java && address.dialect == Dialect::MySql => "none",
             "" if settings.flag(&keys::NUMERIC_PRECISION) => "precision_only",
             choice => choice,
         };
         let zero_date = match address.parameter("zeroDateTimeBehavior").map(str::to_lowercase).as_deref() {
+            // MariaDB's driver does not have the parameter.
+            _ if style == Style::Java && address.is_mariadb => ZeroDate::Null,
+            None if style == Style::Java => ZeroDate::Fail,
             Some("round") => ZeroDate::Round,
             Some("exception") => ZeroDate::Fail,
             _ => ZeroDate::Null,
         };
         Self {
             dialect: address.dialect,
-            zone: address.zone.clone().unwrap_or(Zone::UTC),
+            times: Times::of(settings, address, style),
+            is_mariadb: address.is_mariadb,
+            is_flag_a_bit: address.flag("tinyInt1isBit") != Some(false),
+            is_bit_a_boolean: address.flag("transformedBitIsBoolean").unwrap_or(address.is_mariadb),
             numeric,
             granularity: settings.choice(&keys::GRANULARITY),
             is_unsigned_precise: settings.choice(&keys::UNSIGNED) == "precise",
@@ -54,7 +70,7 @@ impl Mapping {
 
     /// The SQL that selects a column as [`Mapping::decode`] reads it.
     pub fn expression(&self, column: &Column) -> String {
-        let name = format!("q.{}", self.dialect.quote(&column.name));
+        let name = self.dialect.quote(&column.name);
         match (self.dialect, column.kind) {
             (_, SqlType::Bytes) => name,
             (Dialect::MySql, SqlType::Bits(_)) => format!("CAST(CAST({name} AS UNSIGNED) AS CHAR)"),
@@ -64,17 +80,55 @@ impl Mapping {
             (Dialect::MySql, SqlType::Text) => name,
             (Dialect::MySql, _) => format!("CAST({name} AS CHAR)"),
             // A cast changes some values: it trims char(n), and appends a mask to inet.
-            (Dialect::Postgres, SqlType::Text) => {
+            (Dialect::Postgres, SqlType::Text | SqlType::Other) => {
                 format!("CASE WHEN num_nulls({name}) = 0 THEN format('%s', {name}) END")
             }
+            (Dialect::Postgres, SqlType::Money) => format!("{name}::numeric::text"),
+            (Dialect::Postgres, SqlType::ZonedTime) => format!("({name} AT TIME ZONE 'UTC')::time::text"),
             (Dialect::Postgres, _) => format!("{name}::text"),
+        }
+    }
+
+    /// The types on which the drivers and their parameters have a say.
+    fn java_kind(&self, kind: SqlType) -> SqlType {
+        let bit = if self.is_bit_a_boolean { SqlType::Boolean } else { SqlType::Integer(8) };
+        match kind {
+            SqlType::Flag { is_unsigned } if self.is_flag_a_bit && (self.is_mariadb || !is_unsigned) => bit,
+            SqlType::Flag { is_unsigned } => SqlType::Integer(if is_unsigned { 16 } else { 8 }),
+            SqlType::Bits(1) if self.is_mariadb => bit,
+            SqlType::UnsignedMedium => SqlType::Integer(64),
+            SqlType::Year if !self.is_year_a_date => SqlType::Integer(32),
+            // The driver reads the digits as a decimal number, or as text.
+            SqlType::BitString(..=1) => SqlType::Boolean,
+            SqlType::BitString(2..=8) => SqlType::Integer(8),
+            SqlType::BitString(_) => SqlType::Bytes,
+            SqlType::Money => SqlType::Float64,
+            // It reports no digits, and these fit the smallest integer.
+            SqlType::Number if !matches!(self.numeric, "" | "none") => SqlType::Integer(8),
+            SqlType::Number => SqlType::Decimal { precision: 0, scale: ANY_SCALE },
+            kind => kind,
+        }
+    }
+
+    fn is_java(&self) -> bool {
+        self.times.style == Style::Java
+    }
+
+    /// The value of [`rest::TYPE_PARAMETER`].
+    pub fn origin(&self, column: &Column) -> Option<&'static str> {
+        match self.kind(column) {
+            SqlType::Unsigned => Some(rest::UNSIGNED),
+            SqlType::Year => Some(rest::YEAR),
+            SqlType::Duration => Some(rest::DURATION),
+            _ => None,
         }
     }
 
     /// The type after the settings that choose another.
     pub fn kind(&self, column: &Column) -> SqlType {
         let is_fitted = self.numeric.starts_with("best_fit");
-        match column.kind {
+        let kind = if self.is_java() { self.java_kind(column.kind) } else { column.kind };
+        match kind {
             SqlType::Unsigned | SqlType::Bits(64) if self.is_unsigned_precise => {
                 SqlType::Decimal { precision: 20, scale: 0 }
             }
@@ -104,13 +158,12 @@ impl Mapping {
             schema
         };
         let kind = self.kind(column);
-        let schema = match kind {
+        let mut schema = match kind {
             SqlType::Boolean => Schema::of(Kind::Boolean),
             SqlType::Integer(8) => Schema::of(Kind::Int8),
             SqlType::Integer(16) => Schema::of(Kind::Int16),
             SqlType::Integer(32) => Schema::of(Kind::Int32),
-            SqlType::Integer(_) | SqlType::Bits(_) => Schema::of(Kind::Int64),
-            SqlType::Unsigned => with(Schema::of(Kind::Int64), rest::TYPE_PARAMETER, rest::UNSIGNED),
+            SqlType::Integer(_) | SqlType::Unsigned => Schema::of(Kind::Int64),
             SqlType::Float32 => Schema::of(Kind::Float32),
             SqlType::Float64 => Schema::of(Kind::Float64),
             SqlType::Decimal { precision, scale } => with(
@@ -118,20 +171,24 @@ impl Mapping {
                 Schema::PRECISION,
                 &precision.to_string(),
             ),
-            SqlType::Date => Schema::of_logical(Logical::Date),
-            SqlType::Year => with(Schema::of_logical(Logical::Date), rest::TYPE_PARAMETER, rest::YEAR),
-            SqlType::Time => Schema::of_logical(Logical::Time),
-            SqlType::Duration => {
-                with(Schema::of_logical(Logical::Time), rest::TYPE_PARAMETER, rest::DURATION)
-            }
+            SqlType::Date | SqlType::Year => Schema::of_logical(Logical::Date),
+            SqlType::Time | SqlType::ZonedTime | SqlType::Duration => Schema::of_logical(Logical::Time),
             SqlType::Local | SqlType::Instant => match self.granularity {
                 "connect_logical" => Schema::of_logical(Logical::Timestamp),
                 "micros_long" | "nanos_long" => Schema::of(Kind::Int64),
                 _ => Schema::of(Kind::String),
             },
             SqlType::Bytes => Schema::of(Kind::Bytes),
-            SqlType::Array | SqlType::Text => Schema::of(Kind::String),
+            _ => Schema::of(Kind::String),
         };
+        if self.is_java() {
+            // Java has no such field, and a registry takes a new one only if it is optional.
+            return schema.optional(column.is_nullable || matches!(kind, SqlType::Array | SqlType::Other));
+        }
+
+        if let Some(origin) = self.origin(column) {
+            schema = with(schema, rest::TYPE_PARAMETER, origin);
+        }
         let may_be_zero = self.dialect == Dialect::MySql
             && self.zero_date == ZeroDate::Null
             && matches!(kind, SqlType::Date | SqlType::Local | SqlType::Instant);
@@ -141,9 +198,13 @@ impl Mapping {
     /// `kind` is the result of [`Mapping::kind`]. Returns `None` for a value that its field cannot hold.
     pub fn decode(&self, column: &Column, kind: SqlType, bytes: &[u8]) -> Option<Decoded> {
         let value = match (self.dialect, column.kind) {
-            (_, SqlType::Bytes) => Value::Bytes(bytes.to_vec().into()),
+            _ if kind == SqlType::Bytes => Value::Bytes(bytes.to_vec().into()),
             (Dialect::MySql, SqlType::Float32) => Value::Float32(f32::from_le_bytes(bytes.try_into().ok()?)),
             (Dialect::MySql, SqlType::Float64) => Value::Float64(f64::from_le_bytes(bytes.try_into().ok()?)),
+            (_, SqlType::BitString(_)) if kind == SqlType::Boolean && bytes.len() != 1 => return None,
+            (_, SqlType::Number) if kind.is_integer() => {
+                return self.parse(kind, &decimal(str::from_utf8(bytes).ok()?, 0)?.to_plain_string());
+            }
             _ => return self.parse(kind, str::from_utf8(bytes).ok()?),
         };
         Some((value, None))
@@ -151,49 +212,69 @@ impl Mapping {
 
     fn parse(&self, kind: SqlType, text: &str) -> Option<Decoded> {
         let value = match kind {
-            SqlType::Boolean => Value::Boolean(text == "true"),
+            SqlType::Boolean => Value::Boolean(!matches!(text, "false" | "0")),
             SqlType::Integer(8) => Value::Int8(text.parse().ok()?),
             SqlType::Integer(16) => Value::Int16(text.parse().ok()?),
             SqlType::Integer(32) => Value::Int32(text.parse().ok()?),
-            SqlType::Integer(_) | SqlType::Bits(_) => Value::Int64(text.parse().ok()?),
+            SqlType::Integer(_) => Value::Int64(text.parse().ok()?),
             SqlType::Unsigned => {
                 let bits = text.parse::<u64>().ok()?.cast_signed();
                 return Some((Value::Int64(bits), (bits < 0).then_some(Rest::Unsigned)));
             }
             SqlType::Float32 => Value::Float32(text.parse().ok()?),
             SqlType::Float64 => Value::Float64(text.parse().ok()?),
-            SqlType::Decimal { scale, .. } => {
-                Value::Decimal(text.parse::<BigDecimal>().ok()?.with_scale(scale.into()))
+            SqlType::Decimal { scale, .. } => Value::Decimal(decimal(text, scale)?),
+            SqlType::Year => {
+                Value::Date(self.times.calendar.days(text.parse().ok()?, 1, 1)?.try_into().ok()?)
             }
-            SqlType::Year => Value::Date(time::days(text.parse().ok()?, 1, 1)?.try_into().ok()?),
-            SqlType::Date => match (text, time::parse_date(text)) {
+            SqlType::Date => match (text, self.days(text, self.times.calendar)) {
                 ("infinity", _) => Value::Date(i32::MAX),
                 ("-infinity", _) => Value::Date(i32::MIN),
                 (_, Some(days)) => Value::Date(days.try_into().ok()?),
                 (_, None) => return self.zero(kind, "0001-01-01"),
             },
-            SqlType::Time | SqlType::Duration => {
-                let micros = time::parse_time(text)?;
-                let millis = micros.rem_euclid(DAY) / 1000;
-                return Some((Value::Time(millis.try_into().ok()?), rest_of(micros - millis * 1000)));
-            }
+            SqlType::Time | SqlType::Duration => return self.time(text, self.times.time_offset()),
+            SqlType::ZonedTime => return self.time(text, 0),
             SqlType::Local | SqlType::Instant => return self.timestamp(kind, text),
-            SqlType::Bytes | SqlType::Array | SqlType::Text => Value::String(text.to_owned()),
+            _ => Value::String(text.to_owned()),
         };
         Some((value, None))
     }
 
+    fn days(&self, text: &str, calendar: Calendar) -> Option<i64> {
+        if self.is_java() {
+            time::parse_date_leniently(text, calendar)
+        } else {
+            time::parse_date(text, calendar)
+        }
+    }
+
+    /// The rest has the whole days and the microseconds.
+    fn time(&self, text: &str, offset: i64) -> Option<Decoded> {
+        let micros = time::parse_time(text)?;
+        if self.is_java() && micros == DAY && offset == 0 {
+            return Some((Value::Time((DAY / 1000).try_into().ok()?), None));
+        }
+
+        let in_day = micros.rem_euclid(DAY) / 1000 * 1000;
+        let millis = (in_day - offset).rem_euclid(DAY) / 1000;
+        Some((Value::Time(millis.try_into().ok()?), rest_of(micros - in_day)))
+    }
+
     fn timestamp(&self, kind: SqlType, text: &str) -> Option<Decoded> {
-        let micros = match (text, time::parse_timestamp(text)) {
-            (_, Some(micros)) if kind == SqlType::Local => self.zone.to_instant(micros),
-            (_, Some(micros)) => micros,
+        let calendar = self.times.calendar;
+        let micros = match (text, self.days(text, calendar).and_then(|days| time::add_clock(days, text))) {
+            (_, Some(shown)) => self.times.to_instant(kind, shown),
             ("infinity" | "-infinity", _) if self.granularity == "connect_logical" => {
                 let millis = if text == "infinity" { time::INFINITY } else { time::MINUS_INFINITY };
                 return Some((Value::Timestamp(millis), None));
             }
             (_, None) => return self.zero(kind, "0001-01-01 00:00:00"),
         };
-        let iso = || time::format_timestamp(self.zone.to_local(micros)).replacen(' ', "T", 1);
+        let iso = || {
+            time::format_timestamp_in(self.times.to_shown(SqlType::Local, micros), calendar)
+                .replacen(' ', "T", 1)
+        };
         let value = match self.granularity {
             "micros_long" => Value::Int64(micros),
             "micros_string" => Value::String(micros.to_string()),
@@ -212,6 +293,22 @@ impl Mapping {
             (_, ZeroDate::Null) => Some((Value::Null, None)),
             (_, ZeroDate::Round) => self.parse(kind, rounded),
         }
+    }
+}
+
+/// `None` if the scale would cut digits.
+fn decimal(text: &str, scale: i32) -> Option<BigDecimal> {
+    let number: BigDecimal = text.parse().ok()?;
+    Some(number.with_scale(scale.into())).filter(|scaled| *scaled == number)
+}
+
+/// What a user can do about a value that [`Mapping::decode`] refuses.
+pub fn remedy(dialect: Dialect, kind: SqlType) -> &'static str {
+    match (dialect, kind) {
+        (Dialect::MySql, SqlType::Date | SqlType::Local | SqlType::Instant) => {
+            "zeroDateTimeBehavior=CONVERT_TO_NULL in the URL makes a zero date null"
+        }
+        _ => "A query can cast the column to text, or to a numeric with a scale",
     }
 }
 

@@ -1,6 +1,6 @@
 //! The settings of the source.
 
-use crate::database::{ATTEMPTS, CALENDAR, CREDENTIALS, DIALECT, PASSWORD, TIME_ZONE, URL, USER};
+use crate::database::{ATTEMPTS, CALENDAR, CREDENTIALS, DIALECT, MAPPING, PASSWORD, TIME_ZONE, URL, USER};
 use klamm_connect_core::{Key, Type};
 
 const POSITIVE: Type = Type::Int(1, i32::MAX as i64);
@@ -103,8 +103,8 @@ pub const BATCH: Key = Key::new("batch.max.rows", POSITIVE, "1000", "The most ro
 pub const NUMERIC: Key = Key::optional(
     "numeric.mapping",
     Type::Choice(&["none", "precision_only", "best_fit", "best_fit_eager_double"]),
-    "Turns decimals of up to 18 digits into integers (precision_only), and those with a fraction into float64 \
-     (best_fit). best_fit_eager_double does the latter for any number of digits.",
+    "Turns PostgreSQL's decimals of up to 18 digits into integers (precision_only), and those with a fraction into \
+     float64 (best_fit). best_fit_eager_double does the latter for any number of digits.",
 );
 pub const NUMERIC_PRECISION: Key =
     Key::new("numeric.precision.mapping", Type::Boolean, "false", "The old name of precision_only.");
@@ -130,6 +130,13 @@ pub const UNSIGNED: Key = Key::new(
 );
 pub const BACKOFF: Key =
     Key::new("connection.backoff.ms", Type::Long(0, i64::MAX), "10000", "The longest pause after an outage.");
+
+pub const RETRIES: Key = Key::new(
+    "query.retry.attempts",
+    Type::Int(-1, i32::MAX as i64),
+    "60",
+    "How often a poll is repeated that misses a table or a column; -1 for ever. Outages have no limit.",
+);
 
 pub const JAVA_ONLY: &[&str] = &[
     "query.masked",
@@ -174,6 +181,7 @@ pub const ALL: &[Key] = &[
     DIALECT,
     CREDENTIALS,
     CALENDAR,
+    MAPPING,
     Key::optional("table.monitoring.startup.polling.limit.ms", Type::String, "No effect."),
     Key::optional("max.buffer.size", Type::String, "No effect."),
     Key::optional("poll.linger.ms", Type::String, "No effect."),
@@ -183,11 +191,7 @@ pub const ALL: &[Key] = &[
         "No effect: names are quoted.",
     ),
     Key::optional("sql.quote.identifiers", Type::Boolean, "No effect: names are quoted."),
-    Key::optional(
-        "query.retry.attempts",
-        Type::Int(-1, i32::MAX as i64),
-        "No effect: attempts have no limit.",
-    ),
+    RETRIES,
     Key::optional(
         "transaction.isolation.mode",
         Type::Choice(&["DEFAULT", "READ_COMMITTED", "REPEATABLE_READ"]),

@@ -1,11 +1,16 @@
 //! Polls tables, or a query, for rows.
 
 mod check;
+mod clock;
 mod cursor;
 mod fields;
+mod history;
 mod keys;
 mod order;
+mod resume;
 mod scan;
+mod select;
+mod table;
 mod tables;
 mod task;
 
@@ -55,9 +60,18 @@ impl Plugin for Source {
             return Ok(vec![Properties::new()]);
         }
         let mut database = open(settings)?;
+        let address = database.address.clone();
         let found = tables::find(settings, &mut database).await;
         database.close().await;
-        Ok(tables::divide(&found?.selected, most))
+        let found = found?;
+
+        // The tasks stay as they are, and go on with the other tables.
+        if let Some(name) =
+            settings.list(&keys::WHITELIST).into_iter().find(|name| !found.has(name, &address))
+        {
+            return Err(Error::Retriable(tables::invisible(format_args!("the table {name}"))));
+        }
+        Ok(tables::divide(&found.selected, most))
     }
 
     fn refresh_interval(&self, settings: &Settings) -> Option<Duration> {
@@ -66,7 +80,7 @@ impl Plugin for Source {
 
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let inputs = Input::of_task(settings).map_err(Error::Fatal)?;
-        Ok(Task::Source(Box::new(task::start(settings, open(settings)?, inputs, &*context.offsets).await?)))
+        Ok(Task::Source(Box::new(task::start(settings, open(settings)?, inputs, context).await?)))
     }
 }
 

@@ -1,33 +1,47 @@
-//! The statement that reads the new rows of a table, and the records for them.
+//! A table with its columns and their order, and the records for its rows.
 
 use super::{
     cursor::{Cursor, Mode},
-    fields::Mapping,
+    fields::{Mapping, remedy},
     keys,
     order::Order,
+    resume::MARK,
     tables::Input,
 };
 use crate::{
-    database::{Address, Column, Dialect, Failure, Parameter, Row, SqlType, Statement},
-    rest::Rest,
+    database::{Address, Column, Dialect, Failure, Row, SqlType},
+    rest::{self, Rest},
+    style::Style,
     time::{self, Zone},
 };
+use klamm_connect_api::Position;
 use klamm_connect_core::{Data, Field, Header, Kind, Problem, Schema, SchemaRef, Settings, Struct, Value};
 
-/// 0001-01-01. MySQL's zero dates are before it.
-const FIRST_TIME: i64 = -62_135_596_800_000_000;
+/// The kind of time that orders the rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Axis {
+    /// A timestamp without a zone.
+    Clock,
+    /// An instant that the session shows in UTC.
+    Utc,
+    /// MySQL's `TIMESTAMP` in a session with the server's zone. The clock can repeat an hour, so the instant counts.
+    HiddenUtc,
+}
 
 pub struct Scan {
+    pub input: Input,
+    /// With the types of the style.
     pub columns: Vec<Column>,
     pub mode: Mode,
-    mapping: Mapping,
+    pub mapping: Mapping,
     kinds: Vec<SqlType>,
-    schema: SchemaRef,
-    select: String,
-    suffix: String,
+    pub schema: SchemaRef,
+    /// That of the last row that had NULL in a required field.
+    widened: SchemaRef,
+    pub suffix: String,
     /// Positions in `columns`.
-    times: Vec<usize>,
-    id: Option<usize>,
+    pub times: Vec<usize>,
+    pub id: Option<usize>,
     /// For each column, whether the log has said that a field differs from the value.
     has_warned: Vec<bool>,
 }
@@ -37,9 +51,17 @@ impl Scan {
         settings: &Settings,
         address: &Address,
         input: &Input,
-        columns: Vec<Column>,
+        columns: &[Column],
+        style: Style,
     ) -> Result<Self, Vec<Problem>> {
-        let (mode, mapping) = (Mode::of(settings), Mapping::of(settings, address));
+        let mode = Mode::of(settings);
+        let mapping = Mapping::of(settings, address, style);
+        let mut columns = columns.to_vec();
+        for column in columns.iter_mut().filter(|_| style == Style::Legacy) {
+            column.kind = column.legacy_kind;
+            column.is_nullable = column.is_legacy_nullable;
+        }
+
         let order = Order { settings, address, input, columns: &columns };
         let (times, id) = match (order.times(mode), order.id(mode)) {
             (Ok(times), Ok(id)) => (times, id),
@@ -47,18 +69,24 @@ impl Scan {
         };
         let field =
             |column: &Column| Field { name: column.name.clone(), schema: mapping.schema(column).shared() };
-        let schema = Schema::of(Kind::Struct(columns.iter().map(field).collect()));
-        let (schema, from) = match input {
-            Input::Table(table) => (schema.named(&table.name), table.quoted(address.dialect)),
-            Input::Query(query) => (schema, format!("({query}\n)")),
-        };
-        let expressions: Vec<String> = columns.iter().map(|column| mapping.expression(column)).collect();
+        let mut schema = Schema::of(Kind::Struct(columns.iter().map(field).collect()));
+        if let Input::Table(table) = input {
+            schema = schema.named(&table.name);
+        }
+        for column in columns.iter().filter(|_| style == Style::Java) {
+            schema.parameters.extend(
+                mapping.origin(column).map(|origin| (rest::type_parameter(&column.name), origin.to_owned())),
+            );
+        }
+
+        let schema = schema.shared();
         Ok(Self {
+            input: input.clone(),
             mode,
             kinds: columns.iter().map(|column| mapping.kind(column)).collect(),
-            schema: schema.shared(),
-            select: format!("SELECT {} FROM {from} q", expressions.join(", ")),
-            suffix: settings.text(&keys::SUFFIX).to_owned(),
+            widened: schema.clone(),
+            schema,
+            suffix: settings.text(&keys::SUFFIX).trim_end_matches(';').to_owned(),
             has_warned: vec![false; columns.len()],
             times,
             id,
@@ -67,14 +95,46 @@ impl Scan {
         })
     }
 
-    /// True if the timestamp column has no zone.
-    pub fn is_local(&self) -> bool {
-        self.times.first().is_some_and(|index| self.columns[*index].kind == SqlType::Local)
+    pub fn style(&self) -> Style {
+        self.mapping.times.style
     }
 
-    /// The zone of the timestamp column.
+    pub fn axis(&self) -> Axis {
+        if self.times.first().is_some_and(|index| self.columns[*index].kind == SqlType::Local) {
+            Axis::Clock
+        } else if self.times.is_empty() || !self.mapping.times.is_zoned(SqlType::Instant) {
+            Axis::Utc
+        } else if self.has_mixed_times() {
+            Axis::Clock
+        } else {
+            Axis::HiddenUtc
+        }
+    }
+
+    pub fn has_mixed_times(&self) -> bool {
+        self.times.windows(2).any(|pair| self.columns[pair[0]].kind != self.columns[pair[1]].kind)
+    }
+
+    /// The zone in which an offset takes the time that the session shows.
     pub fn zone(&self) -> Zone {
-        if self.is_local() { self.mapping.zone.clone() } else { Zone::UTC }
+        if self.axis() == Axis::Utc { Zone::UTC } else { self.mapping.times.zone.clone() }
+    }
+
+    /// False if each row has the same record in both. Times depend on the style, and so can a query in MySQL.
+    pub fn may_differ_from(&self, other: &Self) -> bool {
+        let is_time = |kind: &SqlType| {
+            matches!(kind, SqlType::Date | SqlType::Time | SqlType::Local | SqlType::Instant)
+        };
+        self.schema != other.schema
+            || self.kinds.iter().any(is_time)
+            || (self.mapping.dialect == Dialect::MySql && matches!(self.input, Input::Query(_)))
+    }
+
+    /// The time of `cursor` is as the session shows it.
+    pub fn offset(&self, cursor: Cursor) -> Position {
+        let mut offset = cursor.offset(self.mode, &self.zone());
+        offset.insert(MARK.to_owned(), self.style().name().into());
+        offset
     }
 
     /// True if the result may end before the last row of a timestamp.
@@ -82,50 +142,22 @@ impl Scan {
         !self.suffix.is_empty()
     }
 
-    /// Selects the rows after `cursor` whose time is before `end`.
-    pub fn statement(&self, cursor: Cursor, end: i64) -> Statement {
-        let dialect = self.mapping.dialect;
-        let name = |index: &usize| format!("q.{}", dialect.quote(&self.columns[*index].name));
-        let id = self.id.as_ref().map(name);
-        let time = match self.times.as_slice() {
-            [] => None,
-            [only] => Some(name(only)),
-            several => Some(format!("COALESCE({})", several.iter().map(name).collect::<Vec<_>>().join(", "))),
-        };
-        let mut bound = Bound { dialect, is_local: self.is_local(), parameters: Vec::new() };
-        let condition = match (&time, &id, cursor.id) {
-            (None, None, _) => "TRUE".to_owned(),
-            (None, Some(id), None) => format!("{id} IS NOT NULL"),
-            (None, Some(id), Some(last)) => format!("{id} > {}", bound.id(last)),
-            (Some(time), id, last) => {
-                let start = cursor.time.unwrap_or(FIRST_TIME);
-                let known = id.as_ref().map(|id| format!("{id} IS NOT NULL AND ")).unwrap_or_default();
-                let range = format!("{known}{time} < {} AND {time}", bound.time(end));
-                match (id, last) {
-                    (Some(id), Some(last)) => {
-                        let (from, after) = (bound.time(start), bound.time(start));
-                        format!("{range} >= {from} AND ({time} > {after} OR {id} > {})", bound.id(last))
-                    }
-                    (_, None) if self.mode == Mode::Timestamp => format!("{range} > {}", bound.time(start)),
-                    _ => format!("{range} >= {}", bound.time(start)),
-                }
+    pub fn shown_time(&self, row: &Row) -> Result<Option<i64>, Failure> {
+        for index in &self.times {
+            if row.bytes(*index)?.is_some() {
+                return Ok(time::parse_timestamp(row.text(*index)?));
             }
-        };
-        let order: Vec<String> = time.into_iter().chain(id).collect();
-        let order = if order.is_empty() { String::new() } else { format!(" ORDER BY {}", order.join(", ")) };
-        let sql = format!("{} WHERE {condition}{order} {}", self.select, self.suffix);
-        Statement { sql, parameters: bound.parameters }
+        }
+        Ok(None)
     }
 
     /// The place of a row in the order.
     pub fn cursor(&self, row: &Row) -> Result<Cursor, Failure> {
-        let mut cursor = Cursor::default();
-        for index in &self.times {
-            if row.bytes(*index)?.is_some() {
-                cursor.time = time::parse_timestamp(row.text(*index)?);
-                break;
-            }
-        }
+        let time = match self.axis() {
+            Axis::HiddenUtc => row.text(self.columns.len())?.parse().ok(),
+            Axis::Clock | Axis::Utc => self.shown_time(row)?,
+        };
+        let mut cursor = Cursor { time, id: None };
         if let Some(index) = self.id {
             cursor.id = row.text(index)?.parse().ok();
         }
@@ -133,7 +165,7 @@ impl Scan {
     }
 
     /// Returns the value and the headers of a row's record, and its size.
-    pub fn record(&mut self, row: &Row, input: &Input) -> Result<(Data, Vec<Header>, usize), Failure> {
+    pub fn record(&mut self, row: &Row) -> Result<(Data, Vec<Header>, usize), Failure> {
         let (mut values, mut headers, mut size) = (Vec::with_capacity(self.columns.len()), Vec::new(), 0);
         for (index, column) in self.columns.iter().enumerate() {
             let Some(bytes) = row.bytes(index)? else {
@@ -143,8 +175,9 @@ impl Scan {
             let (value, rest) = self.mapping.decode(column, self.kinds[index], bytes).ok_or_else(|| {
                 let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(40)]);
                 let name = &column.name;
+                let remedy = remedy(self.mapping.dialect, column.kind);
                 Failure::other(format!(
-                    "the column {name} has the value {shown:?}, which its field cannot hold"
+                    "the column {name} has the value {shown:?}, which its field cannot hold. {remedy}"
                 ))
             })?;
             let warning = match (&value, rest) {
@@ -158,45 +191,40 @@ impl Scan {
             if let Some(warning) = warning
                 && !std::mem::replace(&mut self.has_warned[index], true)
             {
-                tracing::warn!(%input, column = column.name, "{warning}");
+                tracing::warn!(input = %self.input, column = column.name, "{warning}");
             }
             size += bytes.len();
             headers.extend(rest.map(|rest| rest.header(&column.name)));
             values.push(value);
         }
-        let value = Value::Struct(Struct { schema: self.schema.clone(), values });
-        Ok((Data::new(&self.schema, value), headers, size))
-    }
-}
-
-/// Collects parameters, and returns the SQL for each.
-struct Bound {
-    dialect: Dialect,
-    is_local: bool,
-    parameters: Vec<Parameter>,
-}
-
-impl Bound {
-    fn time(&mut self, micros: i64) -> String {
-        self.parameters.push(Parameter::Text(time::format_timestamp(micros)));
-        match self.dialect {
-            Dialect::MySql => "CAST(? AS DATETIME(6))".to_owned(),
-            Dialect::Postgres if self.is_local => format!("${}::timestamp", self.parameters.len()),
-            Dialect::Postgres => format!("${}::timestamptz", self.parameters.len()),
-        }
+        let schema = self.schema_of(&values);
+        let value = Value::Struct(Struct { schema: schema.clone(), values });
+        Ok((Data::new(&schema, value), headers, size))
     }
 
-    /// The cast keeps statements with different types of parameters apart in sqlx's cache.
-    fn id(&mut self, id: i128) -> String {
-        let (parameter, cast) = match (i64::try_from(id), u64::try_from(id)) {
-            (Ok(id), _) => (Parameter::Signed(id), "int8"),
-            (_, Ok(id)) => (Parameter::Unsigned(id), "numeric"),
-            _ => (Parameter::Decimal(id.into()), "numeric"),
+    /// A `NOT NULL` column is null after an outer join in PostgreSQL, or for a zero date. Java fails there. Such a
+    /// field is optional in this record alone, so that the keys of the others stay the same.
+    fn schema_of(&mut self, values: &[Value]) -> SchemaRef {
+        let needed = || {
+            self.schema
+                .fields()
+                .iter()
+                .zip(values)
+                .map(|(field, value)| field.schema.optional || value.is_null())
         };
-        self.parameters.push(parameter);
-        match self.dialect {
-            Dialect::MySql => "?".to_owned(),
-            Dialect::Postgres => format!("${}::{cast}", self.parameters.len()),
+        let fits = |schema: &Schema| schema.fields().iter().map(|field| field.schema.optional).eq(needed());
+        if fits(&self.schema) {
+            return self.schema.clone();
         }
+
+        if !fits(&self.widened) {
+            let widen = |(field, optional): (&Field, bool)| Field {
+                name: field.name.clone(),
+                schema: Schema::clone(&field.schema).optional(optional).shared(),
+            };
+            let fields = self.schema.fields().iter().zip(needed()).map(widen).collect();
+            self.widened = Schema { kind: Kind::Struct(fields), ..Schema::clone(&self.schema) }.shared();
+        }
+        self.widened.clone()
     }
 }

@@ -81,6 +81,17 @@ pub struct Found {
     pub visible: Vec<(TableName, String)>,
 }
 
+impl Found {
+    pub fn has(&self, name: &str, address: &Address) -> bool {
+        self.visible.iter().any(|(table, _)| names(table, address).iter().any(|own| own == name))
+    }
+}
+
+/// MySQL does not tell the two apart.
+pub fn invisible(table: impl std::fmt::Display) -> String {
+    format!("{table} does not exist, or the user may not read it")
+}
+
 pub async fn find(settings: &Settings, database: &mut Database) -> Result<Found, Failure> {
     let address = database.address.clone();
     let pattern =

@@ -1,0 +1,153 @@
+//! Chooses the style of a table and the place at which it goes on (ADR 67).
+//!
+//! 1. The style is that of the setting, of the offset's mark, or of the topic's last record, in this order.
+//! 2. The time of a marked offset has one meaning. That of another has two, which can be hours apart.
+//! 3. Of two, the earlier counts, because it can only repeat rows. The later counts only if the table proves it.
+
+use super::{
+    clock,
+    cursor::{Cursor, Mode},
+    history::History,
+    scan::{Axis, Scan},
+};
+use crate::{
+    database::{Address, Connection, Dialect, Failure},
+    style::Style,
+};
+use klamm_connect_api::Position;
+use klamm_connect_core::Settings;
+
+/// The entry of an offset that names its style. The Java connector ignores it, and writes its own offsets without it.
+pub const MARK: &str = "klamm_mapping";
+
+pub fn mark_of(offset: Option<&Position>) -> Option<Style> {
+    Style::named(offset?.get(MARK)?.as_str()?)
+}
+
+pub struct Resume<'a> {
+    pub settings: &'a Settings,
+    pub address: &'a Address,
+    pub topic: &'a str,
+    pub offset: Option<&'a Position>,
+    pub history: &'a History,
+    pub java: &'a Scan,
+    /// `None` if this style cannot read the table.
+    pub legacy: Option<&'a Scan>,
+}
+
+impl Resume<'_> {
+    pub fn style(&self) -> Style {
+        if let Some(style) = Style::given(self.settings).or(mark_of(self.offset)) {
+            return style;
+        }
+        let Some(legacy) = self.legacy.filter(|legacy| legacy.may_differ_from(self.java)) else {
+            return Style::Java;
+        };
+
+        // The mode bulk had no offsets.
+        let has_run =
+            (self.offset.is_some() || legacy.mode == Mode::Bulk) && !matches!(self.history, History::Empty);
+        if has_run {
+            self.writer().unwrap_or(Style::Legacy)
+        } else {
+            self.history.style_of_fields(&self.java.schema, &legacy.schema).unwrap_or(Style::Java)
+        }
+    }
+
+    fn writer(&self) -> Option<Style> {
+        self.history
+            .style_of_fields(&self.java.schema, &self.legacy?.schema)
+            .or(self.history.style_of_producer())
+    }
+
+    /// The place on the axis of `scan`.
+    pub async fn cursor(&self, connection: &mut Connection, scan: &Scan) -> Result<Cursor, Failure> {
+        let Some(offset) = self.offset.filter(|offset| offset.keys().any(|name| name != MARK)) else {
+            let now = clock::now(connection).await?;
+            let now = clock::earliest(connection, self.address, scan, now).await?;
+            let now = shown(connection, scan, Cursor { time: Some(now), id: None }).await?;
+            let initial = Cursor::initial(self.settings, &scan.zone(), now.time.unwrap_or_default());
+            return translate(connection, initial, scan, scan).await;
+        };
+
+        let mut readings = Vec::new();
+        for writer in self.legacy.into_iter().chain([self.java]) {
+            if mark_of(self.offset).is_none_or(|mark| mark == writer.style()) {
+                let stored = Cursor::of_offset(offset, scan.mode, &writer.zone()).map_err(Failure::other)?;
+                readings.push((translate(connection, stored, writer, scan).await?, writer.style()));
+            }
+        }
+        readings.sort_by_key(|(cursor, _)| cursor.time);
+        let (Some(&(early, _)), Some(&(late, late_style))) = (readings.first(), readings.last()) else {
+            return Err(Failure::other("the offset has the legacy mapping, which the columns no longer fit"));
+        };
+        if early == late {
+            return Ok(early);
+        }
+
+        // An offset is the place of a row, unless that row has changed since. A time without an id can be that of
+        // another row, so the topic must agree.
+        let has_early = has_row(connection, scan, early).await?;
+        let has_late = has_row(connection, scan, late).await?;
+        if has_late && !has_early && self.writer().map_or(late.id.is_some(), |writer| writer == late_style) {
+            return Ok(late);
+        }
+        if has_late || !has_early {
+            tracing::warn!(
+                topic = self.topic,
+                "the time zone of the offset is uncertain, so rows may arrive twice"
+            );
+        }
+        Ok(early)
+    }
+}
+
+/// From the axis of `scan` to the time that its session shows.
+pub async fn shown(connection: &mut Connection, scan: &Scan, cursor: Cursor) -> Result<Cursor, Failure> {
+    match (cursor.time, scan.axis()) {
+        (Some(time), Axis::HiddenUtc) => {
+            Ok(Cursor { time: Some(clock::to_server(connection, time).await?), ..cursor })
+        }
+        _ => Ok(cursor),
+    }
+}
+
+/// From the time that the session of `writer` shows to the axis of `reader`.
+async fn translate(
+    connection: &mut Connection,
+    cursor: Cursor,
+    writer: &Scan,
+    reader: &Scan,
+) -> Result<Cursor, Failure> {
+    let Some(time) = cursor.time.filter(|_| connection.dialect == Dialect::MySql) else { return Ok(cursor) };
+
+    let time = match (writer.axis(), reader.axis()) {
+        // The zone of the session moves only some of the columns, so the rows have another order.
+        _ if reader.has_mixed_times() && writer.style() != reader.style() => {
+            time - (clock::to_server(connection, time).await? - time).abs()
+        }
+        (Axis::HiddenUtc, _) => clock::from_server(connection, time).await?,
+        _ => time,
+    };
+    Ok(Cursor { time: Some(time), ..cursor })
+}
+
+/// The place after a change of the columns. A `DATETIME` that becomes a `TIMESTAMP` keeps its clock time.
+pub async fn carry_over(
+    connection: &mut Connection,
+    cursor: Cursor,
+    old: &Scan,
+    new: &Scan,
+) -> Result<Cursor, Failure> {
+    if old.axis() == new.axis() {
+        return Ok(cursor);
+    }
+
+    let cursor = shown(connection, old, cursor).await?;
+    translate(connection, cursor, new, new).await
+}
+
+async fn has_row(connection: &mut Connection, scan: &Scan, cursor: Cursor) -> Result<bool, Failure> {
+    let cursor = shown(connection, scan, cursor).await?;
+    Ok(!connection.run(scan.row_at(cursor)).await?.is_empty())
+}

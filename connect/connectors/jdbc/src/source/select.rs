@@ -1,0 +1,178 @@
+//! The statements of a scan.
+
+use super::{
+    cursor::{Cursor, Mode},
+    scan::{Axis, Scan},
+    tables::Input,
+};
+use crate::{
+    database::{Dialect, Parameter, Statement},
+    time,
+};
+use bigdecimal::BigDecimal;
+
+/// 0001-01-01. MySQL's zero dates are before it.
+const FIRST_TIME: i64 = -62_135_596_800_000_000;
+
+impl Scan {
+    /// Selects the rows after `cursor` whose time is before `end`. With [`Axis::HiddenUtc`], the session shows none
+    /// of them before `least_shown`, which lets the server use an index.
+    pub fn statement(&self, cursor: Cursor, least_shown: Option<i64>, end: i64) -> Statement {
+        let mut bound = self.bound();
+        let id = self.id.map(|index| self.name(index));
+        let shown = self.time("");
+        let is_hidden = self.axis() == Axis::HiddenUtc;
+        let time = if is_hidden { self.time("UNIX_TIMESTAMP") } else { shown.clone() };
+
+        let mut conditions = Vec::from_iter(id.as_ref().map(|id| format!("{id} IS NOT NULL")));
+        let mut expressions: Vec<String> =
+            self.columns.iter().map(|column| self.mapping.expression(column)).collect();
+        if is_hidden && let (Some(shown), Some(time)) = (&shown, &time) {
+            conditions.push(format!("{shown} >= {}", bound.time(least_shown.unwrap_or(FIRST_TIME))));
+            expressions.push(format!("CAST(CAST({time} * 1000000 AS SIGNED) AS CHAR)"));
+        }
+
+        let start = cursor.time.unwrap_or(FIRST_TIME);
+        conditions.extend(time.as_ref().map(|time| format!("{time} < {}", bound.on_axis(end))));
+        match (&time, id.as_ref().zip(cursor.id)) {
+            (None, None) => {}
+            (None, Some((id, last))) => conditions.push(format!("{id} > {}", bound.id(last))),
+            (Some(time), Some((id, last))) => {
+                conditions.push(format!("{time} >= {}", bound.on_axis(start)));
+                conditions.push(format!("({time} > {} OR {id} > {})", bound.on_axis(start), bound.id(last)));
+            }
+            (Some(time), None) => {
+                let is_done = self.mode == Mode::Timestamp && cursor.id.is_none();
+                conditions.push(format!(
+                    "{time} {} {}",
+                    if is_done { ">" } else { ">=" },
+                    bound.on_axis(start)
+                ));
+            }
+        }
+
+        // A single TIMESTAMP sorts by its instant, and may have an index.
+        let order: Vec<String> =
+            if self.times.len() == 1 { shown } else { time }.into_iter().chain(id).collect();
+        let rest = match self.mode {
+            Mode::Bulk => self.all_rows(),
+            _ => format!(
+                "{} WHERE {} ORDER BY {} {}",
+                self.source(),
+                conditions.join(" AND "),
+                order.join(", "),
+                self.suffix
+            ),
+        };
+        // With the name of its column, an ORDER BY of the suffix would sort the text.
+        let named: Vec<String> =
+            expressions.iter().zip(0..).map(|(sql, number)| format!("{sql} AS klamm_{number}")).collect();
+        Statement { sql: format!("SELECT {} FROM {rest}", named.join(", ")), parameters: bound.parameters }
+    }
+
+    /// Selects a row at a place, whose time is as the session shows it.
+    pub fn row_at(&self, cursor: Cursor) -> Statement {
+        let mut bound = self.bound();
+        let time =
+            self.time("").zip(cursor.time).map(|(name, time)| format!("{name} = {}", bound.time(time)));
+        let id = self.id.zip(cursor.id).map(|(index, id)| format!("{} = {}", self.name(index), bound.id(id)));
+
+        let conditions: Vec<String> = time.into_iter().chain(id).collect();
+        let sql = format!("SELECT '' FROM {} WHERE {} LIMIT 1", self.source(), conditions.join(" AND "));
+        Statement { sql, parameters: bound.parameters }
+    }
+
+    fn source(&self) -> String {
+        match &self.input {
+            Input::Table(table) => format!("{} q", table.quoted(self.mapping.dialect)),
+            Input::Query(query) => format!("({query}\n) q"),
+        }
+    }
+
+    /// As in Java, the suffix continues the user's own statement.
+    fn all_rows(&self) -> String {
+        let suffix = &self.suffix;
+        let dialect = self.mapping.dialect;
+        // Klamm at 309b13e5 put the suffix behind a condition on `q`, and files rely on that.
+        let words = words(suffix);
+        if words.first().is_some_and(|word| word == "and") || words.iter().any(|word| word == "q") {
+            return format!("{} WHERE TRUE {suffix}", self.source());
+        }
+
+        match &self.input {
+            Input::Table(table) => format!("{} {suffix}", table.quoted(dialect)),
+            Input::Query(query) => {
+                let query = format!("{query}\n{suffix}\n");
+                // MariaDB drops the order of a subquery that has no limit.
+                let needs_limit = dialect == Dialect::MySql && ends_with_order(&query);
+                format!("({query}{}) q", if needs_limit { "LIMIT 9223372036854775807" } else { "" })
+            }
+        }
+    }
+
+    fn name(&self, index: usize) -> String {
+        format!("q.{}", self.mapping.dialect.quote(&self.columns[index].name))
+    }
+
+    /// The first timestamp column that is not NULL, as the argument of `function`.
+    fn time(&self, function: &str) -> Option<String> {
+        let mut each: Vec<String> =
+            self.times.iter().map(|index| format!("{function}({})", self.name(*index))).collect();
+        if each.len() > 1 { Some(format!("COALESCE({})", each.join(", "))) } else { each.pop() }
+    }
+
+    fn bound(&self) -> Bound {
+        Bound { dialect: self.mapping.dialect, axis: self.axis(), parameters: Vec::new() }
+    }
+}
+
+fn words(sql: &str) -> Vec<String> {
+    sql.split(|letter: char| !letter.is_alphanumeric() && letter != '_').map(str::to_lowercase).collect()
+}
+
+/// True if no clause follows the last `ORDER`, so that a `LIMIT` can.
+fn ends_with_order(query: &str) -> bool {
+    const CLAUSES: &[&str] = &["order", "limit", "offset", "fetch", "for", "lock"];
+    words(query).iter().rfind(|word| CLAUSES.contains(&word.as_str())).is_some_and(|word| word == "order")
+}
+
+/// Collects parameters, and returns the SQL for each.
+struct Bound {
+    dialect: Dialect,
+    axis: Axis,
+    parameters: Vec<Parameter>,
+}
+
+impl Bound {
+    fn on_axis(&mut self, micros: i64) -> String {
+        if self.axis != Axis::HiddenUtc {
+            return self.time(micros);
+        }
+
+        self.parameters.push(Parameter::Text(BigDecimal::new(micros.into(), 6).to_plain_string()));
+        "CAST(? AS DECIMAL(20, 6))".to_owned()
+    }
+
+    fn time(&mut self, micros: i64) -> String {
+        self.parameters.push(Parameter::Text(time::format_timestamp(micros)));
+        match self.dialect {
+            Dialect::MySql => "CAST(? AS DATETIME(6))".to_owned(),
+            Dialect::Postgres if self.axis == Axis::Clock => format!("${}::timestamp", self.parameters.len()),
+            Dialect::Postgres => format!("${}::timestamptz", self.parameters.len()),
+        }
+    }
+
+    /// The cast keeps statements with different types of parameters apart in sqlx's cache.
+    fn id(&mut self, id: i128) -> String {
+        let (parameter, cast) = match (i64::try_from(id), u64::try_from(id)) {
+            (Ok(id), _) => (Parameter::Signed(id), "int8"),
+            (_, Ok(id)) => (Parameter::Unsigned(id), "numeric"),
+            _ => (Parameter::Decimal(id.into()), "numeric"),
+        };
+        self.parameters.push(parameter);
+        match self.dialect {
+            Dialect::MySql => "?".to_owned(),
+            Dialect::Postgres => format!("${}::{cast}", self.parameters.len()),
+        }
+    }
+}

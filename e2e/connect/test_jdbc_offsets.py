@@ -1,0 +1,115 @@
+"""A JDBC source goes on from the offsets of an earlier Klamm or of the Java connector, and through a repeated hour."""
+
+import base64
+import json
+
+import pytest
+from confluent_kafka import Producer
+from harness import Worker
+from jdbc import upgrade
+from jdbc.common import wait
+from jdbc.upgrade import LATER, SOURCES, connector, insert, places, prepare, row_id, run
+
+ZONES = [pytest.param("+02:00", marks=pytest.mark.long), "-05:00"]
+TEN = 1746439200000  # the clock time of the first row, taken as UTC
+
+
+def restore(folder, cluster, database, zone, has_records=True):
+    fixture = json.loads(upgrade.FIXTURE.read_text())[zone]
+    prepare(cluster, database, zone)
+    (folder / "offsets").write_bytes(base64.b64decode(fixture["offsets"]))
+    for name in SOURCES if has_records else []:
+        cluster.produce(name, fixture["records"][name])
+    insert(database, LATER)
+    return fixture
+
+
+@pytest.mark.parametrize("zone", ZONES)
+def test_sources_of_309b13e5_keep_their_places_keys_and_partitions(tmp_path, cluster, mysql, zone):
+    fixture = restore(tmp_path, cluster, mysql, zone)
+    connectors = [connector(mysql, name) for name in SOURCES]
+    assert places(run(tmp_path, cluster, connectors, 5)) == fixture["places"]
+
+    # The setting changes the mapping, and the offset remembers that.
+    for row, setting in [(6, {"klamm.mapping": "java"}), (7, {})]:
+        insert(mysql, [f"15:00:0{row}"])
+        topics = run(tmp_path, cluster, [connector(mysql, name) | setting for name in ("plain", "zoned")], row)
+        for records in topics.values():
+            assert [row_id(record) for record in records] == list(range(1, row + 1))
+            assert json.loads(records[-1].value())["at"] == TEN + (5 * 3600 + row) * 1000
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("zone", upgrade.ZONES)
+def test_an_offset_without_its_row_and_its_records_skips_nothing(tmp_path, cluster, mysql, zone):
+    restore(tmp_path, cluster, mysql, zone, has_records=False)
+    mysql.query("delete from orders where id = 1")
+
+    for name, records in run(tmp_path, cluster, [connector(mysql, name) for name in SOURCES], 5).items():
+        assert [row_id(record) for record in records] == [2, 3, 4, 5], name
+
+
+@pytest.mark.parametrize("zone", ZONES)
+@pytest.mark.long
+def test_a_source_goes_on_after_the_last_row_of_java(tmp_path, cluster, mysql, zone):
+    prepare(cluster, mysql, zone)
+    insert(mysql, ["10:00:30", "11:00:00", "13:00:00", "09:00:00"])
+    producer = Producer(cluster.client_settings())
+    producer.produce("plain", json.dumps({"id": 1, "at": TEN}))
+    assert producer.flush(120) == 0
+
+    worker = Worker(tmp_path, cluster).start()
+    worker.call(
+        "POST", "/connectors", {"name": "plain", "config": connector(mysql, "plain"), "initial_state": "STOPPED"}
+    )
+    stored = {"partition": {"protocol": "1", "table": "test.orders"}, "offset": {"timestamp": TEN}}
+    wait(lambda: worker.call("PATCH", "/connectors/plain/offsets", {"offsets": [stored]})[0] == 200)
+    worker.call("PUT", "/connectors/plain/resume")
+    wait(lambda: 4 in map(row_id, cluster.consume("plain")))
+    assert worker.stop() == 0
+
+    times = sorted(json.loads(record.value())["at"] - TEN for record in cluster.consume("plain"))
+    assert times == [0, 30_000, 3_600_000, 10_800_000]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("server", ["mysql", "mariadb"])
+def test_no_row_of_a_repeated_hour_is_skipped(tmp_path, cluster, server, request):
+    database = request.getfixturevalue(server)
+    change = 1761440400
+    for table, values in {
+        "time_zone": "(1, 'N')",
+        "time_zone_name": "('Autumn', 1)",
+        "time_zone_transition_type": "(1, 0, 7200, 1, 'S'), (1, 1, 3600, 0, 'W')",
+        "time_zone_transition": f"(1, 1000, 0), (1, {change}, 1)",
+    }.items():
+        database.query(f"insert ignore into mysql.{table} values {values}")
+    prepare(cluster, database, "Autumn")
+    database.query("create index by_time on orders (at)")
+
+    def write(minutes):
+        with database.connect() as connection:
+            connection.cursor().execute(f"set timestamp = {change + minutes * 60}")
+            connection.cursor().execute("insert into orders (at, seen) values (now(), now())")
+
+    def read(minutes, last):
+        url = {"connection.url": f"{database.url}?sessionVariables=timestamp={change + minutes * 60}"}
+        return run(tmp_path, cluster, [connector(database, name) | url for name in ("table", "zoned")], last)
+
+    write(-20)  # 02:40
+    read(-10, 1)
+    write(10)  # 02:10
+    write(70)
+    for name, records in read(80, 4).items():
+        assert [row_id(record) for record in records] == [1, 2, 3, 4], name
+
+
+@pytest.mark.parametrize("zone", ZONES)
+@pytest.mark.long
+def test_a_poll_ends_at_the_clock_of_the_server(tmp_path, cluster, mysql, zone):
+    prepare(cluster, mysql, zone)
+    for age in (40, 0):
+        mysql.query(f"insert into orders (at, seen) values (now(), now() - interval {age} minute)")
+
+    own = {"connection.url": f"{mysql.url}?serverTimezone=UTC", "timestamp.delay.interval.ms": 1_800_000}
+    assert len(run(tmp_path, cluster, [connector(mysql, "zoned") | own], 2)["zoned"]) == 2
