@@ -47,6 +47,9 @@ calls! {
     /// Returns the versions of all subjects that begin with `prefix`. The prefix `:*:` stands for all contexts.
     fn schemas(prefix: &'a str, only_latest: bool) -> Vec<Registered>;
 
+    /// Returns the names that stand for the subjects which begin with `prefix`.
+    fn aliases(prefix: &'a str) -> Vec<String>;
+
     /// Returns nothing if the subject does not exist.
     fn versions(subject: &'a str, with_deleted: bool) -> Vec<i32>;
 

@@ -6,7 +6,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::{Definition, Error, LATEST, Reference, Registered, registry::BoxedTransport};
+use crate::{Definition, Error, LATEST, Reference, Registered, context_of, registry::BoxedTransport};
 
 /// Ends the search in a registry whose references have no end.
 const REFERENCES_MAX: usize = 1000;
@@ -31,13 +31,35 @@ impl Requests<'_> {
         Ok(self.get(&target).await?.unwrap_or_default())
     }
 
+    pub async fn aliases(&mut self, prefix: &str) -> Result<Vec<String>, Error> {
+        let target = format!("/schemas?aliases=true&latestOnly=true&subjectPrefix={}", escape(prefix));
+        let schemas: Vec<Value> = self.get(&target).await.or_else(none_if_absent)?.unwrap_or_default();
+        let names = schemas.iter().filter_map(|schema| schema["aliases"].as_array()).flatten();
+        Ok(names.filter_map(Value::as_str).map(str::to_owned).collect())
+    }
+
     pub async fn versions(&mut self, subject: &str, with_deleted: bool) -> Result<Vec<i32>, Error> {
         let target = format!("/subjects/{}/versions?deleted={with_deleted}", escape(subject));
         Ok(self.get(&target).await.or_else(none_if_absent)?.unwrap_or_default())
     }
 
     pub async fn version(&mut self, subject: &str, version: i32) -> Result<Option<Registered>, Error> {
-        self.get(&version_target(subject, version)).await.or_else(none_if_absent)
+        let found = self.get(&version_target(subject, version)).await.or_else(none_if_absent)?;
+        self.unless_of_other_context(subject, found).await
+    }
+
+    /// For a plain name, a registry may answer with the subject of that name in another context. Whoever registers or
+    /// deletes must not take that for their own. The list of versions tells this case from an alias, and from a URL
+    /// that names the context.
+    async fn unless_of_other_context(
+        &mut self,
+        subject: &str,
+        found: Option<Registered>,
+    ) -> Result<Option<Registered>, Error> {
+        let Some(found) = found else { return Ok(None) };
+        let is_own = context_of(&found.subject) == context_of(subject)
+            || !self.versions(subject, true).await?.is_empty();
+        Ok(is_own.then_some(found))
     }
 
     pub async fn by_id(&mut self, id: i32, subject: Option<&str>) -> Result<Option<Definition>, Error> {
@@ -97,7 +119,8 @@ impl Requests<'_> {
     ) -> Result<Option<Registered>, Error> {
         let target =
             format!("/subjects/{}{}", escape(subject), if normalize { "?normalize=true" } else { "" });
-        self.call("POST", &target, Some(json!(definition))).await.or_else(none_if_absent)
+        let found = self.call("POST", &target, Some(json!(definition))).await.or_else(none_if_absent)?;
+        self.unless_of_other_context(subject, found).await
     }
 
     pub async fn register(

@@ -12,6 +12,9 @@ pub struct Config {
     pub alias: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub normalize: Option<bool>,
+    /// False permits Avro defaults that do not fit their types.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub validate_new_schemas: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compatibility_level: Option<Level>,
     /// A property of the metadata. Only versions with the same value must be compatible.
@@ -34,6 +37,7 @@ impl Config {
         Self {
             alias: self.alias.or(lower.alias),
             normalize: self.normalize.or(lower.normalize),
+            validate_new_schemas: self.validate_new_schemas.or(lower.validate_new_schemas),
             compatibility_level: self.compatibility_level.or(lower.compatibility_level),
             compatibility_group: self.compatibility_group.or(lower.compatibility_group),
             default_metadata: self.default_metadata.or(lower.default_metadata),
@@ -41,6 +45,15 @@ impl Config {
             default_rule_set: self.default_rule_set.or(lower.default_rule_set),
             override_rule_set: self.override_rule_set.or(lower.override_rule_set),
         }
+    }
+
+    /// Unsets fields, by their names in JSON.
+    pub fn without(&self, names: &[String]) -> Self {
+        let mut fields = serde_json::json!(self);
+        for name in names {
+            fields[name] = serde_json::Value::Null;
+        }
+        serde_json::from_value(fields).expect("every field may be null")
     }
 
     pub fn level(&self) -> Level {

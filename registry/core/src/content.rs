@@ -9,6 +9,9 @@ use std::{
     fmt,
 };
 
+/// The property of the metadata that repeats the number of the version.
+pub const VERSION_PROPERTY: &str = "confluent:version";
+
 /// Metadata or a rule set. Clients apply them; the registry keeps them as they are.
 pub type Object = Map<String, Value>;
 
@@ -51,6 +54,23 @@ impl Content {
         }
         self.metadata.iter().chain(&self.rule_set).for_each(|object| hash_object(&mut hash, object));
         Guid(hash.finalize().into())
+    }
+
+    pub fn set_version_property(&mut self, version: i32) {
+        let property = serde_json::json!({"properties": {VERSION_PROPERTY: version.to_string()}});
+        self.metadata = merge([self.metadata.as_deref(), property.as_object(), None]);
+    }
+
+    /// The metadata without [`VERSION_PROPERTY`], and without the properties if they are empty then.
+    pub fn metadata_of_user(&self) -> Object {
+        let mut metadata = self.metadata.as_deref().cloned().unwrap_or_default();
+        if let Some(Value::Object(properties)) = metadata.get_mut("properties") {
+            properties.remove(VERSION_PROPERTY);
+            if properties.is_empty() {
+                metadata.remove("properties");
+            }
+        }
+        metadata
     }
 
     /// A property of the metadata.

@@ -1,11 +1,16 @@
 //! The contract of a topic: its records name schemas of its subject, and may have to decode with them.
 
 use crate::{
-    Store,
-    store::Version,
+    Error, Store,
+    store::{CACHE_BYTES, Version},
     subject::{DEFAULT_CONTEXT, Subject},
 };
-use klamm_registry_formats::framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER};
+use klamm_registry_formats::{
+    Schema,
+    framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER},
+    limits::Budget,
+};
+use std::collections::{BTreeMap, btree_map::Entry};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
@@ -43,6 +48,10 @@ pub struct ContractCheck<'a> {
     /// A record without a header meets the contract if it begins with these bytes.
     accepted_prefix: Option<[u8; 5]>,
     has_missed: bool,
+    /// By id. The batch keeps its schemas, or records that take turns could have each other's evicted and parsed again.
+    schemas: BTreeMap<i32, Result<Schema, Error>>,
+    schema_bytes: usize,
+    budget: Budget,
 }
 
 impl<'a> ContractCheck<'a> {
@@ -57,6 +66,9 @@ impl<'a> ContractCheck<'a> {
             last: None,
             accepted_prefix: None,
             has_missed: false,
+            schemas: BTreeMap::new(),
+            schema_bytes: 0,
+            budget: Budget::for_batch(),
         }
     }
 
@@ -89,10 +101,21 @@ impl<'a> ContractCheck<'a> {
             return Ok(());
         }
         let id = version.id;
-        let schema = self.store.parsed(&self.subject, &version.stored);
-        let schema = schema.map_err(|error| format!("the schema {id} of its {part} is unusable: {error}"))?;
+        let schema = match self.schemas.entry(id) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(_) if self.schema_bytes > CACHE_BYTES => {
+                return Err("the batch names too many large schemas; send smaller batches".to_owned());
+            }
+            Entry::Vacant(new) => {
+                let parsed = self.store.parsed(&self.subject, &version.stored);
+                self.schema_bytes += parsed.as_ref().map_or(0, Schema::memory_bytes);
+                new.insert(parsed)
+            }
+        };
+        let schema =
+            schema.as_ref().map_err(|error| format!("the schema {id} of its {part} is unusable: {error}"))?;
         schema
-            .check(&framed.payload())
+            .check_within(&framed.payload(), &mut self.budget)
             .map_err(|error| format!("its {part} does not decode with the schema {id}: {error}"))
     }
 

@@ -32,6 +32,7 @@ pub enum Code {
     InvalidSubject = 42208,
     SchemaTooLarge = 42209,
     InvalidRuleSet = 42210,
+    ContextNotEmpty = 42211,
     Unavailable = 50001,
     /// A write may or may not have happened.
     UnknownOutcome = 50002,

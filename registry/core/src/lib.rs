@@ -9,6 +9,7 @@ mod config;
 mod content;
 mod contract;
 mod error;
+mod matching;
 mod query;
 mod record;
 mod resolve;

@@ -36,6 +36,8 @@ pub enum Record {
     /// The highest id of each context. It survives the compaction of a version that was deleted permanently, so that
     /// the id is not given again. Its key is that of a no-op, which other registries skip.
     LastIds(BTreeMap<String, i32>),
+    /// Repeats a tombstone of the same batch, with the key as another registry has spelled it.
+    ForeignTombstone(String),
     /// A record of another registry that changes nothing here.
     Other,
 }
@@ -145,11 +147,9 @@ impl Record {
     /// Returns `None` for [`Record::Other`].
     #[must_use]
     pub fn encode(&self) -> Option<EncodedRecord> {
-        let name = |subject: &Subject| json!(Some(subject.as_str()).filter(|name| !name.is_empty()));
-        let key = |kind, subject| format!(r#"{{"keytype":"{kind}","subject":{},"magic":0}}"#, name(subject));
-        let (key, value) = match self {
+        let value = match self {
             Self::Version { subject, version, value } => {
-                let written = value.as_ref().map(|VersionValue { id, guid, content, deleted }| {
+                value.as_ref().map(|VersionValue { id, guid, content, deleted }| {
                     to_json(&WrittenVersion {
                         subject,
                         version: *version,
@@ -158,28 +158,44 @@ impl Record {
                         content,
                         deleted: *deleted,
                     })
-                });
-                let subject = name(subject);
-                (
-                    format!(r#"{{"keytype":"SCHEMA","subject":{subject},"version":{version},"magic":1}}"#),
-                    written,
-                )
+                })
             }
             Self::DeleteSubject { subject, version } => {
-                let value =
-                    version.map(|version| json!({"subject": subject, "version": version}).to_string());
-                (key("DELETE_SUBJECT", subject), value)
+                version.map(|version| json!({"subject": subject, "version": version}).to_string())
             }
-            Self::Config { scope, config } => (key("CONFIG", scope), config.as_ref().map(to_json)),
-            Self::Mode { scope, mode } => {
-                (key("MODE", scope), mode.map(|mode| json!({"mode": mode}).to_string()))
-            }
-            Self::LastIds(ids) => {
-                (r#"{"keytype":"NOOP","magic":0}"#.to_owned(), Some(json!({"lastIds": ids}).to_string()))
-            }
-            Self::Other => return None,
+            Self::Config { config, .. } => config.as_ref().map(to_json),
+            Self::Mode { mode, .. } => mode.map(|mode| json!({"mode": mode}).to_string()),
+            Self::LastIds(ids) => Some(json!({"lastIds": ids}).to_string()),
+            Self::ForeignTombstone(_) | Self::Other => None,
         };
-        Some(EncodedRecord { key, value })
+        Some(EncodedRecord { key: self.key()?, value })
+    }
+
+    pub(crate) fn key(&self) -> Option<String> {
+        let name = |subject: &Subject| json!(Some(subject.as_str()).filter(|name| !name.is_empty()));
+        let key = |kind, subject| format!(r#"{{"keytype":"{kind}","subject":{},"magic":0}}"#, name(subject));
+        Some(match self {
+            Self::Version { subject, version, .. } => {
+                format!(r#"{{"keytype":"SCHEMA","subject":{},"version":{version},"magic":1}}"#, name(subject))
+            }
+            Self::DeleteSubject { subject, .. } => key("DELETE_SUBJECT", subject),
+            Self::Config { scope, .. } => key("CONFIG", scope),
+            Self::Mode { scope, .. } => key("MODE", scope),
+            Self::LastIds(_) => r#"{"keytype":"NOOP","magic":0}"#.to_owned(),
+            Self::ForeignTombstone(key) => key.clone(),
+            Self::Other => return None,
+        })
+    }
+
+    pub(crate) fn is_tombstone(&self) -> bool {
+        matches!(
+            self,
+            Self::Version { value: None, .. }
+                | Self::DeleteSubject { version: None, .. }
+                | Self::Config { config: None, .. }
+                | Self::Mode { mode: None, .. }
+                | Self::ForeignTombstone(_)
+        )
     }
 }
 

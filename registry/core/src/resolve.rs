@@ -2,12 +2,14 @@
 
 use crate::{
     Code, Error, Store,
-    config::Config,
+    config::{Config, Mode},
     content::{Content, Guid, Object, Reference, merge},
     store::{Stored, Version, Wanted, targets},
     subject::Subject,
 };
-use klamm_registry_formats::{Format, Import, Level, Refusal, Schema, limits::MAX_REFERENCES, refusals};
+use klamm_registry_formats::{
+    Format, Import, Level, Refusal, Schema, limits::MAX_REFERENCES, refusals_in_turn,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 
@@ -29,11 +31,12 @@ pub struct Submission {
     pub normalize: bool,
 }
 
-/// A submission that is valid.
+/// A submission whose references exist.
 pub struct Candidate {
     pub content: Content,
-    pub schema: Schema,
-    is_normalized: bool,
+    /// If it does not parse, the content has the text as it was sent. Another registry may have stored that.
+    pub schema: Result<Schema, Error>,
+    pub ignores_order: bool,
 }
 
 pub fn invalid(reason: impl std::fmt::Display) -> Error {
@@ -69,29 +72,34 @@ impl Store {
             let found = self.find(&Subject::within(subject.context(), target), wanted, deleted);
             *version = found.map_err(|_| missing_reference(name, target, *version))?.number;
         }
-        let is_normalized = sent.normalize || self.config(subject).normalize == Some(true);
+        let is_imported = sent.id.is_some_and(|id| id >= 0) && self.mode(subject) == Mode::Import;
+        let is_normalized = !is_imported && (sent.normalize || self.config(subject).normalize == Some(true));
         if is_normalized {
             references.sort();
             references.dedup();
         }
         let (metadata, rule_set) = (sent.metadata.clone(), sent.rule_set.clone());
         let mut content = Content { format, references, metadata, rule_set, schema: String::new() };
-        let schema = self.parse(subject, &content, text)?;
-        content.schema = if is_normalized { schema.normalized() } else { schema.text() }.to_owned();
-        Ok(Candidate { content, schema, is_normalized })
+        let parse = if is_normalized { Schema::parse_normalized } else { Schema::parse };
+        let schema = parse(format, text, &self.imports(subject, &content)?).map_err(invalid);
+        // Records and GUIDs of the other registry depend on the exact text.
+        content.schema = schema.as_ref().ok().filter(|_| !is_imported).map_or(text, Schema::text).to_owned();
+        Ok(Candidate { content, schema, ignores_order: is_normalized })
     }
 
-    /// Parses a stored schema of `subject`, once.
-    pub(crate) fn parsed<'a>(&self, subject: &Subject, stored: &'a Stored) -> Result<&'a Schema, Error> {
-        if let Some(schema) = stored.parsed.get() {
-            return Ok(schema);
+    /// Parses a stored schema of `subject`, unless the cache has it.
+    pub(crate) fn parsed(&self, subject: &Subject, stored: &Stored) -> Result<Schema, Error> {
+        if let Some(parsed) = self.cache.get(stored) {
+            return parsed.map_err(invalid);
         }
-        let schema = self.parse(subject, &stored.content, &stored.content.schema)?;
-        Ok(stored.parsed.get_or_init(|| schema))
+        let content = &stored.content;
+        let parsed = Schema::parse(content.format, &content.schema, &self.imports(subject, content)?);
+        self.cache.insert(stored, parsed.clone());
+        parsed.map_err(invalid)
     }
 
     /// Visits each name once, so that it ends on a cycle too. Where two references have one name, the nearer one wins.
-    fn parse(&self, subject: &Subject, content: &Content, text: &str) -> Result<Schema, Error> {
+    fn imports<'a>(&'a self, subject: &Subject, content: &'a Content) -> Result<Vec<Import<'a>>, Error> {
         let (mut imports, mut names) = (Vec::new(), BTreeSet::new());
         let mut pending = VecDeque::from([(subject.clone(), content)]);
         while let Some((subject, content)) = pending.pop_front() {
@@ -109,38 +117,7 @@ impl Store {
                 pending.push_back((place.subject, &found.stored.content));
             }
         }
-        Schema::parse(content.format, text, &imports).map_err(invalid)
-    }
-
-    /// Returns true if a stored schema is the candidate's, whatever their metadata and rules are. The texts may differ
-    /// if another registry has written one, or if only one is normalized.
-    pub(crate) fn is_same_schema(&self, subject: &Subject, stored: &Stored, new: &Candidate) -> bool {
-        let (old, content) = (&stored.content, &new.content);
-        let references = |content: &Content| {
-            let names = content.references.iter().map(|one| one.name.clone());
-            names.zip(targets(subject, content)).collect::<BTreeSet<_>>()
-        };
-        let has_same_text = |old: &Schema| match new.is_normalized {
-            true => old.normalized() == new.schema.normalized(),
-            false => old.text() == new.schema.text(),
-        };
-        old.format == content.format
-            && references(old) == references(content)
-            && (old.schema == content.schema || self.parsed(subject, stored).is_ok_and(has_same_text))
-    }
-
-    /// The newest version with the candidate's schema, and with the metadata and rules that the candidate has.
-    pub(crate) fn version_like(&self, subject: &Subject, new: &Candidate, deleted: bool) -> Option<&Version> {
-        let fits = |old: &Option<Box<Object>>, new: &Option<Box<Object>>| new.is_none() || old == new;
-        let possible = || {
-            self.visible(subject, deleted).rev().filter(|one| {
-                let old = &one.stored.content;
-                fits(&old.metadata, &new.content.metadata) && fits(&old.rule_set, &new.content.rule_set)
-            })
-        };
-        // equal texts come first, because they need no parsing
-        let equal = possible().filter(|one| one.stored.content.schema == new.content.schema);
-        equal.chain(possible()).find(|one| self.is_same_schema(subject, &one.stored, new))
+        Ok(imports)
     }
 
     /// The reasons why the candidate may not follow the subject's versions.
@@ -168,23 +145,34 @@ impl Store {
         new: &Candidate,
         earlier: &[&Version],
     ) -> Result<Vec<Refusal>, Error> {
+        let schema = new.schema.clone()?;
         if level == Level::None {
             return Ok(Vec::new());
         }
-        let mut parsed = Vec::new();
-        for Version { number, stored, .. } in earlier {
+        let parsed = earlier.iter().map(|Version { number, stored, .. }| {
             let unreadable = |error| {
                 Code::InvalidSchema.because(format!(
                     "Version {number} of '{subject}' cannot be compared. Delete it, or set the level NONE. {error}"
                 ))
             };
-            parsed.push((*number, self.parsed(subject, stored).map_err(unreadable)?));
-        }
-        Ok(refusals(level, &new.schema, &parsed))
+            Ok((*number, self.parsed(subject, stored).map_err(unreadable)?))
+        });
+        refusals_in_turn(level, &schema, parsed)
     }
 }
 
 impl Candidate {
+    /// Fails unless the candidate may become a new version.
+    pub fn check_as_new(&self, config: &Config) -> Result<(), Error> {
+        let schema = self.schema.clone()?;
+        if config.validate_new_schemas == Some(false) {
+            return Ok(());
+        }
+        schema
+            .check_as_new()
+            .map_err(|error| invalid(format!("{error}. Correct it, or set validateNewSchemas to false.")))
+    }
+
     /// Metadata and rules that a submission omits are those of the latest version. The settings add theirs.
     pub fn complete(&mut self, config: &Config, latest: Option<&Version>) {
         let (content, latest) = (&mut self.content, latest.map(|latest| &latest.stored.content));
@@ -198,7 +186,7 @@ impl Candidate {
 
     /// The candidate, for a comparison under normalization.
     pub fn normalized(self) -> Self {
-        Self { is_normalized: true, ..self }
+        Self { ignores_order: true, ..self }
     }
 }
 

@@ -49,20 +49,49 @@ fn denied(right: Right, subject: &Subject) -> Error {
 }
 
 impl Store {
-    /// A client may also read what a readable subject refers to: it cannot decode its records without that.
+    /// Returns true if the client may read the subject, or at least one of its versions.
     pub(crate) fn may_read(&self, rights: &dyn Rights, subject: &Subject) -> bool {
-        let (mut seen, mut pending, mut next) = (BTreeSet::new(), Vec::new(), Some(subject));
-        while let Some(subject) = next {
-            if rights.has_on_topic(Right::Describe, subject.topic()) {
-                return true;
+        self.may_read_any(rights, subject, self.versions(subject).iter().map(|one| one.number))
+    }
+
+    pub(crate) fn may_read_version(&self, rights: &dyn Rights, subject: &Subject, version: i32) -> bool {
+        self.may_read_any(rights, subject, [version])
+    }
+
+    /// A client may also read the versions that a readable one refers to: it cannot decode its records without them.
+    fn may_read_any(
+        &self,
+        rights: &dyn Rights,
+        subject: &Subject,
+        versions: impl IntoIterator<Item = i32>,
+    ) -> bool {
+        if rights.has_on_topic(Right::Describe, subject.topic()) {
+            return true;
+        }
+
+        let mut seen = BTreeSet::new();
+        let mut pending: Vec<Place> =
+            versions.into_iter().map(|version| Place { subject: subject.clone(), version }).collect();
+        while let Some(place) = pending.pop() {
+            for referrer in self.referrers(&place).iter().filter(|one| seen.insert(*one)) {
+                if rights.has_on_topic(Right::Describe, referrer.subject.topic()) {
+                    return true;
+                }
+                pending.push(referrer.clone());
             }
-            for version in self.versions(subject) {
-                let referrers = self.referrers(&Place { subject: subject.clone(), version: version.number });
-                pending.extend(referrers.iter().map(|one| &one.subject).filter(|one| seen.insert(*one)));
-            }
-            next = pending.pop();
         }
         false
+    }
+
+    pub(crate) fn require_version(
+        &self,
+        rights: &dyn Rights,
+        subject: &Subject,
+        version: i32,
+    ) -> Result<(), Error> {
+        self.may_read_version(rights, subject, version)
+            .then_some(())
+            .ok_or_else(|| denied(Right::Describe, subject))
     }
 
     pub(crate) fn require_read(&self, rights: &dyn Rights, subject: &Subject) -> Result<(), Error> {
@@ -70,6 +99,7 @@ impl Store {
     }
 
     /// The references must be readable too. Otherwise a client could make any subject readable by referring to it.
+    /// The version -1 needs the right on the subject itself, because the leader may know a later version than we do.
     pub(crate) fn require_submission(
         &self,
         rights: &dyn Rights,
@@ -78,7 +108,8 @@ impl Store {
     ) -> Result<(), Error> {
         self.require_read(rights, subject)?;
         let mut references = sent.references.iter().flatten();
-        references
-            .try_for_each(|one| self.require_read(rights, &Subject::within(subject.context(), &one.subject)))
+        references.try_for_each(|one| {
+            self.require_version(rights, &Subject::within(subject.context(), &one.subject), one.version)
+        })
     }
 }

@@ -6,6 +6,9 @@ use std::{fmt, sync::Arc};
 
 pub const DEFAULT_CONTEXT: &str = ".";
 
+/// Its settings and its mode are the defaults of all contexts.
+const GLOBAL_CONTEXT: &str = ".__GLOBAL";
+
 /// The longest name, with its context. Record names and paths of Protobuf files are longer than names of topics.
 const NAME_BYTES_MAX: usize = 1024;
 
@@ -44,13 +47,22 @@ impl Subject {
     }
 
     /// The names whose settings apply, from the most specific one.
-    pub fn scopes(&self) -> [Self; 3] {
-        [self.clone(), Self::within(self.context(), ""), Self::default()]
+    pub fn scopes(&self) -> [Self; 4] {
+        let global = Self::within(GLOBAL_CONTEXT, "");
+        let registry = if self.is_global() { global.clone() } else { Self::default() };
+        [self.clone(), Self::within(self.context(), ""), registry, global]
+    }
+
+    fn is_global(&self) -> bool {
+        self.context() == GLOBAL_CONTEXT && self.name().is_empty()
     }
 
     /// Returns true if `other` is this subject, or belongs to this context or registry.
     pub fn contains(&self, other: &Self) -> bool {
-        self.0.is_empty() || self == other || self.name().is_empty() && self.context() == other.context()
+        self.0.is_empty()
+            || self.is_global()
+            || self == other
+            || self.name().is_empty() && self.context() == other.context()
     }
 
     /// Refuses a name under which nothing new may be stored.

@@ -17,8 +17,9 @@ mod schema;
 mod verdict;
 mod wire;
 
+pub use avro::idl::{Idl, IdlImport};
 pub use changes::{Change, ChangeKind, changes};
 pub use error::{BadRecord, Invalid};
 pub use format::{Format, Level, UnknownName};
-pub use schema::{Import, Schema};
-pub use verdict::{Direction, Refusal, explain, refusals};
+pub use schema::{Import, Likeness, Schema};
+pub use verdict::{Direction, Refusal, explain, refusals, refusals_in_turn};

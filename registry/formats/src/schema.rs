@@ -1,10 +1,10 @@
 //! A parsed schema of any format.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::changes::Outline;
-use crate::limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES, MAX_TOTAL_BYTES};
+use crate::limits::{Budget, MAX_REFERENCES, MAX_SCHEMA_BYTES, MAX_TOTAL_BYTES};
 use crate::verdict::{Problem, Problems};
 use crate::{BadRecord, Direction, Format, Invalid, avro, json_schema, protobuf};
 
@@ -23,6 +23,22 @@ struct Parsed {
     model: Model,
     text: String,
     normalized: String,
+    /// By [`Order`].
+    meanings: [OnceLock<String>; 2],
+    memory_bytes: usize,
+}
+
+/// How close a schema is to a stored one, from the closest on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Likeness {
+    /// They differ at most in spacing and comments.
+    Same,
+    /// They have the same normalized text.
+    Reordered,
+    /// A serializer that has parsed one of them can send the other.
+    Respelled,
+    /// Release 309b13e5 has stored this Protobuf schema in that form, in which Java counts nested messages otherwise.
+    Miscounted,
 }
 
 enum Model {
@@ -39,6 +55,7 @@ pub(crate) enum Order {
 }
 
 impl Schema {
+    /// An Avro schema is JSON or IDL.
     /// A Protobuf schema is text, or a file descriptor in base64. The order of `imports` does not matter.
     pub fn parse(format: Format, text: &str, imports: &[Import<'_>]) -> Result<Schema, Invalid> {
         check_sizes(text, imports)?;
@@ -59,7 +76,93 @@ impl Schema {
         // The stored text can be longer than the given one, and must be accepted when it is read again.
         check_sizes(&text, &imports)?;
         check_sizes(&normalized, &imports)?;
-        Ok(Schema(Arc::new(Parsed { model, text, normalized })))
+        let of_imports: usize = imports.iter().map(|import| tree_bytes(import.text)).sum();
+        let memory_bytes = 4096 + tree_bytes(&text) + of_imports + model.expanded_bytes();
+        Ok(Schema(Arc::new(Parsed { model, text, normalized, meanings: Default::default(), memory_bytes })))
+    }
+
+    /// Returns the schema to store for `normalize=true`.
+    pub fn parse_normalized(format: Format, text: &str, imports: &[Import<'_>]) -> Result<Schema, Invalid> {
+        let given = Schema::parse(format, text, imports)?;
+        match &given.0.model {
+            // Its sender counts the entries of maps, which the normalized text would hide.
+            Model::Protobuf(model) if model.is_from_descriptor && !model.written_entries.is_empty() => {
+                Ok(given)
+            }
+            _ if given.normalized() == text => Ok(given),
+            _ => Schema::parse(format, given.normalized(), imports),
+        }
+    }
+
+    /// An upper estimate of the memory that the parsed schema keeps.
+    pub fn memory_bytes(&self) -> usize {
+        self.0.memory_bytes
+    }
+
+    /// Checks what only a new version must meet: the defaults of Avro fit their types.
+    pub fn check_as_new(&self) -> Result<(), Invalid> {
+        match &self.0.model {
+            Model::Avro(model) => avro::check_defaults(model),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns `None` if `stored` is another schema. `ignores_order` permits the differences that normalization
+    /// removes.
+    pub fn likeness(&self, stored: &Schema, ignores_order: bool) -> Option<Likeness> {
+        let order = if ignores_order { Order::Sorted } else { Order::AsWritten };
+        if let (Model::Protobuf(new), Model::Protobuf(old)) = (&self.0.model, &stored.0.model) {
+            if old.counts_hidden_entries && !new.written_entries.is_empty() {
+                let is_same = new.print_hiding_entries(order) == old.print_hiding_entries(order);
+                return is_same.then_some(Likeness::Miscounted);
+            }
+            if new.written_entries != old.written_entries {
+                return None;
+            }
+        }
+
+        if self.format() != stored.format() {
+            None
+        } else if self.text() == stored.text() {
+            Some(Likeness::Same)
+        } else if ignores_order && self.normalized() == stored.normalized() {
+            Some(Likeness::Reordered)
+        } else {
+            (self.meaning(order) == stored.meaning(order)).then_some(Likeness::Respelled)
+        }
+    }
+
+    /// Returns true if both are the same Avro schema, whichever of their types come from references.
+    pub fn resolves_like(&self, other: &Schema) -> bool {
+        [self.format(), other.format()] == [Format::Avro; 2]
+            && self.meaning(Order::Sorted) == other.meaning(Order::Sorted)
+    }
+
+    fn meaning(&self, order: Order) -> &str {
+        match &self.0.model {
+            Model::Avro(model) => self.0.meanings[0].get_or_init(|| avro::meaning(model)),
+            Model::Protobuf(model) => self.0.meanings[order as usize].get_or_init(|| model.meaning(order)),
+            Model::Json(model) => self.0.meanings[order as usize].get_or_init(|| model.meaning(order)),
+        }
+    }
+
+    /// The text of an Avro schema with the types of its references in it. Other formats have no such form.
+    pub fn resolved(&self) -> Option<Result<String, Invalid>> {
+        match &self.0.model {
+            Model::Avro(model) => Some(avro::print_resolved(model)),
+            _ => None,
+        }
+    }
+
+    /// Takes the message indexes from the start of a Protobuf record, and returns the message that they name.
+    pub fn read_message_indexes(
+        &self,
+        payload: &mut &[u8],
+    ) -> Result<prost_reflect::MessageDescriptor, BadRecord> {
+        match &self.0.model {
+            Model::Protobuf(model) => protobuf::indexes::read(model, payload),
+            _ => Err(BadRecord::new("only a Protobuf schema has messages")),
+        }
     }
 
     pub fn format(&self) -> Format {
@@ -70,7 +173,7 @@ impl Schema {
         }
     }
 
-    /// The text to store. It has no comments and one way of spacing.
+    /// The text to store. It has one way of spacing, unless only Confluent's parser of Protobuf takes it as it is.
     pub fn text(&self) -> &str {
         &self.0.text
     }
@@ -107,10 +210,15 @@ impl Schema {
 
     /// `payload` follows the schema id. For Protobuf it begins with the message indexes.
     pub fn check(&self, payload: &[u8]) -> Result<(), BadRecord> {
+        self.check_within(payload, &mut Budget::for_batch())
+    }
+
+    /// Like [`Schema::check`], for one of the records that share the steps of `batch`.
+    pub fn check_within(&self, payload: &[u8], batch: &mut Budget) -> Result<(), BadRecord> {
         match &self.0.model {
-            Model::Avro(model) => avro::check(model, payload),
-            Model::Protobuf(model) => protobuf::check(model, payload),
-            Model::Json(model) => json_schema::check(model, payload),
+            Model::Avro(model) => avro::check(model, payload, batch),
+            Model::Protobuf(model) => protobuf::check(model, payload, batch),
+            Model::Json(model) => json_schema::check(model, payload, batch),
         }
     }
 
@@ -159,10 +267,18 @@ impl Schema {
 }
 
 impl Model {
+    fn expanded_bytes(&self) -> usize {
+        match self {
+            Model::Avro(model) => model.expanded_bytes,
+            Model::Protobuf(model) => model.expanded_bytes(),
+            Model::Json(model) => model.expanded_bytes,
+        }
+    }
+
     fn print(&self, order: Order) -> String {
         match self {
             Model::Avro(model) => avro::print(model, order),
-            Model::Protobuf(model) => protobuf::print(model, order),
+            Model::Protobuf(model) => model.print(order),
             Model::Json(model) => model.print(order),
         }
     }
@@ -172,6 +288,11 @@ impl fmt::Debug for Schema {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.format(), self.text())
     }
+}
+
+/// The memory for the copies of a text, and for its values. Each value follows one of these signs.
+fn tree_bytes(text: &str) -> usize {
+    12 * text.len() + 320 * text.bytes().filter(|byte| b",[{=".contains(byte)).count()
 }
 
 fn without_bom(text: &str) -> &str {

@@ -84,23 +84,35 @@ impl fmt::Display for Refusal {
 /// Returns nothing if `new` is compatible. `earlier` has the oldest version first. A problem that several versions
 /// share is reported once, with the latest of them.
 pub fn refusals(level: Level, new: &Schema, earlier: &[(i32, &Schema)]) -> Vec<Refusal> {
-    let compared = if level.is_transitive() { earlier.len() } else { 1 };
+    let parsed =
+        refusals_in_turn(level, new, earlier.iter().map(|(version, old)| Ok((*version, (*old).clone()))));
+    parsed.unwrap_or_else(|never: std::convert::Infallible| match never {})
+}
+
+/// Like [`refusals`], with only one earlier version in memory at a time.
+pub fn refusals_in_turn<E>(
+    level: Level,
+    new: &Schema,
+    earlier: impl DoubleEndedIterator<Item = Result<(i32, Schema), E>>,
+) -> Result<Vec<Refusal>, E> {
+    let compared = if level.is_transitive() { usize::MAX } else { 1 };
     let mut seen = BTreeSet::new();
     let mut refusals = Vec::new();
-    for &(version, old) in earlier.iter().rev().take(compared) {
+    for parsed in earlier.rev().take(compared) {
+        let (version, old) = parsed?;
         for &direction in level.directions() {
-            for problem in Schema::problems(old, new, direction) {
+            for problem in Schema::problems(&old, new, direction) {
                 if seen.insert((direction, problem.clone())) {
                     let Problem { path, rule, text, remedy } = problem;
                     refusals.push(Refusal { version, direction, rule, path, problem: text, remedy });
                 }
             }
         }
-        if refusals.len() >= MAX_PROBLEMS {
+        if refusals.len() >= MAX_PROBLEMS || refusals.iter().any(|refusal| refusal.rule == "too-complex") {
             break;
         }
     }
-    refusals
+    Ok(refusals)
 }
 
 pub fn explain(subject: &str, level: Level, refusals: &[Refusal]) -> String {

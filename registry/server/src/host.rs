@@ -38,6 +38,8 @@ pub enum LogChunk {
 pub trait Host: Accounts + Send + 'static {
     fn id(&self) -> BrokerId;
 
+    fn cluster_id(&self) -> &str;
+
     /// Returns `None` if the topic does not exist.
     fn leader(&self) -> Option<Leader>;
 

@@ -12,6 +12,7 @@ use klamm_auth::session::Client;
 use klamm_client::RegistryReply;
 use klamm_registry_core::{Code, Command, Error, Request, Right, Rights, Store};
 use klamm_security::acl::{CLUSTER_NAME, Operation, Resource, ResourceType};
+use serde_json::json;
 use std::{pin::pin, sync::Arc, time::Duration};
 
 /// The longest time for a request. Confluent's clients wait for 30 seconds or more by default.
@@ -51,6 +52,13 @@ impl Rights for ClientRights {
     }
 }
 
+/// A current store has all acknowledged writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Age {
+    Current,
+    MaybeOld,
+}
+
 enum Outcome {
     Answer(String),
     /// The client may execute it.
@@ -58,7 +66,7 @@ enum Outcome {
 }
 
 pub(crate) fn succeed(answer: String) -> RegistryReply {
-    RegistryReply { status: 200, body: answer.into() }
+    RegistryReply { status: if answer.is_empty() { 204 } else { 200 }, body: answer.into() }
 }
 
 /// The response with an error.
@@ -78,6 +86,7 @@ impl Registry {
         let rights = ClientRights { host: Arc::clone(&self.host), client };
         let served = match Request::parse(method, target, body) {
             Ok(request) => self.serve_parsed(request, rights).await,
+            Err(_) if method == "GET" && target == "/v1/metadata/id" => Ok(self.cluster_ids()),
             Err(error) => Err(error),
         };
         let reply = served.unwrap_or_else(|error| refuse(error.code, error.message));
@@ -88,6 +97,13 @@ impl Registry {
             tracing::warn!(method, %reason, "a request to the registry has failed");
         }
         reply
+    }
+
+    /// The second id is the default of Confluent's registry.
+    fn cluster_ids(&self) -> RegistryReply {
+        let clusters =
+            json!({"kafka-cluster": self.host.cluster_id(), "schema-registry-cluster": "schema-registry"});
+        succeed(json!({"id": "", "scope": {"path": [], "clusters": clusters}}).to_string())
     }
 
     async fn serve_parsed(&self, request: Request, rights: ClientRights) -> Result<RegistryReply, Error> {
@@ -113,7 +129,8 @@ impl Registry {
             let snapshot = self.snapshot();
             if snapshot.is_loaded
                 && tolerates_old_state(&request)
-                && let Ok(Outcome::Answer(answer)) = self.evaluate(&request, snapshot.store, &rights).await
+                && let Ok(Outcome::Answer(answer)) =
+                    self.evaluate(&request, snapshot.store, Age::MaybeOld, &rights).await
             {
                 return answer;
             }
@@ -127,9 +144,17 @@ impl Registry {
         let unavailable =
             |reason| Code::Unavailable.because(format!("The registry cannot read _schemas now: {reason}."));
         let store = store.map_err(|failure| unavailable(failure.reason))?;
-        Ok(match self.evaluate(&request, store, &rights).await? {
+        Ok(match self.evaluate(&request, store, Age::Current, &rights).await? {
             Outcome::Answer(answer) => succeed(answer),
-            Outcome::Write(command) => self.write(&command, deadline).await,
+            Outcome::Write(command) => {
+                let reply = self.write(&command, deadline).await;
+                // Look-ups by id and contracts catch up only when they miss a schema, so they would not see a deletion
+                // or a new alias. The write has succeeded even if this fails.
+                if reply.status == 200 && !matches!(command, Command::Register { .. }) {
+                    let _ = self.catch_up(deadline).await;
+                }
+                reply
+            }
         })
     }
 
@@ -137,6 +162,7 @@ impl Registry {
         &self,
         request: &Arc<Request>,
         store: Arc<Store>,
+        age: Age,
         rights: &ClientRights,
     ) -> Result<Outcome, Error> {
         let (request, rights) = (Arc::clone(request), rights.clone());
@@ -144,6 +170,9 @@ impl Registry {
         let work = move || {
             let _place = place; // the work goes on if the client leaves
             match &*request {
+                Request::Read(query) if age == Age::MaybeOld => {
+                    query.answer_from_old_state(&store, &rights).map(Outcome::Answer)
+                }
                 Request::Read(query) => query.answer(&store, &rights).map(Outcome::Answer),
                 Request::Write(command) => {
                     let command = command.clone().without_alias(&store);

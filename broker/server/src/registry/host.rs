@@ -24,6 +24,10 @@ impl Host for Broker {
         self.node.id
     }
 
+    fn cluster_id(&self) -> &str {
+        &self.node.cluster_id
+    }
+
     fn leader(&self) -> Option<Leader> {
         let image = self.metadata.image();
         let topic = image.topic(SCHEMAS)?;

@@ -4,7 +4,10 @@
 //! requests could wait for each other. So a third of the budget is set aside for checks, and divided into shares.
 
 use klamm_records::DecodeLimits;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use klamm_types::TopicId;
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::Arc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 /// Checks have one part in this many of what requests have.
 const BUDGET_SHARE: usize = 2;
@@ -17,6 +20,8 @@ pub(crate) struct CheckMemory {
     /// At most one for each core.
     shares: u32,
     share_bytes: usize,
+    /// The turns of the topics whose records are being decoded, or wait for that.
+    topics: Mutex<BTreeMap<TopicId, Arc<Semaphore>>>,
 }
 
 impl CheckMemory {
@@ -29,7 +34,24 @@ impl CheckMemory {
     pub(crate) fn new(request_bytes: usize, cores: usize) -> Self {
         let bytes = (request_bytes / BUDGET_SHARE).max(SHARE_BYTES_MIN);
         let shares = (bytes / SHARE_BYTES_MIN).min(cores.max(1));
-        Self { free: Semaphore::new(shares), shares: shares as u32, share_bytes: bytes / shares }
+        Self {
+            free: Semaphore::new(shares),
+            shares: shares as u32,
+            share_bytes: bytes / shares,
+            topics: Mutex::default(),
+        }
+    }
+
+    /// Precedes [`Self::reserve`] for a check that decodes records, which can take seconds. A topic gets half of the
+    /// shares. Its further batches wait here, where they are not ahead of other topics.
+    pub(crate) async fn wait_for_topic(&self, topic: TopicId) -> OwnedSemaphorePermit {
+        let turns = {
+            let mut topics = self.topics.lock();
+            topics.retain(|_, turns| Arc::strong_count(turns) > 1);
+            let count = self.shares.div_ceil(2) as usize;
+            Arc::clone(topics.entry(topic).or_insert_with(|| Arc::new(Semaphore::new(count))))
+        };
+        turns.acquire_owned().await.expect("the semaphore is never closed")
     }
 
     /// Waits for one share, or for `all` of them. Waiters are served in order.
@@ -44,6 +66,19 @@ impl CheckMemory {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures::FutureExt;
+
+    #[test]
+    fn a_busy_topic_leaves_turns_to_the_others() {
+        let checks = CheckMemory::new(1 << 30, 2);
+        let turn = |topic| checks.wait_for_topic(TopicId(klamm_types::Uuid([topic; 16]))).now_or_never();
+        let first = turn(1).unwrap();
+        assert!(turn(1).is_none() && turn(2).is_some());
+
+        drop(first);
+        assert!(turn(1).is_some());
+        assert_eq!(checks.topics.lock().len(), 1);
+    }
 
     #[test]
     fn requests_and_checks_together_stay_within_the_budget() {

@@ -13,6 +13,7 @@ pub(super) const NOT_PREALLOCATED: &str = "segment files grow as records are wri
 pub(super) const DELETED_AT_ONCE: &str = "files are deleted at once, and reads that have begun can finish";
 pub(super) const NEVER: &str = "9223372036854775807";
 pub(super) const DURABILITIES: &[&str] = &["replicated", "fsync"];
+const BY_TOPIC: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 
 /// Definitions of all topic settings, in alphabetical order.
 pub const TOPIC: &[ConfigDef] = &[
@@ -29,7 +30,11 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[same("compression.zstd.level")]),
     flag("confluent.key.schema.validation", "false", "Checks that the key of each record names a schema of the subject TOPIC-key. With klamm.schema.validation=record the key must also decode.")
         .topic(&[]),
+    text("confluent.key.subject.name.strategy", BY_TOPIC, OneOf(&[BY_TOPIC]), "Rule for the subject against which keys are checked. Klamm has only TOPIC-key.")
+        .topic(&[]),
     flag("confluent.value.schema.validation", "false", "true has the effect of klamm.schema.validation=id.")
+        .topic(&[]),
+    text("confluent.value.subject.name.strategy", BY_TOPIC, OneOf(&[BY_TOPIC]), "Rule for the subject against which values are checked. Klamm has only TOPIC-value.")
         .topic(&[]),
     long("delete.retention.ms", "86400000", From(0), "Time for which a compacted topic keeps the tombstones of deleted keys.")
         .topic(&[same("log.cleaner.delete.retention.ms")]),

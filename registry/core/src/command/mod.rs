@@ -35,6 +35,9 @@ pub enum Command {
     Configure {
         scope: Subject,
         change: Option<Box<Config>>,
+        /// The fields that the request sets to null.
+        #[serde(default)]
+        cleared: Vec<String>,
     },
     SetMode {
         scope: Subject,
@@ -76,7 +79,7 @@ impl Command {
     }
 
     pub fn decide(&self, store: &Store, rights: &dyn Rights) -> Result<Decision, Error> {
-        let decision = match self {
+        let mut decision = match self {
             Self::Register { subject, sent } => register::register(store, rights, subject, sent),
             Self::DeleteSubject { subject, permanent } => {
                 require(rights, Right::Delete, subject)?;
@@ -86,9 +89,9 @@ impl Command {
                 require(rights, Right::Delete, subject)?;
                 delete::version(store, subject, *version, *permanent)
             }
-            Self::Configure { scope, change } => {
+            Self::Configure { scope, change, cleared } => {
                 require_on_scope(rights, scope)?;
-                configure(store, scope, change.as_deref())
+                configure(store, scope, change.as_deref(), cleared)
             }
             Self::SetMode { scope, mode, force } => {
                 // an import chooses ids, which all subjects of a context share
@@ -100,6 +103,7 @@ impl Command {
                 set_mode(store, scope, *mode, *force)
             }
         }?;
+        decision.records.extend(store.foreign_tombstones(&decision.records));
         if cfg!(debug_assertions) {
             store.check_decision(&decision.records);
         }
@@ -127,7 +131,12 @@ fn require_writable(store: &Store, scope: &Subject) -> Result<(), Error> {
     }
 }
 
-fn configure(store: &Store, scope: &Subject, change: Option<&Config>) -> Result<Decision, Error> {
+fn configure(
+    store: &Store,
+    scope: &Subject,
+    change: Option<&Config>,
+    cleared: &[String],
+) -> Result<Decision, Error> {
     require_writable(store, scope)?;
     let old = store.own_config(scope);
     let (new, answer) = match change {
@@ -137,7 +146,8 @@ fn configure(store: &Store, scope: &Subject, change: Option<&Config>) -> Result<
             if let Some(level) = change.compatibility_level {
                 echo["compatibility"] = json!(level);
             }
-            (Some(change.clone().over(old.unwrap_or(&Config::default()))), echo.to_string())
+            let kept = old.map(|old| old.without(cleared)).unwrap_or_default();
+            (Some(change.clone().over(&kept)), echo.to_string())
         }
         None if old.is_none() && !scope.as_str().is_empty() => return Err(scope.not_found()),
         None => (None, to_json(&store.config(scope))),

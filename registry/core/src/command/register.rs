@@ -4,7 +4,7 @@ use super::{Decision, require_writable};
 use crate::{
     Code, Error, Record, Store,
     config::Mode,
-    content::{Content, Guid},
+    content::{Content, Guid, VERSION_PROPERTY},
     query::view::SchemaView,
     record::{VersionValue, to_json},
     resolve::{Candidate, Submission, invalid},
@@ -12,7 +12,7 @@ use crate::{
     store::{Identified, Place, Version},
     subject::Subject,
 };
-use klamm_registry_formats::explain;
+use klamm_registry_formats::{Likeness, explain};
 
 pub fn register(
     store: &Store,
@@ -33,19 +33,37 @@ pub fn register(
     let mut new = store.candidate(subject, &with_schema(sent, latest), false)?;
     // Zero is what clients send that cannot omit a number.
     let (id, version) = (sent.id.filter(|id| *id > 0), sent.version.filter(|version| *version > 0));
+    // -1 makes an old schema the latest again.
+    let must_be_latest = sent.version == Some(-1);
+    let may_write = require(rights, Right::Write, subject).and_then(|()| require_writable(store, subject));
     let existing = |new: &Candidate| {
-        let found = store.version_like(subject, new, false);
-        found.filter(|one| {
-            id.is_none_or(|id| id == one.id) && version.is_none_or(|number| number == one.number)
-        })
+        let (found, likeness) = store.version_like(subject, new, false)?;
+        let wanted = if must_be_latest { latest.map(|latest| latest.number) } else { version };
+        // A serializer that may not add the right form keeps the id that it has always got.
+        let is_usable = likeness != Likeness::Miscounted || may_write.is_err();
+        (is_usable
+            && id.is_none_or(|id| id == found.id)
+            && wanted.is_none_or(|number| number == found.number))
+        .then_some(found)
     };
     let as_sent = if config.adds_to_schemas() { None } else { existing(&new) };
+    let asks_for_next = new
+        .content
+        .property(VERSION_PROPERTY)
+        .and_then(|number| number.parse().ok())
+        .is_some_and(|number| Ok(number) == next_version(store, subject));
     new.complete(&config, latest);
+    let is_numbered = new.content.property(VERSION_PROPERTY).is_some();
+    if is_numbered && !asks_for_next {
+        // An inherited or outdated number would make a new version of each repetition of the request.
+        new.content.metadata = Some(Box::new(new.content.metadata_of_user()));
+    }
     if let Some(found) = as_sent.or_else(|| existing(&new)) {
+        store.require_version(rights, subject, found.number)?;
         return Ok(unchanged(subject, found));
     }
-    require(rights, Right::Write, subject)?;
-    require_writable(store, subject)?;
+    may_write?;
+    new.check_as_new(&config)?;
     if id.is_some() {
         return Err(Code::NotPermitted.because(format!("Subject '{subject}' is not in import mode.")));
     }
@@ -54,6 +72,9 @@ pub fn register(
         return Err(invalid(format!(
             "the next version of '{subject}' is {next}, and the request names another one."
         )));
+    }
+    if must_be_latest || version.is_some() || is_numbered {
+        new.content.set_version_property(next);
     }
     let refusals = store.refusals_of(subject, &config, &new)?;
     if !refusals.is_empty() {
@@ -85,7 +106,7 @@ fn with_schema(sent: &Submission, latest: Option<&Version>) -> Submission {
     }
 }
 
-/// Adds a version with the id that it has in another registry. Nothing is overwritten.
+/// Adds a version with the id that it has in another registry. Nothing is overwritten, and the text need not parse.
 fn import(
     store: &Store,
     rights: &dyn Rights,
@@ -96,7 +117,9 @@ fn import(
     let refused = |text: String| Err(Code::NotPermitted.because(text));
     let Some(id) = sent.id.filter(|id| *id >= 0) else {
         return match store.version_like(subject, &new, false) {
-            Some(found) => Ok(unchanged(subject, found)),
+            Some((found, _)) => {
+                store.require_version(rights, subject, found.number).map(|()| unchanged(subject, found))
+            }
             None => refused(format!("Subject '{subject}' is in import mode: a new schema needs an id.")),
         };
     };
@@ -106,7 +129,7 @@ fn import(
     if let Some(old) = known {
         let has_same_rest =
             (&old.content.metadata, &old.content.rule_set) == (&new.content.metadata, &new.content.rule_set);
-        if !has_same_rest || !store.is_same_schema(subject, old, &new) {
+        if !has_same_rest || store.likeness(subject, old, &new).is_none() {
             return refused(format!(
                 "Overwrite new schema with id {id} is not permitted: it stands for another schema."
             ));

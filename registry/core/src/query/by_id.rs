@@ -70,8 +70,10 @@ impl SchemaName {
     }
 
     pub(super) fn is_settled(&self, store: &Store, options: Options) -> bool {
-        let needs_parsing =
-            |stored: &Stored| options.shape.wants_descriptor(stored) && stored.parsed.get().is_none();
+        let needs_parsing = |stored: &Stored| {
+            options.shape.needs_parsing(stored)
+                && (options.shape.resolved || store.cache.get(stored).is_none())
+        };
         self.find(store).iter().any(|found| found.is_certain && !needs_parsing(&found.identified.stored))
     }
 
@@ -95,18 +97,20 @@ impl IdQuery {
         if all.is_empty() {
             return Err(name.not_found());
         }
-        let is_readable = |place: &&Place| store.may_read(rights, &place.subject);
+        let is_readable = |place: &&Place| store.may_read_version(rights, &place.subject, place.version);
         all.retain(|found| found.identified.uses.iter().any(|place| is_readable(&place)));
         let text = "The schema needs the permission Describe on the topic of one of its subjects.";
         let Identified { stored, uses } =
             all.first().ok_or_else(|| Code::Forbidden.because(text))?.identified;
         let listed = uses.iter().filter(is_readable).filter(|place| options.lists(store.is_deleted(place)));
+        let context = store.context(all[0].context).filter(|_| options.with_max_id);
         Ok(match self {
             Self::Schema => options.shape.render(
                 store,
                 &uses[0].subject,
                 stored,
-                SchemaView::new(&stored.content, stored.guid),
+                SchemaView::new(&stored.content, stored.guid)
+                    .with_max_id(context.map(|context| context.last_id)),
             )?,
             Self::Subjects => options.page(listed.map(|place| &place.subject).collect::<BTreeSet<_>>()),
             Self::Versions => options.page(listed.collect::<BTreeSet<_>>()),

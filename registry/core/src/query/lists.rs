@@ -6,7 +6,7 @@ use crate::{
     store::Version,
     subject::{DEFAULT_CONTEXT, Subject},
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Filter {
@@ -14,6 +14,7 @@ pub struct Filter {
     pub prefix: Subject,
     pub in_all_contexts: bool,
     pub latest_only: bool,
+    pub with_aliases: bool,
 }
 
 impl Filter {
@@ -35,20 +36,36 @@ impl Filter {
     }
 
     pub(super) fn schemas(&self, store: &Store, rights: &dyn Rights, options: Options) -> String {
+        let aliases = if self.with_aliases { aliases(store, rights) } else { BTreeMap::new() };
         options.page(self.select(store, rights).flat_map(|(subject, versions)| {
             let listed = versions.iter().filter(|one| options.lists(one.deleted));
             let earlier = if self.latest_only { listed.clone().count().saturating_sub(1) } else { 0 };
-            listed.skip(earlier).map(|version| SchemaView::of_version(subject, version))
+            let readable =
+                listed.skip(earlier).filter(|one| store.may_read_version(rights, subject, one.number));
+            let aliases = aliases.get(subject).map_or(&[][..], Vec::as_slice);
+            readable.map(|version| SchemaView::of_version(subject, version).with_aliases(aliases))
         }))
     }
 }
 
-pub(super) fn contexts(store: &Store, rights: &dyn Rights, options: Options) -> String {
+/// The names that stand for each subject.
+fn aliases<'a>(store: &'a Store, rights: &dyn Rights) -> BTreeMap<Subject, Vec<&'a Subject>> {
+    let mut aliases: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for name in store.configured() {
+        let subject = store.without_alias(name);
+        if subject != *name && store.may_read(rights, name) {
+            aliases.entry(subject).or_default().push(name);
+        }
+    }
+    aliases
+}
+
+pub(super) fn contexts(store: &Store, rights: &dyn Rights, prefix: &str, options: Options) -> String {
     let mut names = BTreeSet::from([DEFAULT_CONTEXT]);
     for (subject, _) in store.subjects() {
         if !names.contains(subject.context()) && store.may_read(rights, subject) {
             names.insert(subject.context());
         }
     }
-    options.page(names)
+    options.page(names.into_iter().filter(|name| name.starts_with(prefix)))
 }

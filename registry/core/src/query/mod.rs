@@ -9,7 +9,7 @@ pub use by_id::{IdQuery, SchemaName};
 pub use lists::Filter;
 pub use of_subject::SubjectQuery;
 
-use crate::{Code, Error, Rights, Store, record::to_json, subject::Subject};
+use crate::{Code, Error, Rights, Store, record::to_json, rights::require_on_cluster, subject::Subject};
 use klamm_registry_formats::Format;
 use serde::Serialize;
 use serde_json::json;
@@ -25,7 +25,10 @@ pub struct Query {
 pub enum Kind {
     Root,
     Formats,
-    Contexts,
+    /// With the start of their names.
+    Contexts(String),
+    /// A context exists only through its subjects, so its deletion just checks that it has none.
+    DeleteContext(String),
     Subjects(Filter),
     Schemas(Filter),
     ById(SchemaName, IdQuery),
@@ -49,6 +52,8 @@ pub struct Options {
     /// Only they count in lists.
     pub deleted_only: bool,
     pub shape: Shape,
+    /// A schema comes with the highest id of its context.
+    pub with_max_id: bool,
     pub offset: usize,
     pub limit: Option<usize>,
 }
@@ -72,7 +77,9 @@ impl Query {
     pub fn settled_answer(&self, store: &Store, rights: &dyn Rights) -> Option<String> {
         let is_settled = match &self.kind {
             Kind::Root | Kind::Formats => true,
-            Kind::ById(name, IdQuery::Schema) => name.is_settled(store, self.options),
+            Kind::ById(name, IdQuery::Schema) => {
+                !self.options.with_max_id && name.is_settled(store, self.options)
+            }
             _ => false,
         };
         is_settled.then(|| self.answer(store, rights).ok()).flatten()
@@ -92,7 +99,18 @@ impl Query {
         )
     }
 
-    /// The body of the response.
+    /// The answer of a store that may be behind. It never comes from another context, since the subject may by now
+    /// exist in its own.
+    pub fn answer_from_old_state(&self, store: &Store, rights: &dyn Rights) -> Result<String, Error> {
+        match &self.kind {
+            Kind::OfSubject(subject, query) => {
+                query.answer(store, rights, &store.without_alias(subject), self.options)
+            }
+            _ => self.answer(store, rights),
+        }
+    }
+
+    /// The body of the response. An empty one has the status 204.
     pub fn answer(&self, store: &Store, rights: &dyn Rights) -> Result<String, Error> {
         let options = self.options;
         let require_read = |scope: &Subject| match scope.name() {
@@ -102,12 +120,21 @@ impl Query {
         match &self.kind {
             Kind::Root => Ok("{}".to_owned()),
             Kind::Formats => Ok(to_json(&Format::ALL)),
-            Kind::Contexts => Ok(lists::contexts(store, rights, options)),
+            Kind::Contexts(prefix) => Ok(lists::contexts(store, rights, prefix, options)),
+            Kind::DeleteContext(name) => {
+                require_on_cluster(rights)?;
+                if store.context(name).is_some_and(|context| context.id_count() > 0) {
+                    let text =
+                        format!("The context '{name}' is not empty. Delete its subjects permanently first.");
+                    return Err(Code::ContextNotEmpty.because(text));
+                }
+                Ok(String::new())
+            }
             Kind::Subjects(filter) => Ok(filter.subjects(store, rights, options)),
             Kind::Schemas(filter) => Ok(filter.schemas(store, rights, options)),
             Kind::ById(name, query) => query.answer(store, rights, name, options),
             Kind::OfSubject(subject, query) => {
-                query.answer(store, rights, &store.without_alias(subject), options)
+                query.answer_in_any_context(store, rights, &store.without_alias(subject), options)
             }
             Kind::Config { scope, inherits } => {
                 require_read(scope)?;

@@ -4,6 +4,7 @@ use crate::{
     Error, Store,
     content::{Content, Guid, Object, Reference},
     record::to_json,
+    resolve::invalid,
     store::{Stored, Version},
     subject::Subject,
 };
@@ -30,6 +31,10 @@ pub struct SchemaView<'a> {
     schema: &'a str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     deleted: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_id: Option<i32>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    aliases: &'a [&'a Subject],
 }
 
 /// How a client wants a schema.
@@ -37,6 +42,8 @@ pub struct SchemaView<'a> {
 pub struct Shape {
     /// Protobuf as a descriptor in Base64.
     pub serialized: bool,
+    /// Avro with the types of its references in it.
+    pub resolved: bool,
     /// The schema alone, without an object around it.
     pub bare: bool,
 }
@@ -54,11 +61,21 @@ impl<'a> SchemaView<'a> {
             rule_set: content.rule_set.as_deref(),
             schema: &content.schema,
             deleted: false,
+            max_id: None,
+            aliases: &[],
         }
     }
 
     pub fn at(self, subject: &'a Subject, version: i32, id: i32) -> Self {
         Self { subject: Some(subject.as_str()), version: Some(version), id: Some(id), ..self }
+    }
+
+    pub fn with_max_id(self, max_id: Option<i32>) -> Self {
+        Self { max_id, ..self }
+    }
+
+    pub fn with_aliases(self, aliases: &'a [&'a Subject]) -> Self {
+        Self { aliases, ..self }
     }
 
     pub fn of_version(subject: &'a Subject, version: &'a Version) -> Self {
@@ -69,8 +86,12 @@ impl<'a> SchemaView<'a> {
 }
 
 impl Shape {
-    pub fn wants_descriptor(self, stored: &Stored) -> bool {
-        self.serialized && stored.content.format == Format::Protobuf
+    pub fn needs_parsing(self, stored: &Stored) -> bool {
+        match stored.content.format {
+            Format::Protobuf => self.serialized,
+            Format::Avro => self.resolved && !stored.content.references.is_empty(),
+            Format::Json => false,
+        }
     }
 
     /// `subject` is one that has the schema.
@@ -81,9 +102,13 @@ impl Shape {
         stored: &Stored,
         view: SchemaView<'_>,
     ) -> Result<String, Error> {
-        let descriptor =
-            if self.wants_descriptor(stored) { store.parsed(subject, stored)?.serialized() } else { None };
-        let view = SchemaView { schema: descriptor.as_deref().unwrap_or(view.schema), ..view };
+        let converted = if self.needs_parsing(stored) {
+            let schema = store.parsed(subject, stored)?;
+            schema.resolved().transpose().map_err(invalid)?.or_else(|| schema.serialized())
+        } else {
+            None
+        };
+        let view = SchemaView { schema: converted.as_deref().unwrap_or(view.schema), ..view };
         Ok(if self.bare { view.schema.to_owned() } else { to_json(&view) })
     }
 

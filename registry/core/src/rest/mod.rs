@@ -27,10 +27,11 @@ impl Request {
         let segments = segments.map_err(|_| Code::BadRequest.because("The path is not UTF-8."))?;
         let segments: Vec<&str> = segments.iter().map(|one| &**one).collect();
         let mut parameters = Parameters::new(query, body);
+        parameters.refuse_unsupported()?;
         let path = match &segments[..] {
             // a client whose URL ends with /contexts/NAME works within that context
             ["contexts", context, rest @ ..] if !rest.is_empty() => {
-                parameters.context = format!(".{}", context.trim_matches(':').trim_start_matches('.'));
+                parameters.context = context_name(context);
                 rest
             }
             all => all,
@@ -46,13 +47,18 @@ impl Request {
     }
 }
 
+fn context_name(segment: &str) -> String {
+    format!(".{}", segment.trim_matches(':').trim_start_matches('.'))
+}
+
 fn route(method: &str, path: &[&str], with: &Parameters<'_>) -> Result<Option<Request>, Error> {
     if let Some(command) = command(method, path, with)? {
         return Ok(Some(Request::Write(command)));
     }
-    let kind = match method {
-        "GET" => get(path, with)?,
-        "POST" => post(path, with)?,
+    let kind = match (method, path) {
+        ("GET", _) => get(path, with)?,
+        ("POST", _) => post(path, with)?,
+        ("DELETE", ["contexts", name]) => Some(Kind::DeleteContext(context_name(name))),
         _ => None,
     };
     let Some(kind) = kind else { return Ok(None) };
@@ -78,6 +84,7 @@ fn command(method: &str, path: &[&str], with: &Parameters<'_>) -> Result<Option<
         ("PUT" | "DELETE", ["config", rest @ ..]) if rest.len() <= 1 => Command::Configure {
             scope: scope(rest, with),
             change: (method == "PUT").then(|| with.config()).transpose()?,
+            cleared: if method == "PUT" { with.cleared_settings()? } else { Vec::new() },
         },
         ("PUT" | "DELETE", ["mode", rest @ ..]) if rest.len() <= 1 => Command::SetMode {
             scope: scope(rest, with),
@@ -105,7 +112,7 @@ fn get(path: &[&str], with: &Parameters<'_>) -> Result<Option<Kind>, Error> {
             };
             Kind::ById(schema_name(kind, name, with)?, query)
         }
-        ["contexts"] => Kind::Contexts,
+        ["contexts"] => Kind::Contexts(with.text("contextPrefix").unwrap_or_default().to_owned()),
         ["subjects"] => Kind::Subjects(with.filter(":*:")),
         ["subjects", name, "metadata"] => of_subject(name, SubjectQuery::WithMetadata(with.properties())),
         ["subjects", name, "versions"] => of_subject(name, SubjectQuery::Versions),

@@ -54,16 +54,24 @@ impl<'a> Parameters<'a> {
         Ok(number.and_then(|number| number.try_into().ok()))
     }
 
+    /// An answer that ignored one of these parameters would be wrong.
+    pub fn refuse_unsupported(&self) -> Result<(), Error> {
+        let flag = ["deletedAsNegative", "recursive"].into_iter().find(|name| self.flag(name));
+        let filter = self.text("ruleType").filter(|text| !text.is_empty()).map(|_| "ruleType");
+        flag.or(filter).map_or(Ok(()), |name| Err(unsupported(name)))
+    }
+
     pub fn subject(&self, name: &str) -> Subject {
         Subject::within(&self.context, name)
     }
 
     pub fn options(&self, bare: bool) -> Result<Options, Error> {
-        let serialized = self.text("format").is_some_and(|format| format.eq_ignore_ascii_case("serialized"));
+        let format = self.text("format").unwrap_or_default().to_ascii_lowercase();
         Ok(Options {
             deleted: self.flag("deleted"),
             deleted_only: self.flag("deletedOnly"),
-            shape: Shape { serialized, bare },
+            shape: Shape { serialized: format == "serialized", resolved: format == "resolved", bare },
+            with_max_id: self.flag("fetchMaxId"),
             offset: self.count("offset")?.unwrap_or(0),
             limit: self.count("limit")?,
         })
@@ -77,6 +85,7 @@ impl<'a> Parameters<'a> {
             prefix: self.subject(name.unwrap_or(prefix)),
             in_all_contexts: name.is_some() && self.context == DEFAULT_CONTEXT,
             latest_only: self.flag("latestOnly"),
+            with_aliases: self.flag("aliases"),
         }
     }
 
@@ -97,7 +106,17 @@ impl<'a> Parameters<'a> {
     }
 
     pub fn submission(&self) -> Result<Box<Submission>, Error> {
-        let sent = Submission { normalize: self.flag("normalize"), ..self.json()? };
+        let body: Value = self.json()?;
+        for name in ["schemaTagsToAdd", "schemaTagsToRemove"] {
+            if body[name].as_array().is_some_and(|tags| !tags.is_empty()) {
+                return Err(unsupported(name));
+            }
+        }
+
+        let sent = Submission {
+            normalize: self.flag("normalize"),
+            ..serde_json::from_value(body).map_err(malformed)?
+        };
         let lists = sent.rule_set.iter().flat_map(|set| set.values()).filter_map(Value::as_array);
         if lists.flatten().any(|rule| rule.get("name").and_then(Value::as_str).is_none_or(str::is_empty)) {
             return Err(Code::InvalidRuleSet.because("Each rule needs a name."));
@@ -107,6 +126,13 @@ impl<'a> Parameters<'a> {
 
     pub fn config(&self) -> Result<Box<Config>, Error> {
         let mut fields: serde_json::Map<String, Value> = self.json()?;
+        for (name, only) in [("compatibilityPolicy", "STRICT"), ("validateFields", "false")] {
+            let given = fields.get(name).filter(|value| !value.is_null());
+            if given.is_some_and(|value| !value.to_string().trim_matches('"').eq_ignore_ascii_case(only)) {
+                return Err(unsupported(&format!("{name} with another value than {only}")));
+            }
+        }
+
         let names = [fields.remove("compatibility"), fields.remove("compatibilityLevel")];
         let level = names.into_iter().flatten().find(|name| !name.is_null()).map(|name| {
             let levels = Level::ALL.map(|level| level.name()).join(", ");
@@ -116,6 +142,14 @@ impl<'a> Parameters<'a> {
         });
         let config = serde_json::from_value(fields.into()).map_err(malformed)?;
         Ok(Box::new(Config { compatibility_level: level.transpose()?, ..config }))
+    }
+
+    pub fn cleared_settings(&self) -> Result<Vec<String>, Error> {
+        let fields: serde_json::Map<String, Value> = self.json()?;
+        let names = fields.into_iter().filter(|(_, value)| value.is_null()).map(|(name, _)| name);
+        Ok(names
+            .map(|name| if name == "compatibility" { "compatibilityLevel".to_owned() } else { name })
+            .collect())
     }
 
     pub fn mode(&self) -> Result<Mode, Error> {
@@ -141,6 +175,10 @@ fn depth(value: &Value) -> usize {
         Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
         _ => 0,
     }
+}
+
+fn unsupported(what: &str) -> Error {
+    Code::NotPermitted.because(format!("Klamm's registry does not support {what}."))
 }
 
 fn malformed(error: impl std::fmt::Display) -> Error {

@@ -66,7 +66,7 @@ impl Context {
                 content,
                 guid: guid.unwrap_or(fingerprint),
                 fingerprint,
-                parsed: OnceLock::new(),
+                cache_key: OnceLock::new(),
             })
         });
         Arc::make_mut(&mut uses).push(place);

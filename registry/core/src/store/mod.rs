@@ -3,9 +3,11 @@
 //! A store accepts any sequence of records, also one that another registry has written or that compaction has thinned.
 //! It parses no schema: that happens at the first use.
 
+mod cache;
 mod context;
 mod invariants;
 
+pub(crate) use cache::CACHE_BYTES;
 pub(crate) use context::{Context, Identified};
 
 use crate::{
@@ -15,7 +17,6 @@ use crate::{
     record::VersionValue,
     subject::Subject,
 };
-use klamm_registry_formats::Schema;
 use klamm_types::SharedMap;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -32,6 +33,9 @@ pub struct Store {
     referrers: SharedMap<Place, Arc<Vec<Place>>>,
     configs: SharedMap<Subject, Arc<Config>>,
     modes: SharedMap<Subject, Mode>,
+    /// For a key as we write it, the other spellings under which the log has a value.
+    spellings: SharedMap<String, Arc<Vec<String>>>,
+    pub(crate) cache: Arc<cache::Cache>,
 }
 
 /// The name of a version.
@@ -56,7 +60,8 @@ pub struct Stored {
     pub content: Content,
     pub guid: Guid,
     fingerprint: Guid,
-    pub(crate) parsed: OnceLock<Schema>,
+    /// Set when it is first parsed.
+    cache_key: OnceLock<u64>,
 }
 
 /// A version as a request names it.
@@ -70,13 +75,33 @@ impl Store {
     /// Applies a record of the log. An unreadable one changes nothing, except that its id is not given again.
     pub fn apply_encoded(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), UnreadableRecord> {
         match Record::decode(key, value) {
-            Ok(record) => self.apply(record),
+            Ok(record) => {
+                self.note_spelling(&record, key);
+                self.apply(record);
+            }
             Err(error) => {
                 self.apply(Record::salvage(key, value.unwrap_or_default()).unwrap_or(Record::Other));
                 return Err(error);
             }
         }
         Ok(())
+    }
+
+    fn note_spelling(&mut self, record: &Record, key: &[u8]) {
+        let Some(own) = record.key().filter(|own| own.as_bytes() != key) else { return };
+        let key = String::from_utf8_lossy(key).into_owned();
+        edit(&mut self.spellings, &own, |all| {
+            all.retain(|one| *one != key);
+            all.extend((!record.is_tombstone()).then_some(key));
+        });
+    }
+
+    /// Compaction compares the bytes of keys. So a value that another registry has written outlives our tombstone,
+    /// unless its own spelling of the key gets one too.
+    pub(crate) fn foreign_tombstones(&self, records: &[Record]) -> Vec<Record> {
+        let keys = records.iter().filter(|record| record.is_tombstone()).filter_map(Record::key);
+        let spellings = keys.filter_map(|key| self.spellings.get(&key)).flat_map(|all| all.iter());
+        spellings.map(|key| Record::ForeignTombstone(key.clone())).collect()
     }
 
     pub fn apply(&mut self, record: Record) {
@@ -96,7 +121,7 @@ impl Store {
             Record::LastIds(ids) => {
                 ids.into_iter().for_each(|(name, id)| self.context_mut(&name).reserve(id))
             }
-            Record::DeleteSubject { version: None, .. } | Record::Other => {}
+            Record::DeleteSubject { version: None, .. } | Record::ForeignTombstone(_) | Record::Other => {}
         }
     }
 
@@ -205,6 +230,11 @@ impl Store {
         let modes = scope.scopes().map(|one| self.own_mode(&one));
         let overriding = Some(Mode::ReadOnlyOverride).filter(|mode| modes.contains(&Some(*mode)));
         overriding.or(modes.into_iter().flatten().next()).unwrap_or_default()
+    }
+
+    /// The names that have settings of their own.
+    pub(crate) fn configured(&self) -> impl Iterator<Item = &Subject> {
+        self.configs.iter().map(|(scope, _)| scope)
     }
 
     /// The subject for which a name stands.

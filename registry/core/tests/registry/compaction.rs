@@ -59,3 +59,23 @@ fn compaction_changes_no_answer_and_frees_no_id() {
     }
     assert!(erased > 100, "only {erased} ids were deleted permanently");
 }
+
+#[test]
+fn a_deletion_removes_each_spelling_of_a_key() {
+    let version = r#"{"subject":"a","version":1,"id":1,"schema":"\"int\""}"#;
+    let foreign = [
+        (r#"{"keytype":"SCHEMA","subject":"a","version":1,"magic":0}"#, version),
+        (r#"{"subject":"a","version":1,"magic":1,"keytype":"SCHEMA"}"#, version),
+        (r#"{"subject":"a","magic":0,"keytype":"DELETE_SUBJECT"}"#, r#"{"subject":"a","version":1}"#),
+        (r#"{"subject":"a","magic":0,"keytype":"CONFIG"}"#, r#"{"compatibilityLevel":"NONE"}"#),
+        (r#"{"keytype": "MODE", "magic": 0}"#, r#"{"mode":"READONLY"}"#),
+    ];
+    let mut registry = Registry::load(
+        foreign.map(|(key, value)| EncodedRecord { key: key.into(), value: Some(value.into()) }),
+    );
+    registry.send("DELETE /mode", "");
+    registry.send("DELETE /subjects/a?permanent=true", "");
+
+    let left: Vec<String> = compacted(&registry.log).into_iter().map(|record| record.key).collect();
+    assert_eq!(left, [r#"{"keytype":"NOOP","magic":0}"#]);
+}

@@ -50,3 +50,20 @@ fn a_record_does_not_pass_because_of_the_one_before() {
         assert_eq!(check.check(header, data).is_ok(), is_valid, "{header:?} {data:?}");
     }
 }
+
+#[test]
+fn a_batch_cannot_hold_any_number_of_large_schemas() {
+    let mut registry = Registry::default();
+    let schema = serde_json::json!({"title": ",".repeat(150_000)}).to_string();
+    for id in 1..=3 {
+        registry.append(klamm_registry_core::EncodedRecord {
+            key: format!(r#"{{"keytype":"SCHEMA","subject":"a-value","version":{id}}}"#),
+            value: Some(serde_json::json!({"id": id, "schemaType": "JSON", "schema": schema}).to_string()),
+        });
+    }
+    let mut check = ContractCheck::new(&registry.store, "a", Part::Value, true);
+    assert_eq!(
+        [1, 2, 1, 3].map(|id| check.check(None, &[0, 0, 0, 0, id, b'1']).is_ok()),
+        [true, true, true, false]
+    );
+}

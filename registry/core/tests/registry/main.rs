@@ -5,6 +5,7 @@ mod contracts;
 mod records;
 mod rights;
 mod transcripts;
+mod upgrade;
 
 use klamm_registry_core::{AllRights, EncodedRecord, Request, Rights, Store};
 use serde_json::{Value, json};
@@ -55,7 +56,8 @@ impl Registry {
                 Ok(decision.answer)
             }
         });
-        serde_json::from_str(&answer.unwrap_or_else(|error| error.to_json())).expect("the answer is JSON")
+        let body = answer.unwrap_or_else(|error| error.to_json());
+        if body.is_empty() { Value::Null } else { serde_json::from_str(&body).expect("the answer is JSON") }
     }
 
     fn send(&mut self, line: &str, body: &str) -> Value {

@@ -6,7 +6,7 @@ use serde_json::json;
 
 const FIXTURE: &str = include_str!("schemas.tsv");
 
-fn records(text: &str) -> impl Iterator<Item = EncodedRecord> {
+pub fn records(text: &str) -> impl Iterator<Item = EncodedRecord> {
     let record = |(key, value): (&str, &str)| EncodedRecord {
         key: key.to_owned(),
         value: (value != "null").then(|| value.to_owned()),

@@ -81,3 +81,35 @@ fn lists_have_only_readable_subjects() {
     assert_eq!(registry.send_as(&reader, "GET /schemas/ids/1/subjects", ""), json!(["item"]));
     assert_eq!(registry.send_as(&reader, "GET /contexts", ""), json!(["."]));
 }
+
+#[test]
+fn a_reference_opens_only_its_version() {
+    let mut registry = registry();
+    let writer = OnOrders(Right::Write);
+    let reference = json!({"name": "X", "subject": "salaries-value", "version": 1});
+    let later = json!({"schema": avro("Item", "a,pay?"), "references": [reference]});
+    let added = registry.send("POST /subjects/item/versions", &later.to_string());
+    let plain = json!({"schema": avro("Item", "a,pay?")}).to_string();
+
+    for (line, body) in [
+        ("GET /subjects/item/versions/2", ""),
+        ("GET /subjects/item/versions/latest/schema", ""),
+        ("GET /subjects/item/versions/2/referencedby", ""),
+        ("GET /subjects/item/metadata", ""),
+        ("GET /subjects/salaries-value/versions/1", ""),
+        (&format!("GET /schemas/ids/{}", added["id"]), ""),
+        (&format!("GET /schemas/guids/{}", added["guid"].as_str().unwrap()), ""),
+        ("POST /subjects/item", &plain),
+        ("POST /subjects/item/versions", &plain),
+        ("POST /subjects/item/versions", r#"{"metadata":{}}"#),
+        ("POST /compatibility/subjects/item/versions?verbose=true", &plain),
+        ("POST /subjects/orders-value/versions", &order("i:Item", "item").replace(":1", ":2")),
+        ("POST /subjects/orders-value/versions", &order("i:Item", "item").replace(":1", ":-1")),
+    ] {
+        assert_eq!(registry.send_as(&writer, line, body)["error_code"], 40301, "{line} {body}");
+    }
+    assert_eq!(registry.send_as(&writer, "GET /subjects/item/versions", ""), json!([1]));
+    assert!(!registry.send_as(&writer, "GET /schemas", "").to_string().contains("pay"));
+    let first = json!({"schema": avro("Item", "a")}).to_string();
+    assert_eq!(registry.send_as(&writer, "POST /subjects/item/versions", &first)["id"], 1);
+}

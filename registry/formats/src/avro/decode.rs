@@ -2,21 +2,33 @@
 
 use std::fmt::{self, Write};
 
+use num_bigint::BigInt;
+
 use super::{Field, Kind, Model, Primitive, Type, TypeId};
 use crate::json::{Number, quote};
-use crate::limits::{Budget, MAX_CONVERTED_BYTES, MAX_RECORD_DEPTH};
+use crate::limits::{Budget, MAX_CONVERTED_BYTES, MAX_DECIMAL_DIGITS, MAX_RECORD_DEPTH};
 use crate::{BadRecord, wire};
 
-pub fn check(model: &Model, payload: &[u8]) -> Result<(), BadRecord> {
-    decode(model, payload, None).map(drop)
+pub fn check(model: &Model, payload: &[u8], batch: &mut Budget) -> Result<(), BadRecord> {
+    batch.lend(payload.len(), |budget| decode(model, payload, None, budget).map(drop))
 }
 
 pub fn to_json(model: &Model, payload: &[u8]) -> Result<String, BadRecord> {
-    decode(model, payload, Some(String::new())).map(Option::unwrap_or_default)
+    decode(model, payload, Some(String::new()), &mut Budget::for_record(payload.len()))
+        .map(Option::unwrap_or_default)
 }
 
-fn decode(model: &Model, payload: &[u8], json: Option<String>) -> Result<Option<String>, BadRecord> {
-    let mut decoder = Decoder { model, rest: payload, json, budget: Budget::for_record(payload.len()) };
+fn decode(
+    model: &Model,
+    payload: &[u8],
+    json: Option<String>,
+    budget: &mut Budget,
+) -> Result<Option<String>, BadRecord> {
+    let mut decoder = Decoder { model, rest: payload, json, budget };
+    if model.is_raw() {
+        decoder.write_bytes(payload, model.get(model.root));
+        return Ok(decoder.json);
+    }
     decoder.value(model.root, 0)?;
     match decoder.rest.len() {
         0 => Ok(decoder.json),
@@ -29,7 +41,7 @@ struct Decoder<'a> {
     rest: &'a [u8],
     json: Option<String>,
     /// Nulls and empty records take no bytes, so the end of the payload does not end every loop.
-    budget: Budget,
+    budget: &'a mut Budget,
 }
 
 impl<'a> Decoder<'a> {
@@ -167,11 +179,9 @@ impl<'a> Decoder<'a> {
         if self.json.is_none() {
             return;
         }
-        match one.decimal().filter(|_| (1..=16).contains(&bytes.len())) {
+        match one.decimal().filter(|_| (1..=MAX_DECIMAL_DIGITS).contains(&bytes.len())) {
             Some(decimal) => {
-                let sign = i128::from(bytes[0] as i8 >> 7);
-                let unscaled = bytes.iter().fold(sign, |value, byte| value << 8 | i128::from(*byte));
-                self.write(Number::from_scaled(unscaled, decimal.scale));
+                self.write(Number::from_scaled(BigInt::from_signed_bytes_be(bytes), decimal.scale))
             }
             None => self.write_text(&bytes.iter().copied().map(char::from).collect::<String>()),
         }

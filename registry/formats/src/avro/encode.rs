@@ -3,8 +3,8 @@
 use super::print::describe;
 use super::{Decimal, Field, Kind, Model, Primitive, Type, TypeId};
 use crate::error::shorten;
-use crate::json::{self, Json, Object};
-use crate::limits::{Budget, MAX_CONVERTED_BYTES, MAX_RECORD_DEPTH};
+use crate::json::{self, Json, Number, Object, exact_float};
+use crate::limits::{Budget, MAX_CONVERTED_BYTES, MAX_DECIMAL_DIGITS, MAX_RECORD_DEPTH};
 use crate::schema::Order;
 use crate::{BadRecord, wire};
 
@@ -12,6 +12,11 @@ pub fn from_json(model: &Model, text: &str) -> Result<Vec<u8>, BadRecord> {
     let budget = &mut Budget::for_record(text.len() + model.types.len());
     let mut encoder = Encoder { model, out: Vec::new(), budget, is_default: false };
     encoder.value(model.root, &json::parse_record(text)?, 0)?;
+    if model.is_raw() {
+        let mut without_length = encoder.out.as_slice();
+        wire::read_zigzag(&mut without_length)?;
+        return Ok(without_length.to_vec());
+    }
     Ok(encoder.out)
 }
 
@@ -57,8 +62,10 @@ impl Encoder<'_> {
             (Kind::Primitive(Primitive::Boolean), Json::Bool(value)) => self.out.push(u8::from(*value)),
             (Kind::Primitive(Primitive::Int), _) => self.long(json.as_integer::<i32>()?.into()),
             (Kind::Primitive(Primitive::Long), _) => self.long(json.as_integer()?),
-            (Kind::Primitive(Primitive::Float), _) => self.out.extend(float::<f32>(json)?.to_le_bytes()),
-            (Kind::Primitive(Primitive::Double), _) => self.out.extend(float::<f64>(json)?.to_le_bytes()),
+            (Kind::Primitive(Primitive::Float), _) => self.out.extend(self.float::<f32>(json)?.to_le_bytes()),
+            (Kind::Primitive(Primitive::Double), _) => {
+                self.out.extend(self.float::<f64>(json)?.to_le_bytes())
+            }
             (Kind::Primitive(Primitive::String), Json::String(text)) => self.sized(text.as_bytes()),
             (Kind::Primitive(Primitive::Bytes), _) => self.sized(&self.bytes(one, json, None)?),
             (Kind::Fixed(size), _) => {
@@ -74,10 +81,22 @@ impl Encoder<'_> {
     }
 
     fn bytes(&self, one: &Type, json: &Json, size: Option<usize>) -> Option<Vec<u8>> {
+        match one.decimal().filter(|_| !self.is_default) {
+            Some(decimal) => decimal_bytes(decimal, json, size),
+            None => json.as_str()?.chars().map(|c| u8::try_from(c).ok()).collect(),
+        }
+    }
+
+    fn float<F: std::str::FromStr + Into<f64> + std::fmt::LowerExp + Copy>(&self, json: &Json) -> Option<F> {
         match json {
-            Json::String(text) => text.chars().map(|c| u8::try_from(c).ok()).collect(),
-            _ if self.is_default => None,
-            _ => decimal_bytes(one.decimal()?, json, size),
+            Json::Number(digits) if self.is_default => {
+                digits.parse().ok().filter(|value: &F| (*value).into().is_finite())
+            }
+            Json::Number(digits) => exact_float(digits),
+            Json::String(text) if matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") => {
+                text.parse().ok()
+            }
+            _ => None,
         }
     }
 
@@ -110,6 +129,10 @@ impl Encoder<'_> {
     /// Takes the first branch that fits. The form that `to_json` writes is tried first, so that it reads back alike.
     fn union(&mut self, id: TypeId, branches: &[TypeId], json: &Json, depth: usize) -> Result<(), BadRecord> {
         let mut attempts: Vec<(usize, &Json)> = (0..branches.len()).map(|index| (index, json)).collect();
+        if json.as_str().is_some() && !self.is_default {
+            // "007" stays a text if the union has a branch for texts.
+            attempts.sort_by_key(|(index, _)| self.model.get(branches[*index]).decimal().is_some());
+        }
         if let Some(wrapped) = self.wrapped(branches, json) {
             attempts.insert(if self.model.is_optional(branches) { attempts.len() } else { 0 }, wrapped);
         }
@@ -165,24 +188,17 @@ impl Encoder<'_> {
     }
 
     fn mismatch(&self, id: TypeId, json: &Json) -> BadRecord {
-        BadRecord::new(format!("found {} that is no value of {}", json.kind(), describe(self.model, id)))
-    }
-}
-
-fn float<F: std::str::FromStr + Into<f64> + Copy>(json: &Json) -> Option<F> {
-    match json {
-        Json::Number(digits) => digits.parse().ok().filter(|value: &F| (*value).into().is_finite()),
-        Json::String(text) if matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") => text.parse().ok(),
-        _ => None,
+        let wanted = describe(self.model, id);
+        let note = if matches!(json, Json::Number(_)) { "; numbers are never rounded" } else { "" };
+        BadRecord::new(format!("found {} that is no value of {wanted}{note}", json.kind()))
     }
 }
 
 /// Returns the unscaled value in two's complement: `size` bytes, or as few as possible.
 fn decimal_bytes(decimal: Decimal, json: &Json, size: Option<usize>) -> Option<Vec<u8>> {
-    let unscaled = json.as_number()?.scaled(decimal.scale)?;
-    let sign_bits = if unscaled < 0 { unscaled.leading_ones() } else { unscaled.leading_zeros() };
-    let needed = (129 - sign_bits as usize).div_ceil(8);
-    let size = size.unwrap_or(needed);
-    let has_precision = 10u128.checked_pow(decimal.precision).is_none_or(|end| unscaled.unsigned_abs() < end);
-    (has_precision && (needed..=16).contains(&size)).then(|| unscaled.to_be_bytes()[16 - size..].to_vec())
+    let unscaled = Number::new(json.as_digits()?).unscaled_decimal(decimal.precision, decimal.scale)?;
+    let bytes = unscaled.to_signed_bytes_be();
+    let size = Some(size.unwrap_or(bytes.len())).filter(|size| *size <= MAX_DECIMAL_DIGITS)?;
+    let sign = if bytes[0] < 0x80 { 0 } else { 0xff };
+    Some([vec![sign; size.checked_sub(bytes.len())?], bytes].concat())
 }

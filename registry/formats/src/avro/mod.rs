@@ -2,15 +2,20 @@
 
 mod compare;
 mod decode;
+mod defaults;
 mod encode;
+pub mod idl;
+mod meaning;
 mod parse;
 mod print;
 
 pub use compare::problems;
 pub use decode::{check, to_json};
+pub use defaults::check_defaults;
 pub use encode::from_json;
+pub use meaning::meaning;
 pub use parse::parse;
-pub use print::{outline, print};
+pub use print::{outline, print, print_resolved};
 
 use crate::json::Json;
 
@@ -24,6 +29,10 @@ type Properties = Vec<(String, Json)>;
 pub struct Model {
     types: Vec<Type>,
     root: TypeId,
+    /// The types before this one come from references.
+    first_own: TypeId,
+    /// The memory of the full names, which can be far larger than the text.
+    pub expanded_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -99,6 +108,11 @@ struct Field {
 impl Model {
     pub fn record_name(&self) -> Option<String> {
         self.get(self.root).name.as_ref().map(|name| name.full.clone())
+    }
+
+    /// Confluent's serializers write a record of the type `bytes` without its length, also if it is a decimal.
+    fn is_raw(&self) -> bool {
+        matches!(self.get(self.root).kind, Kind::Primitive(Primitive::Bytes))
     }
 
     fn resolve(&self, id: TypeId) -> TypeId {

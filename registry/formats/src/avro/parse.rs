@@ -2,14 +2,41 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::idl::Idl;
+use super::print::print_in_order_of_use;
 use super::{Field, Kind, Model, Name, PRIMITIVES, Properties, Type, TypeId, split_name};
 use crate::error::shorten;
 use crate::json::{self, Json, Object};
-use crate::limits::MAX_NAME_BYTES;
-use crate::schema::Order;
+use crate::limits::{MAX_ALL_NAMES_BYTES, MAX_NAME_BYTES};
+use crate::schema::{Order, check_sizes};
 use crate::{Import, Invalid};
 
 pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<Model, Invalid> {
+    let json = if Idl::recognizes(text) {
+        Idl::parse(text)?.to_json(None, imports)?
+    } else {
+        let (model, _) = parse_together([(text, "")], imports)?;
+        if !model
+            .types
+            .iter()
+            .enumerate()
+            .skip(model.first_own)
+            .any(|(id, one)| matches!(one.kind, Kind::Use(to) if to > id))
+        {
+            return Ok(model);
+        }
+        // Only Java's library reads a use before the definition, and it too moves the definition there.
+        print_in_order_of_use(&model)?
+    };
+    check_sizes(&json, imports)?;
+    parse_together([(json.as_str(), "")], imports).map(|(model, _)| model)
+}
+
+/// Parses texts that may use each other's names, each within its namespace. Returns their types; the last is the root.
+pub(super) fn parse_together<'a>(
+    texts: impl IntoIterator<Item = (&'a str, &'a str)>,
+    imports: &[Import<'_>],
+) -> Result<(Model, Vec<TypeId>), Invalid> {
     let mut parser = Parser::default();
     for import in imports {
         let parsed = json::parse_schema(import.text).and_then(|json| parser.parse(&json, ""));
@@ -18,11 +45,15 @@ pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<Model, Invalid> {
     }
     // Imports come in any order, so their uses are resolved when all are read.
     parser.resolve_pending()?;
-    let root = parser.parse(&json::parse_schema(text)?, "")?;
+    let first_own = parser.types.len();
+    let roots =
+        texts.into_iter().map(|(text, namespace)| parser.parse(&json::parse_schema(text)?, namespace));
+    let roots: Vec<TypeId> = roots.collect::<Result<_, _>>()?;
+    let root = *roots.last().ok_or_else(|| Invalid::new("the schema declares no type"))?;
     parser.resolve_pending()?;
-    let model = Model { types: parser.types, root };
+    let model = Model { types: parser.types, root, first_own, expanded_bytes: 4 * parser.name_bytes };
     check_unions(&model)?;
-    Ok(model)
+    Ok((model, roots))
 }
 
 #[derive(Default)]
@@ -33,6 +64,7 @@ struct Parser {
     imported: BTreeMap<String, TypeId>,
     /// Uses of names that the document had not defined at that place, each with the names to try.
     pending: Vec<(TypeId, [String; 2])>,
+    name_bytes: usize,
 }
 
 impl Parser {
@@ -68,7 +100,7 @@ impl Parser {
         if let Some((_, primitive)) = PRIMITIVES.iter().find(|(known, _)| *known == name) {
             return Ok(self.add(Kind::Primitive(*primitive), properties));
         }
-        let candidates = [qualify(name, namespace)?, name.to_owned()];
+        let candidates = [qualify(name, namespace, &mut self.name_bytes)?, name.to_owned()];
         let target = candidates.iter().find_map(|name| self.defined.get(name)).copied();
         let id = self.add(Kind::Use(target.unwrap_or_default()), Vec::new());
         self.pending.extend(target.is_none().then_some((id, candidates)));
@@ -76,7 +108,7 @@ impl Parser {
     }
 
     fn named(&mut self, kind: &str, object: &Object, namespace: &str) -> Result<TypeId, Invalid> {
-        let name = name_of(object, namespace)?;
+        let name = name_of(object, namespace, &mut self.name_bytes)?;
         let full = name.full.clone();
         let id = self.add(Kind::Fixed(0), Vec::new());
         if self.defined.insert(full.clone(), id).is_some() {
@@ -129,12 +161,13 @@ impl Parser {
 
     fn resolve_pending(&mut self) -> Result<(), Invalid> {
         for (id, candidates) in std::mem::take(&mut self.pending) {
-            let target = candidates.iter().find_map(|name| self.imported.get(name)).ok_or_else(|| {
-                let name = shorten(&candidates[0]);
-                Invalid::new(format!(
-                    "the type {name} is unknown; define it before its use, or add a reference"
-                ))
-            })?;
+            let imported = candidates.iter().find_map(|name| self.imported.get(name));
+            let target = imported
+                .or_else(|| candidates.iter().find_map(|name| self.defined.get(name)))
+                .ok_or_else(|| {
+                    let name = shorten(&candidates[0]);
+                    Invalid::new(format!("the type {name} is unknown; define it, or add a reference"))
+                })?;
             self.types[id].kind = Kind::Use(*target);
         }
         Ok(())
@@ -159,9 +192,9 @@ fn fixed(object: &Object) -> Result<Kind, Invalid> {
     size.map(Kind::Fixed).ok_or_else(|| Invalid::new("\"size\" must be a number of bytes"))
 }
 
-fn name_of(object: &Object, enclosing: &str) -> Result<Name, Invalid> {
+fn name_of(object: &Object, enclosing: &str, total: &mut usize) -> Result<Name, Invalid> {
     let namespace = optional_text(object, "namespace")?;
-    let full = qualify(text(object, "name")?, namespace.as_deref().unwrap_or(enclosing))?;
+    let full = qualify(text(object, "name")?, namespace.as_deref().unwrap_or(enclosing), total)?;
     // Any namespace is accepted: connectors derive them from topic names, which can have hyphens.
     let (namespace, simple) = split_name(&full);
     identifier(simple)?;
@@ -171,17 +204,21 @@ fn name_of(object: &Object, enclosing: &str) -> Result<Name, Invalid> {
     if PRIMITIVES.iter().any(|(primitive, _)| *primitive == full) {
         return Err(Invalid::new(format!("{full} is the name of a primitive type")));
     }
-    let aliases = texts(object, "aliases")?.into_iter().map(|alias| qualify(&alias, namespace));
+    let aliases = texts(object, "aliases")?.into_iter().map(|alias| qualify(&alias, namespace, total));
     Ok(Name { aliases: aliases.collect::<Result<_, _>>()?, doc: optional_text(object, "doc")?, full })
 }
 
-fn qualify(name: &str, namespace: &str) -> Result<String, Invalid> {
+/// Adds the length of the full name to `total`.
+fn qualify(name: &str, namespace: &str, total: &mut usize) -> Result<String, Invalid> {
     let full = match name.rsplit_once('.') {
         Some(("", simple)) => simple.to_owned(),
         None if !namespace.is_empty() => format!("{namespace}.{name}"),
         _ => name.to_owned(),
     };
-    if full.len() > MAX_NAME_BYTES {
+    *total += full.len();
+    if *total > MAX_ALL_NAMES_BYTES {
+        Err(Invalid::past_limit("bytes in all full names", MAX_ALL_NAMES_BYTES))
+    } else if full.len() > MAX_NAME_BYTES {
         Err(Invalid::past_limit("bytes in a name", MAX_NAME_BYTES))
     } else {
         Ok(full)

@@ -1,26 +1,76 @@
 //! The stored text of a schema, and its outline. Attributes have the order of Avro's Java library, in which other
 //! registries store them.
 
+use std::collections::BTreeSet;
+
 use super::{Field, Kind, Model, Name, Properties, Type, TypeId, split_name};
+use crate::Invalid;
 use crate::changes::Outline;
 use crate::error::shorten;
 use crate::json::quote;
+use crate::limits::MAX_NESTING;
 use crate::schema::Order;
 
 pub fn print(model: &Model, order: Order) -> String {
-    Printer { model, order }.any(model.root, "")
+    Printer::new(model, order, model.types.len()).any(model.root, "")
+}
+
+/// Prints a schema that needs no references.
+pub fn print_resolved(model: &Model) -> Result<String, Invalid> {
+    Printer::new(model, Order::AsWritten, 0).within_limit()
+}
+
+pub(super) fn print_in_order_of_use(model: &Model) -> Result<String, Invalid> {
+    Printer::new(model, Order::AsWritten, model.first_own).within_limit()
 }
 
 struct Printer<'a> {
     model: &'a Model,
     order: Order,
+    /// The named types from this one on are defined where they are first used.
+    first_moved: TypeId,
+    defined: BTreeSet<&'a str>,
+    depth: usize,
+    /// Moved definitions can form a chain that is deeper than any of the texts.
+    is_too_deep: bool,
 }
 
 /// Names of members with their values in JSON.
 type Members<'a> = Vec<(&'a str, String)>;
 
-impl Printer<'_> {
-    fn any(&self, id: TypeId, enclosing: &str) -> String {
+impl<'a> Printer<'a> {
+    fn new(model: &'a Model, order: Order, first_moved: TypeId) -> Self {
+        Printer { model, order, first_moved, defined: BTreeSet::new(), depth: 0, is_too_deep: false }
+    }
+
+    fn within_limit(mut self) -> Result<String, Invalid> {
+        let text = self.any(self.model.root, "");
+        if self.is_too_deep { Err(Invalid::past_limit("levels of nesting", MAX_NESTING)) } else { Ok(text) }
+    }
+
+    fn any(&mut self, id: TypeId, enclosing: &str) -> String {
+        let target = self.model.resolve(id);
+        let id = match &self.model.types[target].name {
+            Some(name) if target >= self.first_moved => {
+                if !self.defined.insert(&name.full) {
+                    return quote(&relative(&name.full, enclosing));
+                }
+                target
+            }
+            _ => id,
+        };
+        if self.depth > MAX_NESTING {
+            self.is_too_deep = true;
+            return String::new();
+        }
+
+        self.depth += 1;
+        let text = self.in_place(id, enclosing);
+        self.depth -= 1;
+        text
+    }
+
+    fn in_place(&mut self, id: TypeId, enclosing: &str) -> String {
         let one = &self.model.types[id];
         let namespace = one.name.as_ref().map_or(enclosing, |name| split_name(&name.full).0);
         let (kind, own) = match &one.kind {
@@ -50,7 +100,7 @@ impl Printer<'_> {
         object(&members)
     }
 
-    fn field(&self, field: &Field, namespace: &str) -> String {
+    fn field(&mut self, field: &Field, namespace: &str) -> String {
         let mut members = vec![("name", quote(&field.name)), ("type", self.any(field.of, namespace))];
         members.extend(field.doc.as_deref().map(|doc| ("doc", quote(doc))));
         members.extend(field.default.as_ref().map(|default| ("default", default.print(self.order))));
@@ -94,11 +144,11 @@ fn relative(full: &str, enclosing: &str) -> String {
     }
 }
 
-fn array(items: impl Iterator<Item = String>) -> String {
+pub(super) fn array(items: impl Iterator<Item = String>) -> String {
     format!("[{}]", items.collect::<Vec<_>>().join(","))
 }
 
-fn object(members: &Members<'_>) -> String {
+pub(super) fn object(members: &Members<'_>) -> String {
     let members: Vec<String> = members.iter().map(|(key, value)| format!("{}:{value}", quote(key))).collect();
     format!("{{{}}}", members.join(","))
 }

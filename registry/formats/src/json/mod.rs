@@ -4,8 +4,8 @@
 mod number;
 mod parse;
 
-pub use number::Number;
-pub use parse::{parse_record, parse_schema};
+pub use number::{Number, exact_float};
+pub use parse::{parse_embedded, parse_record, parse_schema};
 
 use crate::schema::Order;
 
@@ -72,6 +72,15 @@ impl Json {
         if let Json::Number(text) = self { Some(Number::new(text)) } else { None }
     }
 
+    /// The text of a number, which may stand in quotes.
+    pub fn as_digits(&self) -> Option<&str> {
+        match self {
+            Json::Number(digits) => Some(digits),
+            Json::String(text) if matches!(parse_record(text), Ok(Json::Number(_))) => Some(text.trim()),
+            _ => None,
+        }
+    }
+
     pub fn as_integer<T: TryFrom<i128>>(&self) -> Option<T> {
         self.as_number()?.scaled(0)?.try_into().ok()
     }
@@ -95,8 +104,22 @@ impl Json {
 
     /// Returns a text that is the same for equal values, such as `1` and `1.0`.
     pub fn canonical(&self) -> String {
+        self.print_by_value(Order::Sorted)
+    }
+
+    pub fn print_by_value(&self, order: Order) -> String {
         let mut out = String::new();
-        self.write(&mut out, Order::Sorted, &|digits, out| out.push_str(&Number::new(digits).to_string()));
+        self.write(&mut out, order, &|digits, out| out.push_str(&Number::new(digits).to_string()));
+        out
+    }
+
+    /// Like [`Json::canonical`], for a reader that takes each number with a fraction or an exponent as a double.
+    pub fn canonical_as_doubles(&self) -> String {
+        let mut out = String::new();
+        self.write(&mut out, Order::Sorted, &|digits, out| match digits.parse::<f64>() {
+            Ok(value) if digits.contains(['.', 'e', 'E']) => out.push_str(&format!("{value:?}")),
+            _ => out.push_str(digits),
+        });
         out
     }
 

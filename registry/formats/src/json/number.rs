@@ -2,6 +2,11 @@
 
 use std::cmp::Ordering;
 use std::fmt;
+use std::str::FromStr;
+
+use num_bigint::BigInt;
+
+use crate::limits::MAX_DECIMAL_DIGITS;
 
 /// The value is `digits` × 10^`exponent`. The digits have no zero at either end, so equal values are equal structs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,7 +33,7 @@ impl Number {
         Number { is_negative: text.starts_with('-'), digits, exponent }
     }
 
-    pub fn from_scaled(unscaled: i128, scale: u32) -> Number {
+    pub fn from_scaled(unscaled: impl fmt::Display, scale: u32) -> Number {
         Number::new(&format!("{unscaled}e-{scale}"))
     }
 
@@ -40,6 +45,18 @@ impl Number {
         let factor = 10i128.checked_pow((self.exponent + i64::from(scale)).try_into().ok()?)?;
         let value = self.digits.parse::<i128>().ok()?.checked_mul(factor)?;
         Some(if self.is_negative { -value } else { value })
+    }
+
+    /// Returns the value × 10^`scale`, if that is an integer of at most `precision` digits.
+    pub fn unscaled_decimal(&self, precision: u32, scale: u32) -> Option<BigInt> {
+        if self.digits.is_empty() {
+            return Some(BigInt::ZERO);
+        }
+        let zeros = usize::try_from(self.exponent + i64::from(scale)).ok()?;
+        if self.digits.len() + zeros > MAX_DECIMAL_DIGITS.min(precision as usize) {
+            return None;
+        }
+        [if self.is_negative { "-" } else { "" }, &self.digits, &"0".repeat(zeros)].concat().parse().ok()
     }
 
     pub fn is_integer(&self) -> bool {
@@ -70,6 +87,21 @@ impl Number {
         let digits = self.digits.bytes().chain(std::iter::repeat_n(b'0', zeros.min(100)));
         digits.fold(0, |rest, digit| (rest * 10 + u128::from(digit - b'0')) % modulus) == 0
     }
+}
+
+/// Returns the nearest float, if it agrees with all digits of `text`. So a double takes 0.1 and 0.10000000000000001,
+/// and not 9007199254740993.
+pub fn exact_float<F: FromStr + Into<f64> + fmt::LowerExp + Copy>(text: &str) -> Option<F> {
+    let value = text.parse().ok().filter(|value: &F| (*value).into().is_finite())?;
+    let given = Number::new(text);
+    let is_exact = if text.contains(['.', 'e', 'E']) {
+        let places = given.digits.len().clamp(1, MAX_DECIMAL_DIGITS) - 1;
+        let spellings = [format!("{value:e}"), format!("{:e}", value.into()), format!("{value:.places$e}")];
+        spellings.iter().any(|spelling| Number::new(spelling) == given)
+    } else {
+        Number::new(&format!("{:.0}", value.into())) == given
+    };
+    is_exact.then_some(value)
 }
 
 impl From<u64> for Number {

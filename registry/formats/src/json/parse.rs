@@ -1,5 +1,7 @@
 //! The parser of JSON. Schemas may have comments, as in Avro's Java library; records may not.
 
+use std::collections::BTreeMap;
+
 use super::{Json, Object};
 use crate::error::shorten;
 use crate::limits::{MAX_JSON_VALUES, MAX_NESTING, MAX_RECORD_DEPTH};
@@ -12,6 +14,27 @@ pub fn parse_schema(text: &str) -> Result<Json, Invalid> {
 pub fn parse_record(text: &str) -> Result<Json, BadRecord> {
     let parsed = Parser { text, at: 0, values: 0, is_schema: false }.document(MAX_RECORD_DEPTH);
     parsed.map_err(|invalid| BadRecord::new(invalid.to_string()))
+}
+
+/// Parses the value that begins at `at` in a text of another language. Returns it with its end.
+pub fn parse_embedded(text: &str, at: usize) -> Result<(Json, usize), Invalid> {
+    let mut parser = Parser { text, at, values: 0, is_schema: true };
+    let value = parser.value(MAX_NESTING)?;
+    Ok((value, parser.at))
+}
+
+/// A member that a schema has twice keeps its first place and its last value, as in Java, Python and JavaScript.
+fn keep_last_values(members: Vec<(String, Json)>) -> Vec<(String, Json)> {
+    let mut places = BTreeMap::new();
+    let mut kept = Vec::with_capacity(members.len());
+    for member in members {
+        let place = *places.entry(member.0.clone()).or_insert(kept.len());
+        match kept.get_mut(place) {
+            Some(earlier) => *earlier = member,
+            None => kept.push(member),
+        }
+    }
+    kept
 }
 
 struct Parser<'a> {
@@ -61,6 +84,7 @@ impl<'a> Parser<'a> {
                 Err(parser.error("expected ':'"))
             }
         })?;
+        let members = if self.is_schema { keep_last_values(members) } else { members };
         // Parsers disagree on which of two members counts, so a check of either would prove nothing.
         let object = Object::new(members).map_err(|name| {
             self.error(&format!("the object that ends here has the member \"{}\" twice", shorten(&name)))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::pattern::Patterns;
-use super::{Model, Node, NodeId, Rule, link, pointer, uri};
+use super::{BOOLEAN, Model, Node, NodeId, OBJECT, Rule, link, pointer, uri};
 use crate::error::shorten;
 use crate::json::{self, Json, Object};
 use crate::limits::{MAX_DEFINITIONS, MAX_NAME_BYTES};
@@ -35,14 +35,26 @@ pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<Model, Invalid> {
             Scope { base: base.into(), draft: Draft::Seven, path: format!("{name}#").into() },
         )?;
     }
-    while let Some(reference) = compiler.references.pop() {
-        let target = compiler.resolve(&reference)?;
-        compiler.nodes[reference.from].children.push(target);
-    }
+    compiler.link_references(root)?;
     let mut nodes = compiler.nodes;
     link::refuse_endless_cycles(&nodes)?;
     link::simplify_unevaluated(&mut nodes);
-    Ok(Model { document, nodes, root })
+    link::index_alternatives(&mut nodes);
+
+    let of_nodes: usize = nodes.iter().map(expanded_bytes).sum();
+    let expanded_bytes = of_nodes + compiler.patterns.memory_bytes() + 32 * compiler.listed_bytes;
+    let has_patterns = !compiler.patterns.is_empty();
+    Ok(Model { document, nodes, root, has_patterns, expanded_bytes })
+}
+
+fn expanded_bytes(node: &Node) -> usize {
+    match &node.rule {
+        Rule::All | Rule::Type(0) => size_of::<Node>() + node.path.len(),
+        Rule::Members { names, .. } => {
+            64 * node.children.len() + names.iter().map(String::len).sum::<usize>()
+        }
+        _ => size_of::<Node>(),
+    }
 }
 
 /// Draft 6 differs from 7 only by lacking keywords, and so does 2019-09 from 2020-12 apart from tuples.
@@ -97,7 +109,7 @@ pub(super) struct Compiler<'a> {
 
 impl<'a> Compiler<'a> {
     pub fn add(&mut self, rule: Rule, children: Vec<NodeId>, scope: &Scope) -> NodeId {
-        self.nodes.push(Node { rule, children, path: scope.path.clone() });
+        self.nodes.push(Node { rule, children, path: scope.path.clone(), by_value: None });
         self.nodes.len() - 1
     }
 
@@ -183,7 +195,30 @@ impl<'a> Compiler<'a> {
         Ok(())
     }
 
-    fn resolve(&mut self, reference: &Reference<'a>) -> Result<NodeId, Invalid> {
+    /// A `$ref` that leads nowhere is an error only if a value can reach it.
+    fn link_references(&mut self, root: NodeId) -> Result<(), Invalid> {
+        let mut dead = Vec::new();
+        while let Some(reference) = self.references.pop() {
+            let target = match self.resolve(&reference) {
+                Ok((json, scope)) => self.subschema(json, scope)?,
+                Err(_) if is_meta_schema(reference.uri) => {
+                    self.add(Rule::Type(OBJECT | BOOLEAN), Vec::new(), &reference.scope)
+                }
+                Err(invalid) => {
+                    dead.push((reference.from, invalid));
+                    continue;
+                }
+            };
+            self.nodes[reference.from].children.push(target);
+        }
+
+        let reachable = link::reachable(&self.nodes, root);
+        dead.into_iter()
+            .find(|(from, _)| reachable.contains(from))
+            .map_or(Ok(()), |(_, invalid)| Err(invalid))
+    }
+
+    fn resolve(&self, reference: &Reference<'a>) -> Result<(&'a Json, Scope), Invalid> {
         let unknown = |remedy: &str| {
             let (path, uri) = (shorten(&reference.scope.path), shorten(reference.uri));
             Invalid::new(format!("{path}: the $ref {uri} leads nowhere; {remedy}"))
@@ -208,7 +243,7 @@ impl<'a> Compiler<'a> {
                 .ok_or_else(|| unknown("add the anchor"))?;
         }
         let outermost = self.outermost(json, &fragment).filter(|_| reference.is_dynamic);
-        self.subschema(outermost.unwrap_or(json), scope)
+        Ok((outermost.unwrap_or(json), scope))
     }
 
     /// A dynamic reference leads to the outermost schema with the same dynamic anchor. The root document is outermost
@@ -226,6 +261,10 @@ impl<'a> Compiler<'a> {
     fn scope_of(&self, json: &Json) -> Option<&Scope> {
         self.scopes.get(self.compiled.get(&std::ptr::from_ref(json))?)
     }
+}
+
+fn is_meta_schema(uri: &str) -> bool {
+    uri.contains("://json-schema.org/") && uri.trim_end_matches('#').ends_with("/schema")
 }
 
 fn draft_of(uri: &str) -> Option<Draft> {

@@ -1,6 +1,6 @@
 //! Passes over the whole graph, after all references are resolved.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ANYTHING, Node, NodeId, Rule};
 use crate::Invalid;
@@ -47,7 +47,7 @@ pub fn simplify_unevaluated(nodes: &mut Vec<Node>) {
             continue;
         };
         let children = [vec![ANYTHING; count], vec![nodes[id].children[1]]].concat();
-        nodes.push(Node { rule, children, path: nodes[id].path.clone() });
+        nodes.push(Node { rule, children, path: nodes[id].path.clone(), by_value: None });
         nodes[id].rule = Rule::All;
         nodes[id].children[1] = nodes.len() - 1;
     }
@@ -63,6 +63,7 @@ fn evaluated_members(nodes: &[Node], start: NodeId, budget: &mut Budget) -> Opti
         match rule {
             Rule::All => open.extend(children.iter().filter(|child| seen.insert(**child))),
             Rule::Members { names, patterns } if children.len() == names.len() + patterns.len() => {
+                budget.spend(names.iter().map(String::len).sum::<usize>() / 8).then_some(())?;
                 all_names.extend(names.iter().cloned());
                 all_patterns.extend(patterns.iter().cloned());
             }
@@ -73,4 +74,37 @@ fn evaluated_members(nodes: &[Node], start: NodeId, budget: &mut Budget) -> Opti
     }
     let count = all_names.len() + all_patterns.len();
     Some((Rule::Members { names: all_names.into_iter().collect(), patterns: all_patterns }, count))
+}
+
+/// A `oneOf` of `const` is the usual way to give titles to the values of an enum. With an index it is as cheap.
+pub fn index_alternatives(nodes: &mut [Node]) {
+    for id in 0..nodes.len() {
+        if matches!(nodes[id].rule, Rule::AnyOf | Rule::OneOf) {
+            nodes[id].by_value = by_value(nodes, &nodes[id].children);
+        }
+    }
+}
+
+fn by_value(nodes: &[Node], branches: &[NodeId]) -> Option<BTreeMap<String, Vec<NodeId>>> {
+    let mut index: BTreeMap<String, Vec<NodeId>> = BTreeMap::new();
+    for branch in branches {
+        let values = nodes[*branch].children.iter().find_map(|keyword| match &nodes[*keyword].rule {
+            Rule::Enum(values) => Some(values),
+            _ => None,
+        })?;
+        for value in &values.canonical {
+            index.entry(value.clone()).or_default().push(*branch);
+        }
+    }
+    Some(index)
+}
+
+/// Returns the nodes that the check of a value can visit.
+pub fn reachable(nodes: &[Node], root: NodeId) -> BTreeSet<NodeId> {
+    let mut seen = BTreeSet::from([root]);
+    let mut open = vec![root];
+    while let Some(id) = open.pop() {
+        open.extend(nodes[id].children.iter().filter(|child| seen.insert(**child)));
+    }
+    seen
 }

@@ -11,7 +11,7 @@ mod pattern;
 mod uri;
 mod validate;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use compare::problems;
@@ -37,6 +37,9 @@ pub struct Model {
     document: Json,
     nodes: Vec<Node>,
     root: NodeId,
+    has_patterns: bool,
+    /// The memory of what can be far larger than its text: paths, patterns and copies.
+    pub expanded_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -45,6 +48,8 @@ struct Node {
     children: Vec<NodeId>,
     /// The JSON pointer of the subschema, after the name of its reference.
     path: Arc<str>,
+    /// For alternatives that all list their values: those that list each value, by its canonical text.
+    by_value: Option<BTreeMap<String, Vec<NodeId>>>,
 }
 
 /// Two nodes are equivalent if their rules are equal and their children are equivalent.
@@ -192,6 +197,11 @@ fn pointer(path: &str, name: &str) -> String {
 impl Model {
     pub fn print(&self, order: Order) -> String {
         self.document.print(order)
+    }
+
+    /// A text that does not depend on the spelling of numbers.
+    pub fn meaning(&self, order: Order) -> String {
+        self.document.print_by_value(order)
     }
 
     pub fn record_name(&self) -> Option<String> {

@@ -10,20 +10,27 @@ use crate::limits::Budget;
 use crate::schema::Order;
 use crate::{BadRecord, wire};
 
-pub fn check(model: &Model, payload: &[u8]) -> Result<(), BadRecord> {
-    validated(model, payload).map(drop)
+pub fn check(model: &Model, payload: &[u8], batch: &mut Budget) -> Result<(), BadRecord> {
+    validated(model, payload, batch).map(drop)
 }
 
 pub fn to_json(model: &Model, payload: &[u8]) -> Result<String, BadRecord> {
-    validated(model, payload).map(|value| value.print(Order::AsWritten))
+    validated(model, payload, &mut Budget::for_batch()).map(|value| value.print(Order::AsWritten))
 }
 
-fn validated(model: &Model, payload: &[u8]) -> Result<Json, BadRecord> {
+fn validated(model: &Model, payload: &[u8], batch: &mut Budget) -> Result<Json, BadRecord> {
     let value = json::parse_record(wire::utf8(payload)?)?;
-    let budget = &mut Budget::for_record(payload.len() + model.nodes.len() / 16);
-    let result = Validator { nodes: &model.nodes, budget, depth: 0 }.node(model.root, &value, &mut None);
-    // Without steps every check fails, and below a `not` that would look like a success.
-    if budget.is_spent() { Err(BadRecord::too_costly()) } else { result.map(|()| value) }
+    // Each value of a small record may have to visit the whole schema, as an item does with a long `oneOf`.
+    let for_schema =
+        (model.nodes.len().saturating_mul(payload.len()) / 128).min(8 << 10) + model.nodes.len() / 16;
+    // Nested counts can backtrack for long even in a short text.
+    let for_patterns = if model.has_patterns { 1 << 10 } else { 0 };
+    batch.lend(payload.len() + for_schema + for_patterns, |budget| {
+        let result = Validator { nodes: &model.nodes, budget, depth: 0 }.node(model.root, &value, &mut None);
+        // Without steps every check fails, and below a `not` that would look like a success.
+        if budget.is_spent() { Err(BadRecord::too_costly()) } else { result }
+    })?;
+    Ok(value)
 }
 
 /// The answer has no meaning if the budget is spent afterwards.
@@ -68,6 +75,9 @@ impl Validator<'_> {
         if let Json::Number(digits) = value {
             self.budget.spend(digits.len() / 8);
         }
+        if let Rule::Required(name) = rule {
+            self.budget.spend(name.len() / 64);
+        }
         let reason = match (rule, value) {
             (Rule::Type(0), _) => "the schema does not allow it".to_owned(),
             (Rule::Type(types), _) if types & type_of(value) == 0 => {
@@ -93,6 +103,7 @@ impl Validator<'_> {
             (Rule::Unique, Json::Array(items)) if !self.are_unique(items) => "two items are equal".to_owned(),
             _ => return Ok(()),
         };
+        self.budget.spend(reason.len() / 64);
         Err(BadRecord::new(reason))
     }
 
@@ -136,7 +147,11 @@ impl Validator<'_> {
         evaluated: &mut Evaluated,
     ) -> Result<(), BadRecord> {
         let (mut matches, mut deepest) = (0, BadRecord::new("it matches none of the alternatives"));
-        for child in &node.children {
+        let candidates = match &node.by_value {
+            Some(index) => index.get(&self.canonical(value)).map_or(&[][..], Vec::as_slice),
+            None => &node.children,
+        };
+        for child in candidates {
             match self.attempt(*child, value, evaluated) {
                 Ok(()) if node.rule == Rule::AnyOf && evaluated.is_none() => return Ok(()),
                 Ok(()) => matches += 1,
@@ -252,7 +267,7 @@ pub(super) fn schemas_of_member(
     name: &str,
     budget: &mut Budget,
 ) -> Vec<NodeId> {
-    budget.spend(1);
+    budget.spend(1 + name.len() / 64);
     let by_name = names.binary_search_by_key(&name, String::as_str).ok();
     let by_pattern = patterns.iter().zip(names.len()..).filter(|(pattern, _)| pattern.matches(name, budget));
     let mut positions: Vec<usize> = by_name.into_iter().chain(by_pattern.map(|(_, at)| at)).collect();

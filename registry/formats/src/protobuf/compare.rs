@@ -10,6 +10,7 @@ use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageD
 use super::{Model, oneof_of, type_name};
 use crate::Direction;
 use crate::changes::Outline;
+use crate::limits::Budget;
 use crate::verdict::{MAX_PROBLEMS, Problem, Problems};
 
 pub fn problems(reader: &Model, writer: &Model, direction: Direction) -> Problems {
@@ -29,10 +30,14 @@ pub fn problems(reader: &Model, writer: &Model, direction: Direction) -> Problem
         }
     }
     let mut seen = BTreeSet::new();
+    let mut budget = Budget::for_comparison();
     while let Some((reader, writer)) =
         comparison.open.pop().filter(|_| comparison.problems.len() < MAX_PROBLEMS)
     {
         if seen.insert((reader.full_name().to_owned(), writer.full_name().to_owned())) {
+            if !budget.spend(8 + reader.fields().len() + writer.fields().len()) {
+                return Problems::from([Problem::too_complex(reader.full_name())]);
+            }
             comparison.message(&reader, &writer);
         }
     }
@@ -109,14 +114,12 @@ impl Comparison {
         let remedy = || format!("reserve {} and give the field a new number, or keep its type", old.number());
         match (reader.kind(), writer.kind()) {
             (Kind::Message(read), Kind::Message(written)) if reader.is_group() == writer.is_group() => {
-                if read.full_name() == written.full_name() || read.is_map_entry() || written.is_map_entry() {
+                if local_name(&read) == local_name(&written) || read.is_map_entry() || written.is_map_entry()
+                {
                     self.open.push((read, written));
                 } else {
                     self.report(&path, "type-name-changed", change(), remedy());
                 }
-            }
-            (Kind::Enum(read), Kind::Enum(written)) if read.full_name() != written.full_name() => {
-                self.report(&path, "type-name-changed", change(), remedy());
             }
             (Kind::String, Kind::Bytes) => {
                 self.report(&path, "type-mismatch", change() + ", and bytes need not be UTF-8", remedy());
@@ -169,7 +172,12 @@ impl Comparison {
             }
         }
         let names: BTreeSet<String> = reader.oneofs().map(|oneof| oneof.name().to_owned()).collect();
-        for written in writer.oneofs().filter(|written| names.contains(written.name())) {
+        for written in writer.oneofs() {
+            // Records do not have the name of a oneof. One that was renamed is known by its fields.
+            let mut kept = written.fields().filter_map(|field| reader.get_field(field.number()));
+            if !names.contains(written.name()) && !kept.any(|field| oneof(&field).is_some()) {
+                continue;
+            }
             for field in
                 written.fields().filter(|f| oneof(f).is_some() && reader.get_field(f.number()).is_none())
             {
@@ -201,6 +209,11 @@ fn encoding(kind: &Kind) -> Option<&'static str> {
         Kind::String | Kind::Bytes => "bytes",
         Kind::Message(_) => return None,
     })
+}
+
+/// The name without the package.
+fn local_name(message: &MessageDescriptor) -> &str {
+    message.full_name()[message.package_name().len()..].trim_start_matches('.')
 }
 
 fn is_repeated(field: &FieldDescriptor) -> bool {

@@ -8,9 +8,11 @@ use prost_reflect::{DescriptorError, DescriptorPool, ReflectMessage};
 use protox::file::File;
 
 use super::guard::{self, Guard};
-use super::{Model, print, well_known};
+use super::indexes::{self, Entries};
+use super::{Model, tolerance, well_known};
 use crate::error::shorten;
-use crate::schema::Order;
+use crate::limits::MAX_TOTAL_BYTES;
+use crate::schema::{Order, check_sizes};
 use crate::{Import, Invalid};
 
 /// The name that Confluent's clients give to the file of a schema.
@@ -22,58 +24,127 @@ const MAX_BYTES_WITH_POSITIONS: usize = 32 << 10;
 /// The model comes from the printed text. So text and descriptor give the same schema, and the stored text is known
 /// to parse.
 pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<Model, Invalid> {
-    let given = load(text, imports)?;
-    let printed = print(&given, Order::AsWritten);
-    if printed == text {
-        return Ok(given);
+    let (given, options) = load(text, imports)?;
+    let is_from_descriptor = given.is_from_descriptor;
+    let printed = given.print(Order::AsWritten);
+    let mut model = if printed == text {
+        given
+    } else {
+        drop(given);
+        check_sizes(&printed, imports)?;
+        Loader::new(imports, options).root(&printed)?
+    };
+    model.is_from_descriptor = is_from_descriptor;
+
+    if model.written_entries.is_empty() && printed.strip_suffix(indexes::NOTE) == Some(text) {
+        model.counts_hidden_entries = true;
+    } else if indexes::leading_entries(&model.file) != model.written_entries {
+        model.file = Loader::new(imports, Options { moves_entries: true, ..options }).root(&printed)?.file;
     }
-    crate::schema::check_sizes(&printed, imports)?;
-    Loader::new(imports, false).root(&printed)
+    Ok(model)
 }
 
-fn load(text: &str, imports: &[Import<'_>]) -> Result<Model, Invalid> {
-    // Positions only serve error messages.
-    Loader::new(imports, false).root(text).or_else(|_| Loader::new(imports, true).root(text))
+/// Returns the strictest options with which the text loads.
+fn load(text: &str, imports: &[Import<'_>]) -> Result<(Model, Options), Invalid> {
+    let strict = Options::default();
+    for options in [
+        strict,
+        Options { simplifies_imports: true, ..strict },
+        Options { simplifies_imports: true, simplifies_root: true, ..strict },
+    ] {
+        match Loader::new(imports, options).root(text) {
+            Ok(model) => return Ok((model, options)),
+            Err(invalid) if invalid.is_past_limit() => return Err(invalid),
+            Err(_) => {}
+        }
+    }
+    Loader::new(imports, Options { keeps_positions: true, ..strict }).root(text).map(|model| (model, strict))
+}
+
+#[derive(Clone, Copy, Default)]
+struct Options {
+    /// Positions only serve error messages.
+    keeps_positions: bool,
+    simplifies_imports: bool,
+    simplifies_root: bool,
+    moves_entries: bool,
 }
 
 struct Loader<'a> {
     imports: &'a [Import<'a>],
-    keeps_positions: bool,
+    options: Options,
     pool: DescriptorPool,
     guard: Guard,
     /// The chain of files that wait for an import.
     loading: Vec<String>,
+    hidden_entries: Entries,
+    /// What the simplified texts may have together. Lists of options make them longer.
+    simplified_bytes_left: usize,
 }
 
 impl<'a> Loader<'a> {
-    fn new(imports: &'a [Import<'a>], keeps_positions: bool) -> Loader<'a> {
+    fn new(imports: &'a [Import<'a>], options: Options) -> Loader<'a> {
         Loader {
             imports,
-            keeps_positions,
+            options,
             pool: DescriptorPool::new(),
             guard: Guard::default(),
             loading: Vec::new(),
+            hidden_entries: Entries::new(),
+            simplified_bytes_left: MAX_TOTAL_BYTES,
         }
     }
 
     fn root(mut self, text: &str) -> Result<Model, Invalid> {
         self.add(ROOT, text)?;
-        Ok(Model { file: self.pool.get_file_by_name(ROOT).expect("the file was just added") })
+        let file = self.pool.get_file_by_name(ROOT).expect("the file was just added");
+        Ok(Model {
+            written_entries: &indexes::leading_entries(&file) - &self.hidden_entries,
+            declared: file.clone(),
+            file,
+            counts_hidden_entries: false,
+            is_from_descriptor: is_base64(text),
+            verbatim: self.options.simplifies_root.then(|| with_line_feeds(text)),
+        })
+    }
+
+    /// Returns the text for the library's parser.
+    fn source(&mut self, name: &str, text: &str) -> Result<String, Invalid> {
+        let text = with_line_feeds(text);
+        let simplifies =
+            if name == ROOT { self.options.simplifies_root } else { self.options.simplifies_imports };
+        if !simplifies {
+            return Ok(text);
+        }
+
+        let simplified = tolerance::simplify(&text, |path| {
+            self.imports.iter().any(|import| import.name == path)
+                || DescriptorPool::global().get_file_by_name(path).is_some()
+                || well_known::text(path).is_some()
+        });
+        let left = self.simplified_bytes_left.checked_sub(simplified.len());
+        self.simplified_bytes_left =
+            left.ok_or_else(|| Invalid::past_limit("bytes in a schema and its references", MAX_TOTAL_BYTES))?;
+        Ok(simplified)
     }
 
     fn add(&mut self, name: &str, text: &str) -> Result<(), Invalid> {
         let encoded = as_descriptor(name, text)?;
         let mut file = match &encoded {
             Some(encoded) => decode(encoded)?,
-            None if text.contains('\n') => parse_text(name, text)?,
-            // with CR as the end of lines, the first comment would hide the rest
-            None => parse_text(name, &text.replace('\r', "\n"))?,
+            None => parse_text(name, &self.source(name, text)?)?,
         };
         self.guard.check(&file)?;
+        if name == ROOT && encoded.is_none() {
+            indexes::collect_hidden(file.package(), &file.message_type, &mut self.hidden_entries);
+            if self.options.moves_entries {
+                indexes::move_hidden_last(&mut file.message_type);
+            }
+        }
         self.loading.push(name.to_owned());
         file.dependency.iter().try_for_each(|import| self.import(import))?;
         self.loading.pop();
-        if !self.keeps_positions || text.len() > MAX_BYTES_WITH_POSITIONS {
+        if !self.options.keeps_positions || text.len() > MAX_BYTES_WITH_POSITIONS {
             file.source_code_info = None;
         }
         match encoded {
@@ -106,10 +177,19 @@ impl<'a> Loader<'a> {
     }
 }
 
-/// No valid text is base64, because each statement has `;` or `{`. Returns the descriptor under the name `name`: of
-/// two values of a field, the last one counts.
+/// With CR as the end of lines, the first comment would hide the rest.
+fn with_line_feeds(text: &str) -> String {
+    if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") }
+}
+
+/// No valid text is base64, because each statement has `;` or `{`.
+fn is_base64(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\r\n".contains(&byte))
+}
+
+/// Returns the descriptor under the name `name`: of two values of a field, the last one counts.
 fn as_descriptor(name: &str, text: &str) -> Result<Option<Vec<u8>>, Invalid> {
-    if !text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\r\n".contains(&byte)) {
+    if !is_base64(text) {
         return Ok(None);
     }
     let mut encoded =

@@ -11,14 +11,23 @@ use prost_reflect::{
     MessageDescriptor, ServiceDescriptor, Syntax,
 };
 
+use super::indexes::Entries;
 use super::options::{self, camel_case, quote};
-use super::{Model, oneof_of, type_name};
+use super::{oneof_of, type_name};
 use crate::schema::Order;
 
 const MAX_FIELD_NUMBER: i32 = (1 << 29) - 1;
 
-pub fn print(model: &Model, order: Order) -> String {
-    let mut printer = Printer { file: &model.file, order, out: String::new(), depth: 0 };
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Layout {
+    Declared,
+    /// Public imports follow the others, and oneofs the plain fields, as Confluent's Java library prints them.
+    ByKind,
+}
+
+/// The entries in `written` are printed as messages, and others as `map<…>`.
+pub fn print(file: &FileDescriptor, order: Order, layout: Layout, written: &Entries) -> String {
+    let mut printer = Printer { file, order, layout, written, out: String::new(), depth: 0 };
     printer.file();
     printer.out
 }
@@ -26,6 +35,8 @@ pub fn print(model: &Model, order: Order) -> String {
 struct Printer<'a> {
     file: &'a FileDescriptor,
     order: Order,
+    layout: Layout,
+    written: &'a Entries,
     out: String,
     depth: usize,
 }
@@ -40,9 +51,10 @@ struct Field {
 }
 
 impl Field {
-    fn of(field: &FieldDescriptor) -> Field {
+    fn of(field: &FieldDescriptor, written: &Entries) -> Field {
         let is_plain_map = |entry: &MessageDescriptor| {
             field.is_map()
+                && !written.contains(entry.full_name())
                 && entry.parent_message().as_ref() == Some(field.parent_message())
                 && entry.name() == camel_case(field.name(), true) + "Entry"
         };
@@ -80,6 +92,9 @@ impl Printer<'_> {
         let mut imports: Vec<(&String, i32)> = proto.dependency.iter().zip(0..).collect();
         if self.order == Order::Sorted {
             imports.sort();
+        }
+        if self.layout == Layout::ByKind {
+            imports.sort_by_key(|(_, index)| proto.public_dependency.contains(index));
         }
         for (name, index) in imports {
             let public = if proto.public_dependency.contains(&index) { "public " } else { "" };
@@ -134,7 +149,10 @@ impl Printer<'_> {
             let open =
                 proto.extension_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
             printer.ranges("extensions", open.collect(), MAX_FIELD_NUMBER);
-            let units = units_of(message, printer.order);
+            let mut units = units_of(message, printer.order, printer.written);
+            if printer.layout == Layout::ByKind {
+                units.sort_by_key(|unit| unit.head.is_some());
+            }
             printer.definitions(
                 message.child_messages().collect(),
                 units,
@@ -266,7 +284,7 @@ impl Unit {
 }
 
 /// A oneof stands at the place of its first field.
-fn units_of(message: &MessageDescriptor, order: Order) -> Vec<Unit> {
+fn units_of(message: &MessageDescriptor, order: Order, entries: &Entries) -> Vec<Unit> {
     let written = message.descriptor_proto().field.iter();
     let mut fields: Vec<FieldDescriptor> =
         written.filter_map(|f| message.get_field(f.number() as u32)).collect();
@@ -282,7 +300,7 @@ fn units_of(message: &MessageDescriptor, order: Order) -> Vec<Unit> {
             let head = oneof.as_ref().map(|oneof| format!("oneof {}", oneof.name()));
             units.push(Unit { head, options: oneof.map(|oneof| oneof.options()), fields: Vec::new() });
         }
-        units[at].fields.push(Field::of(&field));
+        units[at].fields.push(Field::of(&field, entries));
     }
     units
 }

@@ -7,18 +7,18 @@ use prost_reflect::{
     SerializeOptions, Syntax, Value,
 };
 
-use super::{Model, type_name};
+use super::{Model, indexes, numbers, type_name};
 use crate::error::shorten;
 use crate::limits::{Budget, MAX_RECORD_DEPTH};
 use crate::{BadRecord, json, wire};
 
-pub fn check(model: &Model, payload: &[u8]) -> Result<(), BadRecord> {
-    checked(model, payload).map(drop)
+pub fn check(model: &Model, payload: &[u8], batch: &mut Budget) -> Result<(), BadRecord> {
+    checked(model, payload, batch).map(drop)
 }
 
 /// Writes Protobuf's JSON mapping, with the field names of the schema, and with fields that have their default.
 pub fn to_json(model: &Model, payload: &[u8]) -> Result<String, BadRecord> {
-    let (descriptor, bytes) = checked(model, payload)?;
+    let (descriptor, bytes) = checked(model, payload, &mut Budget::for_batch())?;
     let message = DynamicMessage::decode(descriptor, bytes).map_err(failure)?;
     check_depth_of_any(&message, 0)?;
     let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false);
@@ -29,25 +29,28 @@ pub fn to_json(model: &Model, payload: &[u8]) -> Result<String, BadRecord> {
 
 pub fn from_json(model: &Model, text: &str, message: Option<&str>) -> Result<Vec<u8>, BadRecord> {
     let descriptor = message_named(&model.file, message)?;
-    json::parse_record(text)?;
-    let mut payload = write_indexes(&descriptor);
+    numbers::check_message(&descriptor, &json::parse_record(text)?)?;
+    let mut payload = indexes::write(model, &descriptor)?;
     let message = DynamicMessage::deserialize(descriptor, &mut serde_json::Deserializer::from_str(text));
     payload.extend(message.map_err(failure)?.encode_to_vec());
-    check(model, &payload).map(|()| payload)
+    check(model, &payload, &mut Budget::for_batch()).map(|()| payload)
 }
 
 fn failure(error: impl ToString) -> BadRecord {
     BadRecord::new(error.to_string())
 }
 
-fn checked<'a>(model: &Model, mut payload: &'a [u8]) -> Result<(MessageDescriptor, &'a [u8]), BadRecord> {
-    let message = read_indexes(&model.file, &mut payload)?;
-    Checker { budget: Budget::for_record(payload.len()) }.message(
-        Some(&message),
-        &mut { payload },
-        None,
-        0,
-    )?;
+fn checked<'a>(
+    model: &Model,
+    mut payload: &'a [u8],
+    batch: &mut Budget,
+) -> Result<(MessageDescriptor, &'a [u8]), BadRecord> {
+    let message = indexes::read(model, &mut payload)?;
+    // The library walks to a position.
+    batch.spend(indexes::positions(&message).sum::<i32>() as usize / 4);
+    batch.lend(payload.len(), |budget| {
+        Checker { budget }.message(Some(&message), &mut { payload }, None, 0)
+    })?;
     Ok((message, payload))
 }
 
@@ -61,41 +64,12 @@ fn message_named(file: &FileDescriptor, name: Option<&str>) -> Result<MessageDes
     found.ok_or_else(|| BadRecord::new(format!("the schema has no message {}", shorten(name))))
 }
 
-/// The indexes are a count and a path of positions. The count 0 stands for the first message.
-fn read_indexes(file: &FileDescriptor, payload: &mut &[u8]) -> Result<MessageDescriptor, BadRecord> {
-    let unknown = || BadRecord::new("the message indexes name no message of the schema");
-    let count = wire::read_zigzag(payload)?;
-    let mut next =
-        || wire::read_zigzag(payload).and_then(|index| usize::try_from(index).map_err(|_| unknown()));
-    let first = if count == 0 { 0 } else { next()? };
-    let mut message = file.messages().nth(first).filter(|_| count >= 0).ok_or_else(unknown)?;
-    for _ in 1..count {
-        let index = next()?;
-        // No record is the entry of a map. An index that points to one comes from a client that does not count them.
-        let counted = message.child_messages().nth(index).filter(|nested| !nested.is_map_entry());
-        let nested =
-            counted.or_else(|| message.child_messages().filter(|one| !one.is_map_entry()).nth(index));
-        message = nested.ok_or_else(unknown)?;
-    }
-    Ok(message)
-}
-
-fn write_indexes(message: &MessageDescriptor) -> Vec<u8> {
-    // The path alternates between a field of the descriptor and a position in it.
-    let indexes: Vec<i32> = message.path().iter().skip(1).step_by(2).copied().collect();
-    let indexes = if indexes == [0] { &[][..] } else { &indexes };
-    let mut out = Vec::new();
-    wire::write_zigzag(&mut out, indexes.len() as i64);
-    indexes.iter().for_each(|index| wire::write_zigzag(&mut out, (*index).into()));
-    out
-}
-
 /// Walks the wire format without building the message, which can take a hundred times the bytes of the record.
-struct Checker {
-    budget: Budget,
+struct Checker<'a> {
+    budget: &'a mut Budget,
 }
 
-impl Checker {
+impl Checker<'_> {
     /// Reads to the end of `bytes`, or to the end of the group with the number `group`. An unknown group has no
     /// descriptor.
     fn message(

@@ -42,7 +42,7 @@ fn is_in_name(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || c == '.'
 }
 
-fn token_length(text: &str) -> usize {
+pub fn token_length(text: &str) -> usize {
     let end = match text.as_bytes() {
         [b'/', b'/', ..] | [b'#', ..] => text.find('\n'),
         [b'/', b'*', ..] => text[2..].find("*/").map(|at| at + 4),

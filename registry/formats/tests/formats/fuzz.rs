@@ -95,6 +95,23 @@ fn fuzz_protobuf() {
 }
 
 #[test]
+fn fuzz_patterns() {
+    let lines = include_str!("answers/patterns.txt").lines().filter(|line| line.starts_with(['0', '1']));
+    let patterns: Vec<&str> = lines.take(80).map(|line| line.split_once(' ').unwrap().1).collect();
+    let mut matched = 0;
+    for mut random in cases(2000) {
+        let valid = [random.pick(&patterns), random.pick(&patterns)].join("|");
+        let changed = mutate(&mut random, valid.as_bytes());
+        let text = serde_json::json!({ "pattern": String::from_utf8_lossy(&changed) }).to_string();
+        matched += usize::from(
+            Schema::parse(Format::Json, &text, &[])
+                .is_ok_and(|one| one.check("\"éaab😀\"".as_bytes()).is_ok()),
+        );
+    }
+    assert!(matched > 200, "only {matched} changed patterns have matched");
+}
+
+#[test]
 fn the_json_parser_agrees_with_serde_json() {
     let anything = parse(Format::Json, "true");
     for mut random in cases(10_000) {

@@ -55,6 +55,22 @@ fn schemas_past_a_limit_are_refused() {
                 nest("{const:", &long.repeat(400), "}", 10)
             )),
         ),
+        (Format::Json, json_schema(&format!("{{pattern:'{}'}}", nest("(", "", ")", 400)))),
+        (
+            Format::Avro,
+            avro(&format!(
+                "{{type:fixed,size:1,name:{}.F,aliases:[{}]}}",
+                &long[..900],
+                list(20_000, |_| "a".into())
+            )),
+        ),
+        (Format::Avro, format!("schema {};", nest("array<", "int", ">", 30_000))),
+        (Format::Avro, format!("record R {{ /** {long} */ int {}; }}", list(30_000, |n| format!("a{n}")))),
+        (
+            Format::Avro,
+            (0..3000).map(|n| format!("record R{n} {{ R{} a; }}", n + 1)).collect::<String>()
+                + "record R3000 {}",
+        ),
         (Format::Protobuf, format!("package {long};")),
         (Format::Protobuf, format!("option (a){} = 1;", " /**/ .a".repeat(50_000))),
         (Format::Protobuf, format!("option (a) = {};", nest("{a:", "1", "}", 50_000))),
@@ -143,7 +159,7 @@ fn records_are_bounded_in_depth_and_work() {
     };
     let endless = [0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f];
     assert!(refusal(Format::Avro, avro("{type:array,items:null}"), &endless).contains("too many steps"));
-    assert!(refusal(Format::Avro, avro("bytes"), &endless).contains("ends too early"));
+    assert!(refusal(Format::Avro, avro("rec a bytes"), &endless).contains("ends too early"));
     assert!(refusal(Format::Avro, avro("rec a [null,R]"), &[2; 100_000]).contains("levels deep"));
     assert!(
         refusal(Format::Protobuf, protobuf(""), &[&[0][..], &[11; 100_000]].concat()).contains("levels deep")
@@ -184,4 +200,51 @@ fn nested_any_does_not_overflow_the_stack() {
     };
     let payload = [vec![0], wrap((0..3000).fold(Vec::new(), |inner, _| wrap(inner)))].concat();
     assert!(schema.to_json(&payload).unwrap_err().to_string().contains("levels deep"));
+}
+
+#[test]
+fn long_texts_get_a_verdict_or_run_out_of_steps() {
+    let long = "x".repeat(150_000);
+    let short = &long[..5000];
+    for (pattern, text, reason) in [
+        ("^((?!<script).)*$", long.clone(), ""),
+        ("(?=.*[0-9])(?=.*[a-z])", long.clone(), "does not match"),
+        ("^(x+)+$|!", format!("{short}!"), ""),
+        (r"\w+@", format!("{short} x@"), ""),
+        (".*.*.*y", short.to_owned(), "does not match"),
+        (&nest("(?=", "x", "){1}+{1}+", 80), short.to_owned(), ""),
+        ("(?=.*[0-9])(?=.*[A-Z])", format!("{short}1"), "too many steps"),
+        ("((){4000000000}){4000000000}", String::new(), "too many steps"),
+    ] {
+        let schema = parse(Format::Json, &serde_json::json!({ "pattern": pattern }).to_string());
+        let refusal = schema
+            .check(format!("\"{text}\"").as_bytes())
+            .err()
+            .map(|bad| bad.to_string())
+            .unwrap_or_default();
+        assert!(refusal.contains(reason) && refusal.is_empty() == reason.is_empty(), "{pattern}: {refusal}");
+    }
+}
+
+#[test]
+fn many_alternatives_do_not_make_a_valid_record_too_costly() {
+    for (branch, items) in [("{const:@}", 5000), ("{minimum:@,maximum:@}", 40)] {
+        let branches = list(251, |n| branch.replace('@', &n.min(249).to_string()));
+        let schema = parse(Format::Json, &json_schema(&format!("{{items:{{oneOf:[{branches}]}}}}")));
+        schema.check(format!("[{},1.0]", list(items, |n| (n % 10).to_string())).as_bytes()).unwrap();
+        assert!(
+            schema.check(b"[250]").is_err()
+                && schema.check(b"[249]").unwrap_err().to_string().contains("several")
+        );
+    }
+}
+
+#[test]
+fn long_names_and_numbers_of_a_schema_are_charged() {
+    for keyword in ["required:[x@]", "minimum:@"] {
+        let keyword = keyword.replace('@', &"1".repeat(200_000));
+        let schema = parse(Format::Json, &json_schema(&format!("{{items:{{anyOf:[{{{keyword}}},true]}}}}")));
+        let record = format!("[{}]", list(100, |_| "1,{}".into()));
+        assert!(schema.check(record.as_bytes()).unwrap_err().to_string().contains("too many steps"));
+    }
 }

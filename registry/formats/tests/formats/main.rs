@@ -8,6 +8,8 @@ mod avro_pairs;
 mod fuzz;
 mod json_pairs;
 mod limits;
+mod numbers;
+mod originals;
 mod protobuf_pairs;
 mod random;
 mod records;

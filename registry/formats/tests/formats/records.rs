@@ -31,9 +31,9 @@ fn json_becomes_a_record_and_comes_back() {
         (Format::Avro, avro("[null,string]"), "{string:x}", &[2, 2, b'x'], "x"),
         (Format::Avro, avro("[int,long]"), "{long:1}", &[2, 2], "{long:1}"),
         (Format::Avro, avro("[int,E(A,B)]"), "B", &[2, 2], "{E:B}"),
-        (Format::Avro, avro(decimal), "-1.29", &[4, 0xff, 0x7f], "-1.29"),
-        (Format::Avro, avro(decimal), "1.280", &[4, 0, 0x80], "1.28"),
-        (Format::Avro, avro("bytes"), "'ÿ'", &[2, 0xff], "'ÿ'"),
+        (Format::Avro, avro(decimal), "-1.29", &[0xff, 0x7f], "-1.29"),
+        (Format::Avro, avro(decimal), "1.280", &[0, 0x80], "1.28"),
+        (Format::Avro, avro("bytes"), "'ÿ'", &[0xff], "'ÿ'"),
         (Format::Avro, avro("float"), "Infinity", &[0, 0, 0x80, 0x7f], "Infinity"),
         (Format::Protobuf, protobuf("int32 my_a = 1; E e = 2;"), "{myA:3}", &[0, 8, 3], "{my_a:3,e:E0}"),
         (
@@ -52,13 +52,13 @@ fn json_becomes_a_record_and_comes_back() {
 }
 
 #[test]
-fn message_indexes_count_the_entries_of_maps() {
+fn message_indexes_do_not_count_map_fields() {
     let schema = parse(Format::Protobuf, crate::texts::PROTO3);
-    assert_eq!(schema.from_json("{}", Some("Order.Note")).unwrap(), [4, 0, 4]);
+    assert_eq!(schema.from_json("{}", Some("Order.Note")).unwrap(), [4, 0, 2]);
     assert_eq!(schema.from_json("{}", Some("io.confluent.shop.Order.Line")).unwrap(), [4, 0, 0]);
     assert_eq!(
         parse(Format::Protobuf, schema.normalized()).from_json("{}", Some("Order.Note")).unwrap(),
-        [4, 0, 4]
+        [4, 0, 2]
     );
     assert_eq!(schema.to_json(&[4, 0, 2]).unwrap(), "{}");
     assert!(schema.from_json("{}", Some("google.protobuf.Timestamp")).is_err());
@@ -71,7 +71,7 @@ fn a_bad_record_is_refused_with_its_field() {
         (Format::Avro, avro("rec a string"), &[2, 0xff], "field a: the text is not UTF-8"),
         (Format::Avro, avro("int"), &[2, 2], "1 bytes follow"),
         (Format::Avro, avro("int"), &[0x80, 0x80, 0x80, 0x80, 0x10], "32 bits"),
-        (Format::Avro, avro("bytes"), &[1], "negative"),
+        (Format::Avro, avro("rec a bytes"), &[1], "negative"),
         (Format::Avro, avro("boolean"), &[2], "neither 0 nor 1"),
         (Format::Avro, avro("[null,int]"), &[4], "outside the union"),
         (Format::Avro, avro("{type:array,items:int}"), &[1, 4, 2, 0], "another size"),

@@ -109,6 +109,10 @@ impl Turn {
             {
                 break;
             }
+            // The size of a batch says little about the time to decode it, so each gets a turn of its topic.
+            if is_slow && !checked.is_empty() {
+                break;
+            }
             let before = decoder.decompressed_bytes();
             let result = match contract {
                 Some(contract) => contract.check(batch, rules, now, decoder, limits),
@@ -179,6 +183,12 @@ impl Submission {
                 turn = Turn::Shared;
                 continue;
             }
+            let first = &self.batches[0];
+            let _topic_turn = if first.rules.contract.as_ref().is_some_and(BatchContract::is_slow) {
+                Some(broker.check_memory.wait_for_topic(first.local.id.topic).await)
+            } else {
+                None
+            };
             let (_memory, limits) = broker.check_memory.reserve(turn == Turn::Alone).await;
             let (mut batches, now) = (std::mem::take(&mut self.batches), world.clock.now().wall);
             let work = move || (turn.check(&mut batches, now, &mut Decoder::default(), limits), batches);
