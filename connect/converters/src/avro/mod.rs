@@ -68,9 +68,9 @@ impl Writer {
 }
 
 impl Node {
-    /// Confluent's serializers write a record of the type `bytes` without its length.
+    /// Confluent's serializers write a record of the type `bytes` without its length, also if it is a decimal.
     pub fn is_raw(&self) -> bool {
-        matches!(*self.wire, Wire::Bytes) && self.schema.logical().is_none()
+        matches!(*self.wire, Wire::Bytes)
     }
 
     fn is_null(&self) -> bool {

@@ -9,6 +9,7 @@ pub use export::export;
 
 use crate::bad;
 use klamm_connect_core::{Data, DataError, SchemaRef, Value};
+use klamm_registry_formats::Schema;
 use prost::Message;
 use prost_reflect::{DynamicMessage, FieldDescriptor, FileDescriptor, MessageDescriptor, OneofDescriptor};
 use std::collections::HashMap;
@@ -19,19 +20,21 @@ const TIME: &str = "google.type.TimeOfDay";
 const TIMESTAMP: &str = "google.protobuf.Timestamp";
 
 pub struct File {
+    schema: Schema,
     descriptor: FileDescriptor,
     /// The schemas of the messages that were read.
     schemas: HashMap<String, SchemaRef>,
 }
 
 impl File {
-    pub fn new(descriptor: FileDescriptor) -> Self {
-        Self { descriptor, schemas: HashMap::new() }
+    /// Returns `None` for a schema of another format.
+    pub fn new(schema: Schema) -> Option<Self> {
+        Some(Self { descriptor: schema.descriptor()?.clone(), schema, schemas: HashMap::new() })
     }
 
     /// `payload` begins with the indexes of the message.
     pub fn read(&mut self, mut payload: &[u8]) -> Result<Data, DataError> {
-        let Some(descriptor) = self.indexed(&mut payload) else {
+        let Ok(descriptor) = self.schema.read_message_indexes(&mut payload) else {
             return bad("the record names no message of its schema");
         };
         if !self.schemas.contains_key(descriptor.full_name()) {
@@ -45,23 +48,6 @@ impl File {
             || bad("the record does not match its Protobuf schema"),
             |value| Ok(Data::new(schema, value)),
         )
-    }
-
-    /// A count and a path. The count 0 stands for the first message.
-    fn indexed(&self, payload: &mut &[u8]) -> Option<MessageDescriptor> {
-        let mut next = || {
-            prost::encoding::decode_varint(payload)
-                .ok()
-                .filter(|one| one % 2 == 0)
-                .map(|one| one as usize / 2)
-        };
-        let count = next()?;
-        let first = self.descriptor.messages().nth(if count == 0 { 0 } else { next()? })?;
-        (1..count).try_fold(first, |outer, _| {
-            let index = next()?;
-            let counted = outer.child_messages().nth(index).filter(|one| !one.is_map_entry());
-            counted.or_else(|| outer.child_messages().filter(|one| !one.is_map_entry()).nth(index))
-        })
     }
 
     /// Writes the message that has the name of the value's schema, or else the first.
