@@ -2,6 +2,7 @@
 
 use super::{Home, unused_port};
 use serde_json::{Value, json};
+use std::io::{Read, Write};
 
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}@]}"#;
 const NOTE: &str = r#",{"name":"note","type":"string"}"#;
@@ -11,6 +12,20 @@ const OPTIONAL_NOTE: &str = r#",{"name":"note","type":["null","string"],"default
 fn start(name: &str) -> (Home, u16) {
     let port = unused_port().unwrap();
     (Home::start_with(name, &format!(" --registry-port {port}")), port)
+}
+
+/// Sends a request to a registry, and returns the whole response.
+fn call(port: u16, line: &str, body: &str) -> String {
+    let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
+    let headers = format!(
+        "Host: localhost\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: {}",
+        body.len()
+    );
+    stream.write_all(format!("{line} HTTP/1.1\r\n{headers}\r\n\r\n{body}").as_bytes()).unwrap();
+
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
 }
 
 impl Home {
@@ -109,6 +124,78 @@ fn an_import_keeps_ids_versions_and_levels() {
     assert_eq!(target.register("here", "here.avsc", "\"int\"")["id"], 5);
     assert_eq!(source.register("there", "there.avsc", "\"long\"")["id"], 5);
     assert!(target.fail(&import, b"").contains("nothing was imported"));
+}
+
+#[test]
+fn an_import_goes_on_after_a_refusal_and_gives_no_id_away() {
+    let (source, from) = start("refused-source");
+    let (target, to) = start("refused-target");
+    source.register("a", "a.json", &json!({ "title": "x".repeat(5000) }).to_string());
+    source.register("z", "z.avsc", "\"int\"");
+    call(from, "PUT /config/other", r#"{"alias":"z"}"#);
+    source.succeed("schemas compatibility empty full", b"");
+    source.succeed("schemas compatibility :.__GLOBAL: none", b"");
+    target.succeed("schemas compatibility z none", b"");
+    target.succeed("topics alter _schemas --set max.message.bytes=2000", b"");
+
+    let import = format!("schemas import http://127.0.0.1:{from} --settings-of empty");
+    assert!(target.fail(&import, b"").contains("version 1 of a with the id 1"));
+    assert_eq!(target.json("schemas show other")["id"], 2);
+    assert!(
+        call(to, "GET /config/empty", "").contains("FULL")
+            && call(to, "GET /config/:.__GLOBAL:", "").contains("NONE")
+    );
+    assert!(call(to, "GET /mode", "").contains("IMPORT"));
+
+    target.succeed("topics alter _schemas --set max.message.bytes=100000", b"");
+    assert_eq!(target.json(&import)["imported"], 1);
+    assert_eq!(target.register("new", "new.avsc", "\"long\"")["id"], 3);
+}
+
+#[test]
+fn a_deletion_holds_at_once_and_in_its_own_context() {
+    let (home, port) = start("schema-deletion");
+    home.register(":.x:a", "a.avsc", "\"int\"");
+    assert!(home.fail("schemas delete a", b"").contains("no subject a"));
+    assert_eq!(home.register("a", "a.avsc", "\"int\"")["subject"], "a");
+
+    home.succeed("schemas delete a", b"");
+    call(port, "DELETE /subjects/a?permanent=true", "");
+    assert!(call(port, "GET /schemas/ids/1", "").contains("40403"));
+    assert!(call(port, "DELETE /contexts/.y", "").starts_with("HTTP/1.1 204"));
+    assert!(call(port, "GET /v1/metadata/id", "").contains("kafka-cluster"));
+}
+
+#[test]
+fn avro_idl_is_taken_with_its_imports() {
+    let (home, _) = start("schema-idl");
+    let strategy =
+        "confluent.value.subject.name.strategy=io.confluent.kafka.serializers.subject.TopicNameStrategy";
+    home.succeed(&format!("topics alter lines --set {strategy} --set klamm.schema.validation=record"), b"");
+    std::fs::create_dir(home.path.join("parts")).unwrap();
+    home.write("parts/unit.avsc", r#"{"type":"enum","name":"shop.Unit","symbols":["EUR"]}"#);
+    home.write(
+        "parts/tag.avpr",
+        r#"{"protocol":"P","namespace":"shop","types":[{"type":"fixed","name":"Tag","size":1}]}"#,
+    );
+    home.write(
+        "parts/price.avdl",
+        r#"namespace shop; import schema "unit.avsc"; import protocol "tag.avpr"; import idl "../sale.avdl";
+           record Price { decimal(9,2) amount; Unit unit = "EUR"; Tag? tag = null; }"#,
+    );
+    home.write(
+        "sale.avdl",
+        r#"protocol shop.P { import idl "parts/price.avdl"; record Sale { Price price; } }"#,
+    );
+
+    home.succeed("produce lines --schema sale.avdl", br#"{"price": {"amount": "12.50"}}"#);
+    let shown = home.succeed("consume lines --to-end", b"");
+    assert_eq!(shown.trim(), r#"{"price":{"amount":12.5,"unit":"EUR","tag":null}}"#);
+
+    home.succeed("schemas register price sale.avdl --record Price", b"");
+    home.succeed("schemas register sale sale.avdl --reference shop.Price=price", b"");
+    assert!(!home.succeed("schemas show sale", b"").contains("amount"));
+    assert_eq!(home.json("schemas compare sale sale.avdl"), json!([]));
 }
 
 #[test]

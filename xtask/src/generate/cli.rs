@@ -86,11 +86,14 @@ impl Help {
 }
 
 /// The entries of a paragraph, without those that clap adds.
-fn entries(lines: &str) -> impl Iterator<Item = Entry> {
+fn entries(lines: &str) -> Vec<Entry> {
+    // If an option is long, clap puts each meaning on the next line, with this margin.
+    let lines = lines.replace("\n          ", "  ");
     let cells = lines.lines().map(str::trim).map(|line| line.split_once("  ").unwrap_or((line, "")));
     cells
         .filter(|(name, _)| !["help", "-h, --help", "-V, --version"].contains(name))
         .map(|(name, meaning)| Entry { name: name.to_owned(), meaning: meaning.trim().replace("=]", "]") })
+        .collect()
 }
 
 fn table(title: &str, entries: &[&Entry], first_cell: impl Fn(&str) -> String) -> String {
@@ -118,6 +121,12 @@ mod tests {
             "\n#### k t c\n\nCreate.\n\n```text\nk t c <NAME>\n```\n\n| Argument | Meaning |\n|---|---|\n\
             | `<NAME>` |  |\n| `--all` | a\\|b |\n\nThe options of [`k t`](#k-t) apply too.\n"
         );
+    }
+
+    #[test]
+    fn a_meaning_may_stand_on_the_next_line() {
+        let found = entries("      --key <K>\n          Key\n  -h, --help\n          Print help");
+        assert!(found == [Entry { name: "--key <K>".into(), meaning: "Key".into() }]);
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub async fn run(registry: &mut Registry, arguments: &Arguments, format: Format)
 
 async fn load(registry: &mut Registry, name: &str, options: &FileOptions) -> anyhow::Result<Schema> {
     let (subject, definition) = if name == "-" || Path::new(name).exists() {
-        (String::new(), options.read(Path::new(name))?)
+        (String::new(), options.read(registry, "", Path::new(name)).await?)
     } else {
         let version = fetch(registry, name).await.with_context(|| format!("{name} is no file"))?;
         (version.subject, version.definition)

@@ -117,7 +117,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
 impl NewSchema {
     /// Parses the file here too, so that an error names it.
     async fn read(&self, registry: &mut Registry) -> anyhow::Result<Definition> {
-        let definition = registry.pin(&self.subject, self.options.read(&self.file)?).await?;
+        let definition = self.options.read(registry, &self.subject, &self.file).await?;
+        let definition = registry.pin(&self.subject, definition).await?;
         parse(registry, &self.subject, &definition).await.with_context(|| self.file.display().to_string())?;
         Ok(definition)
     }

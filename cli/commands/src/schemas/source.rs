@@ -4,34 +4,87 @@ use super::Registry;
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 use klamm_registry_client::{Definition, LATEST, Reference, Registered};
-use klamm_registry_formats::{Format, limits::MAX_TOTAL_BYTES};
-use std::{io::Read, path::Path};
+use klamm_registry_formats::{Format, Idl, Import, limits::MAX_TOTAL_BYTES};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::Read,
+    path::Path,
+};
 
 #[derive(Args, Default)]
 pub struct FileOptions {
-    /// Format of the file: avro, protobuf or json [default: by its name: .avsc, .proto, .json]
+    /// Format of the file: avro, protobuf or json [default: by its name: .avsc, .avdl, .proto, .json]
     #[arg(long = "type", value_name = "FORMAT")]
     format: Option<Format>,
     /// A schema that the file uses: a type, an import or a $ref, and its subject. May be repeated
     #[arg(long = "reference", value_name = "NAME=SUBJECT[:VERSION]", value_parser = reference)]
     references: Vec<Reference>,
+    /// Type to take from a file of Avro IDL [default: the one that no other uses]
+    #[arg(long, value_name = "NAME")]
+    record: Option<String>,
 }
 
 impl FileOptions {
-    /// `-` is standard input.
-    pub fn read(&self, file: &Path) -> anyhow::Result<Definition> {
+    /// `-` is standard input. Avro IDL becomes JSON here, so that any registry takes it.
+    pub async fn read(
+        &self,
+        registry: &mut Registry,
+        subject: &str,
+        file: &Path,
+    ) -> anyhow::Result<Definition> {
         let text = read_text(file).with_context(|| format!("cannot read {}", file.display()))?;
         let format = self.format.or_else(|| format_of(file, &text));
         let format =
             format.ok_or_else(|| anyhow!("the format of {} is unknown; set --type", file.display()))?;
         let references = Some(self.references.clone()).filter(|all| !all.is_empty());
-        Ok(Definition {
+        let mut definition = Definition {
             schema: text,
             schema_type: Some(format.name().into()),
             references,
             ..Definition::default()
-        })
+        };
+
+        if format == Format::Avro && Idl::recognizes(&definition.schema) {
+            let referenced = registry.imports(subject, &definition).await?;
+            let json = self.translate(file, &definition.schema, &referenced);
+            definition.schema = json.with_context(|| file.display().to_string())?;
+        }
+        Ok(definition)
     }
+
+    /// References take the place of the imports.
+    fn translate(
+        &self,
+        file: &Path,
+        text: &str,
+        referenced: &BTreeMap<String, String>,
+    ) -> anyhow::Result<String> {
+        let mut idl = Idl::parse(text)?;
+        if referenced.is_empty() {
+            add_imports(&mut idl, file)?;
+        }
+        let references: Vec<Import<'_>> =
+            referenced.iter().map(|(name, text)| Import { name, text }).collect();
+        Ok(idl.to_json(self.record.as_deref(), &references)?)
+    }
+}
+
+/// Reads each file once, however many others import it.
+fn add_imports(idl: &mut Idl, file: &Path) -> anyhow::Result<()> {
+    let mut seen = BTreeSet::from_iter(file.canonicalize().ok());
+    let mut open = vec![(file.to_owned(), idl.imports.clone())];
+    while let Some((importer, imports)) = open.pop() {
+        for import in imports {
+            let path = importer.with_file_name(&import.path);
+            let place = format!("cannot import {}", path.display());
+            if seen.insert(path.canonicalize().context(place.clone())?) {
+                let further =
+                    read_text(&path).and_then(|text| Ok(idl.add(&import, &text)?)).context(place)?;
+                open.push((path, further));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn read_text(file: &Path) -> anyhow::Result<String> {
@@ -49,7 +102,7 @@ fn format_of(file: &Path, text: &str) -> Option<Format> {
             .is_ok_and(|one| one.record_name().is_some())
     };
     match file.extension()?.to_str()?.to_ascii_lowercase().as_str() {
-        "avsc" | "avro" => Some(Format::Avro),
+        "avsc" | "avdl" | "avro" => Some(Format::Avro),
         "proto" => Some(Format::Protobuf),
         "json" => Some(if is_avro() { Format::Avro } else { Format::Json }),
         _ => None,
@@ -91,7 +144,8 @@ pub async fn fetch_or_register(
 ) -> anyhow::Result<Registered> {
     let file = Path::new(text);
     if file.is_file() && format_of(file, "").is_some() {
-        return Ok(registry.register(subject, FileOptions::default().read(file)?, None, false).await?);
+        let definition = FileOptions::default().read(registry, subject, file).await?;
+        return Ok(registry.register(subject, definition, None, false).await?);
     }
     fetch(registry, if text.is_empty() { subject } else { text }).await
 }
