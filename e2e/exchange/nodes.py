@@ -14,6 +14,7 @@ CLUSTER_ID = "a2xhbW0tZXhjaGFuZ2UtMQ"
 COMBINED = "broker,controller"
 JAVA = ["java", "-Xmx384M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVA += ["-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
+NOT_REGISTERED = "RegistrationResponseHandler: channel manager timed out"
 LOGGER = "org.slf4j:slf4j-simple:1.7.36"
 SCRAM = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="{0}" password="{0}-secret";'
 
@@ -183,7 +184,13 @@ class Cluster:
             found = json.loads(self.klamm("migrate", "check", "-o", "json").stdout)
             can_tell = any(node.kind == "Klamm" for node in self.brokers)
             expected = {node.id: node.kind if can_tell or node in self.brokers else "unknown" for node in started}
-            assert {one["node"]: one["runs"].split()[0] for one in found["nodes"]} == expected, found["nodes"]
+            shown = {one["node"]: one["runs"].split()[0] for one in found["nodes"]}
+            for node in started:
+                # the guide's remedy for a controller of Kafka that has given up its registration
+                if shown.get(node.id) != expected[node.id] and NOT_REGISTERED in node.process.output():
+                    node.process.stop()
+                    node.start(node.kind)
+            assert shown == expected, found["nodes"]
             return found
 
         return eventually("a node may stop", report, 240)

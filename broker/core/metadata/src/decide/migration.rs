@@ -30,7 +30,8 @@ pub(super) fn is_marker(name: &str) -> bool {
 #[must_use]
 pub fn migration_stage(image: &Image) -> Stage {
     let stored = image.config(&Resource::all_brokers()).get(MIGRATION).and_then(|name| Stage::of_name(name));
-    stored.unwrap_or(if image.has_kafka_controllers() { Stage::Trial } else { Stage::None })
+    let is_of_kafka = image.has_kafka_controllers() || image.has_level_of_kafka();
+    stored.unwrap_or(if is_of_kafka { Stage::Trial } else { Stage::None })
 }
 
 pub(super) fn is_trial(image: &Image) -> bool {

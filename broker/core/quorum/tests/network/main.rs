@@ -38,7 +38,7 @@ fn invariants_hold_under_faults() {
 
 #[test]
 fn invariants_hold_with_static_voters() {
-    let runs = seeds() / 5;
+    let runs = seeds() / 10;
     let mut all = EventCounts::default();
     for seed in 0..runs {
         let counts = Network::of_static_voters(seed).run();

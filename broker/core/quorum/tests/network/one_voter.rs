@@ -196,7 +196,8 @@ impl Host {
     fn run_process(&mut self) -> Result<(), String> {
         let log = log(&(1..).zip(&self.log).map(|(end, (epoch, _))| (*epoch, end)).collect::<Vec<_>>());
         let state = self.state;
-        let mut quorum = Quorum::new(at(0), Start { state, log, ..start() });
+        let voters = VoterHistory::new(voters(), !self.log.is_empty()); // the first batch has them
+        let mut quorum = Quorum::new(at(0), Start { state, log, voters, ..start() });
         let (mut events, mut effects) = (VecDeque::from([Event::Tick]), VecDeque::new());
         for _ in 0..self.random(60) {
             if let Some(event) = events.pop_front() {

@@ -38,7 +38,7 @@ fn finish(image: &Image, members: &[BrokerId]) -> Result<Image, Refused> {
 fn the_trial_outlasts_the_last_node_of_kafka_and_a_snapshot() {
     let image = Image::from_records(exchanged().to_records(), Position::default()).unwrap();
     assert!(!image.has_kafka_nodes() && serves_transactions(&image));
-    assert_eq!(migration_stage(&image), Stage::Trial);
+    assert_eq!(image.config(&Resource::all_brokers())[MIGRATION], Stage::Trial.name());
 
     let replaced = replace_configs(&image, &Resource::all_brokers(), Values::new(), &Values::new());
     assert_eq!(replaced, Ok(Vec::new()));
@@ -90,4 +90,13 @@ fn the_end_needs_all_nodes_and_closes_the_way_back() {
     assert!(newer_features(&image, Release::THIS).is_empty() && !image.has_kafka_nodes());
     assert_eq!(finish(&image, &[]), Ok(image.clone()));
     refused(register_controller(&image, &kafka(0)), ErrorCode::UnsupportedVersion, "way back");
+}
+
+#[test]
+fn an_old_level_shows_a_controller_of_kafka_that_has_not_registered() {
+    let level = FeatureLevelRecord { name: METADATA_VERSION.into(), feature_level: 21 };
+    let image = apply_all(&Image::default(), &[level.into()]);
+    assert!(image.has_kafka_nodes() && image.is_kafka_controller(BrokerId(0)) && serves_transactions(&image));
+    assert!(mark_trial(&apply_all(&image, &mark_trial(&image))).is_empty());
+    assert_eq!(migration_stage(&start(&image, &klamm(0))), Stage::Trial);
 }
