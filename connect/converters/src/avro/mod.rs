@@ -68,9 +68,9 @@ impl Writer {
 }
 
 impl Node {
-    /// Confluent's serializers write a record of the type `bytes` without its length, also if it is a decimal.
+    /// Confluent's serializers write a record of the type `bytes` without its length.
     pub fn is_raw(&self) -> bool {
-        matches!(*self.wire, Wire::Bytes)
+        matches!(*self.wire, Wire::Bytes) && self.schema.logical().is_none()
     }
 
     fn is_null(&self) -> bool {

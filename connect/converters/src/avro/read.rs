@@ -6,11 +6,6 @@ use bytes::Bytes;
 use klamm_connect_core::{DataError, Kind, Logical, SchemaRef, Struct, Value, java};
 
 impl Node {
-    /// Reads a record of a type that [is raw](Node::is_raw).
-    pub fn read_raw(&self, bytes: &[u8]) -> Result<Value, DataError> {
-        binary(bytes, &self.schema).map_or_else(|| bad("the record does not match its Avro schema"), Ok)
-    }
-
     pub fn read(&self, bytes: &[u8]) -> Result<Value, DataError> {
         let mut reader = Reader { rest: bytes, budget: crate::TYPES_MAX + 16 * bytes.len() };
         match reader.value(self, &self.schema) {

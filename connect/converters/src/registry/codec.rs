@@ -6,7 +6,8 @@ use crate::{
     json::{self, Style},
     json_schema, protobuf,
 };
-use klamm_connect_core::{Data, DataError, Schema, SchemaRef, Settings};
+use bytes::Bytes;
+use klamm_connect_core::{Data, DataError, Schema, SchemaRef, Settings, Value};
 use klamm_registry_formats::{self as formats, Format, Import};
 use std::collections::BTreeMap;
 
@@ -79,7 +80,9 @@ impl Codec {
     pub fn read(&mut self, payload: &[u8], options: Options) -> Result<Data, DataError> {
         self.validate(payload)?;
         match self {
-            Self::Avro(root) if root.is_raw() => Ok(Data::new(&root.schema, root.read_raw(payload)?)),
+            Self::Avro(root) if root.is_raw() => {
+                Ok(Data::new(&root.schema, Value::Bytes(Bytes::copy_from_slice(payload))))
+            }
             Self::Avro(root) => Ok(Data::new(&root.schema, root.read(payload)?)),
             Self::Protobuf(file) => file.read(payload),
             Self::Json(schema, _) => {
@@ -93,12 +96,7 @@ impl Codec {
     pub fn write(&self, data: &Data, options: Options, out: &mut Vec<u8>) -> Result<(), DataError> {
         let start = out.len();
         match (self, &data.value) {
-            (Self::Avro(root), value) if root.is_raw() => {
-                root.write(value, options.style.defaults, out)?;
-                // The length ends with its first byte below 0x80.
-                let more = out[start..].iter().take_while(|byte| **byte >= 0x80).count();
-                out.drain(start..=start + more);
-            }
+            (Self::Avro(root), Value::Bytes(bytes)) if root.is_raw() => out.extend(bytes),
             (Self::Avro(root), value) => root.write(value, options.style.defaults, out)?,
             (Self::Protobuf(file), _) => file.write(data, out)?,
             (Self::Json(..), _) => json::write(data, options.style, out)?,
@@ -115,18 +113,18 @@ impl Codec {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use klamm_connect_core::{Value, java};
+    use klamm_connect_core::java;
 
     fn options() -> Options {
         Options { style: Style::default(), has_metadata: true, marks_optional: false, validates: false }
     }
 
     #[test]
-    fn a_record_of_bytes_has_no_length() {
+    fn a_record_of_bytes_has_no_length_unless_it_is_a_decimal() {
         let decimal = r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#;
         for (schema, payload, value) in [
             (r#""bytes""#, &[0xff; 200][..], Value::Bytes(vec![0xff; 200].into())),
-            (decimal, &[2, 7], java::decimal_from_bytes(&[2, 7], 2).unwrap()),
+            (decimal, &[4, 2, 7], java::decimal_from_bytes(&[2, 7], 2).unwrap()),
         ] {
             let mut codec = Codec::new("AVRO", schema, &BTreeMap::new(), options()).unwrap();
             let data = codec.read(payload, options()).unwrap();

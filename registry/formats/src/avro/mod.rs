@@ -110,9 +110,11 @@ impl Model {
         self.get(self.root).name.as_ref().map(|name| name.full.clone())
     }
 
-    /// Confluent's serializers write a record of the type `bytes` without its length, also if it is a decimal.
+    /// Confluent's serializers write a record of the type `bytes` without its length. A decimal keeps it here: stored
+    /// records of the worker have it, and would be read as other numbers.
     fn is_raw(&self) -> bool {
-        matches!(self.get(self.root).kind, Kind::Primitive(Primitive::Bytes))
+        let root = self.get(self.root);
+        matches!(root.kind, Kind::Primitive(Primitive::Bytes)) && root.decimal().is_none()
     }
 
     fn resolve(&self, id: TypeId) -> TypeId {
