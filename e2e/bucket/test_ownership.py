@@ -107,7 +107,6 @@ def test_a_lost_head_is_rebuilt_when_its_objects_are_there(tmp_path, remedy):
 
 
 @pytest.mark.long
-@pytest.mark.skipif("KLAMM_EARLIER_BROKER" not in os.environ, reason="it needs the broker of commit 309b13e5")
 def test_the_backup_goes_on_through_a_rolling_upgrade(tmp_path):
     lake = tmp_path / "lake"
     env = {"KLAMM_BROKER": os.environ["KLAMM_EARLIER_BROKER"]}

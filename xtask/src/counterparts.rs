@@ -4,7 +4,13 @@ use std::{ffi::OsString, process::Command};
 
 use anyhow::Result;
 
-use crate::{bench, images::programs, installed, profile::Profile, shell};
+use crate::{bench, images::programs, installed, profile::Profile, revision, shell};
+
+/// The last release whose bucket has no history.
+const WITHOUT_HISTORY: &str = "309b13e5";
+
+/// Names the broker of that release, which saves its build.
+const EARLIER_BROKER: &str = "KLAMM_EARLIER_BROKER";
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -23,6 +29,22 @@ pub struct Args {
 }
 
 pub fn run(folder: &str, args: &Args) -> Result<()> {
+    shell::run(&mut pytest(folder, args)?)
+}
+
+/// The long tests of the bucket include an upgrade.
+pub fn run_bucket(args: &Args) -> Result<()> {
+    let mut pytest = pytest("e2e/bucket", args)?;
+
+    if (args.long || args.only_long) && std::env::var_os(EARLIER_BROKER).is_none() {
+        let programs = revision::build(&revision::unpack(WITHOUT_HISTORY)?, &["klamm-broker"])?;
+        pytest.env(EARLIER_BROKER, programs.join("klamm-broker"));
+    }
+
+    shell::run(&mut pytest)
+}
+
+fn pytest(folder: &str, args: &Args) -> Result<Command> {
     let mut pytest = python()?;
     let jars = installed::kafka_jars(&shell::cache(), &shell::root().join("e2e/clients"))?;
     let programs = ["klamm", "klamm-broker", "klamm-worker", "launch-broker"];
@@ -39,7 +61,9 @@ pub fn run(folder: &str, args: &Args) -> Result<()> {
 
     let tested = if args.release { programs::build(&programs::ALL, Profile::Release)? } else { debug };
     pytest.env("KLAMM_PROGRAMS", tested).env("JARS", jars);
-    shell::run(pytest.args(&args.options))
+    pytest.args(&args.options);
+
+    Ok(pytest)
 }
 
 /// `cargo xtask bench connect`: measures the native worker beside Kafka's.

@@ -9,6 +9,7 @@ mod gssapi;
 mod images;
 mod package;
 mod profile;
+mod revision;
 mod sim;
 mod suites;
 mod test;
@@ -66,7 +67,7 @@ fn main() -> anyhow::Result<()> {
         Command::Compare(args) => suites::run("compare", &args.options),
         Command::CompareProtocol(args) => suites::run("compare-protocol", &args.options),
         Command::Connectors(args) => counterparts::run("e2e/connect", &args),
-        Command::Bucket(args) => counterparts::run("e2e/bucket", &args),
+        Command::Bucket(args) => counterparts::run_bucket(&args),
         Command::Docker(args) => e2e::docker::run(&args),
         Command::E2e(args) => e2e::run(&args),
         Command::Exchange(args) => counterparts::run("e2e/exchange", &args),
