@@ -103,6 +103,14 @@ spec:
                   previous bucket.
                 nullable: true
                 properties:
+                  history:
+                    description: |-
+                      Time for which the backup keeps restore points, and with them what was deleted since. Default: 24h, or ten
+                      minutes in a bucket that a version without restore points has claimed.
+                    maxLength: 16
+                    nullable: true
+                    pattern: ^([0-9]+(ms|s|m|h))+$
+                    type: string
                   secretRef:
                     description: |-
                       Secret whose keys are variables of the store, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. Default: the
@@ -1680,10 +1688,16 @@ spec:
                     required:
                     - name
                     type: object
+                  time:
+                    description: "The Cluster gets the last restore point before this time, such as 2027-01-31T09:30:00Z. Default: the latest."
+                    maxLength: 64
+                    minLength: 1
+                    nullable: true
+                    type: string
                   url:
-                    description: |-
-                      Address with an optional prefix, such as s3://acme/orders. It begins with s3://, gs://, az:// or file://. A
-                      folder must be a volume that all pods share.
+                    description: >-
+                      Address of the bucket, as in `spec.bucket.url` of the Cluster that has written
+                      it.
                     maxLength: 1024
                     minLength: 1
                     type: string
@@ -1815,6 +1829,18 @@ spec:
                       records of the last `klamm.bucket.archive.interval.ms`.
                     format: int64
                     type: integer
+                  earliestTime:
+                    description: Time of the first restore point, rounded up to a second.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  latestTime:
+                    description: >-
+                      Time of a restore point that is at most a minute before the last one, rounded
+                      up to a second.
+                    format: date-time
+                    nullable: true
+                    type: string
                 required:
                 - bytes
                 type: object

@@ -119,6 +119,13 @@ spec:
         severity: warning
       annotations:
         description: "Age of the oldest open transaction in the partitions that this broker leads. The value is {{ $value | humanize }}."
+    - alert: KlammTransactionalIdsNearLimit
+      expr: "klamm_transaction_state_used_ratio_max > 0.7"
+      for: 10m
+      labels:
+        severity: warning
+      annotations:
+        description: "Used share of the memory for transactional ids at the fullest coordinator; at 1, idle ids expire early. The value is {{ $value | humanize }}."
     - alert: KlammOrphanTransactionsAborted
       expr: "rate(klamm_orphan_transactions_aborted_total[1h]) > 0"
       for: 1m
@@ -147,6 +154,13 @@ spec:
         severity: warning
       annotations:
         description: "Partitions that are not compacted because a segment is damaged. The value is {{ $value | humanize }}."
+    - alert: KlammCompactionHeldBack
+      expr: "klamm_compaction_held_back_partitions > 0"
+      for: 30m
+      labels:
+        severity: warning
+      annotations:
+        description: "Partitions that keep expired tombstones or transaction markers, because the broker in the label replica is away or does not compact. The value is {{ $value | humanize }}."
     - alert: KlammTelemetryDropped
       expr: "rate(klamm_otlp_dropped_items_total[5m]) > 0"
       for: 15m
