@@ -38,7 +38,7 @@ pub struct Node {
     pub is_broker: bool,
     pub is_controller: bool,
     pub is_down: bool,
-    /// Those of a running broker of Kafka.
+    /// Those of a running broker of Kafka. `finish` adds those of Klamm's.
     pub settings: Vec<ConfigEntry>,
 }
 

@@ -1,10 +1,14 @@
 use super::{
     findings::{Effect, Findings},
+    finish::check_minimum,
     observe::{Node, Observed},
     order,
 };
 use klamm_sdk::{ConfigEntry, ConfigSource, Partition, Topic};
-use klamm_settings::{METADATA_VERSION, migration::Program};
+use klamm_settings::{
+    ELR_VERSION, METADATA_VERSION,
+    migration::{Program, Stage},
+};
 use klamm_types::{BrokerId, PartitionIndex, TopicId};
 
 /// Kafka 4.3 with the controllers 1 to 3, the brokers 4 and 5, and the topic `orders`.
@@ -117,4 +121,25 @@ fn no_node_stops_while_another_is_behind() {
     let expected =
         ["node 4 is down or has not caught up", "replicas of 1 partition are not in sync, such as orders-0"];
     assert_eq!(order::reasons_to_wait(&observed), expected);
+}
+
+#[test]
+fn the_end_of_the_trial_changes_no_minimum() {
+    let trial = |source: ConfigSource| {
+        let mut observed = Observed { stage: Some(Stage::Trial), ..healthy() };
+        set(source, "min.insync.replicas=2")(&mut observed);
+        observed
+    };
+    let error = check_minimum(&trial(ConfigSource::File)).unwrap_err().to_string();
+    assert!(error.contains("--set min.insync.replicas=2"), "{error}");
+    assert!(check_minimum(&trial(ConfigSource::Broker)).is_err());
+    assert!(check_minimum(&trial(ConfigSource::AllBrokers)).is_ok());
+
+    let mut combined = trial(ConfigSource::File);
+    combined.nodes.retain(|_, node| node.is_broker);
+    assert!(check_minimum(&combined).is_ok());
+
+    let mut with_elr = trial(ConfigSource::File);
+    with_elr.features.set(&ELR_VERSION.into(), 1);
+    assert!(check_minimum(&with_elr).is_ok());
 }
