@@ -144,6 +144,7 @@ def test_an_old_cluster_is_refused_upgraded_exchanged_and_finished(tmp_path):
     assert http("POST", f"http://{registry}/subjects/new/versions", {"schema": '"long"'})[1]["id"] == 42
     with pytest.raises(Exception, match="klamm migrate finish"):
         cluster.create("durable", 1, 1, {"klamm.durability": "fsync"})
+    assert "klamm migrate finish" in cluster.klamm("topics", "restore", "orders", "--as", "copy", check=False).stderr
     assert "klamm migrate finish" in cluster.tool("FeatureCommand", "upgrade", "--feature", "kraft.version=1")
 
     cluster.klamm("migrate", "finish")

@@ -6,7 +6,7 @@ use crate::api::call::Call;
 use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image,
-    decide::{Refused, check_name},
+    decide::{Refused, check_name, migration_stage},
 };
 use klamm_protocol::{
     ErrorCode,
@@ -14,6 +14,7 @@ use klamm_protocol::{
     create_topics_response::{CreatableTopicConfigs, CreatableTopicResult},
 };
 use klamm_security::acl::{self, Authorizer, Operation, ResourceType};
+use klamm_settings::migration::Stage;
 use klamm_tiering::TopicRestore;
 use klamm_types::{Str, TopicId, Wall};
 use std::{collections::BTreeSet, sync::Arc};
@@ -82,6 +83,13 @@ impl Wanted {
         })?;
 
         let image = call.broker.metadata.image();
+        // the records of a restored topic stay in the bucket, where Kafka does not find them
+        if migration_stage(&image) == Stage::Trial {
+            let text = "Apache Kafka could not take a restored topic back: end the trial with `klamm migrate finish` \
+                        first, or restore the bucket into a new cluster";
+            return Err(Refused::new(ErrorCode::PolicyViolation, text));
+        }
+
         check_name(&image, &self.name)?;
         if let Some(reader) = call.broker.authorizer.as_ref().and_then(|rules| self.new_reader(rules, &image))
         {
