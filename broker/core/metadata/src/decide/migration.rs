@@ -8,7 +8,7 @@ use super::{Refused, apply, minimum::set, newer_features, update_features};
 use crate::{FeatureRange, Image, Record, Release, Resource};
 use klamm_protocol::{ErrorCode, UnregisterControllerRecord};
 use klamm_settings::{
-    Values,
+    SKIP_DAMAGED, Values,
     migration::{MIGRATION, Stage},
 };
 use klamm_types::{BrokerId, Str};
@@ -80,11 +80,15 @@ pub(super) fn check_level(image: &Image, name: &str, level: i16) -> Result<(), R
 }
 
 /// Checks the settings that a topic or a group gets. What it had before may stay.
+///
+/// [`SKIP_DAMAGED`] is allowed, and is removed after its use: damage can keep a replica out of sync, and neither the
+/// end of the trial nor the way back begins without that replica.
 pub(super) fn check_settings(image: &Image, before: &Values, values: &Values) -> Result<(), Refused> {
     let mut changed = values.iter().filter(|(name, value)| before.get(*name) != Some(value));
     let own = changed.find(|(name, value)| {
         let is_tiered = name.as_str() == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true");
-        is_tiered || OWN_SETTINGS.iter().any(|prefix| name.starts_with(prefix))
+        let is_own = OWN_SETTINGS.iter().any(|prefix| name.starts_with(prefix));
+        is_tiered || (is_own && name.as_str() != SKIP_DAMAGED)
     });
     match own.filter(|_| is_trial(image)) {
         None => Ok(()),

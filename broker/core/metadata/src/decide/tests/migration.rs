@@ -100,3 +100,12 @@ fn an_old_level_shows_a_controller_of_kafka_that_has_not_registered() {
     assert!(mark_trial(&apply_all(&image, &mark_trial(&image))).is_empty());
     assert_eq!(migration_stage(&start(&image, &klamm(0))), Stage::Trial);
 }
+
+#[test]
+fn damaged_records_can_be_skipped_during_the_trial() {
+    let image = create(&exchanged(), DEFAULTS, &wanted("old", 1, 1)).unwrap();
+    let name = klamm_settings::SKIP_DAMAGED.into();
+    let skip = Alteration { name, operation: Operation::Set, value: Some("0:20".into()) };
+    let records = alter_configs(&image, &Resource::topic("old".into()), &[skip], &Values::new());
+    assert_eq!(records.unwrap().len(), 1);
+}
