@@ -64,6 +64,12 @@ impl Peers {
         self.tls.get(listener)
     }
 
+    /// The reasons why the file's credentials for other nodes are unusable. A node that is alone starts without them.
+    #[must_use]
+    pub fn login_errors(&self) -> Vec<String> {
+        self.logins.values().filter_map(|login| login.of_file().err().cloned()).collect()
+    }
+
     /// Applies changed dynamic settings to the logins of new connections.
     pub fn update_logins(&self, layers: Layers<'_>) {
         self.logins.values().for_each(|login| login.update(&self.settings, layers));

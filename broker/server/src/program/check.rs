@@ -3,7 +3,7 @@
 use super::{config::BadConfig, export::Export};
 use crate::start::check::check_settings;
 use anyhow::ensure;
-use klamm_broker_controller::{inspect_folders, metadata_directory};
+use klamm_broker_controller::{Peers, inspect_folders, metadata_directory};
 use klamm_settings::Settings;
 use klamm_storage::LogDir;
 use klamm_world::{World, real};
@@ -50,9 +50,31 @@ pub fn report(settings: anyhow::Result<Settings>, notes: &[String]) -> anyhow::R
         let disk = world.disk.as_ref();
         let mut stops: Vec<_> = inspect_folders(disk, &settings).iter().map(ToString::to_string).collect();
         stops.extend(logins_and_certificates(world, &settings).err().map(|error| format!("{error:#}")));
+        for error in Peers::new(world, &settings).map(|peers| peers.login_errors()).unwrap_or_default() {
+            stops.push(format!("no login at other nodes (a JAAS file needs KAFKA_OPTS here too): {error}"));
+        }
 
         let identity = LogDir::identity(disk, &metadata_directory(&settings)).ok().flatten();
         let cluster = identity.map(|meta| meta.cluster_id);
         json!({"node": settings.node_id().0, "cluster": cluster, "stops": stops, "changes": notes})
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_login_at_other_nodes_stops_the_exchange() {
+        let settings = Settings::new([
+            ("node.id", "1"),
+            ("log.dirs", "/absent"),
+            ("process.roles", "broker"),
+            ("listeners", "PLAINTEXT://:1"),
+            ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT"),
+            ("sasl.mechanism.controller.protocol", "PLAIN"),
+        ]);
+        let stops = report(Ok(settings.unwrap()), &[]).unwrap()["stops"].to_string();
+        assert!(stops.contains("no login at other nodes"), "{stops}");
+    }
 }

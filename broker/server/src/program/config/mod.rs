@@ -3,7 +3,7 @@
 pub mod environment;
 
 use environment::Environment;
-use klamm_settings::{ConfigErrors, Settings, kafka_file};
+use klamm_settings::{ConfigErrors, Settings, Support, broker_def, kafka_file};
 use klamm_types::decode_text_or_latin1;
 use std::collections::BTreeMap;
 
@@ -39,8 +39,15 @@ pub fn parse(
     if is_properties {
         Environment::add_logins_of_process(&mut pairs).map_err(|error| form(format!("{error:#}")))?;
         notes.extend(kafka_file::adapt(&mut pairs));
+        notes.extend(pairs.iter().filter_map(|(name, value)| note_of_no_effect(name, value)));
     }
     Settings::new(pairs).map_err(|errors| BadConfig::Settings { file: file.to_owned(), errors })
+}
+
+fn note_of_no_effect(name: &str, value: &str) -> Option<String> {
+    let definition = broker_def(name).ok()?;
+    let Support::NoEffect(why) = definition.support else { return None };
+    (!definition.is_default(value)).then(|| format!("{name} has no effect: {why}"))
 }
 
 /// Reads a flat YAML mapping of names to scalars.
@@ -92,6 +99,17 @@ mod tests {
     fn properties_may_be_in_the_encoding_of_java() {
         let settings = parse("a.properties", b"node.id=1\nbroker.rack=\xFC\n", &[], &mut Vec::new()).unwrap();
         assert_eq!(settings.read(keys::BROKER_RACK).as_deref(), Some("ü"));
+    }
+
+    #[test]
+    fn a_setting_without_effect_is_named() {
+        let mut notes = Vec::new();
+        parse("a.properties", b"node.id=1\nnum.io.threads=8\nmetric.reporters=a.B\n", &[], &mut notes)
+            .unwrap();
+        assert!(
+            matches!(&notes[..], [note] if note.starts_with("metric.reporters has no effect")),
+            "{notes:?}"
+        );
     }
 
     #[test]
