@@ -56,6 +56,13 @@ def test_a_file_of_kafka_starts_klamm_once_kafka_has_let_go(tmp_path):
     stopped = klamm("migrate", "check", "--config", file, *address, check=False)
     assert stopped.returncode == 1 and "loads no Java classes" in stopped.stdout
 
+    broker.stop()
+    secured = {"process.roles": "broker", "listeners": f"PLAINTEXT://127.0.0.1:{client}"}
+    secured["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL"
+    write_properties(file, settings | secured | {"ssl.truststore.location": tmp_path / "absent.jks"})
+    assert "absent.jks" in refusal(*command)
+    assert (tmp_path / "data/.kafka_cleanshutdown").exists()
+
 
 @pytest.mark.long
 @pytest.mark.parametrize(("version", "static"), [("3.9.1", False), ("4.3.1", True)])

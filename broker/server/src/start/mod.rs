@@ -90,10 +90,11 @@ pub async fn start_with_stores(
     if let Err(error) = tls::check_own_certificates(world.disk.as_ref(), &settings) {
         tracing::error!(%error, "other brokers with the same trust store cannot replicate from this one");
     }
+    // this can refuse the start, so it comes before the directories lose their mark of a clean shutdown
+    let peers = Peers::new(&world, &settings)?;
     let dirs = directories::open(&world, &settings)?;
     let metadata = controller::metadata_directory(&settings);
     let metadata_dir = dirs.iter().find(|dir| dir.device().path() == metadata).expect("directories() has it");
-    let peers = Peers::new(&world, &settings)?;
     let for_members = bound.iter().filter(|one| one.for_members).filter_map(|one| one.context.tls.clone());
     status.node_certificate.register(for_members, peers.connectors_with_node_certificate());
     status.node_certificate.update(world.disk.as_ref(), &settings);
