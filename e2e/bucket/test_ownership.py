@@ -77,6 +77,29 @@ def test_older_volumes_write_nothing_until_they_take_over(tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("is_tiered", [True, False])
+def test_a_lost_object_is_uploaded_again_from_the_disk(tmp_path, is_tiered):
+    def holders():
+        return [path for path in tmp_path.glob("lake/**/*.records") if VALUES[0] in path.read_bytes()]
+
+    settings = {"log.retention.check.interval.ms": 600_000}
+    cluster = cluster_with(tmp_path / "cluster", tmp_path / "lake", settings=settings).start()
+    cluster.create_topic("events", config=TIERED if is_tiered else {})
+    cluster.produce("events", VALUES)
+    wait_for_backup(cluster)
+    stop(cluster)
+    [lost] = holders()
+    lost.unlink()
+
+    configure(cluster, {"log.retention.check.interval.ms": 500}).start()
+    eventually("the backup is whole", lambda: klamm("backup", "verify", tmp_path / "lake", check=False).returncode == 0)
+    assert holders()
+    if is_tiered:
+        wait_until_tiered(cluster, "events")
+    check_backup(cluster, tmp_path / "lake", VALUES)
+
+
+@pytest.mark.long
 def test_a_lost_history_needs_consent(tmp_path):
     cluster = tiered_cluster(tmp_path)
     stop(cluster)

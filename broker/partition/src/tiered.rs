@@ -101,18 +101,19 @@ impl Shard {
         self.partitions.values().filter(|one| one.replica.is_leader()).map(Partition::view).collect()
     }
 
-    /// The partitions with segments beyond their local retention.
+    /// The partitions with segments beyond their local retention, and the offsets of these.
     #[must_use]
-    pub fn offloadable_logs(&self) -> Vec<TopicIdPartition> {
+    pub fn offloadable_logs(&self) -> Vec<(TopicIdPartition, Range<Offset>)> {
         self.partitions
             .values()
             .filter(|one| one.log.offloadable() > one.log.start())
-            .map(|one| one.id)
+            .map(|one| (one.id, one.log.start()..one.log.offloadable()))
             .collect()
     }
 
-    /// Deletes the segments beyond the local retention, as far as `head` has the same records.
-    pub fn offload(&mut self, id: TopicIdPartition, head: &Head) {
+    /// Deletes the segments beyond the local retention, as far as `head` has the same records. Its objects were seen
+    /// up to `confirmed`.
+    pub fn offload(&mut self, id: TopicIdPartition, head: &Head, confirmed: Offset) {
         let now = self.world.clock.now();
         let Some(partition) = self.partitions.get_mut(&id) else { return };
         if partition.replica.is_leader() && head.has_erased_records(&partition.view()) {
@@ -121,7 +122,7 @@ impl Shard {
         let log = &mut partition.log;
         let archived = match head.common_end(log.start()..log.end(), log.epochs()) {
             _ if Mutant::OffloadUnarchived.active() => log.end(),
-            end if head.covered().contains(&log.start()) => end,
+            end if head.covered().contains(&log.start()) => end.min(confirmed),
             _ => return,
         };
         match log.offload(archived, now) {

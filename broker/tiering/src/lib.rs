@@ -30,6 +30,7 @@ mod metadata;
 mod metrics;
 mod ownership;
 mod points;
+mod presence;
 mod reader;
 mod reads;
 mod replicas;

@@ -3,15 +3,15 @@
 use super::{
     ask,
     error::{Result, if_present},
-    run_all,
+    presence, run_all,
     status::Task,
 };
 use crate::Host;
 use klamm_log::decode_snapshot;
 use klamm_partition::{ArchiveStart, FetchPosition};
-use klamm_types::TopicIdPartition;
+use klamm_types::{Offset, TopicIdPartition};
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 use tokio::sync::Notify;
 
 /// Followers whose next records the leader has only in the bucket.
@@ -33,17 +33,22 @@ pub(super) async fn offload(broker: &dyn Host) {
     loop {
         broker.world().sleep(broker.bucket().tick).await;
         let due = broker.shards().ask_all(|shard| shard.offloadable_logs()).await;
-        let results = run_all(due.into_iter().flatten().map(|id| offload_one(broker, id))).await;
+        let results =
+            run_all(due.into_iter().flatten().map(|(id, offsets)| offload_one(broker, id, offsets))).await;
         broker.bucket().status.report(Task::Offload, results.into_iter().collect::<Result<()>>());
     }
 }
 
-async fn offload_one(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
-    let head = broker.bucket().own_reader(id)?.fresh_head().await;
-    match if_present(head.inspect_err(|error| broker.bucket().requests.doubt_after(id, error)))? {
-        Some(head) => ask(broker, id, move |shard| shard.offload(id, &head)).await,
-        None => Ok(()),
-    }
+async fn offload_one(broker: &dyn Host, id: TopicIdPartition, offsets: Range<Offset>) -> Result<()> {
+    let requests = &broker.bucket().requests;
+    let reader = broker.bucket().own_reader(id)?;
+    let head = reader.fresh_head().await.inspect_err(|error| requests.doubt_after(id, error));
+    let Some(head) = if_present(head)? else { return Ok(()) };
+
+    // the disks have the last copy of an object that the bucket has lost since its upload
+    let (confirmed, result) = presence::confirm(&reader.store, id, &head, offsets).await;
+    ask(broker, id, move |shard| shard.offload(id, &head, confirmed)).await?;
+    result.inspect_err(|error| requests.doubt_after(id, error))
 }
 
 /// Starts late followers after the last record in the bucket (KIP-1023).

@@ -65,6 +65,10 @@ impl Step<'_> {
             );
         }
         self.plan_sweep(); // for what earlier leaders, and lost answers, have left
+
+        if std::mem::take(&mut self.archiver.is_doubted) {
+            self.replace_lost().await?;
+        }
         Ok(())
     }
 

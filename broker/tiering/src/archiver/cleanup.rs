@@ -165,6 +165,11 @@ impl Step<'_> {
     /// The head and the disk have the whole log, or the claim would have failed. So the present needs no other object,
     /// and the past needs one only until the history has passed this change.
     pub(super) async fn sweep(&mut self, head: Head) -> Result<()> {
+        if self.replace_lost().await? {
+            self.plan_sweep();
+            return Ok(());
+        }
+
         let extents: Vec<_> = head.named().chain(self.archiver.agenda.rewritten.iter().copied()).collect();
         let used = self.objects_of(&extents).await?;
         let listed = self.store.list(&names::partition(self.log.id)).await?;

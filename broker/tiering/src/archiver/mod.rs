@@ -28,6 +28,8 @@ pub(super) struct Archiver {
     claimed: Option<(Head, ObjectVersion)>,
     pub agenda: Agenda,
     scan: Scan,
+    /// The next claim also looks for lost objects.
+    is_doubted: bool,
     /// [`LogView::compaction_reach`] at the start of the running rewrite.
     rewriting_for: Offset,
     /// The objects of the oldest change that are still to be deleted, from the back.
@@ -59,6 +61,12 @@ impl Archiver {
     /// Has the next step read the head again.
     pub fn forget_head(&mut self) {
         self.claimed = None;
+    }
+
+    /// Notes that a reader has missed the head, or one of its objects.
+    pub fn doubt(&mut self) {
+        self.forget_head();
+        self.is_doubted = true;
     }
 
     pub fn next_action(&self, broker: &dyn Host, log: &LogView) -> Option<Action> {

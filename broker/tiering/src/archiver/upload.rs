@@ -4,6 +4,7 @@ use super::Step;
 use crate::{
     error::Result,
     local_log::{self, on_leader},
+    presence,
 };
 use klamm_archive::{Content, Extent, Head, ObjectBuilder, ObjectName};
 use klamm_log::{AbortedIndexState, encode_snapshot};
@@ -67,6 +68,25 @@ impl Step<'_> {
             head.caught_up = extent.uploaded;
         }
         Ok(())
+    }
+
+    /// Begins a rewrite if the bucket has lost records that the disk has. Returns true in that case.
+    pub(super) async fn replace_lost(&mut self) -> Result<bool> {
+        let Some(head) = self.archiver.head().cloned() else { return Ok(false) };
+        if !self.archiver.agenda.rewritten.is_empty() || head.end > self.log.stable {
+            return Ok(false);
+        }
+        let from = self.log.local_start.max(head.start);
+        let Some(lost) = presence::last_lost(self.store, self.log.id, &head, from).await? else {
+            return Ok(false);
+        };
+
+        let url = self.store.url(&lost.object.key(self.log.id)).await;
+        tracing::warn!(
+            target: "klamm_server::bucket::archiver",
+            object = url, "the bucket has lost an object, so the local log is uploaded again"
+        );
+        self.rewrite(head).await.map(|()| true)
     }
 
     /// The head keeps its old extents until the new ones reach as far.

@@ -224,7 +224,7 @@ impl<'a> Leaders<'a> {
         led.needs_review = led.archiver.is_none();
         if let Some(archiver) = &mut led.archiver {
             if std::mem::take(&mut led.is_doubted) {
-                archiver.forget_head();
+                archiver.doubt();
             }
             archiver.review(broker, &led.log, is_behind);
             led.is_behind = false;
