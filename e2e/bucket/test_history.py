@@ -140,6 +140,24 @@ def test_an_incomplete_backup_needs_consent(tmp_path):
 
 
 @pytest.mark.long
+def test_a_restore_refuses_a_lost_object(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "first", lake, settings=KEEPS_HISTORY).start()
+    cluster.create_topic("events")
+    cluster.produce("events", ["lost"])
+    [path] = eventually("the record has an object", lambda: list(lake.glob("**/*.records")))
+    wait_for_backup(cluster)
+    before = f"@{now()}"
+    topics(cluster, "delete", "events")
+    path.unlink()
+
+    assert path.name in topics(cluster, "restore", "events", check=False).stderr
+    restored = cluster_with(tmp_path / "second", source=lake, settings={"klamm.restore.time": before})
+    restored.nodes[0].start()
+    wait_for_error(restored, "the backup of events-0 is incomplete")
+
+
+@pytest.mark.long
 def test_a_topic_that_the_source_has_lost_is_named(tmp_path):
     lake = tmp_path / "lake"
     source = cluster_with(tmp_path / "first", lake).start()

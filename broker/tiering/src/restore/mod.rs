@@ -13,6 +13,7 @@ pub use topic::TopicRestore;
 use crate::{
     Host,
     error::{BucketError, Result},
+    presence,
     source::Source,
     until_error,
 };
@@ -76,7 +77,14 @@ async fn look_up(
 async fn read_head(source: &Source, topic: &str, id: TopicIdPartition, is_partial: bool) -> Result<Head> {
     let cause = match source.head(id).await {
         Ok(None) => return Ok(Head::empty(Offset(0), Offset(0))),
-        Ok(Some(head)) if head.is_complete() || is_partial => return Ok(head),
+        Ok(Some(head)) if is_partial => return Ok(head),
+        Ok(Some(head)) if head.is_complete() => {
+            let Some(lost) = presence::last_lost(&source.store, id, &head, head.start).await? else {
+                return Ok(head);
+            };
+            let url = source.store.url(&lost.object.key(id)).await;
+            format!("it lacks {url}, whose records end before offset {}", lost.end)
+        }
         Ok(Some(head)) => format!("it lacks the records before offset {}", head.covered().start),
         Err(error @ (BucketError::Missing(_) | BucketError::NotCovered { .. })) => error.to_string(),
         Err(error) => return Err(error),
