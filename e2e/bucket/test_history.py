@@ -200,6 +200,30 @@ def test_erased_values_leave_and_small_objects_are_merged(tmp_path):
 
 
 @pytest.mark.long
+def test_an_old_last_point_needs_consent(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "first", lake).start()
+    cluster.create_topic("events")
+    cluster.produce("events", VALUES)
+    wait_for_backup(cluster)
+    producer = Producer(cluster.client_settings() | {"transactional.id": "open", "transaction.timeout.ms": 600_000})
+    producer.init_transactions(120)
+    producer.begin_transaction()
+    for _ in range(4):
+        producer.produce("events", "x" * 600_000)
+    producer.flush(120)
+    for age in (35, 70):
+        eventually("the backup ages", lambda age=age: metric(cluster.http[0], "klamm_backup_age_seconds") > age)
+    stop(cluster)
+
+    restored = cluster_with(tmp_path / "second", source=lake)
+    restored.nodes[0].start()
+    point = wait_for_error(restored, "has run on").split("klamm.restore.time=")[1].split(",")[0]
+    configure(restored, {"klamm.restore.time": point}).kill()
+    assert values(restored.start(), "events") == VALUES
+
+
+@pytest.mark.long
 def test_the_age_survives_a_restart_in_an_outage(tmp_path):
     cluster = cluster_with(tmp_path / "cluster", tmp_path / "lake").start()
     wait_for_backup(cluster)

@@ -46,7 +46,8 @@ pub async fn complete_backup(broker: &dyn Host, drain: Option<BoxFuture<'_, ()>>
     if bucket.status.end_stop() && History::of(&broker.image()).is_some() {
         tracing::warn!(
             target: "klamm_server::bucket::points",
-            "the broker stops without a last restore point: that needs the bucket, a controller and all leaders"
+            "the broker stops without a last restore point: that needs the bucket, a controller and all leaders, \
+             and waits for restores and large open transactions"
         );
     }
 }

@@ -29,7 +29,7 @@ const STEP: usize = 1000;
 /// With fewer brokers than the source had, the topics are placed when no other has joined for this long.
 const WAIT_FOR_BROKERS: Duration = Duration::from_secs(8);
 
-/// A source that has run for this long after its last restore point is named in the log.
+/// A source that has run for this long after its last restore point is restored only with consent.
 const STALE_MS: i64 = 60_000;
 
 /// What an attempt leaves to the next.
@@ -85,11 +85,13 @@ async fn choose_point(broker: &dyn Host, store: &Store) -> Result<Option<PointRe
     let last = history::last_entry(store).await?;
     if let Some((last, latest)) = last.zip(last.and_then(|last| last.live_point())) {
         if time.is_none() && last.written.0.saturating_sub(latest.time.0) > STALE_MS {
-            tracing::warn!(
-                target: "klamm_server::bucket::restore",
-                point = utc(latest.time), until = utc(last.written),
-                "the source has run on after its last restore point: klamm.restore.partial=true may bring later records"
-            );
+            let url = store.url("").await;
+            return Err(BucketError::Refused(format!(
+                "the cluster of {url} has run on after its last restore point, until {}. Accept that point with \
+                 klamm.restore.time={}Z, or take the later records too with klamm.restore.partial=true",
+                utc(last.written),
+                klamm_units::time(latest.time.0).replace(' ', "T")
+            )));
         }
         return history::point_at(store, &last, time.unwrap_or(latest.time)).await.map(Some);
     }
