@@ -51,7 +51,8 @@ def test_a_bucket_is_moved_as_the_guide_says(tmp_path, is_stopped):
     wait_for_error(configure(cluster, {"klamm.bucket.url": new}).start(), "is behind this cluster")
     if is_stopped:
         stop(cluster)
-    shutil.copytree(tmp_path / "lake", new, dirs_exist_ok=True)
+    shutil.copytree(tmp_path / "lake", new, dirs_exist_ok=True, ignore=shutil.ignore_patterns("history"))
+    shutil.copytree(tmp_path / "lake/cluster/history", new / "cluster/history", dirs_exist_ok=True)
     klamm("backup", "verify", new)
     shutil.rmtree(tmp_path / "lake")
     check_backup(cluster.start(), new, VALUES * 2)
