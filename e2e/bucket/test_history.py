@@ -199,10 +199,7 @@ def test_erased_values_leave_and_small_objects_are_merged(tmp_path):
     assert values(restored, "events") == [b"event " + value for value in VALUES[:20]]
 
 
-@pytest.mark.long
-def test_an_old_last_point_needs_consent(tmp_path):
-    lake = tmp_path / "lake"
-    cluster = cluster_with(tmp_path / "first", lake).start()
+def open_large_transaction(cluster):
     cluster.create_topic("events")
     cluster.produce("events", VALUES)
     wait_for_backup(cluster)
@@ -212,9 +209,29 @@ def test_an_old_last_point_needs_consent(tmp_path):
     for _ in range(4):
         producer.produce("events", "x" * 600_000)
     producer.flush(120)
+    return producer
+
+
+@pytest.mark.long
+def test_a_stop_does_not_wait_for_a_large_transaction(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "first", lake).start()
+    _producer = open_large_transaction(cluster)
+    cluster.produce("events", VALUES)
+    stop(cluster)
+
+    assert values(cluster_with(tmp_path / "second", source=lake).start(), "events") == VALUES * 2
+
+
+@pytest.mark.long
+def test_an_old_last_point_needs_consent(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "first", lake).start()
+    _producer = open_large_transaction(cluster)
     for age in (35, 70):
         eventually("the backup ages", lambda age=age: metric(cluster.http[0], "klamm_backup_age_seconds") > age)
-    stop(cluster)
+    wait_for_error(cluster, "the end of a large transaction")
+    cluster.kill()
 
     restored = cluster_with(tmp_path / "second", source=lake)
     restored.nodes[0].start()

@@ -10,13 +10,14 @@ use klamm_metadata::decide::History;
 use klamm_storage::Limit;
 use klamm_types::{Mutant, Offset};
 use klamm_world::When;
+use std::ops::Range;
 
 pub(super) struct Backlog {
     pub log: LogView,
     /// The bucket has the stable records before this offset.
     pub from: Offset,
-    /// A restore point needs the records before this offset, also if their transactions are open.
-    pub needed_end: Offset,
+    /// A restore point needs these records, also if their transactions are open.
+    pub needed: Range<Offset>,
 }
 
 /// The result of a round. It may have stored some objects before it failed.
@@ -84,11 +85,12 @@ async fn add(
         object.add((log.id, log.epoch), content, epochs.clone(), now);
     }
 
-    // These records are uploaded again when they are stable. If they are many, the point waits for that.
-    let open = end..backlog.needed_end;
+    // These records are uploaded again when they are stable. If they are many, the point waits for that, unless it is
+    // the last one of this broker.
+    let open = end.max(backlog.needed.start)..backlog.needed.end;
     if end >= log.stable && !open.is_empty() && open.end <= high_watermark {
         let content = local_log::content_within(broker, &log, open, Limit::HighWatermark, bytes_max).await?;
-        if content.end >= backlog.needed_end {
+        if content.end >= backlog.needed.end || broker.bucket().status.lacks_last_point() {
             logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
             object.add((log.id, log.epoch), content, epochs, now);
             object.mark_unstable();

@@ -14,9 +14,12 @@ enum Place {
 impl Led {
     /// The end of the records in the bucket, with those of open transactions.
     pub(super) fn reach(&self) -> Option<Offset> {
-        let stable = self.stored_end()?;
-        let unstable = self.unstable.as_ref().filter(|(offsets, _)| offsets.contains(&stable));
-        Some(unstable.map_or(stable, |(offsets, _)| offsets.end))
+        let mut end = self.stored_end()?;
+        while let Some((offsets, _)) = self.unstable.iter().find(|(offsets, _)| offsets.contains(&end)) {
+            end = offsets.end;
+        }
+
+        Some(end)
     }
 
     /// Only a head between two steps counts. The change that ends its generation then begins after the sample, and is

@@ -54,7 +54,7 @@ struct Led {
     /// The stable records after the head, in the journal.
     pieces: VecDeque<(Range<Offset>, JournalRef)>,
     /// Records of open transactions in the journal.
-    unstable: Option<(Range<Offset>, JournalRef)>,
+    unstable: Vec<(Range<Offset>, JournalRef)>,
     /// [`LogView::compaction_reach`] after the last read for an upload.
     compaction_reach: Offset,
     /// A reader has missed records in the head.
@@ -76,7 +76,7 @@ impl Led {
             is_complete: true,
             bytes: 0,
             pieces: VecDeque::new(),
-            unstable: None,
+            unstable: Vec::new(),
             compaction_reach: Offset(0),
             is_doubted: false,
             is_behind: false,
@@ -101,7 +101,7 @@ impl Led {
 
     /// The records are then uploaded again.
     fn forget_journal_before(&mut self, period: u32) {
-        self.unstable.take_if(|(_, journal)| journal.period < period);
+        self.unstable.retain(|(_, journal)| journal.period >= period);
         if self.pieces.front().is_some_and(|(_, journal)| journal.period < period) {
             self.pieces.clear();
         }
@@ -201,7 +201,7 @@ impl<'a> Leaders<'a> {
             led.log = log;
             led.is_doubted |= doubted.contains(&id);
             // a transaction that stays open must not keep old periods
-            led.unstable.take_if(|(_, journal)| journal.period < names::period_of(self.history.number));
+            led.unstable.retain(|(_, journal)| journal.period >= names::period_of(self.history.number));
             self.led.insert(id, led);
             if is_tick || is_new {
                 self.review(id);
@@ -280,13 +280,8 @@ impl<'a> Leaders<'a> {
             let (log, from) = (&led.log, led.stored_end()?);
             let is_small = log.stable_bytes_from(from) <= limits.piece_bytes();
             let has_new = (log.local_start..log.committed.max(log.stable)).contains(&from);
-            let needed = self.open_mark(log.id).map(|mark| mark.end).filter(|end| Some(*end) > led.reach());
-            let needed_end = needed.unwrap_or(Offset(0));
-            (limits.backs_up(log) && has_new && is_small).then(|| Backlog {
-                log: log.clone(),
-                from,
-                needed_end,
-            })
+            let needed = led.reach()?..self.open_mark(log.id).map_or(Offset(0), |mark| mark.end);
+            (limits.backs_up(log) && has_new && is_small).then(|| Backlog { log: log.clone(), from, needed })
         };
         self.led.values().filter_map(unjournaled).collect()
     }
@@ -315,7 +310,14 @@ impl<'a> Leaders<'a> {
             };
             let offsets = piece.extent.start..piece.extent.end;
             if !piece.is_stable() {
-                led.unstable = Some((offsets, journal));
+                let stable_end = led.stored_end();
+                led.unstable.retain(|(earlier, _)| Some(earlier.end) > stable_end);
+                led.unstable.push((offsets, journal));
+
+                // only a broker that stops writes a part, and it goes on at once
+                if self.open_mark(piece.id).is_some_and(|mark| mark.end > piece.extent.end) {
+                    self.journal_at = Some(self.context.broker.now());
+                }
                 continue;
             }
             if led.stored_end().is_some_and(|end| offsets.contains(&end)) {

@@ -47,7 +47,7 @@ pub async fn complete_backup(broker: &dyn Host, drain: Option<BoxFuture<'_, ()>>
         tracing::warn!(
             target: "klamm_server::bucket::points",
             "the broker stops without a last restore point: that needs the bucket, a controller and all leaders, \
-             and waits for restores and large open transactions"
+             and waits for restores"
         );
     }
 }

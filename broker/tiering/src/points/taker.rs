@@ -46,6 +46,8 @@ enum Obstacle {
     Broker(BrokerId, Str),
     #[error("leaders or topics keep changing")]
     Changed,
+    #[error("it waits for uploads, for the copy of a restored topic, or for the end of a large transaction")]
+    Slow,
 }
 
 /// A sample whose records are being uploaded.
@@ -103,17 +105,29 @@ impl<'a> Taker<'a> {
                 status.report(Task::Point, Ok(()));
                 self.write(round, point).await.map(Progress::Taken)
             }
-            Ok(None) => Ok(Progress::Waiting),
+            Ok(None) => {
+                // the first upload of a cluster may well take long
+                if last.live_point().is_some() {
+                    self.report_if_lasting(&Obstacle::Slow);
+                }
+                Ok(Progress::Waiting)
+            }
             Err(obstacle) => {
                 self.post(0, Order::Rest);
-                let now = self.broker.now();
-                let is_restoring = RestoreStage::of(&self.broker.image()) == Some(RestoreStage::Copying);
-                if !is_restoring && now.since(*self.failing_since.get_or_insert(now)) >= PATIENCE {
-                    status.report::<()>(Task::Point, Err(BucketError::Unavailable(obstacle.to_string())));
-                }
+                self.report_if_lasting(&obstacle);
                 tracing::debug!(target: "klamm_server::bucket::points", %obstacle, "a round gives no restore point");
                 Ok(Progress::Failed)
             }
+        }
+    }
+
+    fn report_if_lasting(&mut self, obstacle: &Obstacle) {
+        let now = self.broker.now();
+        let is_restoring = RestoreStage::of(&self.broker.image()) == Some(RestoreStage::Copying);
+
+        if !is_restoring && now.since(*self.failing_since.get_or_insert(now)) >= PATIENCE {
+            let error = BucketError::Unavailable(obstacle.to_string());
+            self.broker.bucket().status.report::<()>(Task::Point, Err(error));
         }
     }
 
