@@ -254,6 +254,18 @@ def test_the_age_survives_a_restart_in_an_outage(tmp_path):
 
 
 @pytest.mark.long
+def test_a_deleted_topic_has_its_last_records(tmp_path):
+    settings = KEEPS_HISTORY | {"klamm.backup.interval.ms": 10_000}
+    cluster = cluster_with(tmp_path / "cluster", tmp_path / "lake", settings=settings).start()
+    cluster.create_topic("events")
+    wait_for_backup(cluster)
+    cluster.produce("events", VALUES)
+    topics(cluster, "delete", "events")
+    topics(cluster, "restore", "events")
+    assert values(cluster, "events") == VALUES
+
+
+@pytest.mark.long
 def test_a_restored_topic_gets_no_new_readers(tmp_path):
     settings = KEEPS_HISTORY | {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
     cluster = cluster_with(tmp_path, tmp_path / "lake", settings=settings | {"super.users": "User:ANONYMOUS"}).start()

@@ -42,7 +42,7 @@ mod store;
 pub use copies::read_copy;
 pub use host::Host;
 pub use metrics::{BucketRequests, MethodLabel};
-pub use points::{CommitGate, complete_backup, serve_poll};
+pub use points::{CommitGate, back_up_before_deletion, complete_backup, serve_poll};
 pub use reads::{ArchivedRecords, READ_AHEAD_BLOCKS, find_offset, read};
 pub use restore::{TopicRestore, import};
 pub use status::{BucketReport, report};

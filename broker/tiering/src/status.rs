@@ -127,6 +127,10 @@ impl Status {
         (state.records_at, state.bytes) = (complete_at, bytes);
     }
 
+    pub fn point_at(&self) -> Option<Mono> {
+        self.state.lock().point_at
+    }
+
     pub fn set_point(&self, complete_at: Mono) {
         self.state.lock().point_at = Some(complete_at);
     }

@@ -78,6 +78,11 @@ impl Board {
         std::mem::take(&mut self.state.lock().answers)
     }
 
+    /// Has the next round begin at once.
+    pub(super) fn urge(&self) {
+        self.change(|state| state.is_urgent = true);
+    }
+
     /// Completes when a broker waits for a round.
     pub async fn urgency(&self) {
         self.wait_until(|state| state.is_urgent).await;

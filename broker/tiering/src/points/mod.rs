@@ -3,6 +3,7 @@
 
 mod board;
 mod commits;
+mod deletion;
 mod member;
 mod stop;
 mod taker;
@@ -10,6 +11,7 @@ mod taker;
 pub(crate) use board::Board;
 pub use board::serve_poll;
 pub use commits::CommitGate;
+pub use deletion::back_up_before_deletion;
 pub(crate) use member::take_part;
 pub use stop::complete_backup;
 pub(crate) use taker::{Progress, Taken, Taker};

@@ -10,10 +10,10 @@ use klamm_protocol::{
     DeleteTopicsRequest, DeleteTopicsResponse, ErrorCode, delete_topics_request::DeleteTopicState,
     delete_topics_response::DeletableTopicResult,
 };
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use klamm_settings::keys;
 use klamm_types::{Str, TopicId};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// The first version whose clients can handle `THROTTLING_QUOTA_EXCEEDED` (KIP-599).
 const REFUSED_FROM: i16 = 5;
@@ -31,6 +31,12 @@ pub async fn decide(
     if let Err(error) = call.check_records(topics.len()) {
         return Ok(error_response(&request, &error));
     }
+
+    if deletes_any(&call, &topics) {
+        let patience = Duration::from_millis(u64::try_from(request.timeout_ms / 2).unwrap_or(0));
+        klamm_tiering::back_up_before_deletion(&*call.broker, patience).await;
+    }
+
     let allowed = Arc::clone(&call);
     let decided = call.broker.controller.decide(move |image| {
         let (topics, refused) = refuse_topics(&allowed, image, topics);
@@ -40,6 +46,18 @@ pub async fn decide(
         Decision { records, answer }
     });
     Ok(DeleteTopicsResponse { responses: decided.await?, ..Default::default() })
+}
+
+/// Returns true if one of the topics exists, and the client may delete it.
+fn deletes_any(call: &Call, topics: &[DeleteTopicState]) -> bool {
+    let image = call.broker.metadata.image();
+    let may_delete = |name: &str| {
+        call.may_on_cluster(Operation::Delete) || call.may(Operation::Delete, ResourceType::Topic, name)
+    };
+    topics
+        .iter()
+        .filter_map(|topic| resolve(&image, topic).name)
+        .any(|name| image.topic(&name).is_some() && may_delete(&name))
 }
 
 /// Separates the topics that the client may not delete, and returns their results. A client that may not describe a topic learns neither its
