@@ -115,6 +115,21 @@ impl Store {
         }
     }
 
+    /// The keys of the partitions' objects that have this text.
+    #[cfg(test)]
+    pub fn objects_with(&self, text: &str) -> Vec<String> {
+        let mut contents = self.contents();
+        contents.retain(|key, bytes| {
+            key.ends_with(".records") && bytes.windows(text.len()).any(|part| part == text.as_bytes())
+        });
+        contents.into_keys().collect()
+    }
+
+    #[cfg(test)]
+    pub fn lose(&self, key: &str) {
+        self.state.lock().contents.remove(key);
+    }
+
     /// The time of a random restore point with records of a topic. `None` if a jump of the clock has mixed them up.
     pub fn random_time(&self, topic: &str) -> Option<Wall> {
         let contents = self.contents();

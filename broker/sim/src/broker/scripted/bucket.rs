@@ -1,6 +1,10 @@
 //! Deposed leaders that still reach the bucket, copies of a cluster, and a bucket that takes no records.
 
-use super::{SETTLE, Setup, check, require};
+use super::{
+    SETTLE, Setup, check, check_seeds,
+    compaction::{TOPIC_RESOURCE, configure},
+    has_record, require,
+};
 use crate::{
     Simulation, Violation,
     broker::{
@@ -76,6 +80,35 @@ async fn bucket_is_full(simulation: Simulation) -> Result<(), Violation> {
 #[test]
 fn the_age_grows_while_uploads_fail() {
     check(bucket_is_full, Mutant::CountFailedJournal);
+}
+
+/// The bucket loses the object of a record just before the local retention passes it.
+async fn object_is_lost(simulation: Simulation) -> Result<(), Violation> {
+    const VALUE: &str = "<lost value>";
+
+    let (setup, store) = start(&simulation).await;
+    let leader = setup.create_topic("delete").await;
+    configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), "remote.storage.enable", "true").await;
+    setup.produce(leader, VALUE, -1).await;
+    for _ in 0..25 {
+        setup.produce(leader, &"filler".repeat(500), -1).await;
+    }
+    simulation.sleep(2 * ROUNDS).await;
+
+    let lost = store.objects_with(VALUE);
+    assert!(!lost.is_empty());
+    lost.iter().for_each(|key| store.lose(key));
+
+    configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), "local.retention.bytes", "1").await;
+    simulation.sleep(2 * ROUNDS).await;
+
+    require(!has_record(leader, VALUE), "a lost object keeps its records on the disk for ever")?;
+    require(!store.objects_with(VALUE).is_empty(), "the disks have deleted the last copy of a record")
+}
+
+#[test]
+fn a_lost_object_is_uploaded_again_before_its_records_leave_the_disks() {
+    check_seeds(object_is_lost, Mutant::OffloadUnarchived, 0..2);
 }
 
 async fn start_alone(simulation: &Simulation) -> (Setup, Buckets) {

@@ -14,13 +14,13 @@ use std::{path::Path, time::Duration};
 const KEY: &str = "<deleted key>";
 const VALUE: &str = "<deleted value>";
 
-const TOPIC_RESOURCE: i8 = 2;
+pub(super) const TOPIC_RESOURCE: i8 = 2;
 const BROKER_RESOURCE: i8 = 4;
 
 /// Enough time to fence a broker, or for its start.
 const FAIL_OVER: Duration = Duration::from_secs(10);
 
-async fn configure(setup: &Setup, node: &Node, resource: (i8, &str), name: &str, value: &str) {
+pub(super) async fn configure(setup: &Setup, node: &Node, resource: (i8, &str), name: &str, value: &str) {
     let configs = vec![AlterableConfig { name: name.into(), config_operation: 0, value: Some(value.into()) }];
     let resources =
         vec![AlterConfigsResource { resource_type: resource.0, resource_name: resource.1.into(), configs }];
