@@ -33,15 +33,20 @@ async fn start(simulation: &Simulation) -> (Setup, Store) {
     (Setup { cluster, world: simulation.host("clients").boot() }, buckets.own())
 }
 
-/// Cuts `old` off, and lets its successor upload a record.
+/// Cuts `old` off, and lets its successor take the head. If that adds a record, `old` also stops because it lacks the
+/// newest entries of the history. Without one, only the later claim stops it.
 async fn depose(simulation: &Simulation, setup: &Setup, old: &Node) {
     let others = setup.others(old);
     for other in &others {
         simulation.cut(&old.host, &other.host);
         simulation.cut(&other.host, &old.host);
     }
-    simulation.sleep(SETTLE).await;
-    setup.produce(setup.leader(others[0]).await, "second", -1).await;
+
+    // `old` must go on before 30 s without an entry have it look into the bucket
+    simulation.sleep(ROUNDS).await;
+    if simulation.random().once_in(3) {
+        setup.produce(setup.leader(others[0]).await, "second", -1).await;
+    }
     simulation.sleep(ROUNDS).await;
 }
 
@@ -54,7 +59,7 @@ async fn deposed_leader_uploads(simulation: Simulation) -> Result<(), Violation>
     old.host.pause();
     depose(&simulation, &setup, old).await;
     old.host.resume();
-    simulation.sleep(ROUNDS).await;
+    simulation.sleep(2 * ROUNDS).await;
     store.result()
 }
 
