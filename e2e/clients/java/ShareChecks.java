@@ -102,6 +102,8 @@ final class ShareChecks {
                 eachHasRecords.await();
                 while (values.size() < 300) member.poll(Duration.ofMillis(50)).forEach(one -> values.add(one.value()));
                 commit(member);
+                // acknowledgements of an earlier poll may still wait in the client for its next fetch
+                member.poll(Duration.ofMillis(50)).forEach(one -> values.add(one.value()));
                 return null;
             });
         }
