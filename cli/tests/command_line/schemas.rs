@@ -130,13 +130,13 @@ fn an_import_keeps_ids_versions_and_levels() {
 fn an_import_goes_on_after_a_refusal_and_gives_no_id_away() {
     let (source, from) = start("refused-source");
     let (target, to) = start("refused-target");
-    source.register("a", "a.json", &json!({ "title": "x".repeat(5000) }).to_string());
+    source.register("a", "a.json", "{}");
     source.register("z", "z.avsc", "\"int\"");
     call(from, "PUT /config/other", r#"{"alias":"z"}"#);
     source.succeed("schemas compatibility empty full", b"");
     source.succeed("schemas compatibility :.__GLOBAL: none", b"");
     target.succeed("schemas compatibility z none", b"");
-    target.succeed("topics alter _schemas --set max.message.bytes=2000", b"");
+    call(to, "PUT /mode/a", r#"{"mode":"READONLY"}"#);
 
     let import = format!("schemas import http://127.0.0.1:{from} --settings-of empty");
     assert!(target.fail(&import, b"").contains("version 1 of a with the id 1"));
@@ -147,7 +147,7 @@ fn an_import_goes_on_after_a_refusal_and_gives_no_id_away() {
     );
     assert!(call(to, "GET /mode", "").contains("IMPORT"));
 
-    target.succeed("topics alter _schemas --set max.message.bytes=100000", b"");
+    call(to, "DELETE /mode/a", "");
     assert_eq!(target.json(&import)["imported"], 1);
     assert_eq!(target.register("new", "new.avsc", "\"long\"")["id"], 3);
 }
