@@ -69,8 +69,8 @@ const KNOWN: &[Known] = &[
     Known {
         api: "ApiVersions",
         path: "SupportedFeatures[].MinVersion",
-        applies: |_, kafka, klamm| *kafka == 7 && *klamm == 25,
-        reason: "Klamm's metadata.version begins with 4.0",
+        applies: |_, kafka, klamm| *kafka == 7 && *klamm == 19,
+        reason: "Klamm's metadata.version begins with 3.7",
     },
     Known {
         api: "CreateDelegationToken",
