@@ -94,6 +94,7 @@ async fn object_is_lost(simulation: Simulation) -> Result<(), Violation> {
     let (setup, store) = start(&simulation).await;
     let leader = setup.create_topic("delete").await;
     configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), "remote.storage.enable", "true").await;
+    configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), "segment.index.bytes", "96").await;
     setup.produce(leader, VALUE, -1).await;
     for _ in 0..25 {
         setup.produce(leader, &"filler".repeat(500), -1).await;
@@ -104,8 +105,8 @@ async fn object_is_lost(simulation: Simulation) -> Result<(), Violation> {
     assert!(!lost.is_empty());
     lost.iter().for_each(|key| store.lose(key));
 
-    configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), "local.retention.bytes", "1").await;
-    simulation.sleep(2 * ROUNDS).await;
+    configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), "local.retention.ms", "1").await;
+    simulation.sleep(3 * ROUNDS).await;
 
     require(!has_record(leader, VALUE), "a lost object keeps its records on the disk for ever")?;
     require(!store.objects_with(VALUE).is_empty(), "the disks have deleted the last copy of a record")
