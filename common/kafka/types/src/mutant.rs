@@ -220,6 +220,10 @@ mutants! {
     DeleteWithinHistory,
     /// A cluster writes to a bucket whose last entry has the seal of another one.
     IgnoreForeignSeal,
+    /// The history gives up a restore point from which a kept one borrows records.
+    ForgetLoans,
+    /// Brokers that stop together acknowledge records after their last restore point.
+    AppendAfterLastPoint,
     /// A leader whose head is lost or older gives up the records that are only in the bucket.
     GiveUpUnnamedRecords,
     /// The SDK's producer sends batches without its id, so that a retry writes them twice.
