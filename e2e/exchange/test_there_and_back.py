@@ -130,6 +130,10 @@ def there_and_back(cluster, groups, in_each_state=lambda: None, kills_controller
     for log in cluster.folder.glob("node-*/*-Kafka.log"):
         assert not KAFKA_FAILS.findall(log.read_text()), log
 
+    # a new epoch can fail a commit, so no change of the coordinator may start one
+    logs = "".join(log.read_text() for log in cluster.folder.glob("node-*/*-Kafka.log"))
+    assert len(re.findall(r"\[GroupId consumer\] Bumped group epoch", logs)) == groups.count("consumer")
+
 
 def test_4_3_with_a_dynamic_quorum(tmp_path):
     there_and_back(Cluster(tmp_path, "4.3.1", [COMBINED] * 3, static=False, settings=SETTINGS).start(), GROUPS)
@@ -151,6 +155,6 @@ def test_secured_3_9_with_static_separate_controllers(tmp_path):
 
 @pytest.mark.parametrize(("version", "static", "groups"), [("4.0.1", False, 2), ("4.1.1", True, 2), ("4.2.0", True, 4)])
 def test_the_versions_between(tmp_path, version, static, groups):
-    cluster = Cluster(tmp_path, version, [COMBINED] * 3, static, settings=SETTINGS)
+    cluster = Cluster(tmp_path, version, [COMBINED] * 3, static, settings=SETTINGS | {"broker.rack": "zone-a"})
     cluster.deletes_quorum_state = static  # as Strimzi does
     there_and_back(cluster.start(), GROUPS[:groups], kills_controller=False)

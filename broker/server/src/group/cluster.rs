@@ -3,13 +3,13 @@
 use klamm_group::{Cluster, TopicInfo};
 use klamm_metadata::{Delta, Image, Resource, ResourceKind, Topic, decide::CONSUMER_OFFSETS};
 use klamm_settings::{GroupSettings, TopicSettings, Values};
-use klamm_types::{BrokerId, Str, TopicId, Uuid};
+use klamm_types::{BrokerId, PartitionIndex, Str, TopicId, Uuid};
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 #[derive(Default)]
 pub struct ClusterView {
     image: Image,
-    /// Counts the changes of topics and partition counts.
+    /// Counts the changes of topics, partition counts and racks.
     version: i64,
     /// The settings of a group without its own.
     defaults: GroupSettings,
@@ -22,7 +22,8 @@ impl ClusterView {
     pub fn next(&self, me: BrokerId, file: &Values, image: &Image, delta: &Delta) -> Option<Self> {
         let count = |image: &Image, id: &TopicId| image.topic_by_id(*id).map(|topic| topic.partitions.len());
         let mut touched = delta.created.iter().chain(delta.deleted.keys()).chain(delta.partitions.keys());
-        let has_other_topics = touched.any(|id| count(&self.image, id) != count(image, id));
+        let has_other_topics = touched.any(|id| count(&self.image, id) != count(image, id))
+            || has_other_racks(&self.image, image, delta);
         let has_other_settings = self.version == 0
             || delta
                 .configs
@@ -67,6 +68,10 @@ impl Cluster for ClusterView {
         self.image.topics().map(|topic| topic.name.clone()).collect()
     }
 
+    fn racks(&self, topic: Uuid, partition: i32) -> Vec<Str> {
+        racks(&self.image, TopicId(topic), PartitionIndex(partition))
+    }
+
     fn settings(&self, group: &str) -> GroupSettings {
         self.own.get(group).unwrap_or(&self.defaults).clone()
     }
@@ -78,6 +83,30 @@ impl Cluster for ClusterView {
     fn message_bytes_max(&self) -> usize {
         self.message_bytes_max
     }
+}
+
+fn rack(image: &Image, broker: BrokerId) -> Option<Str> {
+    image.broker(broker)?.rack.clone()
+}
+
+fn racks(image: &Image, topic: TopicId, index: PartitionIndex) -> Vec<Str> {
+    let partition = image.topic_by_id(topic).and_then(|topic| topic.partition(index));
+    let replicas = partition.into_iter().flat_map(|partition| &partition.replicas);
+
+    let mut racks: Vec<_> = replicas.filter_map(|broker| rack(image, *broker)).collect();
+    racks.sort();
+    racks
+}
+
+fn has_other_racks(before: &Image, after: &Image, delta: &Delta) -> bool {
+    if delta.brokers.iter().any(|broker| rack(before, *broker) != rack(after, *broker)) {
+        return true;
+    }
+
+    after.brokers().any(|broker| broker.rack.is_some())
+        && delta.partitions.iter().any(|(topic, indexes)| {
+            indexes.iter().any(|index| racks(before, *topic, *index) != racks(after, *topic, *index))
+        })
 }
 
 fn info(topic: &Arc<Topic>) -> TopicInfo {

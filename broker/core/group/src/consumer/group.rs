@@ -162,7 +162,8 @@ impl ConsumerGroup {
 
     pub(super) fn hash(&self, cluster: &dyn Cluster) -> i64 {
         let matched = self.patterns.values().flat_map(|matches| &matches.topics);
-        metadata_hash(cluster, self.named.keys().chain(matched).collect::<BTreeSet<_>>().into_iter())
+        let names: BTreeSet<_> = self.named.keys().chain(matched).collect();
+        metadata_hash(cluster, names.into_iter(), self.metadata_hash)
     }
 
     /// The assignor that most members ask for.

@@ -15,9 +15,14 @@ pub trait Cluster: fmt::Debug + Send + Sync {
 
     fn topic_names(&self) -> Vec<Str>;
 
+    /// The sorted racks of a partition's replicas, as far as they have one.
+    fn racks(&self, _topic: Uuid, _partition: i32) -> Vec<Str> {
+        Vec::new()
+    }
+
     fn settings(&self, group: &str) -> GroupSettings;
 
-    /// Changes when a topic is created or deleted, or gets more partitions.
+    /// Changes when a topic is created or deleted, or gets more partitions or other racks.
     fn version(&self) -> i64;
 
     /// `max.message.bytes` of `__consumer_offsets`.
@@ -73,15 +78,4 @@ impl PartialEq for TopicFilter {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
-}
-
-/// A hash (FNV-1a) of the ids and partition counts of those topics that exist, or 0 if none does. A group whose hash
-/// has changed needs a new assignment. It is in the log, so it must be the same in all versions of Klamm.
-pub(crate) fn metadata_hash<'a>(cluster: &dyn Cluster, sorted_names: impl Iterator<Item = &'a Str>) -> i64 {
-    const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
-    const PRIME: u64 = 0x0100_0000_01b3;
-    let topics = sorted_names.filter_map(|name| cluster.topic(name));
-    let bytes = topics.flat_map(|topic| topic.id.0.into_iter().chain(topic.partitions.to_be_bytes()));
-    let hash = bytes.fold(BASIS, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(PRIME));
-    (hash ^ BASIS).cast_signed()
 }

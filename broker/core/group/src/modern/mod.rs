@@ -12,9 +12,10 @@ mod pace;
 mod progress;
 mod roster;
 mod step;
+mod topic_hash;
 
+pub(crate) use cluster::NoTopics;
 pub use cluster::{Cluster, TopicFilter, TopicInfo};
-pub(crate) use cluster::{NoTopics, metadata_hash};
 pub(crate) use deadlines::Deadlines;
 pub(crate) use journal::Journal;
 pub(crate) use membership::{Commit, Membership, Summary};
@@ -22,6 +23,7 @@ pub use pace::{AnswerDelay, Patience};
 pub(crate) use progress::{MemberState, Progress, pair_with_epochs};
 pub(crate) use roster::{Format, Member, Roster, Timer};
 pub(crate) use step::{KEY_TEXT_MAX, Step, check_id, tombstone};
+pub(crate) use topic_hash::metadata_hash;
 
 use klamm_protocol::{ErrorCode, Refused};
 

@@ -126,7 +126,7 @@ impl ShareGroup {
         }
         self.forget_deleted_topics(step);
         let subscribers = self.subscribers();
-        let hash = metadata_hash(cluster, subscribers.keys().copied());
+        let hash = metadata_hash(cluster, subscribers.keys().copied(), self.hash);
         let topics = subscribers.keys().filter_map(|name| cluster.topic(name));
         let missing: Vec<_> = topics.flat_map(|topic| self.topics.missing(step.now.mono, &topic)).collect();
         if std::mem::replace(&mut self.hash, hash) != hash || has_subscribed || !missing.is_empty() {
@@ -204,7 +204,7 @@ impl ShareGroup {
     fn remove(&mut self, step: &mut Step<'_>, members: &BTreeSet<Str>) {
         if !members.is_empty() {
             members.iter().for_each(|id| drop(self.roster.remove(step, id)));
-            self.hash = metadata_hash(step.cluster, self.subscribers().into_keys());
+            self.hash = metadata_hash(step.cluster, self.subscribers().into_keys(), self.hash);
             self.next_epoch(step);
         }
     }

@@ -3,7 +3,8 @@
 use super::rig::Rig;
 use crate::{GroupConfig, LogRecord, Request, TopicInfo, modern::metadata_hash};
 use klamm_protocol::{
-    ConsumerGroupMemberMetadataValue, consumer_group_describe_response as consumer,
+    ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
+    consumer_group_describe_response as consumer,
     coordinator::{decode_value, encode_value},
     streams_group_describe_response as streams,
 };
@@ -65,10 +66,26 @@ fn expired_groups_have_a_tombstone_for_each_key_of_kafka() {
 }
 
 #[test]
-fn the_hash_in_the_records_stays_the_same() {
-    let cluster = Rig::new(GroupConfig::default()).cluster;
-    let hash = |name: &str| metadata_hash(&cluster, [Str::from(name)].iter());
-    assert_eq!((hash("t").cast_unsigned(), hash("absent")), (0x2a25_8f36_33d9_bb23, 0));
+fn the_hash_of_an_earlier_version_stays_until_the_topics_change() {
+    const EARLIER: i64 = 0x2a25_8f36_33d9_bb23;
+
+    let mut cluster = Rig::new(GroupConfig::default()).cluster;
+    assert_eq!(metadata_hash(&cluster, [Str::from("t")].iter(), EARLIER), EARLIER);
+    assert_eq!(metadata_hash(&cluster, [Str::from("absent")].iter(), EARLIER), 0);
+
+    cluster.set("t", 99);
+    assert_ne!(metadata_hash(&cluster, [Str::from("t")].iter(), EARLIER), EARLIER);
+}
+
+#[test]
+fn the_hash_is_that_of_kafka() {
+    let rig = loaded();
+    let is_epoch =
+        |record: &&LogRecord| record.key.starts_with(&[0, 3]) && record.key.ends_with(MIGRATING.as_bytes());
+    let record = rig.log.iter().find(is_epoch).unwrap();
+    let stored: ConsumerGroupMetadataValue = decode_value(record.value.clone().unwrap()).unwrap();
+
+    assert_eq!(metadata_hash(&rig.cluster, [Str::from(MIGRATING)].iter(), 0), stored.metadata_hash);
 }
 
 /// Without the tag of the classic protocol, Kafka would take the member for a classic one.
