@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import signal
 import time
 
 import pytest
@@ -86,6 +87,63 @@ def test_a_clean_stop_leaves_all_records_also_behind_an_open_transaction(tmp_pat
 
     restored = cluster_with(tmp_path / "second", source=tmp_path / "lake").start()
     assert values(restored, "events") == VALUES
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_stop_under_a_producer_leaves_all_acknowledged_records(tmp_path, size):
+    cluster = cluster_with(tmp_path / "first", tmp_path / "lake", size=size).start()
+    cluster.create_topic("events", 3)
+    wait_for_backup(cluster)
+    producer = Producer(cluster.client_settings() | {"linger.ms": 0})
+    acknowledged = set()
+
+    def send():
+        value = b"%d" % time.monotonic_ns()
+        producer.produce("events", value, on_delivery=lambda error, _: error or acknowledged.add(value))
+        producer.poll(0.002)
+
+    while len(acknowledged) < 300:
+        send()
+    for node in cluster.nodes:
+        node.signal(signal.SIGTERM)
+    while any(node.is_running() for node in cluster.nodes):
+        send()
+
+    restored = cluster_with(tmp_path / "second", source=tmp_path / "lake").start()
+    assert not acknowledged - set(values(restored, "events"))
+
+
+@pytest.mark.long
+def test_a_stop_without_its_point_needs_consent(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "first", lake).start()
+    cluster.create_topic("events")
+    wait_for_backup(cluster)
+    (lake / "cluster/topics").write_text("no folder, so uploads fail")
+    cluster.produce("events", VALUES)
+    stop(cluster)
+    (lake / "cluster/topics").unlink()
+
+    restored = cluster_with(tmp_path / "second", source=lake)
+    restored.nodes[0].start()
+    wait_for_error(restored, "has run on")
+
+
+def test_a_lost_journal_object_is_uploaded_again(tmp_path):
+    lake = tmp_path / "lake"
+    cluster = cluster_with(tmp_path / "first", lake, settings={"klamm.bucket.archive.interval.ms": 600_000}).start()
+    cluster.create_topic("events")
+    written = [b"<before>", b"<lost>", b"<after>"]
+    for value in written:
+        cluster.produce("events", [value])
+        wait_for_backup(cluster)
+
+    [path] = [path for path in lake.glob("**/*.journal") if b"<lost>" in path.read_bytes()]
+    path.unlink()
+    stop(cluster)
+
+    assert values(cluster_with(tmp_path / "second", source=lake).start(), "events") == written
 
 
 @pytest.mark.long

@@ -102,6 +102,7 @@ pub struct Shard {
     /// The partitions whose log could not be created for lack of disk space.
     without_space: BTreeMap<TopicIdPartition, ReplicaSpec>,
     queued: Vec<TopicIdPartition>,
+    is_closed: bool,
     outbox: Arc<Outbox>,
     /// Set by [`Shard::stop`]. It is the last field, so that the logs are closed before it is dropped.
     stopped: Option<oneshot::Sender<()>>,
@@ -116,6 +117,7 @@ impl Shard {
             partitions: BTreeMap::new(),
             without_space: BTreeMap::new(),
             queued: Vec::new(),
+            is_closed: false,
             outbox,
             stopped: None,
         }
@@ -252,12 +254,18 @@ impl Shard {
         .collect()
     }
 
+    /// Refuses all further batches, also for partitions that this broker leads only later. Followers go on.
+    pub fn close(&mut self) {
+        self.is_closed = true;
+        self.write_queued();
+    }
+
     /// Queues batches for the next write.
     fn enqueue(&mut self, work: ProduceWork) {
         let now = self.world.clock.now();
         for ProduceItem { slot, partition: id, epoch, batch, guard } in work.items {
             let partition = self.partitions.get_mut(&id).filter(|one| one.check_epoch(epoch).is_ok());
-            let Some(partition) = partition else {
+            let Some(partition) = partition.filter(|_| !self.is_closed) else {
                 work.pending.complete(slot, Err(ErrorCode::NotLeaderOrFollower.into()));
                 continue;
             };

@@ -138,6 +138,10 @@ impl<'a> Writer<'a> {
         self.entries < 2 || image.brokers().any(|broker| broker.epoch > self.history.last.covers)
     }
 
+    fn is_closing(&self) -> bool {
+        self.broker.bucket().board.is_closing(&self.broker.image())
+    }
+
     /// Returns the time between the starts of this call and the next.
     async fn advance(&mut self, taker: &mut Taker<'_>) -> Result<Duration> {
         let bucket = self.broker.bucket();
@@ -153,7 +157,8 @@ impl<'a> Writer<'a> {
             Progress::Waiting => Duration::ZERO,
             Progress::Failed => bucket.retry_after(),
         };
-        if self.broker.now().since(self.written_at) >= bucket.tick {
+        let must_warn = self.is_closing() && !self.last.is_cut_short;
+        if must_warn || self.broker.now().since(self.written_at) >= bucket.tick {
             self.append(None).await?;
         }
         Ok(pause)
@@ -187,6 +192,8 @@ impl<'a> Writer<'a> {
         self.entries += 1;
 
         if self.entries >= 2 {
+            // The last broker may have begun to stop during the round. The others must then stay for one more.
+            let taken = taken.filter(|taken| taken.is_closed || !self.is_closing());
             let round = taken.filter(|taken| entry.point == Some(taken.point)).map(|taken| taken.round);
             broker.bucket().board.note_entry(entry, round);
         }
@@ -201,12 +208,14 @@ impl<'a> Writer<'a> {
             written: now.wall,
             elapsed_ms: self.last.elapsed_ms + now.mono.since(self.written_at).as_millis() as u64,
             expiry: self.last.expiry.max(self.broker.bucket().board.expiry()),
+            is_cut_short: self.last.is_cut_short || self.is_closing(),
             ..self.last
         };
         if let Some(taken) = taken {
             if entry.live_point().is_none() {
                 entry.expiry.earliest = taken.point.time;
             }
+            entry.is_cut_short = !taken.is_closed && self.is_closing();
             entry.point = Some(taken.point);
             entry.needed_period = taken.needed_period;
         }

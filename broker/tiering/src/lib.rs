@@ -172,7 +172,7 @@ async fn work(broker: &dyn Host, store: &Store) {
         let tasks: [BoxFuture<'_, ()>; 8] = [
             Box::pin(ownership::guard(broker, store, term)),
             Box::pin(leaders::run(broker, store)),
-            Box::pin(points::take_part(broker)),
+            Box::pin(points::take_part(broker, store)),
             Box::pin(replicas::offload(broker)),
             Box::pin(replicas::start_followers(broker)),
             Box::pin(metadata::run(broker, store)),

@@ -1,16 +1,16 @@
-//! Checks that the bucket has the objects that a head names.
+//! Checks that the bucket has the objects that a head or a restore point names.
 
 use crate::{
     error::{Result, if_present},
     store::Store,
     until_error,
 };
-use klamm_archive::{Extent, Head, ObjectName, names};
+use klamm_archive::{Extent, Head, JournalRef, names};
 use klamm_types::{Offset, TopicIdPartition};
 use std::{collections::BTreeSet, ops::Range};
 
 /// The extents with records of `offsets`, also those in pages. A page that is lost stands for its extents.
-async fn unfolded(
+pub(super) async fn unfolded(
     store: &Store,
     id: TopicIdPartition,
     head: &Head,
@@ -32,7 +32,7 @@ async fn unfolded(
     Ok(extents)
 }
 
-/// The last extent with records from `offset` on whose object is not in the folder of the partition.
+/// The last extent with records from `offset` on whose object is not in the folder of its partition.
 pub(super) async fn last_lost(
     store: &Store,
     id: TopicIdPartition,
@@ -40,14 +40,25 @@ pub(super) async fn last_lost(
     offset: Offset,
 ) -> Result<Option<Extent>> {
     let mut extents = unfolded(store, id, head, offset..head.end).await?;
-    extents.retain(|extent| extent.object.epoch().is_some()); // the journal is in other folders
-    if extents.is_empty() {
-        return Ok(None);
-    }
+    extents.retain(|extent| extent.object.owner(id).is_some());
 
-    let listed = store.list(&names::partition(id)).await?;
-    let listed: BTreeSet<_> = listed.iter().filter_map(|object| ObjectName::of_key(&object.key)).collect();
-    Ok(extents.into_iter().rfind(|extent| !listed.contains(&extent.object)))
+    let folders = extents.iter().filter_map(|extent| extent.object.owner(id)).map(names::partition).collect();
+    let listed = keys_in(store, folders).await?;
+    Ok(extents.into_iter().rfind(|extent| !listed.contains(&extent.object.key(id))))
+}
+
+pub(super) async fn lost_journals(store: &Store, journals: &[JournalRef]) -> Result<Vec<JournalRef>> {
+    let folders = journals.iter().map(|journal| names::period(journal.period)).collect();
+    let listed = keys_in(store, folders).await?;
+    Ok(journals.iter().filter(|journal| !listed.contains(journal.key.as_str())).cloned().collect())
+}
+
+async fn keys_in(store: &Store, folders: BTreeSet<String>) -> Result<BTreeSet<String>> {
+    let mut keys = BTreeSet::new();
+    for folder in folders {
+        keys.extend(store.list(&folder).await?.into_iter().map(|object| object.key));
+    }
+    Ok(keys)
 }
 
 /// Reads the footers of `offsets`, past the cache. Returns the offset up to which that has worked.

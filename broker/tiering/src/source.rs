@@ -1,5 +1,7 @@
 //! The backup from which a cluster or a topic is restored. It is only read, and its own cluster may go on writing it.
 
+mod loans;
+
 use crate::{
     Bucket,
     error::{BucketError, Result, if_present},
@@ -90,11 +92,20 @@ pub(super) struct Source {
     content: OnceCell<Point>,
     journals: Mutex<Journals>,
     scans: parking_lot::Mutex<BTreeMap<TopicIdPartition, Scan>>,
+    /// The points that loans have led to, by their samples.
+    others: parking_lot::Mutex<BTreeMap<u64, Arc<Source>>>,
 }
 
 impl Source {
     pub fn new(store: Arc<Store>, point: Option<PointRef>) -> Self {
-        Self { store, point, content: OnceCell::new(), journals: Mutex::default(), scans: Default::default() }
+        Self {
+            store,
+            point,
+            content: OnceCell::new(),
+            journals: Mutex::default(),
+            scans: Default::default(),
+            others: Default::default(),
+        }
     }
 
     pub async fn content(&self) -> Result<Option<&Point>> {
@@ -117,19 +128,25 @@ impl Source {
         if self.point.is_none() || has_expired {
             return self.latest_head(id, &pieces).await;
         }
-        let Some(mark) = self.content().await?.and_then(|point| point.marks.get(&id)) else {
-            return Ok(None);
-        };
+        let Some(point) = self.content().await? else { return Ok(None) };
+        let Some(mark) = point.marks.get(&id) else { return Ok(None) };
 
+        match point.loans.get(&id) {
+            Some(loan) => self.head_with_loan(id, mark, loan, &pieces).await.map(Some),
+            None => self.head_of(id, mark, &pieces).await.map(Some),
+        }
+    }
+
+    async fn head_of(&self, id: TopicIdPartition, mark: &Mark, pieces: &[Piece]) -> Result<Head> {
         // Later uploads of a compacted log may lack records because of others after the point, and the log may have
         // become compacted since. So they count only if a journal object is lost.
         let whole = self.archived_head(id, mark).await?;
         let mut head = whole.clone();
         head.cut(mark.archived);
-        mark.complete(&mut head, &pieces);
+        mark.complete(&mut head, pieces);
         if head.end < mark.end && !mark.is_compacted {
             head = whole;
-            mark.complete(&mut head, &pieces);
+            mark.complete(&mut head, pieces);
         }
 
         let missing = if head.covered().start > mark.start { mark.start } else { head.end };
@@ -139,7 +156,7 @@ impl Source {
                 offset: missing,
             });
         }
-        Ok(Some(head))
+        Ok(head)
     }
 
     /// A log that is copied to the disks must be exactly that of the point.
@@ -210,6 +227,10 @@ impl Source {
                 None => return Ok(None),
             },
         };
+        if !head.is_complete() {
+            self.use_last_loan(id, &mut head).await?;
+        }
+
         head.continue_with(pieces);
         if pieces
             .iter()

@@ -2,7 +2,7 @@
 
 use super::error::Result;
 use crate::Host;
-use klamm_archive::PointRef;
+use klamm_archive::{PointRef, Stop};
 use klamm_metadata::decide::{History, Origin, RestoreStage};
 use klamm_settings::keys;
 use klamm_types::{Mono, Wall};
@@ -77,6 +77,8 @@ struct State {
     /// The bucket has the records before this time, though perhaps in no restore point.
     records_at: Option<Mono>,
     point_at: Option<Mono>,
+    is_stopping: bool,
+    /// Set while the broker waits for its last point.
     stopping_since: Option<Mono>,
     /// Set on the active controller.
     metadata_at: Option<Option<Mono>>,
@@ -141,9 +143,17 @@ impl Status {
 
     pub fn begin_stop(&self) -> Mono {
         let now = self.world.clock.now().mono;
-        self.state.lock().stopping_since = Some(now);
+        let mut state = self.state.lock();
+        state.is_stopping = true;
+        state.stopping_since = Some(now);
+
         self.stopping.notify_one();
         now
+    }
+
+    pub fn stop(&self) -> Option<Stop> {
+        let lacks_point = self.lacks_last_point();
+        self.state.lock().is_stopping.then_some(Stop { lacks_point })
     }
 
     /// Returns true if the broker stops, and no restore point was begun and written since.

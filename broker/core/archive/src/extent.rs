@@ -5,7 +5,7 @@ use crate::{
     codec::{self, Field, Kind, fields},
     names::{self, Dated},
 };
-use klamm_types::{BrokerId, Bytes, LeaderEpoch, Offset, TopicIdPartition, Wall};
+use klamm_types::{BrokerId, Bytes, LeaderEpoch, Offset, TopicId, TopicIdPartition, Wall};
 use std::ops::Range;
 
 /// The name of an object that never changes. Each attempt to upload has a new random number, so that a late put or
@@ -22,6 +22,8 @@ pub enum ObjectName {
     DatedJournal(Dated),
     /// The same object, for batches beyond the last stable offset. Their footer lacks the aborted transactions.
     Unstable(Dated),
+    /// [`Self::Records`] of the same partition of another topic. Only a [`Loan`](crate::Loan) leads to them.
+    Lent(TopicId, LeaderEpoch, u64),
 }
 
 impl ObjectName {
@@ -32,6 +34,27 @@ impl ObjectName {
             Self::Page(epoch, unique) => format!("{}/{epoch}-{unique:016x}.page", names::partition(id)),
             Self::Journal(node, unique) => Self::journal_key(node, unique),
             Self::DatedJournal(name) | Self::Unstable(name) => name.key("journal"),
+            Self::Lent(topic, epoch, unique) => {
+                Self::Records(epoch, unique).key(TopicIdPartition { topic, ..id })
+            }
+        }
+    }
+
+    /// The name of this object of `topic` in the head of another topic. The journal belongs to no topic.
+    #[must_use]
+    pub fn lent_by(self, topic: TopicId) -> Self {
+        match self {
+            Self::Records(epoch, unique) => Self::Lent(topic, epoch, unique),
+            other => other,
+        }
+    }
+
+    /// The partition whose folder has this object of the head of `id`. `None` for the journal.
+    #[must_use]
+    pub fn owner(self, id: TopicIdPartition) -> Option<TopicIdPartition> {
+        match self {
+            Self::Lent(topic, ..) => Some(TopicIdPartition { topic, ..id }),
+            other => other.epoch().map(|_| id),
         }
     }
 
@@ -59,7 +82,7 @@ impl ObjectName {
     pub fn epoch(self) -> Option<LeaderEpoch> {
         match self {
             Self::Records(epoch, _) | Self::Page(epoch, _) => Some(epoch),
-            Self::Journal(..) | Self::DatedJournal(_) | Self::Unstable(_) => None,
+            Self::Journal(..) | Self::DatedJournal(_) | Self::Unstable(_) | Self::Lent(..) => None,
         }
     }
 }
@@ -72,6 +95,7 @@ impl Field for ObjectName {
             Self::Journal(node, unique) => (2, node.0, unique),
             Self::DatedJournal(name) => (3, name.period.cast_signed(), name.unique),
             Self::Unstable(name) => (4, name.period.cast_signed(), name.unique),
+            Self::Lent(..) => unreachable!("the head of a restore point is only read"),
         };
         kind.write(out);
         writer.write(out);

@@ -35,11 +35,13 @@ pub struct Entry {
     pub needed_period: u32,
     /// See [`History::is_inherited`].
     pub is_inherited: bool,
+    /// All brokers were told to stop after the newest point, and their last one has not succeeded so far.
+    pub is_cut_short: bool,
 }
 
 fields! {
     Expiry { kept, kept_period, earliest }
-    Entry { number, seal, term, written, elapsed_ms, expiry, point, needed_period, is_inherited }
+    Entry { number, seal, term, written, elapsed_ms, expiry, point, needed_period, is_inherited, is_cut_short }
 }
 sealed!(Entry);
 

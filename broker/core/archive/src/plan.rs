@@ -149,6 +149,16 @@ impl Action {
     }
 }
 
+/// A leader's knowledge of a [`Change`](crate::Change).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    Unread,
+    /// It is due when the history has passed this entry.
+    Waiting(u64),
+    /// Its objects are deleted. It stays as the newest change, until there is another.
+    Executed,
+}
+
 /// The plans of a leader besides its head.
 #[derive(Clone, Debug, Default)]
 pub struct Agenda {
@@ -156,8 +166,8 @@ pub struct Agenda {
     unarchived_since: Option<Mono>,
     /// The first object, and the time since which it has records before the log start.
     trimmable: Option<(ObjectName, Mono)>,
-    /// The changes in the bucket, oldest first: the generation that each has ended, and its entry, or 0 if not known.
-    pub changes: VecDeque<(u64, u64)>,
+    /// The changes in the bucket, oldest first: the generation that each has ended, and its stage.
+    pub changes: VecDeque<(u64, Stage)>,
     /// The changes before this entry are due.
     pub kept: u64,
     /// The log start of a restore point whose uploads go on. The head keeps it meanwhile.
@@ -223,9 +233,11 @@ impl Agenda {
     #[must_use]
     pub fn has_due_change(&self, head: &Head) -> bool {
         let kept = if Mutant::DeleteWithinHistory.active() { u64::MAX } else { self.kept };
-        self.changes
-            .front()
-            .is_some_and(|(generation, entry)| *generation < head.generation() && *entry < kept)
+        match self.changes.front().filter(|(generation, _)| *generation < head.generation()) {
+            Some((_, Stage::Unread)) => kept > 0,
+            Some((_, Stage::Waiting(entry))) => *entry < kept,
+            Some((_, Stage::Executed)) | None => false,
+        }
     }
 
     fn needs_trim(&self, head: &Head, limits: &Limits, now: Mono) -> bool {

@@ -6,7 +6,7 @@ use crate::{
     names::Dated,
 };
 use klamm_metadata::decide::{SCHEMAS, is_internal};
-use klamm_types::{LeaderEpoch, Mutant, Offset, Str, TopicIdPartition, Wall};
+use klamm_types::{LeaderEpoch, Mutant, Offset, Str, TopicId, TopicIdPartition, Wall};
 use std::collections::BTreeMap;
 
 /// The order in which topics are sampled. What a record refers to was written before it, and is sampled after it.
@@ -92,12 +92,21 @@ pub struct JournalRef {
     pub bytes: u64,
 }
 
+/// The records before `end` were still being copied from another topic, as an earlier point has it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Loan {
+    pub point: PointRef,
+    pub topic: TopicId,
+    pub end: Offset,
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Point {
     pub metadata: Dated,
     /// Without the partitions that never had a record.
     pub marks: BTreeMap<TopicIdPartition, Mark>,
     pub journals: Vec<JournalRef>,
+    pub loans: BTreeMap<TopicIdPartition, Loan>,
 }
 
 impl Point {
@@ -136,7 +145,8 @@ impl PointRef {
 fields! {
     Mark { epoch, start, stable, end, is_compacted, generation, archived }
     JournalRef { period, key, bytes }
-    Point { metadata, marks, journals }
+    Loan { point, topic, end }
+    Point { metadata, marks, journals, loans }
     PointRef { name, sampled, time }
 }
 sealed!(Point);

@@ -18,6 +18,8 @@ pub enum Order {
     Check(Offset),
     /// Hold new commits back, and wait for the markers of the others.
     Hold,
+    /// All brokers stop. Accept no more records, so that this point has all that was ever acknowledged.
+    Close,
     Sample(Rank),
     /// Let commits go on, and upload what was sampled. Journal objects before this period do not count.
     Store(u32),
@@ -43,8 +45,14 @@ pub struct Poll {
     /// The notice to which this is the answer.
     pub notice: u64,
     pub answer: Answer,
-    /// The broker waits for a round before it stops.
-    pub is_urgent: bool,
+    /// `None` unless the broker stops.
+    pub stop: Option<Stop>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stop {
+    /// The broker waits for a round.
+    pub lacks_point: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,7 +66,8 @@ pub struct Notice {
 }
 
 fields! {
-    Poll { node, notice, answer, is_urgent }
+    Poll { node, notice, answer, stop }
+    Stop { lacks_point }
     Notice { id, round, order, completed }
 }
 sealed!(Poll, Notice);
@@ -76,6 +85,7 @@ impl Field for Order {
             Self::Hold => out.push(2),
             Self::Sample(rank) => tagged(3, &rank.0, out),
             Self::Store(period) => tagged(4, period, out),
+            Self::Close => out.push(5),
         }
     }
 
@@ -86,6 +96,7 @@ impl Field for Order {
             2 => Some(Self::Hold),
             3 => Field::read(bytes).map(Rank).map(Self::Sample),
             4 => Field::read(bytes).map(Self::Store),
+            5 => Some(Self::Close),
             _ => None,
         }
     }

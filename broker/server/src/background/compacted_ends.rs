@@ -6,7 +6,7 @@
 
 use crate::state::{Broker, RequiredRole};
 use klamm_log::ReplicaProgress;
-use klamm_metadata::{Image, Partition};
+use klamm_metadata::{Image, Partition, ResourceKind};
 use klamm_partition::Shard;
 use klamm_protocol::{
     DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
@@ -17,9 +17,6 @@ use klamm_types::{BrokerId, Offset, PartitionIndex, Str, TopicId, TopicIdPartiti
 use std::{collections::BTreeMap, time::Duration};
 
 const QUESTION: &str = "klamm.compacted.ends";
-
-/// The resource type of a broker's settings.
-const BROKER_RESOURCE: i8 = 4;
 
 /// Compaction goes on without the answer after this time.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -78,7 +75,7 @@ impl CompactedEnds {
 
 async fn ask_broker(broker: &Broker, peer: BrokerId, keys: Vec<Str>) -> Option<(BrokerId, Answer)> {
     let resource = DescribeConfigsResource {
-        resource_type: BROKER_RESOURCE,
+        resource_type: ResourceKind::Broker.wire(),
         resource_name: Str::default(),
         configuration_keys: Some(keys),
     };
@@ -98,7 +95,7 @@ async fn ask_broker(broker: &Broker, peer: BrokerId, keys: Vec<Str>) -> Option<(
 pub fn question_of(request: &DescribeConfigsRequest) -> Option<&[Str]> {
     let [resource] = &request.resources[..] else { return None };
     let (first, partitions) = resource.configuration_keys.as_deref()?.split_first()?;
-    (resource.resource_type == BROKER_RESOURCE && *first == QUESTION).then_some(partitions)
+    (resource.resource_type == ResourceKind::Broker.wire() && *first == QUESTION).then_some(partitions)
 }
 
 /// Answers for the partitions with these keys. The caller checks the permission.
@@ -116,7 +113,8 @@ pub async fn answer(broker: &Broker, keys: &[Str]) -> DescribeConfigsResponse {
         configs.push(DescribeConfigsResourceResult { name: format_key(id), value, ..Default::default() });
     }
 
-    let result = DescribeConfigsResult { resource_type: BROKER_RESOURCE, configs, ..Default::default() };
+    let result =
+        DescribeConfigsResult { resource_type: ResourceKind::Broker.wire(), configs, ..Default::default() };
     DescribeConfigsResponse { results: vec![result], ..Default::default() }
 }
 

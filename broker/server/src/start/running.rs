@@ -10,7 +10,6 @@ use klamm_metadata::decide::RestartTicket;
 use klamm_net::ShutdownSignal;
 use klamm_settings::keys;
 use klamm_types::{Mutant, Str};
-use klamm_world::BoxFuture;
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -61,7 +60,7 @@ impl Running {
     pub async fn stop(mut self) -> bool {
         self.status.set_stage(Stage::Stopping);
         let (broker, node) = (&self.broker, &self.broker.node);
-        complete_backup(broker).await;
+        klamm_tiering::complete_backup(&**broker).await;
         let controlled = node.settings.read(keys::CONTROLLED_SHUTDOWN_ENABLE);
         if controlled && node.settings.is_broker() && others_are_active(&broker.metadata.image(), node.id) {
             hand_over(broker, &mut self.registration).await;
@@ -90,15 +89,6 @@ impl Running {
         self.admin_shutdown.close();
         clean
     }
-}
-
-/// The last broker accepts no more records, so that the backup has all that it has acknowledged.
-async fn complete_backup(broker: &Broker) {
-    let is_last = !others_are_active(&broker.metadata.image(), broker.node.id);
-    let drain: BoxFuture<'_, ()> = Box::pin(async {
-        broker.drain(|_| true, broker.node.now().plus(FLUSH_MAX)).await;
-    });
-    klamm_tiering::complete_backup(broker, is_last.then_some(drain)).await;
 }
 
 /// Moves all leaderships to other brokers.

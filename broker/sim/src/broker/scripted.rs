@@ -3,6 +3,7 @@
 mod bucket;
 mod compaction;
 mod damage;
+mod last_point;
 mod metadata_damage;
 mod operations;
 mod producers;

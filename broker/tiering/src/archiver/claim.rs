@@ -9,7 +9,7 @@ use crate::{
     local_log::on_leader,
     ownership,
 };
-use klamm_archive::{Head, LogView, names};
+use klamm_archive::{Head, LogView, Stage, names};
 use klamm_log::LeaderEpochCache;
 use klamm_metadata::decide::History;
 use klamm_types::Mutant;
@@ -21,7 +21,8 @@ impl Step<'_> {
         self.archiver.doomed.clear();
         let (found, version) = self.store.head(id).await?.unzip();
         let (before, generations) = heads::newest(self.store, id, found).await?;
-        self.archiver.agenda.changes = generations.into_iter().map(|generation| (generation, 0)).collect();
+        self.archiver.agenda.changes =
+            generations.into_iter().map(|generation| (generation, Stage::Unread)).collect();
 
         let state = on_leader(self.broker, self.log, |leader| (leader.view(), leader.log().epochs().clone()));
         let (log, epochs) = state.await?;

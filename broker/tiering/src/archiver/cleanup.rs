@@ -9,16 +9,13 @@ use crate::{
     error::{BucketError, Result, if_present},
     heads, until_error,
 };
-use klamm_archive::{Change, Extent, Head, ObjectName, names};
+use klamm_archive::{Change, Extent, Head, ObjectName, Stage, names};
 use klamm_metadata::decide::History;
 use klamm_world::When;
 use std::collections::BTreeSet;
 
 /// A day, with the default interval.
 const ROUTINE_INTERVALS: u32 = 144;
-
-/// The entry of the newest change after its objects are deleted. It is not due again before there is another.
-const EXECUTED: u64 = u64::MAX;
 
 impl Step<'_> {
     /// A sweep waits for puts that arrive late.
@@ -65,10 +62,10 @@ impl Step<'_> {
 
         let changes = &mut self.archiver.agenda.changes;
         changes.pop_back_if(|(last, _)| *last == generation);
-        if let Some((_, first @ EXECUTED)) = changes.front_mut() {
-            *first = 0;
+        if let Some((_, first @ Stage::Executed)) = changes.front_mut() {
+            *first = Stage::Unread;
         }
-        changes.push_back((generation, entry));
+        changes.push_back((generation, Stage::Waiting(entry)));
         Ok(())
     }
 
@@ -81,7 +78,7 @@ impl Step<'_> {
             self.archiver.doomed.clear();
             return Ok(());
         };
-        self.archiver.agenda.changes[0].1 = change.entry;
+        self.archiver.agenda.changes[0].1 = Stage::Waiting(change.entry);
         if !self.archiver.agenda.has_due_change(head) {
             return Ok(());
         }
@@ -106,7 +103,7 @@ impl Step<'_> {
             if change != change.executed() {
                 store.put(&key, vec![change.executed().encode()], When::Always).await?;
             }
-            changes[0].1 = EXECUTED;
+            changes[0].1 = Stage::Executed;
         }
         Ok(())
     }
@@ -165,22 +162,23 @@ impl Step<'_> {
     /// The head and the disk have the whole log, or the claim would have failed. So the present needs no other object,
     /// and the past needs one only until the history has passed this change.
     pub(super) async fn sweep(&mut self, head: Head) -> Result<()> {
-        if self.replace_lost().await? {
-            self.plan_sweep();
-            return Ok(());
-        }
-
         let extents: Vec<_> = head.named().chain(self.archiver.agenda.rewritten.iter().copied()).collect();
-        let used = self.objects_of(&extents).await?;
+        let used = self.objects_of(&extents).await;
         let listed = self.store.list(&names::partition(self.log.id)).await?;
         let listed: BTreeSet<_> =
             listed.iter().filter_map(|object| ObjectName::of_key(&object.key)).collect();
 
+        let is_whole = used.as_ref().is_ok_and(|used| used.is_subset(&listed));
+        if !is_whole && self.replace_lost().await? {
+            self.plan_sweep();
+            return Ok(());
+        }
+
         // A deposed leader that has rebuilt a lost head does not know the objects of its successor.
         let is_ours = |name: &ObjectName| name.epoch().is_some_and(|epoch| epoch <= self.log.epoch);
-        let strays: Vec<_> = listed.difference(&used).copied().filter(is_ours).collect();
+        let strays: Vec<_> = listed.difference(&used?).copied().filter(is_ours).collect();
         // a stray may be the last copy of records whose object is lost
-        if !strays.is_empty() && used.is_subset(&listed) {
+        if !strays.is_empty() && is_whole {
             self.change(head, strays).await?;
         }
         self.archiver.agenda.sweep_at = None;

@@ -27,6 +27,8 @@ pub(super) struct Archiver {
     /// The head that this leader has written, and its version.
     claimed: Option<(Head, ObjectVersion)>,
     pub agenda: Agenda,
+    /// Restore points use the head during the next step, so that is [`Action::CopyRestored`] or none.
+    pub only_copies: bool,
     scan: Scan,
     /// The next claim also looks for lost objects.
     is_doubted: bool,
@@ -84,6 +86,10 @@ impl Archiver {
         let Context { broker, store, memory } = context;
         let log = &on_leader(broker, log, |leader| leader.view()).await?;
         let Some(action) = self.next_action(broker, log) else { return Ok(()) };
+        if self.only_copies && action != Action::CopyRestored {
+            return Ok(());
+        }
+
         Step { archiver: self, broker, store, memory, log }.execute(action).await
     }
 }

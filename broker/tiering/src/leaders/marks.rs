@@ -1,14 +1,21 @@
 //! Decides when the bucket has the records of a mark, and where.
 
 use super::{Leaders, Led};
-use klamm_archive::{JournalRef, Mark};
+use klamm_archive::{JournalRef, Loan, Mark, PointRef};
+use klamm_metadata::{Image, decide::Origin};
 use klamm_types::{Offset, TopicIdPartition};
 
 enum Place {
-    Stored(Mark, Vec<JournalRef>),
+    Stored(Mark, Vec<JournalRef>, Option<Loan>),
     Pending,
     /// The bucket will never have the log as it was.
     Lost(&'static str),
+}
+
+/// The loan for a head that begins at `end`. `None` unless the topic is being restored from this bucket.
+fn loan(image: &Image, id: TopicIdPartition, end: Offset) -> Option<Loan> {
+    let Origin::Own { point, topic } = Origin::of(image, id.topic)? else { return None };
+    Some(Loan { point: PointRef::of_text(&point)?, topic, end })
 }
 
 impl Led {
@@ -22,16 +29,21 @@ impl Led {
         Some(end)
     }
 
-    /// Only a head between two steps counts. The change that ends its generation then begins after the sample, and is
-    /// kept for as long as the point.
-    fn place_of(&self, mark: Mark) -> Place {
-        let Some(head) = self.archiver.as_ref().and_then(|archiver| archiver.head()) else {
+    /// Only a head between two steps or during a copy counts. The change that ends its generation then begins after
+    /// the sample, and is kept for as long as the point.
+    fn place_of(&self, image: &Image, mark: Mark) -> Place {
+        let head = self.archiver.as_ref().map_or(self.head_before_copy.as_ref(), |archiver| archiver.head());
+        let Some(head) = head else {
             return Place::Pending;
         };
         if head.start > mark.start {
             return Place::Lost("records were deleted before their upload");
         }
-        let is_whole = head.covered().start <= mark.start && !head.lacks_tombstones;
+
+        let first = head.covered().start;
+        let is_copying = first > mark.start && !self.log.lacks_start_in(head);
+        let loan = if is_copying { loan(image, self.log.id, first) } else { None };
+        let is_whole = (first <= mark.start || loan.is_some()) && !head.lacks_tombstones;
         if !is_whole || self.stored_end() < Some(mark.stable) || self.reach() < Some(mark.end) {
             return Place::Pending;
         }
@@ -43,7 +55,7 @@ impl Led {
         let pieces =
             self.pieces.iter().chain(unstable).filter(|(offsets, _)| head.end.max(offsets.start) < mark.end);
         let mark = Mark { generation: head.generation(), archived: head.end.min(mark.end), ..mark };
-        Place::Stored(mark, pieces.map(|(_, journal)| journal.clone()).collect())
+        Place::Stored(mark, pieces.map(|(_, journal)| journal.clone()).collect(), loan)
     }
 }
 
@@ -58,16 +70,20 @@ impl Leaders<'_> {
         let Some((mark, first_period)) = marks.open.get(&id).copied().zip(marks.first_period) else { return };
         let mut led = self.led.get_mut(&id).filter(|led| led.log.epoch == mark.epoch);
         if let Some(led) = &mut led {
-            led.forget_journal_before(first_period);
+            let lost = requests.lost_journals.lock();
+            led.forget_journals(|journal| journal.period < first_period || lost.contains(journal));
         }
 
-        match led.map_or(Place::Lost("a partition has got another leader"), |led| led.place_of(mark)) {
+        let image = self.context.broker.image();
+        match led.map_or(Place::Lost("a partition has got another leader"), |led| led.place_of(&image, mark))
+        {
             Place::Pending => return,
             Place::Lost(reason) => marks.failure = Some(reason),
-            Place::Stored(mark, journals) => {
+            Place::Stored(mark, journals, loan) => {
                 marks.open.remove(&id);
                 marks.stored.insert(id, mark);
                 marks.journals.extend(journals);
+                marks.loans.extend(loan.map(|loan| (id, loan)));
             }
         }
         if marks.open.is_empty() || marks.failure.is_some() {

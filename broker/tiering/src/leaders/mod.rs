@@ -19,7 +19,7 @@ use super::{
 };
 use crate::Host;
 use futures::{StreamExt, stream::FuturesUnordered};
-use klamm_archive::{Freshness, JournalRef, LogView, names};
+use klamm_archive::{Action, Freshness, Head, JournalRef, LogView, names};
 use klamm_metadata::decide::History;
 use klamm_types::{Mono, Offset, TopicIdPartition};
 use klamm_world::BoxFuture;
@@ -43,6 +43,8 @@ struct Led {
     log: LogView,
     /// `None` while a step runs.
     archiver: Option<Archiver>,
+    /// Set while a step copies restored records. That can take long, and removes nothing.
+    head_before_copy: Option<Head>,
     is_queued: bool,
     /// A step was running at the last tick.
     needs_review: bool,
@@ -70,6 +72,7 @@ impl Led {
         Self {
             log,
             archiver: Some(Archiver::default()),
+            head_before_copy: None,
             is_queued: false,
             needs_review: false,
             archived: None,
@@ -100,10 +103,10 @@ impl Led {
     }
 
     /// The records are then uploaded again.
-    fn forget_journal_before(&mut self, period: u32) {
-        self.unstable.retain(|(_, journal)| journal.period >= period);
-        if self.pieces.front().is_some_and(|(_, journal)| journal.period < period) {
-            self.pieces.clear();
+    fn forget_journals(&mut self, is_gone: impl Fn(&JournalRef) -> bool) {
+        self.unstable.retain(|(_, journal)| !is_gone(journal));
+        if let Some(first) = self.pieces.iter().position(|(_, journal)| is_gone(journal)) {
+            self.pieces.truncate(first);
         }
     }
 }
@@ -264,6 +267,9 @@ impl<'a> Leaders<'a> {
                 let Some(led) = self.led.get_mut(&id).filter(|led| led.is_queued) else { continue };
                 let Some(mut archiver) = led.archiver.take() else { continue };
                 archiver.agenda.pinned_start = mark.map(|mark| mark.start);
+                archiver.only_copies =
+                    archiver.next_action(context.broker, &led.log) == Some(Action::CopyRestored);
+                led.head_before_copy = archiver.head().filter(|_| archiver.only_copies).cloned();
                 led.is_queued = false;
                 self.busy_lanes[lane] += 1;
                 self.running.push(Box::pin(step(context, Box::new(archiver), led.log.clone(), is_urgent)));
@@ -345,6 +351,7 @@ impl<'a> Leaders<'a> {
         }
         led.compaction_reach = led.compaction_reach.max(log.compaction_reach);
         (led.log, led.archiver) = (log, Some(archiver));
+        led.head_before_copy = None;
         led.error = result.as_ref().err().filter(|error| !error.is_usual()).cloned();
         if is_first {
             // The predecessor has not kept up, or had no bucket, so the inherited age would be too low.

@@ -1,7 +1,7 @@
 //! What other tasks want of the leaders: to upload the marks of a restore point, or to read a head again.
 
 use crate::error::BucketError;
-use klamm_archive::{Answer, JournalRef, LogView, Mark, Point};
+use klamm_archive::{Answer, JournalRef, Loan, LogView, Mark, Point};
 use klamm_types::TopicIdPartition;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +13,7 @@ pub(super) struct Marks {
     pub open: BTreeMap<TopicIdPartition, Mark>,
     pub stored: BTreeMap<TopicIdPartition, Mark>,
     pub journals: BTreeSet<JournalRef>,
+    pub loans: BTreeMap<TopicIdPartition, Loan>,
     /// Journal objects before this period do not count. `None` while the sample goes on.
     pub first_period: Option<u32>,
     pub failure: Option<&'static str>,
@@ -22,6 +23,7 @@ pub(super) struct Marks {
 pub(crate) struct Requests {
     pub(super) marks: Mutex<Marks>,
     pub(super) doubted: Mutex<BTreeSet<TopicIdPartition>>,
+    pub(super) lost_journals: Mutex<BTreeSet<JournalRef>>,
     pub(super) flush: Notify,
     /// No mark is open any more, or one has failed.
     pub(super) settled: Notify,
@@ -38,6 +40,11 @@ impl Requests {
         if matches!(error, BucketError::Missing(_) | BucketError::NotCovered { .. }) {
             self.doubted.lock().insert(id);
         }
+    }
+
+    /// Has the next round upload the records of these objects again.
+    pub fn note_lost_journals(&self, lost: Vec<JournalRef>) {
+        *self.lost_journals.lock() = lost.into_iter().collect();
     }
 
     pub fn forget_marks(&self) {
@@ -76,6 +83,11 @@ impl Requests {
             return Answer::Waiting;
         }
         let journals = marks.journals.iter().cloned().collect();
-        Answer::Stored(Point { marks: marks.stored.clone(), journals, ..Point::default() })
+        Answer::Stored(Point {
+            marks: marks.stored.clone(),
+            journals,
+            loans: marks.loans.clone(),
+            ..Point::default()
+        })
     }
 }

@@ -1,7 +1,8 @@
 //! The state that the tasks of the active controller share with each other, and with the polls of brokers.
 
 use crate::Host;
-use klamm_archive::{Answer, Entry, Expiry, Notice, Order, Poll};
+use klamm_archive::{Answer, Entry, Expiry, Notice, Order, Poll, Stop};
+use klamm_metadata::Image;
 use klamm_types::{BrokerId, Bytes};
 use parking_lot::Mutex;
 use std::{
@@ -18,6 +19,8 @@ struct State {
     notice: Option<Notice>,
     answers: BTreeMap<BrokerId, Answer>,
     is_urgent: bool,
+    /// By the last poll of each node.
+    stops: BTreeMap<BrokerId, Option<Stop>>,
     last: Option<Entry>,
     expiry: Expiry,
 }
@@ -89,13 +92,24 @@ impl Board {
         self.state.lock().is_urgent = false;
     }
 
+    /// Returns true if no active broker is going to stay, and one waits for its last point.
+    pub fn is_closing(&self, image: &Image) -> bool {
+        let state = self.state.lock();
+        let active = image.brokers().filter(|broker| broker.is_active());
+        let stops: Option<Vec<Stop>> = active.map(|broker| *state.stops.get(&broker.id)?).collect();
+        stops.is_some_and(|stops| stops.iter().any(|stop| stop.lacks_point))
+    }
+
     /// Notes a committed entry, and tells the brokers if it has the point of `round`.
     pub fn note_entry(&self, entry: Entry, round: Option<u64>) {
         self.change(|state| {
             state.last = Some(entry);
             if let Some(round) = round {
                 state.notice = Some(Notice { id: entry.seal, round, order: Order::Rest, completed: round });
-                state.is_urgent = false; // a broker that needs another round says so again
+
+                // a broker that needs another round says so again
+                state.is_urgent = false;
+                state.stops.values_mut().flatten().for_each(|stop| stop.lacks_point = false);
             }
         });
     }
@@ -117,12 +131,13 @@ impl Board {
 
 /// Answers the poll of a broker. `None` if it is malformed, or this node does not write the history.
 pub async fn serve_poll(broker: &dyn Host, poll: Bytes) -> Option<Bytes> {
-    let Poll { node, notice: seen, answer, is_urgent } = Poll::decode(poll).ok()?;
+    let Poll { node, notice: seen, answer, stop } = Poll::decode(poll).ok()?;
     let board = &broker.bucket().board;
     let is_current = |state: &State| state.notice.is_some_and(|notice| notice.id == seen);
     board.change(|state| {
         if is_current(state) {
-            state.is_urgent |= is_urgent;
+            state.is_urgent |= stop.is_some_and(|stop| stop.lacks_point);
+            state.stops.insert(node, stop);
             state.answers.insert(node, answer);
         }
     });

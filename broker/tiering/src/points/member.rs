@@ -1,14 +1,19 @@
 //! A broker's part in the rounds.
 
-use super::{STEP_MAX, board::POLL_MAX, commits, serve_poll};
-use crate::{Host, leaders::led_logs};
-use klamm_archive::{Answer, Notice, Order, Poll, Rank};
+use super::{STEP_MAX, board::POLL_MAX, commits, serve_poll, stop};
+use crate::{Host, leaders::led_logs, presence, store::Store};
+use klamm_archive::{Answer, Notice, Order, Point, Poll, Rank};
 use klamm_metadata::decide::Backup;
 use klamm_types::{Mono, Mutant, Offset, Str, TopicIdPartition};
 use std::collections::BTreeSet;
 
+/// The looks for lost journal objects in the time for which points name one. That is one a minute by default.
+const JOURNAL_CHECKS: u32 = 10;
+
 struct Member<'a> {
     broker: &'a dyn Host,
+    store: &'a Store,
+    check_journal_at: Mono,
     round: u64,
     /// The point of the round has all that was acknowledged before this time.
     began: Mono,
@@ -19,16 +24,24 @@ struct Member<'a> {
 }
 
 /// Never returns.
-pub(crate) async fn take_part(broker: &dyn Host) {
+pub(crate) async fn take_part(broker: &dyn Host, store: &Store) {
     let bucket = broker.bucket();
     if !bucket.limits.has_backup {
         return std::future::pending().await;
     }
 
-    let mut member = Member { broker, round: 0, began: Mono(0), deliveries: None, stuck: BTreeSet::new() };
-    let mut poll = Poll { node: broker.id(), notice: 0, answer: Answer::Done, is_urgent: false };
+    let mut member = Member {
+        broker,
+        store,
+        check_journal_at: Mono(0),
+        round: 0,
+        began: Mono(0),
+        deliveries: None,
+        stuck: BTreeSet::new(),
+    };
+    let mut poll = Poll { node: broker.id(), notice: 0, answer: Answer::Done, stop: None };
     loop {
-        poll.is_urgent = bucket.status.lacks_last_point();
+        poll.stop = bucket.status.stop();
         let notice = tokio::select! {
             biased;
             () = bucket.status.stopping.notified() => continue,
@@ -66,7 +79,7 @@ impl Member<'_> {
         }
         let is_disturbed = matches!(notice.order, Order::Store(_))
             && self.deliveries.take().is_some_and(|count| count != bucket.commits.deliveries());
-        if !matches!(notice.order, Order::Hold | Order::Sample(_)) {
+        if !matches!(notice.order, Order::Hold | Order::Close | Order::Sample(_)) {
             bucket.commits.hold_until(Mono(0));
         }
 
@@ -79,15 +92,49 @@ impl Member<'_> {
             Order::Check(position) => self.check(notice.round, position, deadline).await,
             _ if notice.round != self.round => Answer::Failed("it has missed the start of the round".into()),
             Order::Hold => self.hold(deadline).await,
+            Order::Close if bucket.status.stop().is_none() => Answer::Failed("it does not stop".into()),
+            Order::Close => {
+                stop::close(self.broker).await;
+                Answer::Done
+            }
             Order::Sample(rank) => self.sample(rank).await,
             Order::Store(_) if is_disturbed => {
                 Answer::Failed("a transaction was committed during the sample".into())
             }
             Order::Store(period) => {
                 let stored = bucket.requests.store_marks(period);
-                self.broker.world().deadline(deadline, stored).await.unwrap_or(Answer::Waiting)
+                match self.broker.world().deadline(deadline, stored).await {
+                    Ok(Answer::Stored(part)) => self.check_journal(part).await,
+                    answer => answer.unwrap_or(Answer::Waiting),
+                }
             }
         }
+    }
+
+    /// One lost journal object would spoil all points until the heads have its records, or the last one for good. A
+    /// store that does not list in time proves no loss, so the point counts, and the next round looks again.
+    async fn check_journal(&mut self, part: Point) -> Answer {
+        let bucket = self.broker.bucket();
+        let now = self.broker.now();
+        if now < self.check_journal_at && !bucket.status.lacks_last_point() {
+            return Answer::Stored(part);
+        }
+
+        let look = presence::lost_journals(self.store, &part.journals);
+        let Ok(Ok(lost)) = self.broker.world().deadline(now.plus(STEP_MAX / 2), look).await else {
+            return Answer::Stored(part);
+        };
+        let Some(first) = lost.first() else {
+            self.check_journal_at = now.plus(bucket.limits.interval / JOURNAL_CHECKS);
+            return Answer::Stored(part);
+        };
+
+        tracing::warn!(
+            target: "klamm_server::bucket::points",
+            object = %first.key, "the bucket has lost a journal object, so its records are uploaded again"
+        );
+        bucket.requests.note_lost_journals(lost);
+        Answer::Failed("the bucket has lost a journal object".into())
     }
 
     async fn check(&mut self, round: u64, position: Offset, deadline: Mono) -> Answer {

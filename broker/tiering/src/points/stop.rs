@@ -1,19 +1,18 @@
 //! The last restore point of a broker that stops.
 
-use super::{STEP_MAX, commits};
-use crate::Host;
+use super::STEP_MAX;
+use crate::{Host, leaders::led_logs};
 use klamm_metadata::decide::{BucketClaim, History, Origin};
-use klamm_types::Mono;
-use klamm_world::BoxFuture;
-use std::{collections::BTreeSet, time::Duration};
+use klamm_types::{Mono, Mutant};
+use std::time::Duration;
 
 /// Docker kills a container ten seconds after the signal.
 const STOP_MAX: Duration = Duration::from_secs(7);
 const CHECK: Duration = Duration::from_millis(10);
 
-/// Waits until the backup has all that this broker has acknowledged. `drain` stops the appends of the last broker of a
-/// cluster. The partitions of other brokers get new leaders, which go on with the backup.
-pub async fn complete_backup(broker: &dyn Host, drain: Option<BoxFuture<'_, ()>>) {
+/// Waits until the backup has all that this broker has acknowledged. If all brokers stop, the round ends their appends.
+/// Otherwise the partitions get new leaders, which go on with the backup.
+pub async fn complete_backup(broker: &dyn Host) {
     let bucket = broker.bucket();
     if !bucket.limits.has_backup || bucket.status.is_unclaimed() || BucketClaim::of(&broker.image()).is_none()
     {
@@ -21,14 +20,9 @@ pub async fn complete_backup(broker: &dyn Host, drain: Option<BoxFuture<'_, ()>>
     }
 
     let deadline = broker.now().plus(STOP_MAX);
-    if let Some(drain) = drain {
-        // markers are appends too
-        bucket.commits.stop_until(deadline);
-        let quiet = async {
-            commits::settle(broker, &mut BTreeSet::new()).await;
-            drain.await;
-        };
-        let _ = broker.world().deadline(broker.now().plus(STEP_MAX), quiet).await;
+    let is_last = broker.image().brokers().all(|one| one.id == broker.id() || !one.is_active());
+    if is_last && !can_take_point(broker) {
+        close(broker).await; // for a partial restore
     }
 
     let began = bucket.status.begin_stop();
@@ -47,8 +41,23 @@ pub async fn complete_backup(broker: &dyn Host, drain: Option<BoxFuture<'_, ()>>
         tracing::warn!(
             target: "klamm_server::bucket::points",
             "the broker stops without a last restore point: that needs the bucket, a controller and all leaders, \
-             and waits for restores"
+             and waits for uploads"
         );
+    }
+}
+
+/// Ends the appends of this process, and waits until the followers have the last ones.
+pub(super) async fn close(broker: &dyn Host) {
+    if Mutant::AppendAfterLastPoint.active() {
+        return;
+    }
+    broker.bucket().commits.stop_until(broker.now().plus(STOP_MAX));
+    broker.shards().ask_all(|shard| shard.close()).await;
+
+    // a partition with too few replicas in sync never commits them
+    let deadline = broker.now().plus(broker.controller().stretch(STEP_MAX) / 2);
+    while broker.now() < deadline && led_logs(broker).await.iter().any(|log| log.committed < log.end) {
+        broker.world().sleep(CHECK).await;
     }
 }
 

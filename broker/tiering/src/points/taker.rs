@@ -28,6 +28,8 @@ pub(crate) struct Taken {
     pub round: u64,
     pub point: PointRef,
     pub needed_period: u32,
+    /// No broker has appended after the sample.
+    pub is_closed: bool,
 }
 
 pub(crate) enum Progress {
@@ -46,7 +48,7 @@ enum Obstacle {
     Broker(BrokerId, Str),
     #[error("leaders or topics keep changing")]
     Changed,
-    #[error("it waits for uploads, for the copy of a restored topic, or for the end of a large transaction")]
+    #[error("it waits for uploads, for a restored compacted topic, or for the end of a large transaction")]
     Slow,
 }
 
@@ -58,6 +60,7 @@ struct Round {
     image: Image,
     defaults: Values,
     leaders: BTreeSet<BrokerId>,
+    is_closed: bool,
 }
 
 pub(crate) struct Taker<'a> {
@@ -148,6 +151,7 @@ impl<'a> Taker<'a> {
             };
             point.marks.extend(part.marks);
             point.journals.extend(part.journals);
+            point.loans.extend(part.loans);
         }
 
         let left_out = round.image.topic(TRANSACTION_STATE).map(|topic| topic.id);
@@ -165,8 +169,8 @@ impl<'a> Taker<'a> {
 
         // A node without partitions gets its age from the rounds too, so all that can answer must see the first order.
         self.post(id, Order::Check(before.position.end));
-        let mut nodes: BTreeSet<_> =
-            before.brokers().filter(|one| one.is_active()).map(|one| one.id).collect();
+        let active: BTreeSet<_> = before.brokers().filter(|one| one.is_active()).map(|one| one.id).collect();
+        let mut nodes = active.clone();
         nodes.insert(self.broker.id());
         let deadline = self.broker.now().plus(self.broker.bucket().retry_after());
         let _ =
@@ -180,10 +184,13 @@ impl<'a> Taker<'a> {
 
         let ranks: BTreeSet<Rank> = before.topics().map(|topic| Rank::of(&topic.name)).collect();
         let mut orders: Vec<_> = before.topic(TRANSACTION_STATE).map(|_| Order::Hold).into_iter().collect();
+        let is_closed = self.broker.bucket().board.is_closing(&before);
+        orders.extend(is_closed.then_some(Order::Close));
         orders.extend(ranks.into_iter().map(Order::Sample));
         for order in orders {
             self.post(id, order);
-            self.answers(&leaders).await?;
+            // a broker without leaderships gets some when the others leave
+            self.answers(if order == Order::Close { &active } else { &leaders }).await?;
         }
         self.post(id, Order::Store(last.needed_period));
 
@@ -199,6 +206,7 @@ impl<'a> Taker<'a> {
             image,
             defaults,
             leaders,
+            is_closed,
         })
     }
 
@@ -221,7 +229,7 @@ impl<'a> Taker<'a> {
     }
 
     async fn write(&mut self, round: Round, mut point: Point) -> Result<Taken> {
-        let Round { id, sampled, time, image, defaults, .. } = round;
+        let Round { id, sampled, time, image, defaults, is_closed, .. } = round;
         let period = names::period_of(sampled);
 
         let encode =
@@ -230,7 +238,12 @@ impl<'a> Taker<'a> {
         point.metadata = put_if_changed(self.store, &mut self.metadata, period, "metadata", metadata).await?;
 
         let name = put_if_changed(self.store, &mut self.point, period, "point", point.encode()).await?;
-        Ok(Taken { round: id, point: PointRef { name, sampled, time }, needed_period: point.needed_period() })
+        Ok(Taken {
+            round: id,
+            point: PointRef { name, sampled, time },
+            needed_period: point.needed_period(),
+            is_closed,
+        })
     }
 }
 

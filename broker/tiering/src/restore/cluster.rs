@@ -84,7 +84,8 @@ async fn choose_point(broker: &dyn Host, store: &Store) -> Result<Option<PointRe
 
     let last = history::last_entry(store).await?;
     if let Some((last, latest)) = last.zip(last.and_then(|last| last.live_point())) {
-        if time.is_none() && last.written.0.saturating_sub(latest.time.0) > STALE_MS {
+        let is_stale = last.written.0.saturating_sub(latest.time.0) > STALE_MS;
+        if time.is_none() && (is_stale || last.is_cut_short) {
             let url = store.url("").await;
             return Err(BucketError::Refused(format!(
                 "the cluster of {url} has run on after its last restore point, until {}. Accept that point with \

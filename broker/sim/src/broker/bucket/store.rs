@@ -25,7 +25,8 @@ struct State {
     violation: Option<String>,
     is_faulty: bool,
     is_read_only: bool,
-    refuses_records: bool,
+    /// The endings of the keys whose puts fail.
+    refused: &'static [&'static str],
     down_until: Duration,
     calls: u64,
 }
@@ -151,8 +152,8 @@ impl Store {
     }
 
     #[cfg(test)]
-    pub fn refuse_records(&self) {
-        self.state.lock().refuses_records = true;
+    pub fn refuse(&self, endings: &'static [&'static str]) {
+        self.state.lock().refused = endings;
     }
 
     #[cfg(test)]
@@ -293,8 +294,7 @@ impl Objects for Client {
     fn put<'a>(&'a self, key: &'a str, parts: Vec<Bytes>, when: When) -> ObjectFuture<'a, ObjectVersion> {
         let (key, bytes) = (key.to_owned(), Bytes::from(parts.concat()));
         self.call(move |store| {
-            if store.state.lock().refuses_records && (key.ends_with(".journal") || key.ends_with(".records"))
-            {
+            if store.state.lock().refused.iter().any(|ending| key.ends_with(ending)) {
                 return Err(ObjectError::Unavailable("the simulated store is full".to_owned()));
             }
             let holds = match when {

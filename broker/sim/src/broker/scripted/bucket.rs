@@ -23,9 +23,9 @@ use klamm_types::{Mutant, TopicIdPartition};
 use std::time::Duration;
 
 /// Enough for a claim, an upload and a sweep.
-const ROUNDS: Duration = Duration::from_secs(8);
+pub(super) const ROUNDS: Duration = Duration::from_secs(8);
 
-async fn start(simulation: &Simulation) -> (Setup, Store) {
+pub(super) async fn start(simulation: &Simulation) -> (Setup, Store) {
     let cluster = Cluster::start(simulation, Layout { brokers: 3, ..Layout::single(Durability::Replicated) });
     let buckets = Buckets::new(simulation, None).with_few_rounds();
     buckets.attach(&cluster);
@@ -75,7 +75,7 @@ async fn bucket_is_full(simulation: Simulation) -> Result<(), Violation> {
     setup.produce(leader, "first", -1).await;
     simulation.sleep(ROUNDS).await;
     assert!(age() < ROUNDS / 2);
-    store.refuse_records();
+    store.refuse(&[".journal", ".records"]);
     setup.produce(leader, "second", -1).await;
     simulation.sleep(ROUNDS).await;
     store.result()?;
@@ -128,7 +128,7 @@ async fn start_alone(simulation: &Simulation) -> (Setup, Buckets) {
 }
 
 /// Creates a topic whose only replicas are on `node`.
-async fn create(setup: &Setup, node: &Node, name: &str, partitions: i32) {
+pub(super) async fn create(setup: &Setup, node: &Node, name: &str, partitions: i32) {
     let assign = |partition_index| CreatableReplicaAssignment { partition_index, broker_ids: vec![node.id] };
     let assignments = (0..partitions).map(assign).collect();
     let topic = CreatableTopic {
