@@ -55,6 +55,9 @@ def test_a_clean_restart_repeats_nothing_and_a_kill_loses_nothing(tmp_path, clus
     eventually("all lines have arrived", lambda: set(read(copy)) >= set(expected(40_000)))
     assert len(cluster.consume("lines")) <= 40_050
 
+    given.write_text("")
+    eventually("the status has the cut", lambda: "ends before" in worker.tasks("in")[0].get("trace", ""))
+
 
 def test_an_outage_of_the_brokers_repeats_nothing(tmp_path, cluster):
     given, copy = tmp_path / "in.txt", tmp_path / "out.txt"
@@ -138,6 +141,36 @@ def test_a_bad_record_fails_the_task_or_becomes_a_dead_letter(tmp_path, cluster)
     assert found == [b"{", b"x", b"1", b"VALUE_CONVERTER"]
 
 
+def test_errors_retry_timeout_ends_the_wait_for_a_registry(tmp_path, cluster):
+    [port] = ports(1)
+    cluster.create_topic("lines")
+    cluster.produce("lines", [b"\0\0\0\0\1a"])
+    more = {"value.converter": "AvroConverter", "value.converter.schema.registry.url": f"http://127.0.0.1:{port}"}
+    more |= {"errors.retry.timeout": 200, "errors.deadletterqueue.topic.name": "dead"}
+    worker = Worker(tmp_path, cluster, [sink(tmp_path / "out.txt", **more)]).start()
+
+    assert "errors.retry.timeout has passed" in await_states(worker, "out", "RUNNING", "FAILED")["tasks"][0]["trace"]
+    assert len(cluster.consume("dead")) == 1
+
+
+def test_no_field_or_setting_is_dropped_in_silence(tmp_path, cluster):
+    worker = Worker(tmp_path, cluster, settings={"admin.listeners": "", "rest.port": 1}).start()
+    assert "rest.port: is unknown" in worker.output()
+    assert worker.call("GET", "/admin/loggers")[0] == 404
+
+    config = sink(tmp_path / "out.txt", **{"errors.tolerence": "all", "consumer.override.client.rack": "a"})
+    warnings = worker.call("PUT", "/connector-plugins/FileStreamSink/config/validate", config)[1]["warnings"]
+    assert [line.split(":")[0] for line in warnings] == ["errors.tolerence", "consumer.override.client.rack"]
+    status, body = worker.call("POST", "/connectors", {"name": "out", "config": config, "initialState": "STOPPED"})
+    assert status == 400 and "initialState" in body["message"]
+    assert worker.call("POST", "/connectors", {"name": "out", "config": config, "initial_state": "STOPPED"})[0] == 201
+    assert all(line in worker.output() for line in warnings)
+
+    change = {"partition": {"kafka_topic": "lines", "kafka_partition": 0}, "ofset": {"kafka_offset": 1}}
+    status, body = worker.call("PATCH", "/connectors/out/offsets", {"offsets": [change]})
+    assert status == 400 and "ofset" in body["message"]
+
+
 def test_the_check_reports_all_files_and_tells_when_they_need_java(tmp_path, cluster):
     def check(connector, settings):
         files = Worker(tmp_path, cluster, [connector], settings).files
@@ -148,5 +181,7 @@ def test_the_check_reports_all_files_and_tells_when_they_need_java(tmp_path, clu
     assert check(sink("out.txt", topics=""), {"offset.storage.file.filename": tmp_path / "no" / "offsets"}) == (2, 2)
     assert check(sink("out.txt", **{"connector.class": "org.example.Other"}), {}) == (3, 1)
     assert check(sink("out.txt"), {"rest.extension.classes": "org.example.Login"}) == (3, 1)
+    assert check(sink("out.txt", **{"connector.class": '"FileStreamSink"'}), {}) == (2, 1)
+    assert check(sink("out.txt", **{"consumer.override.auto.offset.reset": "by_duration:PT1H"}), {}) == (3, 1)
     (tmp_path / "offsets").write_text("notes")
     assert check(sink("out.txt"), {}) == (2, 1)

@@ -1,14 +1,18 @@
 //! The traits of connectors and converters of the native worker. The worker knows them only through these,
 //! and they know the worker only through [`Context`].
 
+mod bookmark;
 mod converter;
+mod error;
 pub mod panics;
 mod plugin;
 mod sink;
 mod source;
 
 pub use async_trait::async_trait;
+pub use bookmark::{Bookmark, Gap, LogId, Logs, Start, Starts, Stored};
 pub use converter::Converter;
-pub use plugin::{About, Context, Direction, Error, Plugin, Reply, Result, Task};
+pub use error::{Error, Result, with_causes};
+pub use plugin::{About, Context, Direction, Plugin, Reply, Task};
 pub use sink::{Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
 pub use source::{Position, SourceOffsets, SourceRecord, SourceTask};

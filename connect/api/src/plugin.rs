@@ -1,29 +1,10 @@
 //! A class of connectors.
 
-use crate::{SinkTask, SourceOffsets, SourceTask};
+use crate::{Result, SinkTask, SourceOffsets, SourceTask};
 use async_trait::async_trait;
-use klamm_connect_core::{DataError, Key, Problem, Properties, Settings};
+use klamm_connect_core::{Key, Problem, Properties, Settings};
 use klamm_sdk::Cluster;
 use std::{sync::Arc, time::Duration};
-
-/// The texts appear in logs and in the status, so they contain no secret.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Error {
-    /// The worker waits, and repeats the call with the same arguments, without a limit. It shows the cause meanwhile.
-    #[error("{0}")]
-    Retriable(String),
-    /// The task has lost its state. The worker waits, drops it and starts another, which continues at the offsets.
-    #[error("{0}")]
-    Restart(String),
-    /// One record is bad.
-    #[error(transparent)]
-    Data(#[from] DataError),
-    /// The task fails until somebody restarts it.
-    #[error("{0}")]
-    Fatal(String),
-}
-
-pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
@@ -51,6 +32,7 @@ pub struct About {
 /// The worker's services for a connector and its tasks.
 #[derive(Clone)]
 pub struct Context {
+    /// Its name. With the [`LogId`](crate::LogId) of a topic it identifies the owner of what a sink writes.
     pub connector: String,
     /// The worker's cluster, with the connector's login.
     pub cluster: Cluster,

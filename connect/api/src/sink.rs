@@ -1,6 +1,6 @@
 //! A task that writes records to another system.
 
-use crate::Result;
+use crate::{Bookmark, LogId, Logs, Result, Starts, Stored};
 use async_trait::async_trait;
 use klamm_connect_core::{DataError, Record};
 use std::{collections::BTreeMap, sync::Arc};
@@ -18,10 +18,21 @@ pub struct SinkRecord {
 }
 
 /// The partition and offset at which a record was read. Transformations do not change it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Origin {
     pub partition: TopicPartition,
     pub offset: i64,
+    pub log: Arc<LogId>,
+    /// The epoch of the leader that has appended the record.
+    pub leader_epoch: Option<i32>,
+}
+
+impl Origin {
+    /// The position after the record.
+    #[must_use]
+    pub fn next(&self) -> Bookmark {
+        Bookmark { log: self.log.clone(), offset: self.offset + 1, leader_epoch: self.leader_epoch }
+    }
 }
 
 /// A record that the other system does not take. The worker fails the task, or with `errors.tolerance=all` sends it to
@@ -33,13 +44,22 @@ pub struct Rejected {
     pub reason: DataError,
 }
 
-/// The worker runs each call to its end, unless it drops the task.
+/// The worker runs each call to its end, unless it drops the task. A call that takes more than 30 s shows in the
+/// status. A task does not wait out an outage itself: it returns the error, so that the status has the cause.
 #[async_trait]
 pub trait SinkTask: Send {
-    /// The task gets these partitions. It returns offsets for those whose position the other system has. The rest
+    /// The task gets these partitions. It returns bookmarks for those whose position the other system has. The rest
     /// start at the offsets of the group `connect-<name>`.
-    async fn open(&mut self, _partitions: &[TopicPartition]) -> Result<Offsets> {
-        Ok(Offsets::new())
+    async fn open(&mut self, _partitions: &Logs) -> Result<BTreeMap<TopicPartition, Stored>> {
+        Ok(BTreeMap::new())
+    }
+
+    /// Follows `open`, with all its partitions, before their first records. Each start refers to the bookmark that
+    /// `open` has returned, or else to the group's offset. A task that cannot continue there returns an error.
+    ///
+    /// Later calls have one partition whose next records have [expired](crate::Gap::Expired).
+    async fn resume(&mut self, _starts: &Starts) -> Result<()> {
+        Ok(())
     }
 
     /// The records of each partition arrive in order. While none arrive, the worker calls it each second with none.

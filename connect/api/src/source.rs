@@ -30,6 +30,17 @@ pub trait SourceTask: Send {
     /// Waits for records, or returns none after a while. The worker cancels this call only when it drops the task.
     async fn poll(&mut self) -> Result<Vec<SourceRecord>>;
 
+    /// True if `poll` may rightly wait without a limit, as for a pipe. Otherwise the status says so after 30 s.
+    fn may_wait(&self) -> bool {
+        false
+    }
+
+    /// Says why some work of the task makes no progress although its polls succeed. The worker asks after each poll,
+    /// and shows the answer in the status.
+    fn obstacle(&self) -> Option<String> {
+        None
+    }
+
     /// The brokers have acknowledged the records of one poll. `offsets` has the offset of each in its topic, or `None`
     /// if it was filtered or tolerated. Polls are reported in their order.
     async fn written(&mut self, _offsets: &[Option<i64>]) -> Result<()> {

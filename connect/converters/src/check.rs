@@ -26,7 +26,7 @@ fn check_topics(settings: &Settings) -> Option<Problem> {
         (true, true) => (common::TOPICS, "is missing. A sink needs topics or topics.regex."),
         (false, false) => (common::TOPICS_REGEX, "cannot be used together with topics"),
         _ if topics.contains(&settings.text(&common::DEAD_LETTER_TOPIC)) => {
-            (common::DEAD_LETTER_TOPIC, "is a topic that the connector reads")
+            (common::DEAD_LETTER_TOPIC.key, "is a topic that the connector reads")
         }
         _ => return None,
     };

@@ -1,12 +1,28 @@
 //! The settings that all connectors have.
 
-use crate::{Key, Type};
+use crate::{Key, Setting, SettingValue, Settings, Shape, Type};
+use std::time::Duration;
+
+/// The bad records that a task may skip.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tolerance {
+    None,
+    All,
+}
+
+impl SettingValue for Tolerance {
+    const SHAPE: Shape = Shape::Choice;
+
+    fn read(settings: &Settings, key: &Key) -> Self {
+        if settings.choice(key) == "all" { Self::All } else { Self::None }
+    }
+}
 
 pub const NAME: Key =
     Key::required("name", Type::String, "It names the connector, and is unique in its worker.");
 pub const CLASS: Key = Key::required("connector.class", Type::Class, "It selects the kind of connector.");
-pub const TASKS_MAX: Key =
-    Key::new("tasks.max", Type::Int(1, i32::MAX as i64), "1", "The greatest number of tasks.");
+pub const TASKS_MAX: Setting<usize> =
+    Key::new("tasks.max", Type::Int(1, i32::MAX as i64), "1", "The greatest number of tasks.").typed();
 pub const TASKS_MAX_ENFORCE: Key =
     Key::new("tasks.max.enforce", Type::Boolean, "true", "It has no effect: the limit always holds.");
 pub const KEY_CONVERTER: Key =
@@ -21,35 +37,40 @@ pub const TRANSFORMS: Key =
     Key::new("transforms", Type::List, "", "The names of the transformations, in their order.");
 pub const PREDICATES: Key =
     Key::new("predicates", Type::List, "", "The names of the predicates that transformations use.");
-pub const TOLERANCE: Key = Key::new(
+pub const TOLERANCE: Setting<Tolerance> = Key::new(
     "errors.tolerance",
     Type::Choice(&["none", "all"]),
     "none",
     "With `all`, a bad record is skipped.",
-);
-pub const RETRY_TIMEOUT: Key = Key::new(
+)
+.typed();
+pub const RETRY_TIMEOUT: Setting<Duration> = Key::new(
     "errors.retry.timeout",
     Type::Long(-1, i64::MAX),
     "0",
-    "How long a failed step is repeated, in milliseconds.",
-);
-pub const RETRY_DELAY_MAX: Key = Key::new(
+    "The milliseconds after which a record is bad if its converter meets an outage. 0 and -1 set no limit.",
+)
+.typed();
+pub const RETRY_DELAY_MAX: Setting<Duration> = Key::new(
     "errors.retry.delay.max.ms",
     Type::Long(-1, i64::MAX),
     "60000",
-    "The longest pause between two attempts.",
-);
-pub const LOG_ENABLE: Key = Key::new("errors.log.enable", Type::Boolean, "false", "Logs each bad record.");
-pub const LOG_MESSAGES: Key = Key::new(
+    "The longest pause between two attempts of a converter. Pauses never exceed 5 s.",
+)
+.typed();
+pub const LOG_ENABLE: Setting<bool> =
+    Key::new("errors.log.enable", Type::Boolean, "false", "Logs each bad record.").typed();
+pub const LOG_MESSAGES: Setting<bool> = Key::new(
     "errors.log.include.messages",
     Type::Boolean,
     "false",
-    "Adds where the bad record is to the log.",
-);
+    "It has no effect: the log always says where a bad record is, and never has the record.",
+)
+.typed();
 pub const ALL: &[Key] = &[
     NAME,
     CLASS,
-    TASKS_MAX,
+    TASKS_MAX.key,
     TASKS_MAX_ENFORCE,
     KEY_CONVERTER,
     VALUE_CONVERTER,
@@ -57,31 +78,33 @@ pub const ALL: &[Key] = &[
     RELOAD,
     TRANSFORMS,
     PREDICATES,
-    TOLERANCE,
-    RETRY_TIMEOUT,
-    RETRY_DELAY_MAX,
-    LOG_ENABLE,
-    LOG_MESSAGES,
+    TOLERANCE.key,
+    RETRY_TIMEOUT.key,
+    RETRY_DELAY_MAX.key,
+    LOG_ENABLE.key,
+    LOG_MESSAGES.key,
 ];
 
 pub const TOPICS: Key = Key::new("topics", Type::List, "", "The topics to read.");
 pub const TOPICS_REGEX: Key = Key::new("topics.regex", Type::String, "", "A pattern of the topics to read.");
-pub const DEAD_LETTER_TOPIC: Key =
-    Key::new("errors.deadletterqueue.topic.name", Type::String, "", "The topic for bad records.");
-pub const DEAD_LETTER_REPLICAS: Key = Key::new(
+pub const DEAD_LETTER_TOPIC: Setting<Option<String>> =
+    Key::new("errors.deadletterqueue.topic.name", Type::String, "", "The topic for bad records.").typed();
+pub const DEAD_LETTER_REPLICAS: Setting<i16> = Key::new(
     "errors.deadletterqueue.topic.replication.factor",
     Type::Int(-1, 32767),
     "3",
     "The replication factor of that topic, if the worker creates it.",
-);
-pub const DEAD_LETTER_HEADERS: Key = Key::new(
+)
+.typed();
+pub const DEAD_LETTER_HEADERS: Setting<bool> = Key::new(
     "errors.deadletterqueue.context.headers.enable",
     Type::Boolean,
     "false",
     "Adds the origin and the reason to each bad record as headers.",
-);
+)
+.typed();
 pub const SINK: &[Key] =
-    &[TOPICS, TOPICS_REGEX, DEAD_LETTER_TOPIC, DEAD_LETTER_REPLICAS, DEAD_LETTER_HEADERS];
+    &[TOPICS, TOPICS_REGEX, DEAD_LETTER_TOPIC.key, DEAD_LETTER_REPLICAS.key, DEAD_LETTER_HEADERS.key];
 
 pub const TOPIC_GROUPS: Key =
     Key::new("topic.creation.groups", Type::List, "", "The names of the groups of settings for new topics.");

@@ -14,6 +14,7 @@ mod record;
 mod schema;
 mod settings;
 mod spelling;
+mod typed;
 mod value;
 mod worker_file;
 
@@ -21,4 +22,5 @@ pub use record::{Header, Record};
 pub use schema::{Field, Kind, Logical, Schema, SchemaRef};
 pub use settings::{Fallback, Key, Problem, Properties, Settings, Severity, Type};
 pub use spelling::{misspelled_class, misspelled_settings, nearest, resolve_class, unknown_settings};
+pub use typed::{Setting, SettingValue, Shape};
 pub use value::{Data, DataError, Struct, Value};

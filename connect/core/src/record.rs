@@ -1,6 +1,6 @@
 //! A record between a converter and a connector.
 
-use crate::Data;
+use crate::{Data, Struct, Value};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -19,4 +19,24 @@ pub struct Record {
 pub struct Header {
     pub name: String,
     pub data: Data,
+}
+
+impl Record {
+    /// An estimate of the bytes that it takes in memory, without its schemas, which records share.
+    #[must_use]
+    pub fn memory(&self) -> usize {
+        let headers = self.headers.iter().map(|header| header.name.len() + memory(&header.data.value));
+        size_of::<Self>() + memory(&self.key.value) + memory(&self.value.value) + headers.sum::<usize>()
+    }
+}
+
+fn memory(value: &Value) -> usize {
+    let own = match value {
+        Value::String(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Array(values) | Value::Struct(Struct { values, .. }) => values.iter().map(memory).sum(),
+        Value::Map(entries) => entries.iter().map(|(key, value)| memory(key) + memory(value)).sum(),
+        _ => 0,
+    };
+    size_of::<Value>() + own
 }

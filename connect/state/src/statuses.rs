@@ -56,9 +56,10 @@ impl Table for Statuses {
 }
 
 impl Statuses {
+    /// Includes those that are starting.
     pub fn running_tasks<'a>(&'a self, connector: &'a str) -> impl Iterator<Item = (&'a Job, &'a Status)> {
         let tasks = self.jobs.range(Job::new(connector, Some(0))..=Job::new(connector, Some(u32::MAX)));
-        tasks.filter(|(_, status)| status.state == State::Running)
+        tasks.filter(|(_, status)| matches!(status.state, State::Running | State::Restarting))
     }
 
     #[must_use]

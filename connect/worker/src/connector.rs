@@ -1,7 +1,8 @@
 //! The job of a connector: it keeps the stored tasks equal to those that its plug-in defines.
 
 use crate::{
-    job::{Run, retry},
+    job::Run,
+    retry::{BROKERS, CONNECTOR, retry},
     status,
     worker::Resolved,
 };
@@ -28,9 +29,9 @@ async fn define_tasks(run: &Run) -> Result<()> {
     let state = if spec.target == Target::Paused { State::Paused } else { State::Running };
     let Resolved { plugin, settings, context } =
         worker.resolve(&job.connector, &job.connector, &spec.config)?;
-    let most = settings.number(&common::TASKS_MAX) as usize;
+    let most = settings.read(&common::TASKS_MAX);
     loop {
-        let tasks = retry!(run, plugin.tasks(&settings, &context, most))?;
+        let tasks = retry!(run, CONNECTOR, plugin.tasks(&settings, &context, most))?;
         let tasks: Vec<_> = tasks.into_iter().map(|own| Configs::task_config(&spec.config, own)).collect();
         store(run, &tasks).await?;
         let interval = plugin.refresh_interval(&settings).unwrap_or(Duration::MAX);
@@ -43,7 +44,8 @@ async fn keep(run: &Run, tasks: &[Arc<Properties>], state: State) -> Result<()> 
     let mut configs = run.worker.configs.watch();
     loop {
         store(run, tasks).await?;
-        run.report(state, None);
+        run.report(state);
+        run.confirm_progress();
         sleep(REWRITE_AFTER).await;
         if configs.changed().await.is_err() {
             return pending().await;
@@ -58,7 +60,7 @@ async fn store(run: &Run, tasks: &[Arc<Properties>]) -> Result<()> {
     };
     if is_needed(&configs.read()) {
         let entries = Configs::put_tasks(name, tasks);
-        retry!(run, configs.write(&entries))?;
+        retry!(run, BROKERS, configs.write(&entries))?;
         tracing::info!(tasks = tasks.len(), "the connector has defined its tasks");
     }
     Ok(())

@@ -4,7 +4,7 @@ use crate::{
     Plugins,
     check::{check_connector, is_error, java_only},
     rest::initial_state,
-    settings::{OFFSET_FILE, Providers, WorkerSettings, clients},
+    settings::{OFFSET_FILE, Providers, WorkerSettings, clients, unused},
     store::OffsetStore,
 };
 use klamm_connect_converters::{check_converters, missing_classes};
@@ -125,6 +125,9 @@ fn check_worker_file(file: &mut File) -> WorkerSettings {
     add(file, check_worker(&mut values));
     let settings = WorkerSettings { values, providers };
     add(file, settings.check());
+    let mut unused = unused::of_worker(&settings.values);
+    unused.retain(|new| file.problems.iter().all(|old| old.key != new.key));
+    add(file, unused);
     add(file, check_converters(&settings.values));
     match clients::connect(&settings.values, "") {
         Ok(_) => add(file, clients::check(&settings.values, None)),

@@ -12,7 +12,7 @@ use klamm_connect_api::{Error, Result};
 use klamm_connect_state::{Jobs, assign};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{GroupMember, GroupProtocol};
-use klamm_types::{Bytes, Str};
+use klamm_types::{Backoff, Bytes, Str};
 use serde::{Deserialize, Serialize};
 use std::{sync::Arc, time::Duration};
 use tokio::{
@@ -39,11 +39,14 @@ pub struct Group {
     confirmed: watch::Sender<Instant>,
 }
 
+/// The pauses stay well below a session, after which the worker loses its jobs.
+const REJOIN: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(1));
+
 impl Group {
     pub fn of(worker: &Arc<Worker>) -> Option<Self> {
         let values = &worker.settings.values;
         let member = GroupMember::new(&worker.cluster, worker.settings.group()?.into(), Vec::new())
-            .with_timeouts(values.millis(&SESSION_TIMEOUT), values.millis(&REBALANCE_TIMEOUT));
+            .with_timeouts(values.read(&SESSION_TIMEOUT), values.read(&REBALANCE_TIMEOUT));
         Some(Self {
             worker: worker.clone(),
             member,
@@ -56,13 +59,14 @@ impl Group {
     pub async fn take_part(&mut self, share: &watch::Sender<Share>, running: &watch::Sender<Jobs>) -> String {
         let (worker, confirmed) = (self.worker.clone(), self.confirmed.subscribe());
         let generations = async {
+            let mut backoff = REJOIN;
             loop {
                 match self.generation(share, running).await {
-                    Ok(()) => {}
+                    Ok(()) => backoff.reset(),
                     Err(Error::Restart(_)) => sleep(Duration::from_millis(20)).await,
                     Err(Error::Retriable(cause)) => {
                         tracing::warn!(cause, "the worker cannot join its group");
-                        sleep(Duration::from_secs(1)).await;
+                        sleep(worker.next_pause(&mut backoff)).await;
                     }
                     Err(error) => return error.to_string(),
                 }
@@ -93,7 +97,7 @@ impl Group {
         let own: Jobs = decode(&self.member.sync_group(PROTOCOL, shares).await.map_err(error)?)?;
         self.confirmed.send_replace(sent);
         let (values, confirmed) = (&worker.settings.values, self.confirmed.clone());
-        let (interval, session) = (values.millis(&HEARTBEAT_INTERVAL), values.millis(&SESSION_TIMEOUT));
+        let (interval, session) = (values.read(&HEARTBEAT_INTERVAL), values.read(&SESSION_TIMEOUT));
         let heartbeat = Heartbeat::start(self.member.clone(), interval, session, move |sent| {
             _ = confirmed.send_replace(sent)
         });
@@ -135,7 +139,7 @@ async fn watch_session(
     mut confirmed: watch::Receiver<Instant>,
     share: &watch::Sender<Share>,
 ) -> String {
-    let session = worker.settings.values.millis(&SESSION_TIMEOUT);
+    let session = worker.settings.values.read(&SESSION_TIMEOUT);
     while confirmed.changed().await.is_ok() {
         let end = *confirmed.borrow_and_update() + session;
         tokio::select! {

@@ -5,6 +5,7 @@
 //!
 //! [`Plugin`]: klamm_connect_api::Plugin
 
+mod bugs;
 mod check;
 mod connector;
 mod files;
@@ -13,13 +14,17 @@ mod heartbeat;
 mod job;
 mod loggers;
 mod metrics;
+mod progress;
 mod rest;
+mod retry;
 mod serve;
 mod settings;
 mod status;
 mod store;
 mod supervisor;
 mod task;
+#[cfg(test)]
+mod tests;
 mod worker;
 
 pub use files::{Checked, Refusal};

@@ -57,6 +57,12 @@ impl Loggers {
         Self { filter, levels: Mutex::new(levels.collect()), environment }
     }
 
+    #[cfg(test)]
+    pub(crate) fn detached() -> Self {
+        let (_, filter) = reload::Layer::new(EnvFilter::default());
+        Self { filter, levels: Mutex::default(), environment: String::new() }
+    }
+
     pub(crate) fn is_level(level: &str) -> bool {
         directive(ROOT, level).is_some()
     }

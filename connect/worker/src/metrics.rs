@@ -28,6 +28,8 @@ pub struct TaskMetrics {
     pub skipped: u64,
     pub dead_letters: u64,
     pub retries: u64,
+    pub gaps: u64,
+    pub has_cause: bool,
 }
 
 impl TaskMetrics {
@@ -74,6 +76,12 @@ const FAMILIES: &[Family] = &[
     ("sink_task_sink_record_send_rate", SINK, "Records that the sink took per second", TaskMetrics::rate),
     ("sink_task_lag", SINK, "Records that the sink has not got, at the last fetch", |task| {
         task.pending as f64
+    }),
+    ("sink_task_gap_total", SINK, "Times that a log had expired, was cut or was created again", |task| {
+        task.gaps as f64
+    }),
+    ("task_stalled", None, "1 while the status has a cause for a lack of progress", |task| {
+        u8::from(task.has_cause).into()
     }),
     ("task_error_total_record_failures", None, "Bad records", |task| task.failures as f64),
     ("task_error_total_records_skipped", None, "Bad records that were tolerated", |task| task.skipped as f64),

@@ -12,6 +12,7 @@ use crate::{
 };
 use klamm_connect_api::{Error, Result};
 use klamm_connect_state::Configs;
+use klamm_types::Backoff;
 use std::{future::pending, sync::Arc, time::Duration};
 use tokio::{
     sync::watch,
@@ -49,6 +50,7 @@ pub async fn serve(checked: Checked, loggers: Loggers, stop: CancellationToken) 
 
 async fn start(worker: &Worker, connectors: &[NewConnector]) -> Result<()> {
     let (began, mut last) = (Instant::now(), String::new());
+    let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_millis(500));
     loop {
         match open(worker, connectors).await {
             Err(Error::Retriable(cause))
@@ -58,7 +60,7 @@ async fn start(worker: &Worker, connectors: &[NewConnector]) -> Result<()> {
                     tracing::warn!(cause, "the worker waits for the brokers of bootstrap.servers");
                 }
                 last = cause;
-                sleep(Duration::from_millis(250)).await;
+                sleep(worker.next_pause(&mut backoff)).await;
             }
             outcome => return outcome,
         }

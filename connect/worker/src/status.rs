@@ -4,6 +4,7 @@
 //! the worker that runs a job writes its status again whenever the stored one differs.
 
 use crate::{
+    retry::BACKOFF,
     settings::TOPIC_TRACKING,
     worker::{Health, Worker, now_ms},
 };
@@ -33,12 +34,14 @@ pub struct Publisher {
 impl Publisher {
     pub async fn run(&mut self, worker: &Worker) {
         let (mut reports, mut stored) = (worker.reports.subscribe(), worker.statuses.watch());
+        let mut backoff = BACKOFF;
         loop {
             if let Err(error) = self.publish(worker).await {
                 tracing::warn!(%error, "the statuses cannot be stored");
-                sleep(4 * CORRECTION_DELAY).await;
+                sleep(worker.next_pause(&mut backoff)).await;
                 continue;
             }
+            backoff.reset();
             tokio::select! {
                 _ = reports.changed() => {}
                 _ = async { sleep(CORRECTION_DELAY).await; stored.changed().await } => {}
@@ -77,7 +80,7 @@ impl Publisher {
 pub fn track_topic(worker: &Worker, job: &Job, topic: &str) {
     let is_known =
         worker.statuses.read().topics.get(&job.connector).is_some_and(|topics| topics.contains(topic));
-    if !is_known && worker.settings.values.flag(&TOPIC_TRACKING) {
+    if !is_known && worker.settings.values.read(&TOPIC_TRACKING) {
         worker.reports.send_if_modified(|reports| reports.new_topics.insert((job.clone(), topic.to_owned())));
     }
 }

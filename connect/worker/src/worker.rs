@@ -7,12 +7,18 @@ use crate::{
     settings::{CONFIG_STORAGE, OFFSET_FILE, OFFSET_STORAGE, STATUS_STORAGE, WorkerSettings, clients},
     status::Reports,
     store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
+    task::{Clients, KafkaClients},
 };
 use klamm_connect_api::{Context, Direction, Error, Plugin, Result};
 use klamm_connect_core::{Problem, Properties, Settings, common, misspelled_class, nearest, resolve_class};
 use klamm_connect_state::{Configs, Statuses};
 use klamm_sdk::Cluster;
-use std::sync::{Arc, OnceLock};
+use klamm_types::Backoff;
+use klamm_world::Entropy;
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 use tokio::sync::{Mutex, watch};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -55,6 +61,8 @@ pub struct Worker {
     pub settings: WorkerSettings,
     pub plugins: Plugins,
     pub cluster: Cluster,
+    pub clients: Box<dyn Clients>,
+    pub entropy: Arc<dyn Entropy>,
     pub cluster_id: OnceLock<String>,
     pub configs: Store<Configs>,
     pub statuses: Store<Statuses>,
@@ -96,6 +104,8 @@ impl Worker {
             configs: Store::new(topic(CONFIG_STORAGE)),
             statuses: Store::new(topic(STATUS_STORAGE)),
             offsets: Arc::new(OffsetStore::new(topic(OFFSET_STORAGE), file)),
+            clients: Box::new(KafkaClients),
+            entropy: klamm_world::real::world().entropy,
             cluster_id: OnceLock::new(),
             reports: watch::Sender::default(),
             metrics: Metrics::default(),
@@ -113,13 +123,13 @@ impl Worker {
     pub fn resolve(&self, connector: &str, user: &str, config: &Properties) -> Result<Resolved> {
         let (settings, problems) = self.settings.providers.resolve(config);
         if !problems.is_empty() {
-            return Err(fatal(problems));
+            return Err(problems.into());
         }
-        let plugin = self.plugins.of(&settings.0).map_err(|problem| fatal(vec![problem]))?.clone();
+        let plugin = self.plugins.of(&settings.0)?.clone();
         // A Java worker may have stored the settings, so that they have passed no check of ours.
         let problems = java_only(Some(plugin.as_ref()), &settings);
         if !problems.is_empty() {
-            return Err(fatal(problems));
+            return Err(problems.into());
         }
         let client =
             if plugin.about().direction == Direction::Sink { clients::CONSUMER } else { clients::PRODUCER };
@@ -142,15 +152,18 @@ impl Worker {
             .map_err(Error::Fatal)
     }
 
+    /// Shortens the pause by up to a half, so that tasks which have met the same outage do not return together.
+    pub fn next_pause(&self, backoff: &mut Backoff) -> Duration {
+        let mut random = [0];
+        self.entropy.fill(&mut random);
+        backoff.next_pause().mul_f64(1.0 - f64::from(random[0]) / 512.0)
+    }
+
     /// The consumer group of a sink.
     pub fn group_of(&self, name: &str, connector: &Settings) -> klamm_types::Str {
         let group = self.client_settings(connector, clients::CONSUMER).0.remove("group.id");
         group.unwrap_or_else(|| format!("connect-{name}")).trim().into()
     }
-}
-
-pub fn fatal(problems: Vec<Problem>) -> Error {
-    Error::Fatal(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("; "))
 }
 
 pub fn now_ms() -> i64 {

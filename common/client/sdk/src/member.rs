@@ -1,17 +1,18 @@
 //! A member of a classic consumer group. It uses the assignor `range`, so it can share a group with Kafka's consumers.
 
-use crate::{Cluster, PartitionKey, Result, assigned_topics::AssignedTopics};
+use crate::{Cluster, PartitionKey, Result, assigned_topics::AssignedTopics, no_result, reset::BY_NAME};
 use klamm_client::{
     ClientError, Offsets, check_error_code,
     consumer_protocol::{decode, encode},
 };
 use klamm_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, ErrorCode, HeartbeatRequest, JoinGroupRequest,
-    LeaveGroupRequest, Request, SyncGroupRequest, consumer_protocol_assignment::TopicPartition,
-    join_group_request::JoinGroupRequestProtocol, leave_group_request::MemberIdentity,
+    LeaveGroupRequest, OffsetFetchRequest, Request, SyncGroupRequest,
+    consumer_protocol_assignment::TopicPartition, join_group_request::JoinGroupRequestProtocol,
+    leave_group_request::MemberIdentity, offset_fetch_request::OffsetFetchRequestGroup,
     sync_group_request::SyncGroupRequestAssignment,
 };
-use klamm_types::{BrokerId, Bytes, Mutant, Offset, PartitionIndex, Str};
+use klamm_types::{BrokerId, Bytes, LeaderEpoch, Mutant, Offset, PartitionIndex, Str};
 use klamm_world::BoxFuture;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,6 +24,23 @@ const REPEAT_AFTER: Duration = Duration::from_secs(10);
 const CONSUMER: GroupProtocol = GroupProtocol { kind: "consumer", name: "range" };
 
 type Assignment = Vec<(PartitionKey, Option<Offset>)>;
+
+/// A committed offset, with what the coordinator keeps beside it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Commit {
+    pub offset: Offset,
+    pub leader_epoch: LeaderEpoch,
+    pub metadata: Str,
+}
+
+pub type Commits = BTreeMap<PartitionKey, Commit>;
+
+impl Commit {
+    pub(crate) fn of_all(offsets: &Offsets) -> Commits {
+        let plain = |offset| Self { offset, leader_epoch: LeaderEpoch::NONE, metadata: Str::default() };
+        offsets.iter().map(|(key, offset)| (key.clone(), plain(*offset))).collect()
+    }
+}
 
 /// All members of a group have the same.
 #[derive(Clone, Copy, Debug)]
@@ -229,8 +247,37 @@ impl GroupMember {
     }
 
     pub fn commit<'a>(&'a self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { self.put_commits(&Commit::of_all(offsets)).await })
+    }
+
+    pub fn put_commits<'a>(&'a self, commits: &'a Commits) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.cluster.commit(self.coordinator, &self.group, (&self.id, self.generation), commits))
+    }
+
+    /// Returns all commits of the group. It makes one attempt.
+    pub fn commits(&self) -> BoxFuture<'_, Result<Commits>> {
         Box::pin(async move {
-            self.cluster.commit(self.coordinator, &self.group, (&self.id, self.generation), offsets).await
+            let group =
+                OffsetFetchRequestGroup { group_id: self.group.clone(), topics: None, ..Default::default() };
+            let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
+            let mut response =
+                self.cluster.pool.exchange(Some(self.coordinator), &request, BY_NAME, Duration::ZERO).await?;
+            let found =
+                response.groups.pop().ok_or_else(|| no_result(format!("offsets of group {}", self.group)))?;
+            self.check(found.error_code, "read the offsets of")?;
+
+            let mut commits = Commits::new();
+            for topic in found.topics {
+                for one in topic.partitions.into_iter().filter(|one| one.committed_offset >= 0) {
+                    let commit = Commit {
+                        offset: Offset(one.committed_offset),
+                        leader_epoch: LeaderEpoch(one.committed_leader_epoch),
+                        metadata: one.metadata.unwrap_or_default(),
+                    };
+                    commits.insert((topic.name.clone(), PartitionIndex(one.partition_index)), commit);
+                }
+            }
+            Ok(commits)
         })
     }
 

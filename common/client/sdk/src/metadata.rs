@@ -148,7 +148,11 @@ impl Cluster {
 
     /// Looks up the leaders again, and checks that no replica knows a later one. A silent replica is an error too: a
     /// broker with current metadata soon stops listing it, and one that is cut off from the cluster does not.
-    pub(crate) async fn confirm_leaders(&self, partitions: &[PartitionKey]) -> Result<()> {
+    pub fn confirm_leaders<'a>(&'a self, partitions: &'a [PartitionKey]) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.compare_leaders(partitions))
+    }
+
+    async fn compare_leaders(&self, partitions: &[PartitionKey]) -> Result<()> {
         let mut names: Vec<Str> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
         names.dedup();
         let metadata = self.metadata(Some(&names)).await?;

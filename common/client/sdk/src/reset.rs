@@ -1,6 +1,6 @@
 //! Changes of a group's offsets.
 
-use crate::{Cluster, PartitionKey, Result, Watermarks, by_topic, refused};
+use crate::{Cluster, Commit, Commits, PartitionKey, Result, Watermarks, by_topic, refused};
 use klamm_client::{Offsets, Position, check_error_code};
 use klamm_protocol::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, ErrorCode, OffsetCommitRequest,
@@ -16,8 +16,8 @@ use klamm_types::{BrokerId, Mutant, Offset, Str};
 use klamm_world::BoxFuture;
 use std::time::Duration;
 
-/// Last version of OffsetCommit that has topic names instead of ids.
-const BY_NAME: i16 = 9;
+/// Last version of OffsetCommit and OffsetFetch that has topic names instead of ids.
+pub(crate) const BY_NAME: i16 = 9;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResetTo {
@@ -123,7 +123,9 @@ impl Cluster {
             let coordinator = self.client().coordinator(group).await?;
             let outcome = match is_shared {
                 true => self.alter_share_offsets(coordinator, group, offsets).await,
-                false => self.commit(coordinator, group, (&Str::default(), -1), offsets).await,
+                false => {
+                    self.commit(coordinator, group, (&Str::default(), -1), &Commit::of_all(offsets)).await
+                }
             };
             match outcome {
                 // A group with members accepts commits only from them.
@@ -146,11 +148,16 @@ impl Cluster {
         coordinator: BrokerId,
         group: &Str,
         (member, generation): (&Str, i32),
-        offsets: &Offsets,
+        commits: &Commits,
     ) -> Result<()> {
-        let partitions = offsets.iter().map(|((topic, index), offset)| {
-            let (partition_index, committed_offset) = (index.0, offset.0);
-            (topic, OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() })
+        let partitions = commits.iter().map(|((topic, index), commit)| {
+            let partition = OffsetCommitRequestPartition {
+                partition_index: index.0,
+                committed_offset: commit.offset.0,
+                committed_leader_epoch: commit.leader_epoch.0,
+                committed_metadata: Some(commit.metadata.clone()),
+            };
+            (topic, partition)
         });
         let topic = |name, partitions| OffsetCommitRequestTopic { name, partitions, ..Default::default() };
         let request = OffsetCommitRequest {

@@ -98,7 +98,7 @@ impl Config {
     /// The key without the extension. It has the topic that was read, so that topics which a transformation gives
     /// the same name do not overwrite each other.
     pub fn stem(&self, folder: &str, first: &Origin) -> String {
-        let Origin { partition: (topic, partition), offset } = first;
+        let Origin { partition: (topic, partition), offset, .. } = first;
         let Self { delimiter, pad, .. } = self;
         format!("{folder}/{topic}{delimiter}{partition}{delimiter}{offset:0pad$}")
     }

@@ -11,8 +11,8 @@ use klamm_connect_core::DataError;
 use std::mem::take;
 
 pub struct Partition {
-    /// The plan that the bucket had when the task got the partition.
-    inherited: Plan,
+    /// The plan that the bucket had when the task got the partition, with the present history.
+    pub inherited: Plan,
     /// The records of the inherited plan.
     repeated: Batch,
     open: Batch,
@@ -52,6 +52,7 @@ impl Partition {
     pub fn push(&mut self, config: &Config, sink_record: &SinkRecord, now: i64) -> Result<(), DataError> {
         let SinkRecord { record, origin } = sink_record;
         self.next = origin.offset + 1;
+        self.inherited.history.leader_epoch = origin.leader_epoch;
         let is_tombstone = record.value.value.is_null();
         if self.is_written(origin.offset) || (is_tombstone && config.tombstones == Tombstones::Ignore) {
             return Ok(());
@@ -83,7 +84,8 @@ impl Partition {
         if time.is_some_and(|time| self.is_older(config, time)) {
             self.complete_open();
         }
-        let stem = || config.stem(&folder, origin);
+        let suffix = self.inherited.history.suffix(origin.offset);
+        let stem = || config.stem(&folder, origin) + &suffix;
         let mut pushed = self.open.push(config, &folder, stem, record, origin.offset);
         if matches!(pushed, Err(Refusal::OtherSchema)) {
             // A record that is bad in any object does not end the batch.
@@ -125,6 +127,16 @@ impl Partition {
         }
     }
 
+    pub fn is_repeating(&self) -> bool {
+        self.repeated.records > 0
+    }
+
+    /// The bucket has all objects of the inherited plan, so its records are not needed.
+    pub fn end_repetition(&mut self) {
+        self.repeated = Batch::default();
+        self.inherited.runs.clear();
+    }
+
     pub fn open_bytes(&self) -> usize {
         self.open.bytes
     }
@@ -145,7 +157,11 @@ impl Partition {
             });
         }
         let start = self.complete.first()?.start()?;
-        let mut plan = Plan { topic_id: self.inherited.topic_id.clone(), ..Plan::default() };
+        let mut plan = Plan {
+            topic_id: self.inherited.topic_id.clone(),
+            history: self.inherited.history.clone(),
+            ..Plan::default()
+        };
         let mut files = Vec::new();
         for batch in self.complete.drain(..) {
             plan.runs.extend(batch.runs.iter().map(|&(offset, position)| (offset, files.len() + position)));

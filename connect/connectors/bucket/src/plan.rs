@@ -9,7 +9,11 @@
 //! is replaced only after all its objects exist. It divides the records in the plan as the plan says, and writes the
 //! objects that are missing. So an offset has one object for ever. A task that has lost the partition without knowing
 //! it either fails in step 2, or writes an object with the same name and the same records as its successor.
+//!
+//! If the log has lost records that the bucket has, the plan ends at the fork. New objects that begin at the lost
+//! offsets get the number of the fork in their names, so that they replace nothing.
 
+use klamm_connect_api::{Bookmark, LogId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +25,25 @@ pub struct Plan {
     pub files: Vec<PlannedFile>,
     /// An offset, and the position in `files` of the records from there to the next run. Ordered by offset.
     pub runs: Vec<(i64, usize)>,
+    #[serde(default)]
+    pub history: History,
+}
+
+/// The history of the log to which the offsets of a plan belong.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct History {
+    pub cluster_id: String,
+    pub leader_epoch: Option<i32>,
+    forks: u32,
+    /// No object from before the last fork begins at this offset or later.
+    lost_end: i64,
+}
+
+impl History {
+    /// The end of the stem of an object that begins at `offset`.
+    pub fn suffix(&self, offset: i64) -> String {
+        if offset < self.lost_end { format!(".fork{}", self.forks) } else { String::new() }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +54,24 @@ pub struct PlannedFile {
 }
 
 impl Plan {
+    /// `None` before the first plan.
+    pub fn bookmark(&self) -> Option<Bookmark> {
+        let log = LogId { cluster: self.history.cluster_id.clone(), topic: self.topic_id.clone() };
+        (self.end > 0).then(|| Bookmark {
+            log: log.into(),
+            offset: self.end,
+            leader_epoch: self.history.leader_epoch,
+        })
+    }
+
+    /// The bucket gets the change with the next plan. Until then each task finds the same fork.
+    pub fn fork_at(&mut self, offset: i64) {
+        self.history.forks += 1;
+        self.history.lost_end = self.history.lost_end.max(self.end);
+        self.runs.retain(|run| run.0 < offset);
+        self.end = offset;
+    }
+
     pub fn start(&self) -> i64 {
         self.runs.first().map_or(self.end, |run| run.0)
     }

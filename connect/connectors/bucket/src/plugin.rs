@@ -5,13 +5,11 @@ use crate::{
     keys,
     location::Service,
     store::within,
-    task::{BucketTask, TopicIds},
+    task::BucketTask,
 };
 use async_trait::async_trait;
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task};
 use klamm_connect_core::{Key, Problem, Settings};
-use klamm_sdk::Cluster;
-use klamm_types::Str;
 use klamm_world::ObjectError;
 use std::{sync::Arc, time::Duration};
 
@@ -104,20 +102,7 @@ impl Plugin for BucketSink {
         })?;
         let objects = self.service.open(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
         let clock = Box::new(|| jiff::Timestamp::now().as_millisecond());
-        let task =
-            BucketTask::new(config, objects, &context.connector, topic_ids(context.cluster.clone()), clock);
+        let task = BucketTask::new(config, objects, &context.connector, clock);
         Ok(Task::Sink(Box::new(task)))
     }
-}
-
-fn topic_ids(cluster: Cluster) -> TopicIds {
-    Box::new(move |name| {
-        let cluster = cluster.clone();
-        Box::pin(async move {
-            let topic = cluster.topic(&Str::from(&*name)).await;
-            topic
-                .map(|topic| topic.id.to_string())
-                .map_err(|error| Error::Retriable(format!("topic {name}: {error}")))
-        })
-    })
 }

@@ -58,6 +58,18 @@ impl Store {
         &self.plan_key
     }
 
+    /// Removes from `keys` the objects that the bucket has, up to the first that it lacks.
+    pub async fn strike_existing(&self, keys: &mut Vec<String>) -> Result<()> {
+        while let Some(key) = keys.last() {
+            match within(self.patience, self.objects.get(key, Some(0..1))).await {
+                Ok(_) => keys.pop(),
+                Err(ObjectError::NotFound) => break,
+                Err(error) => return Err(self.failure(error)),
+            };
+        }
+        Ok(())
+    }
+
     pub fn first_pending(&self) -> Option<i64> {
         self.pending.as_ref().map(|pending| pending.start)
     }

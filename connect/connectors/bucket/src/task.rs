@@ -2,21 +2,19 @@
 
 use crate::{config::Config, partition::Partition, partitioner::escape, store::Store};
 use async_trait::async_trait;
-use futures::{StreamExt, future::BoxFuture, stream};
-use klamm_connect_api::{Error, Offsets, Rejected, Result, SinkRecord, SinkTask, TopicPartition};
+use futures::{StreamExt, stream};
+use klamm_connect_api::{
+    Error, Gap, Logs, Offsets, Rejected, Result, SinkRecord, SinkTask, Starts, Stored, TopicPartition,
+};
 use klamm_world::Objects;
 use std::{collections::BTreeMap, sync::Arc};
 
 const PARALLEL_PARTITIONS: usize = 4;
 
-/// Asks the cluster for the id of a topic.
-pub type TopicIds = Box<dyn Fn(Arc<str>) -> BoxFuture<'static, Result<String>> + Send + Sync>;
-
 pub struct BucketTask {
     config: Config,
     objects: Arc<dyn Objects>,
     connector: String,
-    topic_ids: TopicIds,
     clock: Box<dyn Fn() -> i64 + Send + Sync>,
     writers: BTreeMap<TopicPartition, Writer>,
     /// The first offsets of the records that `close` has dropped.
@@ -29,6 +27,8 @@ pub struct BucketTask {
 struct Writer {
     partition: Partition,
     store: Store,
+    /// The objects of the inherited plan that may be missing. `None` after the bucket was asked.
+    unconfirmed: Option<Vec<String>>,
 }
 
 impl Writer {
@@ -44,7 +44,20 @@ impl Writer {
             self.store.begin(work).await?;
             self.store.finish().await?;
         }
+        self.skip_finished_plan().await?;
         Ok(self.first_held() != before)
+    }
+
+    /// After a reset of the offsets, all partitions repeat their last plans, each of which can fill the buffer.
+    async fn skip_finished_plan(&mut self) -> Result<()> {
+        if let Some(keys) = self.unconfirmed.as_mut().filter(|_| self.partition.is_repeating()) {
+            self.store.strike_existing(keys).await?;
+            if keys.is_empty() {
+                self.partition.end_repetition();
+            }
+            self.unconfirmed = None;
+        }
+        Ok(())
     }
 }
 
@@ -53,21 +66,10 @@ impl BucketTask {
         config: Config,
         objects: Arc<dyn Objects>,
         connector: &str,
-        topic_ids: TopicIds,
         clock: Box<dyn Fn() -> i64 + Send + Sync>,
     ) -> Self {
         let (connector, writers, dropped) = (escape(connector), BTreeMap::new(), Offsets::new());
-        Self {
-            config,
-            objects,
-            connector,
-            topic_ids,
-            clock,
-            writers,
-            dropped,
-            has_taken: false,
-            has_written: false,
-        }
+        Self { config, objects, connector, clock, writers, dropped, has_taken: false, has_written: false }
     }
 
     async fn write(&mut self) -> Result<()> {
@@ -87,7 +89,7 @@ impl BucketTask {
             let ((topic, number), offset) = (&record.origin.partition, record.origin.offset);
             let writer =
                 self.writers.get_mut(&record.origin.partition).filter(|w| w.partition.next <= offset);
-            let Some(Writer { partition, store }) = writer else {
+            let Some(Writer { partition, store, .. }) = writer else {
                 return Err(Error::Restart(format!("{topic}-{number} went back to offset {offset}")));
             };
             if partition.next == 0 && partition.is_written(offset) {
@@ -117,18 +119,45 @@ impl BucketTask {
 
 #[async_trait]
 impl SinkTask for BucketTask {
-    async fn open(&mut self, partitions: &[TopicPartition]) -> Result<Offsets> {
-        let mut ids = BTreeMap::new();
-        for partition @ (topic, number) in partitions {
-            if !ids.contains_key(topic) {
-                ids.insert(topic, (self.topic_ids)(topic.clone()).await?);
-            }
+    async fn open(&mut self, partitions: &Logs) -> Result<BTreeMap<TopicPartition, Stored>> {
+        let mut ends = BTreeMap::new();
+        for (partition @ (topic, number), log) in partitions {
             let key = format!("{}_klamm/{}/{topic}+{number}.plan", self.config.root, self.connector);
-            let (store, plan) = Store::open(self.objects.clone(), key, ids[topic].clone()).await?;
-            self.writers.insert(partition.clone(), Writer { partition: Partition::new(plan), store });
+            let (store, mut plan) = Store::open(self.objects.clone(), key, log.topic.clone()).await?;
+            ends.extend(plan.bookmark().map(|end| (partition.clone(), Stored::End(end))));
+            plan.history.cluster_id.clone_from(&log.cluster);
+
+            let keys = plan
+                .files
+                .iter()
+                .flat_map(|file| file.extensions.iter().map(|end| format!("{}{end}", file.stem)));
+            let writer = Writer { unconfirmed: Some(keys.collect()), partition: Partition::new(plan), store };
+            self.writers.insert(partition.clone(), writer);
             self.dropped.remove(partition);
         }
-        Ok(Offsets::new())
+        Ok(ends)
+    }
+
+    async fn resume(&mut self, starts: &Starts) -> Result<()> {
+        for (partition @ (topic, number), start) in starts {
+            let Some(writer) = self.writers.get_mut(partition) else { continue };
+            let plan = &mut writer.partition.inherited;
+
+            match start.gap {
+                // Without a plan, the start refers to the group's offset.
+                _ if plan.end == 0 => {}
+                None | Some(Gap::Expired { .. }) => {}
+                Some(Gap::Forked { .. }) => plan.fork_at(start.at.offset),
+                Some(Gap::Rewound { .. } | Gap::Recreated) => {
+                    return Err(Error::Fatal(format!(
+                        "{topic}-{number} has lost records that the bucket has, and it is unknown from which offset \
+                         on. Choose another topics.dir, or move the objects away and delete {}.",
+                        writer.store.plan_key()
+                    )));
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {

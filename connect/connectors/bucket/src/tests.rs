@@ -2,7 +2,9 @@
 
 use crate::{config::Config, location::Service, task::BucketTask};
 use bytes::Bytes;
-use klamm_connect_api::{Error, Offsets, Origin, SinkRecord, SinkTask, TopicPartition};
+use klamm_connect_api::{
+    Bookmark, Error, Gap, LogId, Logs, Offsets, Origin, SinkRecord, SinkTask, Start, Stored, TopicPartition,
+};
 use klamm_connect_core::{Data, Field, Kind, Record, Schema, Settings, Struct, Value};
 use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
 use std::{
@@ -96,31 +98,32 @@ fn partition() -> TopicPartition {
     ("t".into(), 0)
 }
 
-fn unopened(bucket: &Arc<Memory>, pairs: &[(&str, &str)], topic_id: &'static str) -> BucketTask {
+fn logs(topic_id: &str) -> Logs {
+    [(partition(), Arc::new(LogId { cluster: "cluster".into(), topic: topic_id.into() }))].into()
+}
+
+fn unopened(bucket: &Arc<Memory>, pairs: &[(&str, &str)]) -> BucketTask {
     let pairs = [("format.class", "JsonFormat"), ("flush.size", "1")].iter().chain(pairs);
     let settings = Settings(pairs.map(|(name, value)| (name.to_string(), value.to_string())).collect());
     let (config, clock) =
         (Config::new(Service::Any, &settings).map_err(|p| format!("{p:?}")).unwrap(), bucket.clone());
     let clock = Box::new(move || clock.0.lock().unwrap().now);
-    BucketTask::new(
-        config,
-        bucket.clone(),
-        "c",
-        Box::new(move |_| Box::pin(async move { Ok(topic_id.to_owned()) })),
-        clock,
-    )
+    BucketTask::new(config, bucket.clone(), "c", clock)
 }
 
 async fn task(bucket: &Arc<Memory>, pairs: &[(&str, &str)]) -> BucketTask {
-    let mut task = unopened(bucket, pairs, "id");
-    task.open(&[partition()]).await.unwrap();
+    let mut task = unopened(bucket, pairs);
+    task.open(&logs("id")).await.unwrap();
     task
 }
 
 fn record(offset: i64, value: Data) -> SinkRecord {
     // 2026-12-31T23:30:00Z
     let record = Record { topic: "t".into(), timestamp: Some(1_798_759_800_000), value, ..Record::default() };
-    SinkRecord { record, origin: Origin { partition: partition(), offset } }
+    SinkRecord {
+        record,
+        origin: Origin { partition: partition(), offset, leader_epoch: Some(3), ..Origin::default() },
+    }
 }
 
 fn event(offset: i64, kind: &str) -> SinkRecord {
@@ -272,8 +275,42 @@ async fn a_record_that_has_failed_a_task_is_not_skipped_by_the_next() {
 async fn a_topic_that_was_created_again_replaces_nothing() {
     let bucket = Arc::default();
     task(&bucket, &[]).await.put(&[event(0, "a")]).await.unwrap();
-    let refused = unopened(&bucket, &[], "other").open(&[partition()]).await;
+    let refused = unopened(&bucket, &[]).open(&logs("other")).await;
     assert!(matches!(refused, Err(Error::Fatal(cause)) if cause.contains("earlier topic")));
+}
+
+#[tokio::test]
+async fn the_records_after_a_fork_replace_nothing() {
+    let bucket = Arc::default();
+    task(&bucket, &[]).await.put(&[0, 1, 2].map(|offset| event(offset, "old"))).await.unwrap();
+    let at = |offset| Bookmark { log: logs("id")[&partition()].clone(), offset, leader_epoch: Some(3) };
+    let starts = |gap| [(partition(), Start { at: at(1), gap: Some(gap) })].into();
+
+    let mut forked = unopened(&bucket, &[]);
+    assert_eq!(forked.open(&logs("id")).await.unwrap()[&partition()], Stored::End(at(3)));
+    assert!(matches!(forked.resume(&starts(Gap::Rewound { from: 3 })).await, Err(Error::Fatal(_))));
+    forked.resume(&starts(Gap::Forked { from: 3 })).await.unwrap();
+    forked.put(&[event(0, "old"), event(1, "new")]).await.unwrap();
+    task(&bucket, &[]).await.put(&[1, 2, 3].map(|offset| event(offset, "new"))).await.unwrap();
+
+    let files = bucket.files();
+    let names = |kind| {
+        let own = files.iter().filter(|file| file.1.contains(kind));
+        Vec::from_iter(own.map(|file| file.0.rsplit("+000000000").next().unwrap()))
+    };
+    assert_eq!(names("old"), ["0.json", "1.json", "2.json"]);
+    assert_eq!(names("new"), ["1.fork1.json", "2.fork1.json", "3.json"]);
+}
+
+#[tokio::test]
+async fn the_records_of_a_finished_plan_are_not_held() {
+    let bucket = Arc::default();
+    let records = [0, 1, 2].map(|offset| event(offset, "a"));
+    task(&bucket, &[("flush.size", "3")]).await.put(&records).await.unwrap();
+
+    let mut repeating = task(&bucket, &[]).await;
+    repeating.put(&records[..2]).await.unwrap();
+    assert_eq!(committable(&mut repeating, 2).await, 2);
 }
 
 #[tokio::test]

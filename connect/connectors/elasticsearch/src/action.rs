@@ -153,7 +153,10 @@ mod tests {
     fn lines(settings: Settings, topic: &str, key: Value, value: Value) -> String {
         let (key, value) = (Data::schemaless(key), Data::schemaless(value));
         let record = Record { topic: topic.into(), timestamp: Some(5), key, value, ..Record::default() };
-        let record = SinkRecord { record, origin: Origin { partition: ("read".into(), 1), offset: 7 } };
+        let record = SinkRecord {
+            record,
+            origin: Origin { partition: ("read".into(), 1), offset: 7, ..Origin::default() },
+        };
         match Action::new(&Config::new(Family::Confluent, &settings).ok().unwrap(), 0, &record) {
             Ok(action) => action.map(|action| String::from_utf8(action.lines).unwrap()).unwrap_or_default(),
             Err(Refusal::Tombstone) => "tombstone".to_owned(),

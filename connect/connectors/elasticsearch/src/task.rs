@@ -39,7 +39,7 @@ struct Progress {
 
 impl Progress {
     fn refuse(&mut self, behaviour: Bad, index: usize, reason: DataError) {
-        let Origin { partition: (topic, partition), offset } = &self.origins[index];
+        let Origin { partition: (topic, partition), offset, .. } = &self.origins[index];
         match behaviour {
             Bad::Reject => self.rejected.push(Rejected { index, reason }),
             Bad::Warn => tracing::warn!(%topic, partition, offset, %reason, "skipping a record"),

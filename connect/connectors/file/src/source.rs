@@ -69,6 +69,7 @@ impl Plugin for FileSource {
         Ok(Task::Source(Box::new(Lines {
             path,
             file: None,
+            length: None,
             position,
             buffer: Vec::new(),
             partition: Arc::new(partition),
@@ -83,6 +84,8 @@ struct Lines {
     /// `None` is the standard input.
     path: Option<String>,
     file: Option<Arc<File>>,
+    /// Of a regular file, at the last read.
+    length: Option<u64>,
     /// Of the first byte in `buffer`.
     position: u64,
     buffer: Vec<u8>,
@@ -116,6 +119,16 @@ impl SourceTask for Lines {
         }
         Ok(self.take_lines())
     }
+
+    /// A pipe or a terminal has no length.
+    fn may_wait(&self) -> bool {
+        self.length.is_none()
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        let cause = "the file ends before the stored offset; reset the offsets to read it again";
+        (self.length? < self.position).then(|| cause.to_owned())
+    }
 }
 
 impl Lines {
@@ -126,15 +139,18 @@ impl Lines {
         }
         // A long line doubles the size, so that the search for its end does not take quadratic time.
         let (file, mut bytes) = (self.file.clone(), vec![0; READ_BYTES.max(self.buffer.len())]);
-        blocking(move || {
-            let count = match file {
-                Some(file) => (&*file).read(&mut bytes)?,
+        let (bytes, metadata) = blocking(move || {
+            let count = match &file {
+                Some(file) => (&**file).read(&mut bytes)?,
                 None => io::stdin().read(&mut bytes)?,
             };
             bytes.truncate(count);
-            Ok(bytes)
+            Ok((bytes, file.map(|file| file.metadata()).transpose()?))
         })
-        .await
+        .await?;
+
+        self.length = metadata.filter(|metadata| metadata.is_file()).map(|metadata| metadata.len());
+        Ok(bytes)
     }
 
     fn take_lines(&mut self) -> Vec<SourceRecord> {
@@ -171,15 +187,7 @@ fn now_ms() -> i64 {
 
 fn open(path: &str, position: u64) -> io::Result<File> {
     let mut file = File::open(path)?;
-    let metadata = file.metadata()?;
-    if metadata.is_file() {
-        if metadata.len() < position {
-            tracing::warn!(
-                path,
-                position,
-                "the file ends before the stored offset; reset the offsets to read it again"
-            );
-        }
+    if file.metadata()?.is_file() {
         file.seek(SeekFrom::Start(position))?;
     }
     Ok(file)

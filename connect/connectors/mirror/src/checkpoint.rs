@@ -27,6 +27,8 @@ pub struct Task {
     next_sync: Offset,
     /// The last one of each group and partition of the target.
     checkpoints: BTreeMap<(Str, PartitionKey), Pair>,
+    /// Why the last round has left a group out.
+    obstacle: Option<String>,
 }
 
 type Ranges = BTreeMap<PartitionKey, Watermarks>;
@@ -53,6 +55,7 @@ impl Task {
             histories: BTreeMap::new(),
             next_sync: Offset(0),
             checkpoints,
+            obstacle: None,
         })
     }
 
@@ -80,6 +83,7 @@ impl Task {
             .map_err(failed)?;
 
         let mut records = Vec::new();
+        self.obstacle = None;
         for group in source.groups().await.map_err(failed)? {
             if self.included.matches(&group.id).map_err(fatal)?
                 && !self.excluded.matches(&group.id).map_err(fatal)?
@@ -88,7 +92,9 @@ impl Task {
                 match self.translate(&group.id, &ranges).await {
                     Ok(more) => records.extend(more),
                     Err(error) => {
-                        tracing::warn!(group = %group.id, %error, "cannot translate a group's offsets")
+                        tracing::warn!(group = %group.id, %error, "cannot translate a group's offsets");
+                        self.obstacle =
+                            Some(format!("cannot translate the offsets of group {}: {error}", group.id));
                     }
                 }
             }
@@ -148,6 +154,10 @@ impl SourceTask for Task {
         let records = self.round().await?;
         self.due = Instant::now() + self.interval;
         Ok(records)
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        self.obstacle.clone()
     }
 }
 

@@ -74,6 +74,8 @@ pub struct Task {
     syncs: Option<Writer>,
     /// The source's offsets of each poll that is not yet written.
     unwritten: VecDeque<(PartitionKey, Vec<i64>)>,
+    /// The last error of the reader, until it can read all partitions again.
+    obstacle: Option<String>,
 }
 
 impl Task {
@@ -111,7 +113,7 @@ impl Task {
         let syncs = settings
             .flag(&keys::SYNCS)
             .then(|| Writer::new(syncs, names.syncs(), settings.number(&keys::LAG)));
-        Ok(Self { reader, rest: None, routes, syncs, unwritten: VecDeque::new() })
+        Ok(Self { reader, rest: None, routes, syncs, unwritten: VecDeque::new(), obstacle: None })
     }
 
     fn records(&mut self, mut rest: Rest) -> Result<Vec<SourceRecord>> {
@@ -176,13 +178,21 @@ impl SourceTask for Task {
         if self.routes.is_empty() {
             tokio::time::sleep(ReaderSettings::default().wait).await;
         }
-        match self.reader.next().await {
+
+        let fetched = self.reader.next().await;
+        let error = fetched.as_ref().err().map(ToString::to_string);
+        self.obstacle = error.or(self.obstacle.take()).filter(|_| self.reader.is_failing());
+        match fetched {
             Ok(Some(fetched)) => self.records(Rest::of(fetched)),
             Ok(None) => Ok(Vec::new()),
             // A deleted topic must not hold up the others until the next search for topics.
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(Vec::new()),
             Err(error) => Err(failed(error)),
         }
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        self.obstacle.clone()
     }
 
     async fn written(&mut self, offsets: &[Option<i64>]) -> Result<()> {

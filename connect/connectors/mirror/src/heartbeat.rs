@@ -28,4 +28,8 @@ impl SourceTask for Task {
             (self.settings.text(&keys::SOURCE_ALIAS), self.settings.text(&keys::TARGET_ALIAS));
         Ok(vec![formats::heartbeat(source, target, millis)])
     }
+
+    fn may_wait(&self) -> bool {
+        true
+    }
 }

@@ -109,7 +109,7 @@ struct Ranges {
 
 impl AsyncFileReader for Ranges {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
-        let failed = |failure: Failure| ParquetError::General(failure.to_string());
+        let failed = |failure: Failure| ParquetError::External(Box::new(failure));
         Box::pin(async move { self.store.read(&self.key, Some(range)).await.map_err(failed) })
     }
 

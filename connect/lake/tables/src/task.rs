@@ -9,7 +9,8 @@ use crate::{
     writer::Writer,
 };
 use klamm_connect_api::{
-    Context, Error, Offsets, Rejected, Result, SinkRecord, SinkTask, TopicPartition, async_trait,
+    Bookmark, Context, Error, Logs, Offsets, Rejected, Result, SinkRecord, SinkTask, Stored, TopicPartition,
+    async_trait,
 };
 use klamm_connect_core::{Data, Settings, Value};
 use klamm_sdk::Topic;
@@ -150,7 +151,7 @@ impl TableTask {
 
 #[async_trait]
 impl SinkTask for TableTask {
-    async fn open(&mut self, partitions: &[TopicPartition]) -> Result<Offsets> {
+    async fn open(&mut self, partitions: &Logs) -> Result<BTreeMap<TopicPartition, Stored>> {
         let topic = self.source.describe().await?;
         let bounds = self.source.bounds(&topic).await?;
         let upserts = match self.config.upserts {
@@ -172,9 +173,11 @@ impl SinkTask for TableTask {
         }
         let before = progress.notices();
         *progress = progress.resume(&topic.id.to_string(), &bounds);
-        let offset =
-            |partition: &TopicPartition| Some((partition.clone(), *progress.offsets.get(&partition.1)?));
-        let offsets = partitions.iter().map(offset).collect::<Option<Offsets>>();
+        let offset = |partition: &TopicPartition| {
+            let bookmark = Bookmark { offset: *progress.offsets.get(&partition.1)?, ..Bookmark::default() };
+            Some((partition.clone(), Stored::Position(bookmark)))
+        };
+        let offsets: Option<_> = partitions.keys().map(offset).collect();
         if progress.notices() != before {
             self.waiting_since.get_or_insert_with(Instant::now);
         }

@@ -60,8 +60,10 @@ pub fn job_status(worker: &Worker, job: &Job) -> Value {
     let own = worker.reports.borrow().jobs.get(job).cloned();
     let mut body = match own.or_else(|| worker.statuses.read().jobs.get(job).cloned()) {
         Some(status) => {
+            // Kafka has no status of a task that has not started.
+            let state = if status.state == State::Restarting { State::Unassigned } else { status.state };
             json!({
-                "id": job.task, "state": status.state, "worker_id": status.worker_id,
+                "id": job.task, "state": state, "worker_id": status.worker_id,
                 "version": status.version, "trace": status.trace,
             })
         }
@@ -115,6 +117,17 @@ pub fn properties(body: &Value) -> Result<Properties, Failure> {
 }
 
 pub async fn create(worker: &Worker, body: &Value) -> Answer {
+    // The last two are in the answer of a GET, which people send to another worker.
+    let known = ["name", "config", "initial_state", "tasks", "type"];
+    if let Some((field, _)) =
+        body.as_object().into_iter().flatten().find(|(field, _)| !known.contains(&field.as_str()))
+    {
+        return Err(Failure(
+            400,
+            format!("The field {field} is unknown; the body has name, config and initial_state."),
+        ));
+    }
+
     let name = body["name"].as_str().unwrap_or_default().trim();
     let target = initial_state(&body["initial_state"])
         .map_err(|reason| Failure(400, format!("initial_state {reason}")))?;
@@ -208,7 +221,7 @@ pub async fn restart(worker: &Worker, name: &str, include_tasks: bool, only_fail
 }
 
 pub fn topics(worker: &Worker, name: &str) -> Answer {
-    if !worker.settings.values.flag(&TOPIC_TRACKING) {
+    if !worker.settings.values.read(&TOPIC_TRACKING) {
         return Err(Failure(403, "Topic tracking is disabled.".to_owned()));
     }
     reply(
@@ -219,7 +232,7 @@ pub fn topics(worker: &Worker, name: &str) -> Answer {
 
 pub async fn reset_topics(worker: &Worker, name: &str) -> Answer {
     topics(worker, name)?;
-    if !worker.settings.values.flag(&TOPIC_RESET) {
+    if !worker.settings.values.read(&TOPIC_RESET) {
         return Err(Failure(403, "Topic tracking reset is disabled.".to_owned()));
     }
     forget_topics(worker, name).await?;

@@ -3,7 +3,7 @@
 use super::{Answer, Failure, Request, no_route, routes};
 use crate::{
     metrics,
-    settings::Address,
+    settings::{ADMIN_LISTENERS, Address},
     worker::{Health, Worker},
 };
 use axum::Router;
@@ -114,6 +114,11 @@ async fn route(
         segments.map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned()).collect();
     let query =
         form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
+    if path.first().is_some_and(|first| first == "admin")
+        && worker.settings.values.given(&ADMIN_LISTENERS).is_some()
+    {
+        return Err(no_route());
+    }
     prepare(&worker, &head.method, &path).await?;
 
     // axum compares the path as it is, so it gets one spelling: no empty segments, and no letters encoded.

@@ -17,7 +17,9 @@ use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::MutexGuard;
 
+/// A misspelled `offset` would remove the offset.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Change {
     partition: Position,
     offset: Option<Position>,
@@ -64,10 +66,13 @@ pub async fn get(worker: &Worker, name: &str) -> Answer {
 }
 
 pub async fn alter(worker: &Worker, name: &str, body: &Value) -> Answer {
-    let changes = Vec::<Change>::deserialize(&body["offsets"]).ok().filter(|changes| !changes.is_empty());
-    let changes = changes.ok_or_else(|| {
-        Failure(400, "The body needs `offsets`, a list of `partition` and `offset`.".to_owned())
-    })?;
+    let need = "The body needs `offsets`, a list of `partition` and `offset`";
+    let changes = Vec::<Change>::deserialize(&body["offsets"])
+        .map_err(|error| Failure(400, format!("{need}: {error}")))?;
+    if changes.is_empty() {
+        return Err(Failure(400, format!("{need}.")));
+    }
+
     let _editing = stopped(worker, name).await?;
     if let Some((cluster, group)) = group(worker, name)? {
         let changes = changes.iter().map(sink_change).collect::<Option<Vec<_>>>();

@@ -106,6 +106,8 @@ pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
     let (settings, mut problems) = check_connector(&worker.settings, &worker.plugins, &config).await;
     let outages = problems.iter().filter(|problem| problem.severity == Severity::Outage);
     let outages: Vec<String> = outages.map(ToString::to_string).collect();
+    let warnings = problems.iter().filter(|problem| problem.severity == Severity::Warning);
+    let warnings: Vec<String> = warnings.map(ToString::to_string).collect();
 
     problems.retain(is_error);
     let value = |name: &str, value: Option<&str>, recommended: &[&str]| {
@@ -131,7 +133,7 @@ pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
         200,
         json!({
             "name": plugin.about().classes[0], "error_count": problems.len(),
-            "groups": ["Common", "Connector"], "configs": configs, "outages": outages,
+            "groups": ["Common", "Connector"], "configs": configs, "outages": outages, "warnings": warnings,
         }),
     )
 }

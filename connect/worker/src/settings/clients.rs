@@ -1,11 +1,13 @@
 //! The settings of Kafka's clients. Those of the worker apply to all, `producer.` and the like override them, and a
 //! connector's `producer.override.` and the like override both.
 
+use super::unused;
 use klamm_auth::ClientSettings;
 use klamm_client::ClientError;
 use klamm_connect_api::Error;
-use klamm_connect_core::{Key, Problem, Settings, Type};
+use klamm_connect_core::{Key, Problem, Setting, SettingValue, Settings, Shape, Type};
 use klamm_sdk::Cluster;
+use std::time::Duration;
 
 const POSITIVE: Type = Type::Int(1, i32::MAX as i64);
 
@@ -15,57 +17,131 @@ pub const POLICY: Key = Key::new(
     "All",
     "The settings of clients that a connector may override.",
 );
-const ALLOWLIST: Key =
+pub(super) const ALLOWLIST: Key =
     Key::optional("connector.client.config.override.allowlist", Type::List, "For the policy Allowlist.");
 const BOOTSTRAP: Key = Key::new("bootstrap.servers", Type::List, "localhost:9092", "The brokers.");
-const TIMEOUT: Key = Key::new("request.timeout.ms", POSITIVE, "30000", "For a response.");
-pub const METADATA_AGE: Key =
-    Key::new("metadata.max.age.ms", Type::Long(0, i64::MAX), "10000", "Until new partitions are seen.");
+pub(super) const TIMEOUT: Setting<Duration> =
+    Key::new("request.timeout.ms", POSITIVE, "30000", "For a response.").typed();
+pub const METADATA_AGE: Setting<Duration> =
+    Key::new("metadata.max.age.ms", Type::Long(0, i64::MAX), "10000", "Until new partitions are seen.")
+        .typed();
 pub const COMPRESSION: Key = Key::new(
     "compression.type",
     Type::Choice(&["none", "gzip", "snappy", "lz4", "zstd"]),
     "none",
     "Of batches.",
 );
-pub const BATCH_BYTES: Key = Key::new("batch.size", Type::Int(0, i32::MAX as i64), "524288", "Of a batch.");
-pub const RECORD_BYTES: Key = Key::new("max.request.size", POSITIVE, "1048576", "Of a record.");
-pub const RESET: Key = Key::new(
+pub const BATCH_BYTES: Setting<usize> =
+    Key::new("batch.size", Type::Int(0, i32::MAX as i64), "524288", "Of a batch.").typed();
+pub const RECORD_BYTES: Setting<usize> =
+    Key::new("max.request.size", POSITIVE, "1048576", "Of a record.").typed();
+const RESET: Setting<Reset> = Key::new(
     "auto.offset.reset",
     Type::Choice(&["earliest", "latest", "none"]),
     "earliest",
     "Without an offset.",
-);
-pub const ISOLATION: Key = Key::new(
+)
+.typed();
+const ISOLATION: Setting<Isolation> = Key::new(
     "isolation.level",
     Type::Choice(&["read_uncommitted", "read_committed"]),
     "read_uncommitted",
     "Of transactions.",
-);
-pub const POLL_RECORDS: Key = Key::new("max.poll.records", POSITIVE, "500", "In one call of a sink.");
-pub const POLL_INTERVAL: Key = Key::new("max.poll.interval.ms", POSITIVE, "300000", "For all tasks to join.");
-pub const SESSION_TIMEOUT: Key =
-    Key::new("session.timeout.ms", POSITIVE, "45000", "Until a silent task loses its partitions.");
-pub const HEARTBEAT_INTERVAL: Key =
-    Key::new("heartbeat.interval.ms", POSITIVE, "1000", "Between heartbeats.");
-pub const FETCH_BYTES: Key = Key::new("fetch.max.bytes", POSITIVE, "4194304", "Of a response.");
-pub const PARTITION_BYTES: Key =
-    Key::new("max.partition.fetch.bytes", POSITIVE, "1048576", "Of a partition in it.");
+)
+.typed();
+const POLL_RECORDS: Setting<usize> =
+    Key::new("max.poll.records", POSITIVE, "500", "In one call of a sink.").typed();
+const POLL_INTERVAL: Setting<Duration> =
+    Key::new("max.poll.interval.ms", POSITIVE, "300000", "For all tasks to join.").typed();
+const SESSION_TIMEOUT: Setting<Duration> =
+    Key::new("session.timeout.ms", POSITIVE, "45000", "Until a silent task loses its partitions.").typed();
+const HEARTBEAT_INTERVAL: Setting<Duration> =
+    Key::new("heartbeat.interval.ms", POSITIVE, "1000", "Between heartbeats.").typed();
+const FETCH_BYTES: Setting<i32> = Key::new("fetch.max.bytes", POSITIVE, "4194304", "Of a response.").typed();
+const PARTITION_BYTES: Setting<i32> =
+    Key::new("max.partition.fetch.bytes", POSITIVE, "1048576", "Of a partition in it.").typed();
+const EXCLUDES_INTERNAL: Setting<bool> =
+    Key::new("exclude.internal.topics", Type::Boolean, "true", "From topics.regex.").typed();
 
-const KEYS: &[Key] = &[
-    TIMEOUT,
-    METADATA_AGE,
+pub(super) const KEYS: &[Key] = &[
+    EXCLUDES_INTERNAL.key,
+    TIMEOUT.key,
+    METADATA_AGE.key,
     COMPRESSION,
-    BATCH_BYTES,
-    RECORD_BYTES,
-    RESET,
-    ISOLATION,
-    POLL_RECORDS,
-    POLL_INTERVAL,
-    SESSION_TIMEOUT,
-    HEARTBEAT_INTERVAL,
-    FETCH_BYTES,
-    PARTITION_BYTES,
+    BATCH_BYTES.key,
+    RECORD_BYTES.key,
+    RESET.key,
+    ISOLATION.key,
+    POLL_RECORDS.key,
+    POLL_INTERVAL.key,
+    SESSION_TIMEOUT.key,
+    HEARTBEAT_INTERVAL.key,
+    FETCH_BYTES.key,
+    PARTITION_BYTES.key,
 ];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reset {
+    Earliest,
+    Latest,
+    None,
+}
+
+impl SettingValue for Reset {
+    const SHAPE: Shape = Shape::Choice;
+
+    fn read(settings: &Settings, key: &Key) -> Self {
+        match settings.choice(key) {
+            "latest" => Self::Latest,
+            "none" => Self::None,
+            _ => Self::Earliest,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Isolation {
+    Uncommitted,
+    Committed,
+}
+
+impl SettingValue for Isolation {
+    const SHAPE: Shape = Shape::Choice;
+
+    fn read(settings: &Settings, key: &Key) -> Self {
+        if settings.choice(key) == "read_committed" { Self::Committed } else { Self::Uncommitted }
+    }
+}
+
+pub struct ConsumerSettings {
+    pub reset: Reset,
+    pub isolation: Isolation,
+    pub excludes_internal: bool,
+    pub metadata_age: Duration,
+    pub poll_records: usize,
+    pub poll_interval: Duration,
+    pub session_timeout: Duration,
+    pub heartbeat_interval: Duration,
+    pub fetch_bytes: i32,
+    pub partition_bytes: i32,
+}
+
+impl ConsumerSettings {
+    pub fn of(client: &Settings) -> Self {
+        Self {
+            reset: client.read(&RESET),
+            isolation: client.read(&ISOLATION),
+            excludes_internal: client.read(&EXCLUDES_INTERNAL),
+            metadata_age: client.read(&METADATA_AGE),
+            poll_records: client.read(&POLL_RECORDS),
+            poll_interval: client.read(&POLL_INTERVAL),
+            session_timeout: client.read(&SESSION_TIMEOUT),
+            heartbeat_interval: client.read(&HEARTBEAT_INTERVAL),
+            fetch_bytes: client.read(&FETCH_BYTES),
+            partition_bytes: client.read(&PARTITION_BYTES),
+        }
+    }
+}
 
 pub const PRODUCER: &str = "producer";
 pub const CONSUMER: &str = "consumer";
@@ -92,7 +168,7 @@ pub fn connect(settings: &Settings, client_id: &str) -> Result<Cluster, String> 
     let client_id = settings.0.get("client.id").map_or(client_id, |id| id.trim()).into();
     Ok(Cluster::new(
         world,
-        klamm_client::Settings { bootstrap, tls, login, client_id, timeout: settings.millis(&TIMEOUT) },
+        klamm_client::Settings { bootstrap, tls, login, client_id, timeout: settings.read(&TIMEOUT) },
     ))
 }
 
@@ -114,6 +190,7 @@ pub fn check(worker: &Settings, connector: Option<&Settings>) -> Vec<Problem> {
                     .map(|reason| problem(&reason)),
             );
         }
+        found.extend(unused::of_client(&own));
         problems.extend(found.into_iter().map(|one| Problem { key: format!("{prefix}{}", one.key), ..one }));
     }
     problems
@@ -139,16 +216,21 @@ fn may_override(worker: &Settings, name: &str) -> bool {
 
 /// Classes that would change the records or their partitions, and a start that only Java's consumer has.
 pub fn java_only(settings: &Settings) -> Vec<Problem> {
-    let is_class = |name: &str| {
-        [PRODUCER, CONSUMER].iter().any(|client| name.starts_with(client))
-            && [".interceptor.classes", ".partitioner.class"].iter().any(|end| name.ends_with(end))
+    let needs_java = |(name, value): &(&String, &String)| {
+        let value = value.trim();
+        let own = name.strip_prefix("producer.").or(name.strip_prefix("consumer.")).unwrap_or_default();
+
+        match own.trim_start_matches("override.") {
+            "interceptor.classes" | "partitioner.class" => !value.is_empty(),
+            "key.serializer" | "value.serializer" | "key.deserializer" | "value.deserializer" => {
+                // Kafka's other classes for them cannot take a converter's bytes, so Java's worker fails with those.
+                !value.is_empty() && !value.starts_with("org.apache.kafka.common.serialization.")
+            }
+            // The mirror has a consumer of its own.
+            _ => name.ends_with(RESET.name) && value.starts_with("by_duration:"),
+        }
     };
-    let classes = settings.0.iter().filter(|(name, value)| is_class(name) && !value.trim().is_empty());
-    let starts = settings
-        .0
-        .iter()
-        .filter(|(name, value)| name.ends_with(RESET.name) && value.trim().starts_with("by_duration:"));
-    classes.chain(starts).map(|(name, _)| Problem::needs_java(name)).collect()
+    settings.0.iter().filter(needs_java).map(|(name, _)| Problem::needs_java(name)).collect()
 }
 
 pub fn error(error: ClientError) -> Error {

@@ -2,10 +2,11 @@
 
 pub mod clients;
 mod providers;
+pub mod unused;
 
 pub use providers::Providers;
 
-use klamm_connect_core::{Key, Problem, Settings, Type};
+use klamm_connect_core::{Key, Problem, Setting, Settings, Type};
 use std::time::Duration;
 
 const MILLIS: Type = Type::Long(1, i32::MAX as i64);
@@ -15,44 +16,58 @@ pub const OFFSET_FILE: Key =
     Key::optional("offset.storage.file.filename", Type::String, "The offsets of sources.");
 pub const OFFSET_COPY: Key =
     Key::optional("klamm.offset.copy.topic", Type::String, "A copy of the file of offsets, for the backup.");
-pub const COMMIT_INTERVAL: Key =
-    Key::new("offset.flush.interval.ms", Type::Long(0, i64::MAX), "60000", "Between commits of a sink.");
-pub const SESSION_TIMEOUT: Key =
-    Key::new("session.timeout.ms", MILLIS, "10000", "Until a silent worker loses its jobs.");
-pub const HEARTBEAT_INTERVAL: Key = Key::new("heartbeat.interval.ms", MILLIS, "3000", "Between heartbeats.");
-pub const REBALANCE_TIMEOUT: Key =
-    Key::new("rebalance.timeout.ms", MILLIS, "60000", "For all workers to join.");
-pub const TOPIC_CREATION: Key =
-    Key::new("topic.creation.enable", Type::Boolean, "true", "Sources may create topics.");
-pub const TOPIC_TRACKING: Key =
-    Key::new("topic.tracking.enable", Type::Boolean, "true", "Record the topics in use.");
-pub const TOPIC_RESET: Key =
-    Key::new("topic.tracking.allow.reset", Type::Boolean, "true", "Requests may reset them.");
+pub const COMMIT_INTERVAL: Setting<Duration> =
+    Key::new("offset.flush.interval.ms", Type::Long(0, i64::MAX), "60000", "Between commits of a sink.")
+        .typed();
+pub const SESSION_TIMEOUT: Setting<Duration> =
+    Key::new("session.timeout.ms", MILLIS, "10000", "Until a silent worker loses its jobs.").typed();
+pub const HEARTBEAT_INTERVAL: Setting<Duration> =
+    Key::new("heartbeat.interval.ms", MILLIS, "3000", "Between heartbeats.").typed();
+pub const REBALANCE_TIMEOUT: Setting<Duration> =
+    Key::new("rebalance.timeout.ms", MILLIS, "60000", "For all workers to join.").typed();
+pub const TOPIC_CREATION: Setting<bool> =
+    Key::new("topic.creation.enable", Type::Boolean, "true", "Sources may create topics.").typed();
+pub const TOPIC_TRACKING: Setting<bool> =
+    Key::new("topic.tracking.enable", Type::Boolean, "true", "Record the topics in use.").typed();
+pub const TOPIC_RESET: Setting<bool> =
+    Key::new("topic.tracking.allow.reset", Type::Boolean, "true", "Requests may reset them.").typed();
 pub const LISTENERS: Key = Key::optional("listeners", Type::List, "The addresses of the REST API.");
+pub const ADMIN_LISTENERS: Key =
+    Key::optional("admin.listeners", Type::List, "If it is empty, the API has no /admin.");
 pub const METRICS_LISTENER: Key =
     Key::optional("klamm.metrics.listener", Type::String, "An address with only /metrics.");
 const ADVERTISED_HOST: Key =
     Key::optional("rest.advertised.host.name", Type::String, "The host in the worker's id.");
-const ADVERTISED_PORT: Key =
-    Key::optional("rest.advertised.port", Type::Int(0, 65535), "The port in the worker's id.");
-const GRACE: Key = Key::new(
+const ADVERTISED_PORT: Setting<Option<u16>> =
+    Key::optional("rest.advertised.port", Type::Int(0, 65535), "The port in the worker's id.").typed();
+const GRACE: Setting<Duration> = Key::new(
     "task.shutdown.graceful.timeout.ms",
     Type::Long(0, i32::MAX as i64),
     "10000",
     "For a task to stop.",
-);
+)
+.typed();
 
 const KEYS: &[Key] = &[
-    COMMIT_INTERVAL,
-    SESSION_TIMEOUT,
-    HEARTBEAT_INTERVAL,
-    REBALANCE_TIMEOUT,
-    TOPIC_CREATION,
-    TOPIC_TRACKING,
-    TOPIC_RESET,
-    ADVERTISED_PORT,
-    GRACE,
+    COMMIT_INTERVAL.key,
+    SESSION_TIMEOUT.key,
+    HEARTBEAT_INTERVAL.key,
+    REBALANCE_TIMEOUT.key,
+    TOPIC_CREATION.key,
+    TOPIC_TRACKING.key,
+    TOPIC_RESET.key,
+    ADVERTISED_PORT.key,
+    GRACE.key,
+    GROUP,
+    OFFSET_FILE,
+    OFFSET_COPY,
+    LISTENERS,
+    ADMIN_LISTENERS,
+    METRICS_LISTENER,
+    ADVERTISED_HOST,
     clients::POLICY,
+    clients::ALLOWLIST,
+    clients::TIMEOUT.key,
 ];
 
 /// The prefixes of the settings of the internal topics.
@@ -94,8 +109,8 @@ impl WorkerSettings {
 
     /// The time for a job to stop. It is at most a session timeout, because after that another worker can have the job.
     pub fn grace(&self) -> Duration {
-        let most = self.group().map_or(Duration::MAX, |_| self.values.millis(&SESSION_TIMEOUT));
-        self.values.millis(&GRACE).min(most)
+        let most = self.group().map_or(Duration::MAX, |_| self.values.read(&SESSION_TIMEOUT));
+        self.values.read(&GRACE).min(most)
     }
 
     /// Kafka's default is all interfaces. Ours is not, because the API has no login and gives access to files.
@@ -117,7 +132,7 @@ impl WorkerSettings {
         };
         let own = Some(bound.host.as_str()).filter(|host| !["", "0.0.0.0", "::"].contains(host));
         let host = self.text(ADVERTISED_HOST.name).or(own).map_or_else(machine, str::to_owned);
-        let port = self.values.get(&ADVERTISED_PORT).map_or_else(|| bound.port.to_string(), str::to_owned);
+        let port = self.values.read(&ADVERTISED_PORT).unwrap_or(bound.port);
         match host.trim().trim_matches(['[', ']']) {
             host if host.contains(':') => format!("[{host}]:{port}"),
             host => format!("{host}:{port}"),
@@ -126,7 +141,7 @@ impl WorkerSettings {
 
     /// Settings that only Kafka's worker can honour. To ignore them would take a guarantee away.
     pub fn java_only(&self) -> Vec<Problem> {
-        let given = ["rest.extension.classes", "admin.listeners"]
+        let given = ["rest.extension.classes", ADMIN_LISTENERS.name]
             .into_iter()
             .filter(|name| self.text(name).is_some());
         let with = [("listeners", "https://"), ("exactly.once.source.support", "enabled")];

@@ -1,10 +1,10 @@
 //! The handling of a bad record: `errors.tolerance`, the log and the dead-letter topic.
 
-use super::{output::Output, pipeline::Encoded};
+use super::{clients::Output, pipeline::Encoded};
 use crate::{
-    job::{Run, retry},
-    settings::clients,
-    store::{create_topic, default_replicas},
+    job::Run,
+    retry::{BROKERS, retry},
+    worker::Resolved,
 };
 use bytes::Bytes;
 use klamm_client::NewTopic;
@@ -44,16 +44,16 @@ pub struct Fault {
     pub error: DataError,
 }
 
-pub struct Tolerance {
+pub struct BadRecords {
     is_tolerant: bool,
     logs: bool,
 }
 
-impl Tolerance {
+impl BadRecords {
     pub fn of(settings: &Settings) -> Self {
         Self {
-            is_tolerant: settings.text(&common::TOLERANCE).eq_ignore_ascii_case("all"),
-            logs: settings.flag(&common::LOG_ENABLE),
+            is_tolerant: settings.read(&common::TOLERANCE) == common::Tolerance::All,
+            logs: settings.read(&common::LOG_ENABLE),
         }
     }
 
@@ -68,9 +68,9 @@ impl Tolerance {
             )));
         }
         metrics.skipped += 1;
-        // Records must not vanish without any word, so the first one is always logged.
-        if self.logs || metrics.skipped == 1 {
-            tracing::warn!(place, stage = stage.name(), class, %error, "a bad record is skipped");
+        // Records must not vanish without any word, so the first, the tenth, the hundredth and so on are logged.
+        if self.logs || metrics.skipped == 10_u64.pow(metrics.skipped.ilog10()) {
+            tracing::warn!(place, stage = stage.name(), class, %error, count = metrics.skipped, "a bad record is skipped");
         }
         Ok(())
     }
@@ -79,31 +79,27 @@ impl Tolerance {
 pub struct DeadLetters {
     topic: Arc<str>,
     has_context: bool,
-    output: Output,
+    output: Box<dyn Output>,
 }
 
 impl DeadLetters {
     /// Creates the topic if it is missing.
-    pub async fn open(run: &Run, settings: &Settings) -> Result<Option<Self>> {
-        let topic = settings.text(&common::DEAD_LETTER_TOPIC);
-        if topic.is_empty() {
-            return Ok(None);
-        }
-        let user = run.job.to_string();
-        let admin = run.worker.connect(settings, clients::ADMIN, &user)?;
+    pub async fn open(run: &Run, resolved: &Resolved) -> Result<Option<Self>> {
+        let settings = &resolved.settings;
+        let Some(topic) = settings.read(&common::DEAD_LETTER_TOPIC) else { return Ok(None) };
+
+        let mut output = run.worker.clients.output(run, resolved)?;
         let replicas = match settings.given(&common::DEAD_LETTER_REPLICAS) {
-            Some(_) => settings.number(&common::DEAD_LETTER_REPLICAS) as i16,
-            None => retry!(run, default_replicas(&admin))?,
+            Some(_) => settings.read(&common::DEAD_LETTER_REPLICAS),
+            None => retry!(run, BROKERS, output.default_replicas())?,
         };
-        let definition = NewTopic { name: topic.into(), partitions: 1, replicas, config: Default::default() };
-        retry!(run, create_topic(&admin, definition.clone()))?;
-        let output = Output::new(
-            &run.worker.connect(settings, clients::PRODUCER, &user)?,
-            &run.worker.client_settings(settings, clients::PRODUCER),
-        );
+        let definition =
+            NewTopic { name: topic.as_str().into(), partitions: 1, replicas, config: Default::default() };
+        retry!(run, BROKERS, output.create_topic(&definition))?;
+
         Ok(Some(Self {
             topic: topic.into(),
-            has_context: settings.flag(&common::DEAD_LETTER_HEADERS),
+            has_context: settings.read(&common::DEAD_LETTER_HEADERS),
             output,
         }))
     }

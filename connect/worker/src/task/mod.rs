@@ -1,41 +1,47 @@
 //! The job of a task: it moves records between a plug-in and the brokers.
 
+mod clients;
 mod consumer;
 mod errors;
+mod member;
 mod output;
 mod pipeline;
+mod positions;
 mod sink;
 mod source;
 mod topics;
 
+pub use clients::{Clients, KafkaClients};
 use pipeline::Pipeline;
 pub use topics::{Subscription, TopicRules};
+#[cfg(test)]
+pub use {
+    clients::{Bookmarks, Chunk, Input, Leader, Output, Reading, SourcePositions, Topic, Topics},
+    pipeline::Encoded,
+};
 
 use crate::{
-    job::{Run, retry},
-    worker::fatal,
+    job::Run,
+    retry::{CONNECTOR, retry},
 };
 use klamm_connect_api::{Result, Task};
 use klamm_connect_state::{State, Target};
 
 pub async fn run(run: &Run) -> Result<()> {
     if run.spec.target == Target::Paused {
-        run.report(State::Paused, None);
+        run.report(State::Paused);
         return Ok(());
     }
-    // The cause of a restart stays until the task has started.
-    if !run.worker.reports.borrow().jobs.contains_key(&run.job) {
-        run.report(State::Running, None);
-    }
+    run.report(State::Restarting);
     let resolved = run.worker.resolve(&run.job.connector, &run.job.to_string(), &run.spec.config)?;
     let about = resolved.plugin.about();
     run.worker.metrics.of(&run.job).lock().direction = Some(about.direction);
-    let pipeline =
-        Pipeline::new(&run.worker.settings.values, &resolved.settings, about.takes_bytes).map_err(fatal)?;
-    let start = async { retry!(run, resolved.plugin.start(&resolved.settings, &resolved.context)) };
+    let pipeline = Pipeline::new(&run.worker.settings.values, &resolved.settings, about.takes_bytes)?;
+    let start =
+        async { retry!(run, CONNECTOR, resolved.plugin.start(&resolved.settings, &resolved.context)) };
     let Some(task) = run.stop.run_until_cancelled(start).await.transpose()? else { return Ok(()) };
     tracing::info!("the task has started");
-    run.report(State::Running, None);
+    run.report(State::Running);
     klamm_world::real::panics::test_point(&format!("task of {}", run.job.connector));
     match task {
         Task::Source(task) => source::run(run, &resolved, task, pipeline).await,

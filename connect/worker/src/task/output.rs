@@ -1,25 +1,31 @@
 //! The producer of a task.
 
-use super::pipeline::Encoded;
+use super::{clients::Output, pipeline::Encoded};
 use crate::{
-    job::{Run, retry},
+    job::Run,
+    retry::{BROKERS, Policy, retry},
     settings::clients,
+    store,
 };
 use futures::TryFutureExt;
-use klamm_client::ClientError;
-use klamm_connect_api::{Error, Result};
+use klamm_client::{ClientError, NewTopic};
+use klamm_connect_api::{Error, Result, async_trait};
 use klamm_connect_core::Settings;
 use klamm_protocol::ErrorCode;
 use klamm_records::Compression;
 use klamm_sdk::{Cluster, NewRecord, Producer, ProducerSettings, TopicHandle};
 use klamm_types::{Offset, PartitionIndex, Str, Wall};
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 
-/// After this time without an acknowledgement, the status says so.
-const PATIENCE: Duration = Duration::from_secs(10);
+const DELIVERY: Policy = Policy {
+    awaited: "the brokers to acknowledge the records",
+    patience: Duration::from_secs(10),
+    ..BROKERS
+};
 
-pub struct Output {
+pub struct KafkaOutput {
+    admin: Cluster,
     cluster: Cluster,
     settings: ProducerSettings,
     producer: Producer,
@@ -31,45 +37,31 @@ pub struct Output {
     checked_at: Instant,
 }
 
-impl Output {
-    pub fn new(cluster: &Cluster, client: &Settings) -> Self {
+impl KafkaOutput {
+    pub fn new(run: &Run, connector: &Settings) -> Result<Self> {
+        let user = run.job.to_string();
+        let cluster = run.worker.connect(connector, clients::PRODUCER, &user)?;
+        let client = run.worker.client_settings(connector, clients::PRODUCER);
+
         let compression =
             Compression::ALL.into_iter().find(|one| one.name() == client.choice(&clients::COMPRESSION));
         let settings = ProducerSettings {
             compression: compression.unwrap_or_default(),
-            batch_bytes: client.number(&clients::BATCH_BYTES) as usize,
+            batch_bytes: client.read(&clients::BATCH_BYTES),
             create_topics: true,
             ..ProducerSettings::default()
         };
-        let (producer, metadata_age) = (producer(cluster, &settings), client.millis(&clients::METADATA_AGE));
-        Self {
-            cluster: cluster.clone(),
+
+        Ok(Self {
+            admin: run.worker.connect(connector, clients::ADMIN, &user)?,
+            producer: producer(&cluster, &settings),
+            cluster,
             settings,
-            producer,
             current: None,
             offsets: Vec::new(),
-            metadata_age,
+            metadata_age: client.read(&clients::METADATA_AGE),
             checked_at: Instant::now(),
-        }
-    }
-
-    pub async fn push(&mut self, run: &Run, record: &Encoded, number: u64) -> Result<()> {
-        let mut topic = self.topic(run, &record.topic).await?;
-        if record.partition.is_some_and(|index| index as usize >= self.producer.partition_count(topic)) {
-            self.replace_producer(run).await?;
-            topic = self.topic(run, &record.topic).await?;
-        }
-        let headers: Vec<_> =
-            record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())).collect();
-        let (partition, timestamp) = (record.partition.map(PartitionIndex), record.timestamp.map(Wall));
-        let record = NewRecord {
-            partition,
-            timestamp,
-            key: record.key.as_deref(),
-            value: record.value.as_deref(),
-            headers: &headers,
-        };
-        self.producer.push_numbered(topic, &record, number).map(drop).map_err(error)
+        })
     }
 
     async fn topic(&mut self, run: &Run, name: &Arc<str>) -> Result<TopicHandle> {
@@ -77,34 +69,13 @@ impl Output {
             return Ok(*handle);
         }
         let text = Str::from(&**name);
-        let handle = retry!(run, self.producer.topic(&text).map_err(clients::error))?;
+        let handle = retry!(run, BROKERS, self.producer.topic(&text).map_err(clients::error))?;
         self.current = Some((name.clone(), handle));
         Ok(handle)
     }
 
-    /// Returns when all records are acknowledged, with the number and the offset of each.
-    pub async fn flush(&mut self, run: &Run) -> Result<Vec<(u64, Offset)>> {
-        self.deliver(run).await?;
-        if !self.offsets.is_empty()
-            && self.checked_at.elapsed() >= self.metadata_age
-            && self.has_new_partitions().await
-        {
-            self.replace_producer(run).await?;
-        }
-        Ok(std::mem::take(&mut self.offsets))
-    }
-
     async fn deliver(&mut self, run: &Run) -> Result<()> {
-        {
-            let mut flush = pin!(self.producer.flush());
-            if let Ok(outcome) = timeout(PATIENCE, &mut flush).await {
-                outcome.map_err(error)?;
-            } else {
-                run.report_cause(Some("the brokers do not acknowledge the records"));
-                flush.await.map_err(error)?;
-                run.report_cause(None);
-            }
-        }
+        retry!(run, DELIVERY, self.producer.flush().map_err(error))?;
         self.offsets.extend(self.producer.take_offsets());
         Ok(())
     }
@@ -135,6 +106,47 @@ impl Output {
         self.deliver(run).await?;
         (self.producer, self.current) = (producer(&self.cluster, &self.settings), None);
         Ok(())
+    }
+}
+
+#[async_trait]
+impl Output for KafkaOutput {
+    async fn default_replicas(&mut self) -> Result<i16> {
+        store::default_replicas(&self.admin).await
+    }
+
+    async fn create_topic(&mut self, definition: &NewTopic) -> Result<()> {
+        store::create_topic(&self.admin, definition.clone()).await
+    }
+
+    async fn push(&mut self, run: &Run, record: &Encoded, number: u64) -> Result<()> {
+        let mut topic = self.topic(run, &record.topic).await?;
+        if record.partition.is_some_and(|index| index as usize >= self.producer.partition_count(topic)) {
+            self.replace_producer(run).await?;
+            topic = self.topic(run, &record.topic).await?;
+        }
+        let headers: Vec<_> =
+            record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())).collect();
+        let (partition, timestamp) = (record.partition.map(PartitionIndex), record.timestamp.map(Wall));
+        let record = NewRecord {
+            partition,
+            timestamp,
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
+            headers: &headers,
+        };
+        self.producer.push_numbered(topic, &record, number).map(drop).map_err(error)
+    }
+
+    async fn flush(&mut self, run: &Run) -> Result<Vec<(u64, Offset)>> {
+        self.deliver(run).await?;
+        if !self.offsets.is_empty()
+            && self.checked_at.elapsed() >= self.metadata_age
+            && self.has_new_partitions().await
+        {
+            self.replace_producer(run).await?;
+        }
+        Ok(std::mem::take(&mut self.offsets))
     }
 }
 

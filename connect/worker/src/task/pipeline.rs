@@ -1,7 +1,10 @@
 //! The converters and transformations of one task.
 
 use super::errors::{Fault, Stage};
-use crate::job::{Run, retry};
+use crate::{
+    job::Run,
+    retry::{Policy, retry},
+};
 use bytes::Bytes;
 use klamm_connect_api::{Converter, Error, Result, TopicPartition};
 use klamm_connect_converters::{HeaderConverter, converter};
@@ -36,6 +39,7 @@ pub struct Pipeline {
     value: Named<Box<dyn Converter>>,
     headers: Named<HeaderConverter>,
     chain: Chain,
+    retries: Policy,
 }
 
 /// As in Kafka, a connector that names a converter gets none of the worker's settings for it.
@@ -88,7 +92,9 @@ impl Pipeline {
             build("header.converter", both, takes_bytes, HeaderConverter::new),
             Chain::new(connector),
         ) {
-            (Ok(key), Ok(value), Ok(headers), Ok(chain)) => Ok(Self { key, value, headers, chain }),
+            (Ok(key), Ok(value), Ok(headers), Ok(chain)) => {
+                Ok(Self { key, value, headers, chain, retries: Policy::of_converters(connector) })
+            }
             (key, value, headers, chain) => Err([key.err(), value.err(), headers.err(), chain.err()]
                 .into_iter()
                 .flatten()
@@ -119,8 +125,13 @@ impl Pipeline {
         for Header { name, data } in plain {
             headers.push((name, converted!(self.headers.0.encode(&data), HeaderConverter, self.headers)));
         }
-        let key = converted!(retry!(run, self.key.0.encode(&topic, &key)), KeyConverter, self.key);
-        let value = converted!(retry!(run, self.value.0.encode(&topic, &value)), ValueConverter, self.value);
+        let key =
+            converted!(retry!(run, self.retries, self.key.0.encode(&topic, &key)), KeyConverter, self.key);
+        let value = converted!(
+            retry!(run, self.retries, self.value.0.encode(&topic, &value)),
+            ValueConverter,
+            self.value
+        );
         Ok(Outcome::Passed(Encoded { topic, partition, timestamp, key, value, headers }))
     }
 
@@ -130,9 +141,13 @@ impl Pipeline {
         (topic, partition): &TopicPartition,
         raw: &klamm_records::Record,
     ) -> Result<Outcome<Record>> {
-        let key = converted!(retry!(run, self.key.0.decode(topic, raw.key.as_ref())), KeyConverter, self.key);
+        let key = converted!(
+            retry!(run, self.retries, self.key.0.decode(topic, raw.key.as_ref())),
+            KeyConverter,
+            self.key
+        );
         let value = converted!(
-            retry!(run, self.value.0.decode(topic, raw.value.as_ref())),
+            retry!(run, self.retries, self.value.0.decode(topic, raw.value.as_ref())),
             ValueConverter,
             self.value
         );

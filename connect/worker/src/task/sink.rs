@@ -4,32 +4,45 @@
 //! beyond `consumed`, so neither a failure nor a kill loses a record.
 
 use super::{
-    consumer::{Batch, Consumer},
-    errors::{DeadLetters, Fault, Stage, Tolerance},
+    consumer::{Batch, Consumer, size},
+    errors::{BadRecords, DeadLetters, Fault, Stage},
     pipeline::{Outcome, Pipeline},
 };
 use crate::{
-    job::{Run, retry},
+    bugs::Bug,
+    job::Run,
+    progress::Subject,
+    retry::{CONNECTOR, retry},
     settings::COMMIT_INTERVAL,
     status::track_topic,
     worker::Resolved,
 };
 use klamm_connect_api::{Error, Offsets, Origin, Rejected, Result, SinkRecord, SinkTask, TopicPartition};
 use klamm_records::Record;
-use std::time::Duration;
+use klamm_types::invariant;
+use std::{ops::ControlFlow, time::Duration};
 use tokio::time::Instant;
 
+/// A call of the task ends with the record that exceeds this. Decoded JSON can take 50 times the bytes of its text.
+const DECODED_BYTES: usize = 16 << 20;
+/// Batches with fewer bytes stay near that limit, and are not measured.
+const UNMEASURED_BYTES: usize = 512 << 10;
 /// While no records arrive, the task gets an empty call this often.
 const IDLE_PUT: Duration = Duration::from_secs(1);
+
+/// It breaks with the error of a bad record that the task has not seen. The task can still store those before it.
+type Flow<T = ()> = ControlFlow<Error, T>;
 
 struct Sink<'a> {
     run: &'a Run,
     class: &'static str,
     task: Box<dyn SinkTask>,
     pipeline: Pipeline,
-    tolerance: Tolerance,
+    bad_records: BadRecords,
     dead_letters: Option<DeadLetters>,
-    consumer: Consumer,
+    consumer: Consumer<'a>,
+    /// The positions at the last join.
+    started: Offsets,
     consumed: Offsets,
 }
 
@@ -39,9 +52,10 @@ pub async fn run(run: &Run, resolved: &Resolved, task: Box<dyn SinkTask>, pipeli
         class: resolved.plugin.about().classes[0],
         task,
         pipeline,
-        tolerance: Tolerance::of(&resolved.settings),
-        dead_letters: DeadLetters::open(run, &resolved.settings).await?,
+        bad_records: BadRecords::of(&resolved.settings),
+        dead_letters: DeadLetters::open(run, resolved).await?,
         consumer: Consumer::new(run, resolved)?,
+        started: Offsets::new(),
         consumed: Offsets::new(),
     };
     let mut outcome = Ok(());
@@ -53,13 +67,13 @@ pub async fn run(run: &Run, resolved: &Resolved, task: Box<dyn SinkTask>, pipeli
         Err(Error::Retriable(_)) => true,
         // A task that holds records can have lost some that `consumed` covers.
         Err(Error::Fatal(_) | Error::Data(_)) => sink.task.writes_through(),
-        Ok(()) | Err(Error::Restart(_)) => false,
+        Ok(()) | Err(Error::Restart(_) | Error::Unexpected(_)) => false,
     };
     if may_commit
         && !sink.consumed.is_empty()
         && let Ok(offsets) = sink.task.committable(&sink.consumed).await
     {
-        let _ = sink.consumer.commit(within(offsets, &sink.consumed)).await;
+        let _ = sink.consumer.commit(&within(offsets, &sink.consumed)).await;
     }
     sink.consumer.leave().await;
     outcome
@@ -69,90 +83,128 @@ impl Sink<'_> {
     /// Runs from one join of the group to the next, or to the stop.
     async fn generation(&mut self) -> Result<()> {
         let run = self.run;
-        let Some(mut starts) = run.stop.run_until_cancelled(self.consumer.join(run)).await.transpose()?
-        else {
+        let Some(logs) = run.stop.run_until_cancelled(self.consumer.join()).await.transpose()? else {
             return Ok(());
         };
-        let partitions: Vec<_> = starts.keys().cloned().collect();
+        let partitions: Vec<_> = logs.keys().cloned().collect();
         if !partitions.is_empty() {
-            let own = retry!(run, self.task.open(&partitions))?;
-            starts.iter_mut().for_each(|(partition, start)| *start = own.get(partition).copied().or(*start));
+            let stored = retry!(run, CONNECTOR, self.task.open(&logs))?;
+            let (told, reading) = self.consumer.find_starts(&stored).await?;
+            retry!(run, CONNECTOR, self.task.resume(&told))?;
+            self.consumed = self.consumer.seek(&reading).await?;
         }
-        self.consumed = self.consumer.seek(run, starts).await?;
+        self.started = self.consumed.clone();
         tracing::info!(partitions = partitions.len(), "the task has its partitions");
+
         let end = self.consume().await?;
         if !partitions.is_empty() {
-            retry!(run, self.task.close(&partitions))?;
+            retry!(run, CONNECTOR, self.task.close(&partitions))?;
             self.commit().await?;
         }
         self.consumed.clear();
-        end.map_or(Ok(()), Err)
+        end.break_value().map_or(Ok(()), Err)
     }
 
-    /// Returns the error of a bad record that the task has not seen. The task can still store the records before it.
-    async fn consume(&mut self) -> Result<Option<Error>> {
-        let (run, interval) = (self.run, self.run.worker.settings.values.millis(&COMMIT_INTERVAL));
-        let (mut put_at, mut committed_at) = (Instant::now(), Instant::now());
+    async fn consume(&mut self) -> Result<Flow> {
+        let run = self.run;
+        let interval = run.worker.settings.values.read(&COMMIT_INTERVAL);
+        let mut put_at = Instant::now();
+        let mut committed_at = Instant::now();
+
         while run.stop.run_until_cancelled(self.consumer.must_join()).await.transpose()? == Some(false) {
-            let batch = self.consumer.next(run).await?;
-            if batch.reached.is_empty() && put_at.elapsed() < IDLE_PUT {
+            let batch = self.consumer.next().await?;
+            if batch.reached.is_empty() && batch.expired.is_empty() && put_at.elapsed() < IDLE_PUT {
                 continue;
             }
             put_at = Instant::now();
-            if let Some(refusal) = self.put(batch).await? {
-                return Ok(Some(refusal));
+            if let Flow::Break(refusal) = self.deliver(batch).await? {
+                return Ok(Flow::Break(refusal));
             }
-            if self.task.wants_commit() || committed_at.elapsed() >= interval {
+
+            // After a restart, early commits show whether the task works, and keep its progress from the next one.
+            let is_on_trial = committed_at.elapsed() >= IDLE_PUT && run.cause(Subject::Restart).is_some();
+            if self.task.wants_commit() || is_on_trial || committed_at.elapsed() >= interval {
                 self.commit().await?;
                 committed_at = Instant::now();
             }
             tokio::task::yield_now().await;
         }
-        Ok(None)
+        Ok(Flow::Continue(()))
     }
 
-    async fn put(&mut self, Batch { records: raw, mut reached }: Batch) -> Result<Option<Error>> {
-        let (run, mut records, mut sources, mut refusal) =
-            (self.run, Vec::with_capacity(raw.len()), Vec::new(), Ok(()));
-        for (index, (partition, one)) in raw.iter().enumerate() {
-            match self.pipeline.decode(run, partition, one).await? {
+    async fn deliver(&mut self, Batch { records, reached, expired }: Batch) -> Result<Flow> {
+        let mut rest = &records[..];
+        loop {
+            match self.put(rest).await? {
+                Flow::Break(refusal) => return Ok(Flow::Break(refusal)),
+                Flow::Continue(count) if count == rest.len() => break,
+                Flow::Continue(count) => rest = &rest[count..],
+            }
+        }
+        for (partition, offset) in &reached {
+            track_topic(&self.run.worker, &self.run.job, &partition.0);
+            self.advance(partition, *offset);
+        }
+
+        if !expired.is_empty() {
+            retry!(self.run, CONNECTOR, self.task.resume(&expired))?;
+            expired.iter().for_each(|(partition, start)| self.advance(partition, start.at.offset));
+        }
+        self.measure_lag();
+        Ok(Flow::Continue(()))
+    }
+
+    /// Makes one call of the task with the first records, and returns their number.
+    async fn put(&mut self, raw: &[(Origin, Record)]) -> Result<Flow<usize>> {
+        let is_measured = raw.iter().map(|(_, one)| size(one)).sum::<usize>() > UNMEASURED_BYTES;
+        let mut records = Vec::with_capacity(raw.len());
+        let mut sources = Vec::new();
+        let mut flow = Flow::Continue(());
+        let mut count = 0;
+        let mut bytes = 0;
+        while let Some(source @ (origin, one)) = raw.get(count).filter(|_| bytes < DECODED_BYTES) {
+            match self.pipeline.decode(self.run, &origin.partition, one).await? {
                 Outcome::Passed(record) => {
-                    records.push(SinkRecord {
-                        record,
-                        origin: Origin { partition: partition.clone(), offset: one.offset.0 },
-                    });
-                    sources.push(index);
+                    bytes += if is_measured { record.memory() } else { 0 };
+                    records.push(SinkRecord { record, origin: origin.clone() });
+                    sources.push(source);
                 }
                 Outcome::Filtered => {}
-                Outcome::Bad(fault) => refusal = self.handle(partition, one, &fault).await,
+                Outcome::Bad(fault) => flow = self.handle(source, &fault).await?,
             }
             // The records before the bad one are delivered, so that the group's offset points at it.
-            if refusal.is_err() {
-                reached = raw[..index]
-                    .iter()
-                    .map(|(partition, one)| (partition.clone(), one.offset.0 + 1))
-                    .collect();
+            if flow.is_break() {
                 break;
             }
+            count += 1;
         }
+
         // A task can store its own offsets during the call.
         self.flush_dead_letters().await?;
-        let rejected = retry!(run, self.attempt(&records))?;
+        let rejected = retry!(self.run, CONNECTOR, self.attempt(&records))?;
         let taken = records.len().saturating_sub(rejected.len());
         for Rejected { index, reason } in rejected {
-            let (partition, one) = &raw[sources[index]];
-            self.handle(
-                partition,
-                one,
-                &Fault { stage: Stage::Put, class: self.class.to_owned(), error: reason },
-            )
-            .await?;
+            let fault = Fault { stage: Stage::Put, class: self.class.to_owned(), error: reason };
+            if let Flow::Break(refusal) = self.handle(sources[index], &fault).await? {
+                self.flush_dead_letters().await?;
+                return Err(refusal);
+            }
         }
         self.flush_dead_letters().await?;
-        reached.keys().for_each(|(topic, _)| track_topic(&run.worker, &run.job, topic));
-        self.consumed.extend(reached);
-        self.count(raw.len(), taken);
-        Ok(refusal.err())
+
+        for part in raw[..count].chunk_by(|(one, _), (next, _)| one.partition == next.partition) {
+            let (last, _) = &part[part.len() - 1];
+            self.advance(&last.partition, last.offset + 1);
+        }
+        let metrics = self.run.worker.metrics.of(&self.run.job);
+        metrics.lock().read += count as u64;
+        metrics.lock().count_written(taken);
+        Ok(flow.map_continue(|()| count))
+    }
+
+    fn advance(&mut self, partition: &TopicPartition, offset: i64) {
+        let before = self.consumed.insert(partition.clone(), offset);
+        invariant("an assigned partition moves forward", before.is_some_and(|before| before <= offset));
     }
 
     /// During a long outage the partitions can go to another task. A late attempt would overwrite its newer rows.
@@ -161,32 +213,44 @@ impl Sink<'_> {
         self.task.put(records).await
     }
 
-    async fn handle(&mut self, partition: &TopicPartition, record: &Record, fault: &Fault) -> Result<()> {
-        let place = format!("offset {} of {}-{}", record.offset, partition.0, partition.1);
-        self.tolerance.admit(self.run, &place, fault)?;
-        let Some(dead_letters) = &mut self.dead_letters else { return Ok(()) };
-        dead_letters.push(self.run, partition, record, fault).await
+    /// As in Kafka, a record that fails the task becomes a dead letter too.
+    async fn handle(&mut self, (origin, record): &(Origin, Record), fault: &Fault) -> Result<Flow> {
+        let Origin { partition, offset, .. } = origin;
+        if let Some(dead_letters) = &mut self.dead_letters {
+            dead_letters.push(self.run, partition, record, fault).await?;
+        }
+
+        let place = format!("offset {offset} of {}-{}", partition.0, partition.1);
+        Ok(self.bad_records.admit(self.run, &place, fault).map_or_else(Flow::Break, Flow::Continue))
     }
 
     async fn flush_dead_letters(&mut self) -> Result<()> {
-        let Some(dead_letters) = &mut self.dead_letters else { return Ok(()) };
-        dead_letters.flush(self.run).await
+        match &mut self.dead_letters {
+            Some(dead_letters) if !Bug::SkipFlushOfDeadLetters.is_active() => {
+                dead_letters.flush(self.run).await
+            }
+            _ => Ok(()),
+        }
     }
 
     async fn commit(&mut self) -> Result<()> {
-        let offsets = retry!(self.run, self.task.committable(&self.consumed))?;
-        self.consumer.commit(within(offsets, &self.consumed)).await
+        let stored = retry!(self.run, CONNECTOR, self.task.committable(&self.consumed))?;
+        let stored = if Bug::CommitHeldRecords.is_active() { self.consumed.clone() } else { stored };
+        let stored = within(stored, &self.consumed);
+
+        let has_moved = stored.iter().any(|(partition, offset)| *offset > self.started[partition]);
+        if has_moved || (stored == self.consumed && self.consumer.is_caught_up()) {
+            self.run.confirm_progress();
+        }
+        self.consumer.commit(&stored).await
     }
 
-    fn count(&self, read: usize, taken: usize) {
+    fn measure_lag(&self) {
         let lag = |(partition, end): (&TopicPartition, &i64)| {
             Some((end - self.consumed.get(partition)?).max(0) as u64)
         };
-        let metrics = self.run.worker.metrics.of(&self.run.job);
-        let mut metrics = metrics.lock();
-        metrics.read += read as u64;
-        metrics.pending = self.consumer.ends.iter().filter_map(lag).sum();
-        metrics.count_written(taken);
+        self.run.worker.metrics.of(&self.run.job).lock().pending =
+            self.consumer.ends.iter().filter_map(lag).sum();
     }
 }
 

@@ -5,24 +5,30 @@
 
 use super::{
     TopicRules,
-    errors::{Fault, Stage, Tolerance},
-    output::Output,
+    clients::Output,
+    errors::{BadRecords, Fault, Stage},
     pipeline::{Encoded, Outcome, Pipeline},
 };
 use crate::{
-    job::{Run, retry},
+    bugs::Bug,
+    job::Run,
+    progress::Subject,
+    retry::{BROKERS, CONNECTOR, Policy, retry},
     settings::{TOPIC_CREATION, clients},
     status::track_topic,
-    store::create_topic,
-    worker::{Resolved, fatal},
+    worker::Resolved,
 };
 use klamm_connect_api::{Error, Position, Result, SourceRecord, SourceTask};
 use klamm_connect_core::{DataError, Record};
-use klamm_sdk::Cluster;
 use std::{
     collections::{BTreeSet, HashMap},
     sync::Arc,
+    time::Duration,
 };
+use tokio::time::Instant;
+
+/// A task whose polls have been empty for this time has nothing to do.
+const IDLE: Duration = Duration::from_secs(10);
 
 /// The last offset of each source partition.
 type Progress = HashMap<Arc<Position>, Option<Position>>;
@@ -30,11 +36,10 @@ type Progress = HashMap<Arc<Position>, Option<Position>>;
 struct Source<'a> {
     run: &'a Run,
     pipeline: Pipeline,
-    output: Output,
-    tolerance: Tolerance,
+    output: Box<dyn Output>,
+    bad_records: BadRecords,
     record_bytes_max: usize,
     rules: TopicRules,
-    admin: Cluster,
     known_topics: BTreeSet<Arc<str>>,
 }
 
@@ -53,33 +58,47 @@ pub async fn run(
     mut task: Box<dyn SourceTask>,
     pipeline: Pipeline,
 ) -> Result<()> {
-    let Resolved { settings, context, .. } = resolved;
+    let settings = &resolved.settings;
     let client = run.worker.client_settings(settings, clients::PRODUCER);
     let mut source = Source {
         run,
         pipeline,
-        output: Output::new(&context.cluster, &client),
-        tolerance: Tolerance::of(settings),
-        record_bytes_max: client.number(&clients::RECORD_BYTES) as usize,
-        rules: TopicRules::of(settings).map_err(|problem| fatal(vec![problem]))?,
-        admin: run.worker.connect(settings, clients::ADMIN, &run.job.to_string())?,
+        output: run.worker.clients.output(run, resolved)?,
+        bad_records: BadRecords::of(settings),
+        record_bytes_max: client.read(&clients::RECORD_BYTES),
+        rules: TopicRules::of(settings)?,
         known_topics: BTreeSet::new(),
     };
+    let began = Instant::now();
     let mut last = Sent::default();
     loop {
         let Sent { progress, offsets, error } = last;
         let progress = Vec::from_iter(progress);
-        let store = async { retry!(run, run.worker.offsets.put(&run.job.connector, &progress)) };
+        let has_progress = error.is_none() && !offsets.is_empty();
+        let store = async {
+            retry!(run, BROKERS, run.worker.clients.store_offsets(run, &progress))?;
+            if has_progress {
+                run.confirm_progress();
+            }
+            Ok::<_, Error>(())
+        };
         let poll = async {
             error.map_or(Ok(()), Err)?;
             if !offsets.is_empty() {
-                retry!(run, task.written(&offsets))?;
+                retry!(run, CONNECTOR, task.written(&offsets))?;
             }
-            run.stop.run_until_cancelled(async { retry!(run, task.poll()) }).await.transpose()
+            let policy =
+                if task.may_wait() { Policy { patience: Duration::MAX, ..CONNECTOR } } else { CONNECTOR };
+            run.stop.run_until_cancelled(async { retry!(run, policy, task.poll()) }).await.transpose()
         };
         let (stored, polled) = tokio::join!(store, poll);
         stored?;
         let Some(records) = polled?.filter(|_| !run.stop.is_cancelled()) else { return Ok(()) };
+
+        run.show(Subject::Obstacle, task.obstacle().as_deref());
+        if records.is_empty() && began.elapsed() >= IDLE {
+            run.confirm_progress();
+        }
         last = source.send(records).await?;
         // A source that always has records must not keep the thread.
         tokio::task::yield_now().await;
@@ -108,6 +127,10 @@ impl Source<'_> {
             }
         }
         sent.progress.extend(latest);
+        if Bug::StoreBeforeAcknowledgement.is_active() {
+            return Ok(sent);
+        }
+
         let written = self.output.flush(self.run).await?;
         written.iter().for_each(|(number, offset)| sent.offsets[*number as usize] = Some(offset.0));
         topics.iter().for_each(|topic| track_topic(&self.run.worker, &self.run.job, topic));
@@ -140,18 +163,17 @@ impl Source<'_> {
             Outcome::Filtered => return Ok(None),
             Outcome::Bad(fault) => fault,
         };
-        self.tolerance
+        self.bad_records
             .admit(self.run, &serde_json::json!([partition, offset]).to_string(), &fault)
             .map(|()| None)
     }
 
     async fn create_topic(&mut self, topic: &Arc<str>) -> Result<()> {
         if !self.known_topics.contains(topic) {
-            if self.run.worker.settings.values.flag(&TOPIC_CREATION)
-                && let Some(definition) =
-                    self.rules.definition(topic).map_err(|problem| fatal(vec![problem]))?
+            if self.run.worker.settings.values.read(&TOPIC_CREATION)
+                && let Some(definition) = self.rules.definition(topic)?
             {
-                retry!(self.run, create_topic(&self.admin, definition.clone()))?;
+                retry!(self.run, BROKERS, self.output.create_topic(&definition))?;
             }
             self.known_topics.insert(topic.clone());
         }

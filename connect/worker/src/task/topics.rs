@@ -1,28 +1,12 @@
 //! The topics that a sink reads, and those that a source creates.
 
-use crate::{settings::clients, worker::fatal};
-use klamm_client::{ClientError, NewTopic};
-use klamm_connect_api::Error;
+use super::clients::Topics;
+use klamm_client::NewTopic;
 use klamm_connect_core::{
     Problem, Properties, Settings, common,
     pattern::{Pattern, Patterns},
 };
-use klamm_sdk::Cluster;
 use klamm_types::Str;
-
-pub enum LookUpError {
-    Cluster(ClientError),
-    Pattern(Problem),
-}
-
-impl From<LookUpError> for Error {
-    fn from(error: LookUpError) -> Self {
-        match error {
-            LookUpError::Cluster(cause) => clients::error(cause),
-            LookUpError::Pattern(problem) => fatal(vec![problem]),
-        }
-    }
-}
 
 pub enum Subscription {
     Names(Vec<Str>),
@@ -44,30 +28,25 @@ impl Subscription {
         })
     }
 
-    /// Returns the topics that exist, each with its number of partitions.
-    pub async fn look_up(&self, cluster: &Cluster) -> Result<Vec<(Str, usize)>, LookUpError> {
-        let topics = match self {
-            Self::Names(names) => cluster.metadata(Some(names)).await.map_err(LookUpError::Cluster)?.topics,
+    /// `None` if any topic can belong to it.
+    pub fn names(&self) -> Option<&[Str]> {
+        let Self::Names(names) = self else { return None };
+        Some(names)
+    }
+
+    /// A pattern does not match a hidden topic.
+    pub fn includes(&self, topic: &Str, is_hidden: bool) -> Result<bool, Problem> {
+        Ok(match self {
+            Self::Names(names) => names.contains(topic),
             Self::Pattern { pattern, dead_letters } => {
-                let mut topics = Vec::new();
-                for topic in cluster.metadata(None).await.map_err(LookUpError::Cluster)?.topics {
-                    if !topic.internal
-                        && topic.name != dead_letters.as_str()
-                        && pattern.matches(&topic.name).map_err(LookUpError::Pattern)?
-                    {
-                        topics.push(topic);
-                    }
-                }
-                topics
+                !is_hidden && *topic != dead_letters.as_str() && pattern.matches(topic)?
             }
-        };
-        Ok(topics.into_iter().map(|topic| (topic.name, topic.partitions.len())).collect())
+        })
     }
 
     /// Returns a named topic that is not among `found`.
-    pub fn missing(&self, found: &[(Str, usize)]) -> Option<&Str> {
-        let Self::Names(names) = self else { return None };
-        names.iter().find(|name| found.iter().all(|(topic, _)| topic != *name))
+    pub fn missing(&self, found: &Topics) -> Option<&Str> {
+        self.names()?.iter().find(|name| !found.contains_key(&***name))
     }
 }
 

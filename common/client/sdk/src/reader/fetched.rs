@@ -4,11 +4,14 @@ use crate::{PartitionKey, Result, refused};
 use klamm_client::ClientError;
 use klamm_protocol::{ErrorCode, fetch_response::PartitionData};
 use klamm_records::{Batch, Batches, Record, Records};
-use klamm_types::Offset;
+use klamm_types::{Bytes, LeaderEpoch, Offset};
 use std::{borrow::Borrow, collections::BTreeSet, fmt::Display, ops::Range};
 
 /// Maximum decompressed size of a batch.
 const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
+/// A record keeps its whole decompressed batch in memory. Those after this many bytes of a batch are copies, so that a
+/// caller who collects a few MiB of records does not hold two large batches.
+const SHARED_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Fetched {
@@ -20,6 +23,8 @@ pub struct Fetched {
     pub bytes: usize,
     /// The offset `start` was out of range, and the reader continues at `end`, which can be smaller.
     pub lost: Option<Range<Offset>>,
+    /// The leader epochs of the batches, also of those that are left out, each with its first offset.
+    pub epochs: Vec<(Offset, LeaderEpoch)>,
     from: Offset,
     batches: Vec<Batch>,
 }
@@ -46,6 +51,9 @@ impl Fetched {
             }
             fetched.next = header.next_offset().min(until).max(fetched.next);
             fetched.bytes += batch.bytes().len();
+            if fetched.epochs.last().is_none_or(|(_, epoch)| *epoch != header.leader_epoch) {
+                fetched.epochs.push((header.base_offset.max(from), header.leader_epoch));
+            }
             while let Some(begun) = aborted.pop_if(|one| one.first_offset <= header.last_offset().0) {
                 aborting.insert(begun.producer_id);
             }
@@ -64,7 +72,16 @@ impl Fetched {
     }
 
     fn empty(partition: PartitionKey, at: Offset, high_watermark: Offset) -> Self {
-        Self { partition, next: at, high_watermark, bytes: 0, lost: None, from: at, batches: Vec::new() }
+        Self {
+            partition,
+            next: at,
+            high_watermark,
+            bytes: 0,
+            lost: None,
+            epochs: Vec::new(),
+            from: at,
+            batches: Vec::new(),
+        }
     }
 
     #[must_use]
@@ -74,11 +91,11 @@ impl Fetched {
 
     /// Checks and decompresses one batch at a time.
     pub fn records(&self) -> impl Iterator<Item = Result<Record>> + Send {
-        RecordsOf { fetched: self, opened: 0, records: None }
+        RecordsOf { fetched: self, opened: 0, shared: 0, records: None }
     }
 
     pub fn into_records(self) -> impl Iterator<Item = Result<Record>> + Send {
-        RecordsOf { fetched: self, opened: 0, records: None }
+        RecordsOf { fetched: self, opened: 0, shared: 0, records: None }
     }
 
     fn open(&self, batch: &Batch) -> Result<Records> {
@@ -100,7 +117,14 @@ struct RecordsOf<F> {
     fetched: F,
     /// Number of batches that were opened.
     opened: usize,
+    /// The bytes of the open batch that were returned without a copy.
+    shared: usize,
     records: Option<Records>,
+}
+
+fn parts(record: &mut Record) -> impl Iterator<Item = &mut Bytes> {
+    let headers = record.headers.iter_mut().flat_map(|header| [Some(&mut header.key), header.value.as_mut()]);
+    [record.key.as_mut(), record.value.as_mut()].into_iter().chain(headers).flatten()
 }
 
 impl<F: Borrow<Fetched>> Iterator for RecordsOf<F> {
@@ -111,12 +135,22 @@ impl<F: Borrow<Fetched>> Iterator for RecordsOf<F> {
         let wanted = fetched.from..fetched.next;
         loop {
             match self.records.as_mut().and_then(Iterator::next) {
-                Some(Ok(record)) if wanted.contains(&record.offset) => return Some(Ok(record)),
-                Some(Ok(_)) => {}
+                Some(Ok(mut record)) if wanted.contains(&record.offset) => {
+                    if self.shared < SHARED_BYTES_MAX {
+                        self.shared += parts(&mut record).map(|part| part.len()).sum::<usize>();
+                    } else {
+                        parts(&mut record).for_each(|part| *part = Bytes::copy_from_slice(part));
+                    }
+                    return Some(Ok(record));
+                }
+                // The caller does not see how large the batch is.
+                Some(Ok(_)) => self.shared = SHARED_BYTES_MAX,
                 Some(Err(error)) => return Some(Err(fetched.corrupt(fetched.from, &error))),
                 None => {
                     let batch = fetched.batches.get(self.opened)?;
                     self.opened += 1;
+                    self.shared = 0;
+                    self.records = None;
                     match fetched.open(batch) {
                         Ok(records) => self.records = Some(records),
                         Err(error) => return Some(Err(error)),
@@ -132,7 +166,7 @@ mod tests {
     use super::*;
     use klamm_protocol::fetch_response::AbortedTransaction;
     use klamm_records::{BatchBuilder, Compression, ControlKind, Producer};
-    use klamm_types::{Bytes, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Wall};
+    use klamm_types::{PartitionIndex, ProducerEpoch, ProducerId, Sequence, Wall};
 
     /// Producer 1 writes 0 and 1, aborts at 4, and writes 5 and 6. Producer 2 writes 2 and 3.
     fn log() -> Vec<u8> {

@@ -15,7 +15,7 @@ use klamm_protocol::{
     fetch_request::{FetchPartition, FetchTopic},
     fetch_response::PartitionData,
 };
-use klamm_types::{BrokerId, Mono, Mutant, Offset, PartitionIndex};
+use klamm_types::{BrokerId, Mono, Mutant, Offset, PartitionIndex, Str, TopicId};
 use klamm_world::BoxFuture;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -25,6 +25,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// Last version of Fetch that has topic names instead of ids.
 const BY_NAME: i16 = 12;
+const BY_ID: i16 = 13;
 
 #[derive(Clone, Debug)]
 pub struct ReaderSettings {
@@ -79,6 +80,7 @@ pub struct Reader {
     settings: ReaderSettings,
     /// The partitions that are not finished.
     cursors: BTreeMap<PartitionKey, Cursor>,
+    pinned: BTreeMap<Str, TopicId>,
     busy: BTreeSet<BrokerId>,
     replies: (UnboundedSender<Reply>, UnboundedReceiver<Reply>),
     ready: VecDeque<Fetched>,
@@ -94,6 +96,7 @@ impl Reader {
             cluster: cluster.clone(),
             settings,
             cursors: BTreeMap::new(),
+            pinned: BTreeMap::new(),
             busy: BTreeSet::new(),
             replies: unbounded_channel(),
             ready: VecDeque::new(),
@@ -111,6 +114,12 @@ impl Reader {
             true => self.cursors.insert(partition, cursor),
             false => self.cursors.remove(&partition),
         };
+    }
+
+    /// Reads only the topic with this id, and fails with `UNKNOWN_TOPIC_ID` if it is created again. It takes effect if
+    /// all assigned topics are pinned, and the brokers have Kafka's protocol of 3.1 or later.
+    pub fn pin(&mut self, topic: Str, id: TopicId) {
+        self.pinned.insert(topic, id);
     }
 
     /// Gives up all partitions.
@@ -260,11 +269,14 @@ impl Reader {
         }
         for (leader, mut cursors) in by_leader {
             cursors.sort_by_key(|(_, cursor)| cursor.turn);
-            let request = request(&self.settings, &cursors);
+            let request = request(&self.settings, &self.pinned, &cursors);
+            let version =
+                if request.topics.iter().any(|one| one.topic_id.is_zero()) { BY_NAME } else { BY_ID };
             let (cluster, replies, wait) = (self.cluster.clone(), self.replies.0.clone(), self.settings.wait);
             self.busy.insert(leader);
             let fetch = async move {
-                let response = cluster.pool.exchange(Some(leader), &request, BY_NAME, wait).await;
+                let response = cluster.pool.exchange(Some(leader), &request, version, wait).await;
+                let response = response.map(|response| with_names(response, &request));
                 // A broker that enforces a quota reads no request for this time.
                 if let Ok(FetchResponse { throttle_time_ms: pause @ 1.., .. }) = &response {
                     cluster.world().sleep(Duration::from_millis(*pause as u64)).await;
@@ -328,7 +340,21 @@ impl Reader {
     }
 }
 
-fn request(settings: &ReaderSettings, cursors: &[(&PartitionKey, &Cursor)]) -> FetchRequest {
+/// A response has either the names of its topics or their ids.
+fn with_names(mut response: FetchResponse, request: &FetchRequest) -> FetchResponse {
+    let names: BTreeMap<_, _> = request.topics.iter().map(|one| (one.topic_id, &one.topic)).collect();
+
+    for topic in response.responses.iter_mut().filter(|one| one.topic.is_empty()) {
+        topic.topic = names.get(&topic.topic_id).copied().cloned().unwrap_or_default();
+    }
+    response
+}
+
+fn request(
+    settings: &ReaderSettings,
+    pinned: &BTreeMap<Str, TopicId>,
+    cursors: &[(&PartitionKey, &Cursor)],
+) -> FetchRequest {
     let partitions = cursors.iter().map(|((topic, index), cursor)| {
         let (fetch_offset, partition_max_bytes) = (cursor.next.0, settings.partition_bytes);
         (
@@ -342,9 +368,9 @@ fn request(settings: &ReaderSettings, cursors: &[(&PartitionKey, &Cursor)]) -> F
         max_bytes: settings.fetch_bytes,
         isolation_level: settings.read_committed.into(),
         topics: by_topic(partitions, |topic, partitions| FetchTopic {
+            topic_id: pinned.get(&topic).copied().unwrap_or_default().0,
             topic,
             partitions,
-            ..Default::default()
         }),
         ..Default::default()
     }

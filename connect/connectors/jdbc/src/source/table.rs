@@ -15,11 +15,11 @@ use crate::{
     time::SECOND,
 };
 use klamm_connect_api::{Context, Error, Position, Result, SourceOffsets, SourceRecord};
-use klamm_connect_core::{Record, Settings};
+use klamm_connect_core::{Record, Settings, Value};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-const BATCH_BYTES: usize = 1 << 20;
+const BATCH_BYTES: usize = 2 << 20;
 
 pub type Batches = mpsc::Sender<Result<Vec<SourceRecord>>>;
 
@@ -196,7 +196,7 @@ impl Table {
             let time = scan.shown_time(&row)?;
             let offset = reached.map(|cursor| scan.offset(Cursor { time, ..cursor }));
             batch.push(SourceRecord { record, partition: self.partition.clone(), offset });
-            bytes += size;
+            bytes += size + size_of::<SourceRecord>() + scan.columns.len() * size_of::<Value>();
             if batch.len() >= most || bytes >= BATCH_BYTES {
                 send(batches, std::mem::take(&mut batch)).await?;
                 *sent = cursor;

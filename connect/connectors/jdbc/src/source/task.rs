@@ -15,12 +15,16 @@ use std::time::Duration;
 use tokio::{sync::mpsc, task::JoinHandle, time::Instant};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const PATIENCE: Duration = Duration::from_secs(30);
 
 pub struct Task {
     batches: mpsc::Receiver<Result<Vec<SourceRecord>>>,
     reader: JoinHandle<()>,
     /// It lasts until the reader reports a success.
     error: Option<Error>,
+    /// The reader sends something at least once in each interval, unless it waits for the database.
+    heard_at: Instant,
+    interval: Duration,
 }
 
 #[async_trait]
@@ -28,12 +32,18 @@ impl SourceTask for Task {
     async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
         let batch = match tokio::time::timeout(Duration::from_secs(1), self.batches.recv()).await {
             Ok(batch) => {
+                self.heard_at = Instant::now();
                 batch.unwrap_or_else(|| Err(Error::Fatal("the reader of the tables has ended".to_owned())))
             }
             Err(_) => self.error.clone().map_or(Ok(Vec::new()), Err),
         };
         self.error = batch.as_ref().err().cloned();
         batch
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        let is_late = self.heard_at.elapsed() > self.interval + PATIENCE;
+        is_late.then(|| format!("it has waited more than {} s for the database", PATIENCE.as_secs()))
     }
 }
 
@@ -61,7 +71,13 @@ pub async fn start(
         }
     });
 
-    Ok(Task { batches, reader, error: None })
+    Ok(Task {
+        batches,
+        reader,
+        error: None,
+        heard_at: Instant::now(),
+        interval: settings.millis(&keys::POLL),
+    })
 }
 
 async fn read(settings: Settings, mut database: Database, mut tables: Vec<Table>, batches: Batches) {

@@ -1,0 +1,32 @@
+//! Seeded bugs. They prove that the tests of the tasks' loops find bugs of their kind. Only these tests have them.
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bug {
+    /// A sink commits what the task has taken, without asking what it has stored.
+    CommitHeldRecords,
+    /// A sink passes a bad record before its dead letter is acknowledged.
+    SkipFlushOfDeadLetters,
+    /// The consumer takes the records of a new leader without asking where the old one's end.
+    TrustNewEpoch,
+    /// The consumer takes an offset of an earlier topic for one of the present topic.
+    IgnoreTopicId,
+    /// A source stores its offsets before the records are acknowledged.
+    StoreBeforeAcknowledgement,
+}
+
+#[cfg(test)]
+thread_local! {
+    pub static ACTIVE: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+}
+
+impl Bug {
+    #[cfg(test)]
+    pub fn is_active(self) -> bool {
+        ACTIVE.get() == Some(self)
+    }
+
+    #[cfg(not(test))]
+    pub fn is_active(self) -> bool {
+        false
+    }
+}

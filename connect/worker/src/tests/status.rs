@@ -1,0 +1,94 @@
+//! A task that makes no progress does not look healthy.
+
+use super::{
+    Process, simulate, wait,
+    world::{Defect, Kind, Shared, World},
+};
+use klamm_connect_api::Error;
+use klamm_connect_state::State;
+use std::{collections::BTreeSet, time::Duration};
+use tokio::time::sleep;
+
+fn start(kind: Kind, call: &'static str, defect: Defect) -> (Shared, Process) {
+    let world = Shared::new(World { kind, defects: [(call, defect)].into(), ..World::default() });
+    world.lock().append(0, 3);
+
+    let process = Process::start(&world, &[]);
+    (world, process)
+}
+
+fn fails(kind: fn(String) -> Error) -> Defect {
+    Defect::Fails(kind("the cause".into()))
+}
+
+async fn check_outage(kind: Kind, call: &'static str, defect: Defect, cause: &str) {
+    let (world, process) = start(kind, call, defect);
+    wait(40).await;
+    for _ in 0..1000 {
+        sleep(Duration::from_millis(97)).await;
+        let status = process.status();
+        assert_eq!(status.state, State::Running, "{kind:?} in {call}");
+        assert!(status.trace.is_some_and(|trace| trace.contains(cause)), "{kind:?} in {call}");
+    }
+
+    world.lock().defects.clear();
+    wait(30).await;
+    assert_eq!(
+        (process.status().state, process.status().trace),
+        (State::Running, None),
+        "{kind:?} in {call}"
+    );
+    assert_eq!(BTreeSet::from_iter(world.lock().delivered.clone()), [1, 2, 3].into());
+}
+
+#[test]
+fn each_look_shows_an_outage_until_it_heals() {
+    for (kind, calls) in [
+        (Kind::Positioned, &["start", "join", "open", "epoch ends", "fetch", "transfer"][..]),
+        (Kind::Direct, &["transfer"]),
+        (Kind::Source, &["start", "transfer", "produce", "store offsets"]),
+    ] {
+        for call in calls {
+            simulate(check_outage(kind, call, fails(Error::Retriable), "the cause"));
+            simulate(check_outage(kind, call, fails(Error::Restart), "the cause"));
+            simulate(check_outage(kind, call, Defect::Hangs, "has waited more than 30 s"));
+        }
+    }
+}
+
+#[test]
+fn an_unexpected_error_fails_the_task_only_if_it_lasts() {
+    for kind in [Kind::Direct, Kind::Positioned, Kind::Source] {
+        simulate(async {
+            let (world, process) = start(kind, "transfer", fails(Error::Unexpected));
+            for _ in 0..8 {
+                process
+                    .worker
+                    .reports
+                    .subscribe()
+                    .wait_for(|reports| reports.jobs.values().any(|job| job.trace.is_some()))
+                    .await
+                    .unwrap();
+                let defects = std::mem::take(&mut world.lock().defects);
+                wait(20).await;
+                assert_eq!(process.status().trace, None, "{kind:?}");
+
+                world.lock().defects = defects;
+                world.lock().append(0, 1);
+            }
+
+            wait(60).await;
+            assert_eq!(process.status().state, State::Failed, "{kind:?}");
+            assert_eq!(process.status().trace.unwrap(), "5 attempts have failed: the cause");
+        });
+    }
+}
+
+#[test]
+fn a_task_is_not_running_before_it_has_started() {
+    simulate(async {
+        let (_, process) = start(Kind::Direct, "start", Defect::Hangs);
+        wait(5).await;
+        assert_eq!(process.status().state, State::Restarting);
+    });
+}
