@@ -82,6 +82,7 @@ reasons! {
     Resizing,
     RestartsExhausted,
     Restored,
+    Retrying,
     RollingOut,
     RolloutPaused,
     RouteNotAccepted,

@@ -54,14 +54,14 @@ fn sample(line: &str) -> Option<(Series, f64)> {
 
 pub const HEADERS: [&str; 7] = ["CONNECTOR", "TASK", "STATE", "RECORDS/S", "LAG", "ERRORS", "MESSAGE"];
 
-/// Returns a row for each task, and for each connector that has failed or has no tasks.
+/// Returns a row for each task, and for each connector that has failed, waits or has no tasks.
 pub fn rows(connectors: &BTreeMap<String, Connector>, metrics: &Metrics) -> Vec<Vec<Value>> {
     connectors.iter().flat_map(|(name, connector)| rows_of(name, &connector.status, metrics)).collect()
 }
 
 fn rows_of(name: &str, status: &Status, metrics: &Metrics) -> Vec<Vec<Value>> {
     let Status { connector, tasks, .. } = status;
-    let own = (tasks.is_empty() || connector.state == "FAILED").then(|| {
+    let own = (tasks.is_empty() || connector.state == "FAILED" || connector.trace.is_some()).then(|| {
         let state = connector.state.as_str();
         [name, "-", state, "-", "-", "-", cause(connector)].map(Value::from).to_vec()
     });

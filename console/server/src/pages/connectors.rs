@@ -40,11 +40,13 @@ pub async fn list(visit: Visit) -> Answer {
     let listing = Listing::new(&visit, all, |(name, _)| name.clone());
     let rows = html! { @for (name, Connector { status, info }) in &listing.rows {
         @let count = |state: &str| status.tasks.iter().filter(|task| task.state == state).count();
+        @let retrying = status.tasks.iter().filter(|task| is_retrying(task)).count();
         tr {
             td.name { (ui::link("connectors", name)) }
             td { (badge(&status.connector)) }
             td {
-                (count("RUNNING")) " of " (status.tasks.len()) " running "
+                (count("RUNNING") - retrying) " of " (status.tasks.len()) " running "
+                @if retrying > 0 { (ui::badge(Tone::Warn, &format!("{retrying} retrying"))) " " }
                 @if count("FAILED") > 0 { (ui::badge(Tone::Bad, &format!("{} failed", count("FAILED")))) }
             }
             td { (Name(&status.kind)) }
@@ -63,8 +65,14 @@ fn class(info: &Info) -> &str {
     class.and_then(|class| class.rsplit('.').next()).unwrap_or(ui::UNKNOWN)
 }
 
+/// A native worker gives a running job a trace while it makes no progress.
+fn is_retrying(state: &State) -> bool {
+    state.state == "RUNNING" && state.trace.is_some()
+}
+
 fn badge(state: &State) -> Markup {
     match state.state.as_str() {
+        "RUNNING" if is_retrying(state) => ui::badge(Tone::Warn, "Retrying"),
         "RUNNING" => ui::badge(Tone::Good, "Running"),
         "FAILED" => ui::badge(Tone::Bad, "Failed"),
         "PAUSED" => ui::badge(Tone::Plain, "Paused"),

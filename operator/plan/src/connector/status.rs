@@ -182,6 +182,9 @@ pub(super) fn of_instance(observed: &Observed, instance: &Instance, target: RunS
     if let Some((task, failure)) = restarts::first_failure(instance) {
         return of_failure(observed, task, failure);
     }
+    if let Some(cause) = waiting_cause(observed, instance).filter(|_| target == RunState::Running) {
+        return Phase::Waiting(Reason::Retrying, cause);
+    }
     let mut all = instance.tasks.values().chain([&instance.connector]);
     if !all.all(|one| state(observed, one) == target) {
         return Phase::Waiting(Reason::Starting, format!("Waiting for the state {target:?}"));
@@ -190,6 +193,16 @@ pub(super) fn of_instance(observed: &Observed, instance: &Instance, target: RunS
         return Phase::Waiting(Reason::Starting, "The connector runs and has created no task yet".to_owned());
     }
     Phase::Done(format!("The connector has the state {target:?}"))
+}
+
+/// A native worker leaves a job that makes no progress running, and gives it a trace.
+fn waiting_cause(observed: &Observed, instance: &Instance) -> Option<String> {
+    let tasks = instance.tasks.iter().map(|(id, task)| (format!("Task {id}"), task));
+
+    tasks.chain([("The connector".to_owned(), &instance.connector)]).find_map(|(subject, job)| {
+        let trace = job.trace.as_ref().filter(|_| state(observed, job) == RunState::Running)?;
+        Some(format!("{subject} makes no progress: {}", root_cause(&shorten(observed, trace))))
+    })
 }
 
 fn of_failure(observed: &Observed, task: Option<i32>, failure: &Assignment) -> Phase {

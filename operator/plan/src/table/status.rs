@@ -63,14 +63,15 @@ fn of_connector(connector: &Connector, name: &str, reading: Option<&Reading>) ->
     else {
         return starting(name);
     };
-    if !ready.is_true {
+    // A task that waits for its store stays running.
+    let outage = status.tasks.iter().flatten().find_map(|task| task.trace.as_ref());
+    let is_waiting = outage.is_some() && ready.reason == Reason::Retrying.to_string();
+    if !ready.is_true && !is_waiting {
         return ConditionState { message: format!("Connector {name}: {}", ready.message), ..ready };
     }
     if status.state != Some(RunState::Running) {
         return ConditionState::no(Reason::Paused, format!("Connector {name}: {}", ready.message));
     }
-    // A task that waits for its store stays running.
-    let outage = status.tasks.iter().flatten().find_map(|task| task.trace.as_ref());
     match (outage, reading) {
         (Some(cause), _) | (None, Some(Err(cause))) => {
             ConditionState::no(Reason::BucketFailed, cause.clone())

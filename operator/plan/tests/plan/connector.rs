@@ -87,6 +87,15 @@ fn annotate(observed: &mut Observed, name: &str) {
 }
 
 #[test]
+fn a_task_without_progress_is_not_ready_and_is_not_restarted() {
+    let mut observed = running(with_password());
+    instance(&mut observed).tasks.get_mut(&0).unwrap().trace = Some("no answer for hunter2".into());
+
+    assert_eq!(run(&mut observed, 60).1, []);
+    check_ready(&observed, None, "Retrying", "Task 0 makes no progress: no answer for [hidden]");
+}
+
+#[test]
 fn restarts_back_off_and_end() {
     let mut observed = running(with_password());
     fail(&mut observed);

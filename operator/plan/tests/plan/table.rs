@@ -173,6 +173,11 @@ fn the_status_has_the_figures_or_the_cause() {
     let status = converge(&mut observed);
     check_ready(&status, "BucketFailed", "access denied");
     assert_eq!(json!([status["rows"], status["lagSeconds"]]), json!([7, null]));
+    set_status(&mut observed, "False", "Retrying");
+    let connector = observed.connectors.as_mut().unwrap().get_mut(NAME).unwrap();
+    connector.status.as_mut().unwrap().tasks =
+        from_value(json!([{"id": 0, "state": "Running", "trace": "no answer"}])).unwrap();
+    check_ready(&converge(&mut observed), "BucketFailed", "no answer");
     set_status(&mut observed, "False", "TaskFailed");
     check_ready(&converge(&mut observed), "TaskFailed", "Connector orders-table-sales: m");
 
