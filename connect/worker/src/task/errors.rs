@@ -68,9 +68,11 @@ impl BadRecords {
             )));
         }
         metrics.skipped += 1;
+        let count = metrics.skipped;
+
         // Records must not vanish without any word, so the first, the tenth, the hundredth and so on are logged.
-        if self.logs || metrics.skipped == 10_u64.pow(metrics.skipped.ilog10()) {
-            tracing::warn!(place, stage = stage.name(), class, %error, count = metrics.skipped, "a bad record is skipped");
+        if self.logs || count == 10_u64.pow(count.ilog10()) {
+            tracing::warn!(place, stage = stage.name(), class, %error, count, "a bad record is skipped");
         }
         Ok(())
     }

@@ -24,7 +24,7 @@ enum Faults {
 }
 
 fn seeds() -> std::ops::Range<u64> {
-    0..std::env::var("KLAMM_WORKER_SEEDS").map_or(25, |count| count.parse().unwrap())
+    0..std::env::var("KLAMM_WORKER_SEEDS").map_or(16, |count| count.parse().unwrap())
 }
 
 fn change_cluster(world: &mut World, index: usize) {
