@@ -38,7 +38,7 @@ pub struct Bookmark {
     pub leader_epoch: Option<i32>,
 }
 
-/// What the other system has of a partition.
+/// The position that the other system has for a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stored {
     /// The partition continues here, whatever the group's offset and `auto.offset.reset` say.

@@ -1,4 +1,4 @@
-//! Why a job makes no progress.
+//! The causes for which a job makes no progress.
 //!
 //! Each part of a job shows its own cause and removes it when it succeeds. So the success of one part, such as a join
 //! of the group, cannot hide the failure of another.
@@ -17,7 +17,7 @@ pub enum Subject {
     Call(&'static str),
     Fetch,
     MissingTopic,
-    /// What a source says about itself.
+    /// The answer of a source about itself.
     Obstacle,
 }
 

@@ -12,10 +12,10 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 pub const BACKOFF: Backoff = Backoff::new(FIRST_PAUSE, PAUSE_MAX);
 
-/// How a call is repeated.
+/// The rules for the attempts at a call.
 #[derive(Clone, Copy)]
 pub struct Policy {
-    /// What the call waits for. Calls that run at the same time have different ones.
+    /// The system that the call waits for. Calls that run at the same time have different ones.
     pub awaited: &'static str,
     /// After this time without an answer, the status says so.
     pub patience: Duration,

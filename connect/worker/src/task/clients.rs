@@ -1,4 +1,4 @@
-//! What the loops of the tasks need of Kafka. The tests put a cluster in memory behind these traits.
+//! The calls of the tasks to Kafka. The tests put a cluster in memory behind these traits.
 
 use super::{member::Member, output::KafkaOutput, pipeline::Encoded};
 use crate::{heartbeat::Standing, job::Run, worker::Resolved};

@@ -8,7 +8,7 @@ use std::{ops::Range, sync::Arc};
 /// below its own, also if the source had some elections after its last backup.
 const INHERITED_EPOCH_DISTANCE: i32 = 500;
 
-/// What the leader of a partition says.
+/// The answers of the leader of a partition.
 pub struct LogState {
     pub log: Arc<LogId>,
     pub bounds: Range<i64>,
@@ -104,7 +104,7 @@ pub fn describe((topic, index): &TopicPartition, gap: Gap) -> String {
     }
 }
 
-/// What a consumer has fetched of a partition. It gives each offset its bookmark.
+/// The part of a partition that a consumer has fetched. It gives each offset its bookmark.
 pub struct Trail {
     start: Bookmark,
     /// Each leader epoch, after its first offset.

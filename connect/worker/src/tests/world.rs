@@ -75,7 +75,7 @@ pub struct World {
     pub standing: Option<Standing>,
     pub committed: Bookmarks,
 
-    /// What the sink has stored, or the brokers have acknowledged to the source, in its order.
+    /// The records that the sink has stored, or the brokers have acknowledged to the source, in their order.
     pub delivered: Vec<i64>,
     pub dead_letters: BTreeSet<i64>,
     pub positions: Bookmarks,

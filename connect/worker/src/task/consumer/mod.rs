@@ -81,7 +81,7 @@ fn find<'a>(topics: &'a Topics, (name, index): &TopicPartition) -> Option<(&'a A
     Some((&topic.log, *topic.leaders.get(*index as usize)?))
 }
 
-/// What an assignment depends on.
+/// An assignment depends only on these.
 fn shapes(topics: &Topics) -> impl Iterator<Item = (&str, &LogId, usize)> {
     topics.iter().map(|(name, topic)| (&**name, &*topic.log, topic.leaders.len()))
 }
