@@ -2,7 +2,7 @@
 
 It runs in the emulator's environment, which has gRPC and Google's own messages. Arguments: port, target, and the
 faults of the first appends. It prints each fault. A row with the text `refuse me` gets a row error. The fault `decode`
-prints the rows as JSON in place of appending them.
+prints the rows as JSON in place of appending them. After `discard`, all rows are acknowledged and dropped.
 """
 
 import json
@@ -46,6 +46,9 @@ def append(requests, context):
         rows = request.proto_rows.rows.serialized_rows
         if errors := [{"index": n, "message": "refused row"} for n, row in enumerate(rows) if b"refuse me" in row]:
             yield types.AppendRowsResponse.serialize({"error": {"code": 3, "message": "rows"}, "row_errors": errors})
+            continue
+        if faults == ["discard"]:
+            yield types.AppendRowsResponse.serialize({"append_result": {"offset": request.offset}})
             continue
         fault = faults.pop(0) if faults else "none"
         print(fault, flush=True)
