@@ -150,7 +150,9 @@ def test_avro_equals_confluents_converter(cluster):
     lines = [line(between(JSON, AVRO, cluster), record, f"t{n}") for n, record in enumerate(records)]
     pairs = [(case, answer["value"]) for case, answer in zip(lines, java(lines), strict=True) if answer.get("value")]
     assert len(pairs) > 40
-    written = values([case for case, _ in pairs])
+    assert [record[5:] for record in values([case for case, _ in pairs])] == [record[5:] for _, record in pairs]
+    # The jar recognizes the entries of a map only by the property that the legacy mapping gives them.
+    written = values([case | {"settings": case["settings"] | {"out.klamm.mapping": "legacy"}} for case, _ in pairs])
     assert [record[5:] for record in written] == [record[5:] for _, record in pairs]
     back = between(AVRO, JSON, cluster, **{"out.schemas.enable": "false"})
     own = [line(back, record, case["topic"]) for (case, _), record in zip(pairs, written, strict=True)]

@@ -11,7 +11,7 @@ mod source;
 
 pub use async_trait::async_trait;
 pub use bookmark::{Bookmark, Gap, LogId, Logs, Start, Starts, Stored};
-pub use converter::Converter;
+pub use converter::{Converter, FindHeader};
 pub use error::{Error, Result, with_causes};
 pub use plugin::{About, Context, Direction, Plugin, Reply, Task};
 pub use sink::{Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};

@@ -3,19 +3,26 @@
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use klamm_connect_api::{Error, Result};
+use klamm_connect_api::{Converter, Error, Result};
 use klamm_connect_converters::{HeaderConverter, converter};
-use klamm_connect_core::{Header, Problem, Record, Settings};
+use klamm_connect_core::{Header, Problem, Properties, Record, Settings};
 use klamm_connect_transforms::Chain;
 use serde_json::{Value, json};
 
-async fn convert(case: &Value) -> Result<Value> {
+/// The converters of the last line, with its settings. They keep their connections and caches, as in a task.
+type Last = Option<(Properties, [Box<dyn Converter>; 2])>;
+
+async fn convert(case: &Value, last: &mut Last) -> Result<Value> {
     let settings = Settings(serde_json::from_value(case["settings"].clone()).expect("they are strings"));
     let refused = |problems: Vec<Problem>| Error::Fatal(format!("{problems:?}"));
     let named = |name: &str| {
-        converter(&settings.0[name], &settings.below(&format!("{name}.")), false).map_err(refused)
+        converter(&settings.0[name], &settings.below(&format!("{name}.")), settings.0.contains_key("is_key"))
+            .map_err(refused)
     };
-    let (mut reader, mut writer) = (named("in")?, named("out")?);
+    let (_, [reader, writer]) = match last.take().filter(|last| last.0 == settings.0) {
+        Some(same) => last.insert(same),
+        None => last.insert((settings.0.clone(), [named("in")?, named("out")?])),
+    };
     let mut headers = HeaderConverter::new("SimpleHeaderConverter", &settings).map_err(refused)?;
     let bytes = |text: &Value| BASE64_STANDARD.decode(text.as_str()?).ok().map(Bytes::from);
     let text = |bytes: Option<Bytes>| bytes.map(|bytes| BASE64_STANDARD.encode(bytes));
@@ -45,8 +52,9 @@ async fn convert(case: &Value) -> Result<Value> {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> std::io::Result<()> {
+    let mut last = None;
     for line in std::io::stdin().lines() {
-        let answer = convert(&serde_json::from_str(&line?)?).await;
+        let answer = convert(&serde_json::from_str(&line?)?, &mut last).await;
         println!("{}", answer.unwrap_or_else(|error| json!({"error": format!("{error:?}")})));
     }
     Ok(())

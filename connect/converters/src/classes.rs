@@ -19,6 +19,23 @@ pub struct Class {
     build: Build,
 }
 
+impl Class {
+    /// Reports the settings that only Java's class has.
+    pub(crate) fn java_only(&self, settings: &Settings) -> Vec<Problem> {
+        match self.build {
+            Build::Plain(kind) if kind() == Kind::String => plain::java_only(settings),
+            Build::Registry(_) => registry::settings::java_only(settings),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// Returns true if any converter has the setting.
+pub(crate) fn is_known(setting: &str) -> bool {
+    registry::settings::is_known(setting)
+        || ALL.iter().flat_map(|class| class.keys).any(|key| key.name == setting)
+}
+
 enum Build {
     Plain(fn() -> Kind),
     Guessing,
@@ -37,7 +54,7 @@ const fn plain(names: &'static [&'static str], kind: fn() -> Kind) -> Class {
 }
 
 const fn registered(names: &'static [&'static str], format: Format) -> Class {
-    Class { names, keys: registry::KEYS, build: Build::Registry(format) }
+    Class { names, keys: registry::settings::KEYS, build: Build::Registry(format) }
 }
 
 /// The first converts only headers, and the last three do not convert them.
@@ -93,7 +110,12 @@ fn checked(
         };
         return Err(vec![Problem::error("", message)]);
     };
-    let problems = settings.check(class.keys);
+
+    let mut problems = class.java_only(settings);
+    problems.retain(Problem::is_java_only);
+    if problems.is_empty() {
+        problems = settings.check(class.keys);
+    }
     if problems.is_empty() { Ok(class) } else { Err(problems) }
 }
 

@@ -3,8 +3,11 @@
 pub mod avro;
 mod check;
 mod classes;
+mod fit;
 pub mod json;
 mod json_schema;
+mod names;
+mod options;
 mod plain;
 mod protobuf;
 mod registry;
@@ -13,7 +16,8 @@ pub use check::{check_connector, check_converters, missing_classes};
 pub use classes::{CONVERTERS, Class, HEADER_CONVERTERS, HeaderConverter, converter, find};
 pub use registry::Registered;
 
-use klamm_connect_core::{DataError, Value};
+use klamm_connect_core::{DataError, Field, Logical, Schema, SchemaRef};
+use klamm_registry_formats::{BadRecord, json::Json};
 
 /// Values and schemas nest no deeper, so that no record exhausts the stack.
 const DEPTH_MAX: usize = 100;
@@ -28,37 +32,27 @@ fn in_field(name: &str) -> impl Fn(DataError) -> DataError {
     move |error| DataError(format!("field {name}: {error}"))
 }
 
-/// A name that Avro and Protobuf accept.
-fn identifier(name: &str) -> String {
-    let plain = name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
-    if plain.starts_with(|letter: char| !letter.is_ascii_digit()) { plain } else { format!("x{plain}") }
+fn refused(error: BadRecord) -> DataError {
+    DataError(error.to_string())
 }
 
-/// Finds the value for the field `at` of another schema.
-fn field_of<'a>(whole: &'a Value, at: usize, name: &str) -> Option<&'a Value> {
-    let Value::Struct(fields) = whole else { return whole.field(name) };
-    if fields.schema.fields().get(at).is_some_and(|field| field.name == name) {
-        return fields.values.get(at);
-    }
-    whole
-        .field(name)
-        .or_else(|| fields.iter().find(|(field, _)| identifier(&field.name) == name).map(|one| one.1))
+/// The fields of an entry, for a map that its format has no type for.
+fn entry(keys: &SchemaRef, values: &SchemaRef) -> [Field; 2] {
+    [("key", keys), ("value", values)]
+        .map(|(name, schema)| Field { name: name.to_owned(), schema: schema.clone() })
 }
 
-fn whole_number(value: &Value) -> Option<i64> {
-    match value {
-        Value::Int8(number) => Some((*number).into()),
-        Value::Int16(number) => Some((*number).into()),
-        Value::Int32(number) | Value::Date(number) | Value::Time(number) => Some((*number).into()),
-        Value::Int64(number) | Value::Timestamp(number) => Some(*number),
-        _ => None,
-    }
-}
+/// Reads the properties that the schemas of Avro and of JSON share.
+fn annotate<'a>(mut schema: Schema, property: impl Fn(&str) -> Option<&'a Json>) -> Schema {
+    schema.version = property("connect.version").and_then(Json::as_integer).or(schema.version);
+    schema.doc = property("connect.doc").and_then(Json::as_str).map(str::to_owned).or(schema.doc);
 
-fn real_number(value: &Value) -> Option<f64> {
-    match value {
-        Value::Float32(number) => Some((*number).into()),
-        Value::Float64(number) => Some(*number),
-        _ => whole_number(value).map(|number| number as f64),
+    let parameters = property("connect.parameters").into_iter().flat_map(Json::members);
+    schema
+        .parameters
+        .extend(parameters.filter_map(|(name, text)| Some((name.clone(), text.as_str()?.to_owned()))));
+    if matches!(schema.logical(), Some(Logical::Decimal { scale }) if scale.unsigned_abs() > 20_000) {
+        schema.name = None;
     }
+    schema
 }

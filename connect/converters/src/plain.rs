@@ -3,7 +3,7 @@
 use crate::{bad, classes::Local};
 use bytes::Bytes;
 use klamm_connect_core::{
-    Data, DataError, Key, Kind, Schema, SchemaRef, Settings, Type, Value, java, literal,
+    Data, DataError, Key, Kind, Problem, Schema, SchemaRef, Settings, Type, Value, java, literal,
 };
 
 const ENCODING: Key = Key::new(
@@ -14,6 +14,27 @@ const ENCODING: Key = Key::new(
 );
 pub const KEYS: &[Key] = &[ENCODING];
 
+/// Java has many more character sets. The settings of its serializers take precedence over that of the converter.
+pub fn java_only(settings: &Settings) -> Vec<Problem> {
+    let mut names: Vec<_> = settings.check(KEYS).into_iter().map(|problem| problem.key).collect();
+    for name in [
+        "key.serializer.encoding",
+        "key.deserializer.encoding",
+        "value.serializer.encoding",
+        "value.deserializer.encoding",
+    ] {
+        let key = Key { name, ..ENCODING };
+        let is_same =
+            settings.check(&[key]).is_empty() && is_latin(settings, &key) == is_latin(settings, &ENCODING);
+        names.extend((settings.given(&key).is_some() && !is_same).then(|| name.to_owned()));
+    }
+    names.into_iter().map(Problem::needs_java).collect()
+}
+
+fn is_latin(settings: &Settings, encoding: &Key) -> bool {
+    !settings.choice(encoding).starts_with("UTF")
+}
+
 pub struct Plain {
     schema: SchemaRef,
     is_latin: bool,
@@ -21,7 +42,7 @@ pub struct Plain {
 
 impl Plain {
     pub fn new(kind: Kind, settings: &Settings) -> Self {
-        let is_latin = !settings.choice(&ENCODING).starts_with("UTF");
+        let is_latin = is_latin(settings, &ENCODING);
         Self { schema: Schema::of(kind).optional(true).shared(), is_latin }
     }
 }

@@ -89,6 +89,9 @@ impl From<klamm_registry_client::Error> for Problem {
     fn from(error: klamm_registry_client::Error) -> Self {
         match error {
             klamm_registry_client::Error::Kafka(error) => error.into(),
+            klamm_registry_client::Error::Unreadable(reason) => {
+                Self::invalid(format!("The schema cannot be read: {reason}"))
+            }
             error => Self::of_service(error.status(), &error.to_string()),
         }
     }

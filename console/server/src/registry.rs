@@ -2,8 +2,7 @@
 
 use crate::{problem::Problem, visit::Visit};
 use klamm_protocol::ErrorCode;
-use klamm_registry_client::{Credentials, Definition, Error, Http, Reply, Transport};
-use klamm_registry_formats::{Import, Schema};
+use klamm_registry_client::{Credentials, Error, Http, Reply, Transport};
 use klamm_sdk::Cluster;
 
 pub type Registry = klamm_registry_client::Registry<Way>;
@@ -42,17 +41,4 @@ pub fn open(visit: &Visit) -> Result<Registry, Problem> {
     let credentials = login.map(|(name, password)| Credentials::Basic(format!("{name}:{password}")));
     let http = shared.for_user(credentials.as_ref());
     Ok(klamm_registry_client::Registry(Way::Http(Box::new(http))))
-}
-
-/// Parses a schema of `subject`, with the schemas that it references.
-pub async fn parse(
-    registry: &mut Registry,
-    subject: &str,
-    definition: &Definition,
-) -> Result<Schema, Problem> {
-    let texts = registry.imports(subject, definition).await?;
-    let imports: Vec<Import<'_>> = texts.iter().map(|(name, text)| Import { name, text }).collect();
-    let invalid = |reason: String| Problem::invalid(format!("The schema cannot be read: {reason}"));
-    let format = definition.format().parse().map_err(|error| invalid(format!("{error}")))?;
-    Schema::parse(format, &definition.schema, &imports).map_err(|error| invalid(error.to_string()))
 }

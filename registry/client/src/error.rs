@@ -1,5 +1,7 @@
 //! Errors of requests.
 
+use klamm_registry_formats::{BadRecord, Invalid, UnknownName};
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The registry has answered with an error.
@@ -13,6 +15,19 @@ pub enum Error {
     Unusable(String),
     #[error(transparent)]
     Kafka(#[from] klamm_client::ClientError),
+    #[error(transparent)]
+    Unreadable(#[from] Unreadable),
+}
+
+/// The registry has answered, and to ask again does not help.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum Unreadable {
+    #[error(transparent)]
+    Format(#[from] UnknownName),
+    #[error(transparent)]
+    Schema(#[from] Invalid),
+    #[error(transparent)]
+    Record(#[from] BadRecord),
 }
 
 impl Error {

@@ -1,13 +1,15 @@
 //! A client of the schema registry's REST API, for the command line, the console, the operator and converters. It
 //! speaks HTTP with any registry, or reaches Klamm's through a Kafka connection.
 
+mod decoder;
 mod error;
 mod http;
 mod registry;
 mod requests;
 mod types;
 
-pub use error::Error;
+pub use decoder::{Decoder, Viewer};
+pub use error::{Error, Unreadable};
 pub use http::Http;
 pub use klamm_http::client::Credentials;
 pub use registry::{Call, Registry};

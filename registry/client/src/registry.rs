@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::BoxFuture;
+use klamm_registry_formats::{Schema, framing::SchemaId};
 use serde_json::Value;
 
 use crate::{Definition, Error, Registered, Reply, Transport, requests::Requests};
@@ -59,7 +60,11 @@ calls! {
     /// `subject` selects the context.
     fn by_id(id: i32, subject: Option<&'a str>) -> Option<Definition>;
 
-    fn by_guid(guid: &'a str) -> Option<Definition>;
+    /// Returns the schema that a record of `subject` names. The subject may be empty.
+    fn of_record(subject: &'a str, id: SchemaId) -> Option<Definition>;
+
+    /// Parses a schema of `subject`, with the schemas that it references.
+    fn parse(subject: &'a str, definition: &'a Definition) -> Schema;
 
     /// Returns the texts of all schemas that `definition` reaches, by the names of their references.
     fn imports(subject: &'a str, definition: &'a Definition) -> BTreeMap<String, String>;

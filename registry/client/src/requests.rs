@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use klamm_registry_formats::{Schema, framing::SchemaId};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -67,8 +68,20 @@ impl Requests<'_> {
         self.get(&format!("/schemas/ids/{id}{query}")).await.or_else(none_if_absent)
     }
 
-    pub async fn by_guid(&mut self, guid: &str) -> Result<Option<Definition>, Error> {
-        self.get(&format!("/schemas/guids/{}", escape(guid))).await.or_else(none_if_absent)
+    pub async fn of_record(&mut self, subject: &str, id: SchemaId) -> Result<Option<Definition>, Error> {
+        match id {
+            SchemaId::Guid(_) => self.get(&format!("/schemas/guids/{id}")).await.or_else(none_if_absent),
+            SchemaId::Id(id) if subject.is_empty() => self.by_id(id, None).await,
+            SchemaId::Id(id) => match self.by_id(id, Some(subject)).await {
+                // Other strategies name the subject after the record.
+                Ok(None) | Err(Error::Refused { status: 403, .. }) => self.by_id(id, None).await,
+                answer => answer,
+            },
+        }
+    }
+
+    pub async fn parse(&mut self, subject: &str, definition: &Definition) -> Result<Schema, Error> {
+        Ok(definition.parse(&self.imports(subject, definition).await?)?)
     }
 
     pub async fn imports(

@@ -1,7 +1,12 @@
 //! The documents of the REST API.
 
+use std::collections::BTreeMap;
+
+use klamm_registry_formats::{Import, Schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use crate::Unreadable;
 
 /// The number that stands for the latest version of a subject.
 pub const LATEST: i32 = -1;
@@ -41,6 +46,12 @@ pub struct Registered {
 }
 
 impl Definition {
+    /// `imports` is the answer of [`crate::Registry::imports`].
+    pub fn parse(&self, imports: &BTreeMap<String, String>) -> Result<Schema, Unreadable> {
+        let imports: Vec<Import<'_>> = imports.iter().map(|(name, text)| Import { name, text }).collect();
+        Ok(Schema::parse(self.format().parse()?, &self.schema, &imports)?)
+    }
+
     pub fn format(&self) -> &str {
         self.schema_type.as_deref().unwrap_or("AVRO")
     }

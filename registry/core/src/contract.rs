@@ -5,37 +5,13 @@ use crate::{
     store::{CACHE_BYTES, Version},
     subject::{DEFAULT_CONTEXT, Subject},
 };
+pub use klamm_registry_formats::framing::Part;
 use klamm_registry_formats::{
     Schema,
-    framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER},
+    framing::{self, SchemaId},
     limits::Budget,
 };
 use std::collections::{BTreeMap, btree_map::Entry};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
-    Key,
-    Value,
-}
-
-impl Part {
-    /// The header that may name the schema in place of the first bytes.
-    #[inline]
-    #[must_use]
-    pub fn header(self) -> &'static str {
-        match self {
-            Self::Key => KEY_HEADER,
-            Self::Value => VALUE_HEADER,
-        }
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Key => "key",
-            Self::Value => "value",
-        }
-    }
-}
 
 /// Checks the keys or the values of one batch.
 pub struct ContractCheck<'a> {

@@ -35,27 +35,52 @@ impl Invalid {
 pub struct BadRecord {
     /// Innermost first.
     path: Vec<String>,
+    fault: Fault,
     reason: String,
 }
 
+/// The kind of a [`BadRecord`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
+    /// The record names no schema.
+    NoSchemaId,
+    /// The bytes are no value of the schema.
+    Mismatch,
+    /// The record may be valid, but is past one of the [`crate::limits`].
+    PastLimit,
+    /// Other records of the same writer would be misread, so it is wrong to skip this one and go on.
+    Ambiguous,
+}
+
 impl BadRecord {
-    pub(crate) fn new(reason: impl Into<String>) -> BadRecord {
-        BadRecord { path: Vec::new(), reason: reason.into() }
+    pub fn new(reason: impl Into<String>) -> BadRecord {
+        BadRecord::of(Fault::Mismatch, reason)
+    }
+
+    pub(crate) fn of(fault: Fault, reason: impl Into<String>) -> BadRecord {
+        BadRecord { path: Vec::new(), fault, reason: reason.into() }
+    }
+
+    pub fn fault(&self) -> Fault {
+        self.fault
     }
 
     pub(crate) fn too_deep() -> BadRecord {
-        BadRecord::new(format!("the record is nested more than {MAX_RECORD_DEPTH} levels deep"))
+        BadRecord::of(
+            Fault::PastLimit,
+            format!("the record is nested more than {MAX_RECORD_DEPTH} levels deep"),
+        )
     }
 
-    pub(crate) fn too_costly() -> BadRecord {
-        BadRecord::new("the record takes too many steps for its size")
+    pub fn too_costly() -> BadRecord {
+        BadRecord::of(Fault::PastLimit, "the record takes too many steps for its size")
     }
 
     pub(crate) fn ends_early() -> BadRecord {
         BadRecord::new("the record ends too early")
     }
 
-    pub(crate) fn within(mut self, field: impl fmt::Display) -> BadRecord {
+    pub fn within(mut self, field: impl fmt::Display) -> BadRecord {
         self.path.push(shorten(&field.to_string()));
         self
     }

@@ -6,10 +6,33 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use crate::BadRecord;
+use crate::{BadRecord, Fault};
 
 pub const KEY_HEADER: &str = "__key_schema_id";
 pub const VALUE_HEADER: &str = "__value_schema_id";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Part {
+    Key,
+    Value,
+}
+
+impl Part {
+    /// The header that may name the schema in place of the first bytes.
+    #[inline]
+    pub fn header(self) -> &'static str {
+        if self == Part::Key { KEY_HEADER } else { VALUE_HEADER }
+    }
+
+    pub fn name(self) -> &'static str {
+        if self == Part::Key { "key" } else { "value" }
+    }
+
+    /// Returns the subject of the default strategy.
+    pub fn subject(self, topic: &str) -> String {
+        format!("{topic}-{}", self.name())
+    }
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SchemaId {
@@ -39,11 +62,23 @@ pub fn read<'a>(header: Option<&'a [u8]>, data: &'a [u8]) -> Result<Framed<'a>, 
     match header {
         Some(header) => split(header)
             .map(|(id, indexes_of_header)| Framed { id, indexes_of_header, data })
-            .ok_or_else(|| BadRecord::new("the header has no schema id")),
+            .ok_or_else(|| BadRecord::of(Fault::NoSchemaId, "the header has no schema id")),
         None => split(data)
             .map(|(id, data)| Framed { id, indexes_of_header: &[], data })
-            .ok_or_else(|| BadRecord::new("it does not begin with a schema id")),
+            .ok_or_else(|| BadRecord::of(Fault::NoSchemaId, "it does not begin with a schema id")),
     }
+}
+
+/// Like [`read`], for a topic whose records need not have a schema. `headers` are all names and values of the record.
+pub fn find<'a>(
+    part: Part,
+    mut headers: impl DoubleEndedIterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    data: &'a [u8],
+) -> Option<Framed<'a>> {
+    let header = headers.rfind(|(name, _)| *name == part.header().as_bytes()).and_then(|(_, value)| value);
+    // Most records end here, without the cost of an error.
+    split(header.unwrap_or(data)).filter(|(id, _)| !matches!(id, SchemaId::Id(..=0)))?;
+    read(header, data).ok()
 }
 
 pub fn write(id: i32, payload: &[u8]) -> Vec<u8> {

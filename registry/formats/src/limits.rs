@@ -1,6 +1,6 @@
 //! Limits of schemas and records.
 
-use crate::BadRecord;
+use crate::{BadRecord, Fault};
 
 pub const MAX_SCHEMA_BYTES: usize = 1 << 20;
 /// A schema together with all that it references.
@@ -51,7 +51,7 @@ impl Budget {
         if self.spend(lent - own.0) {
             result
         } else {
-            Err(BadRecord::new("the batch takes too many steps; send smaller batches"))
+            Err(BadRecord::of(Fault::PastLimit, "the batch takes too many steps; send smaller batches"))
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use crate::changes::Outline;
 use crate::limits::{Budget, MAX_REFERENCES, MAX_SCHEMA_BYTES, MAX_TOTAL_BYTES};
 use crate::verdict::{Problem, Problems};
-use crate::{BadRecord, Direction, Format, Invalid, avro, json_schema, protobuf};
+use crate::{BadRecord, Direction, Format, Invalid, Messages, Subschema, avro, json_schema, protobuf};
 
 /// A schema that another one references, directly or through others.
 #[derive(Debug, Clone, Copy)]
@@ -41,6 +41,15 @@ pub enum Likeness {
     Miscounted,
 }
 
+/// The types of a schema, and the way to the values of its records.
+#[derive(Clone, Copy)]
+pub enum Reader<'a> {
+    Avro(&'a avro::Model),
+    Protobuf(Messages<'a>),
+    /// A record is plain JSON, for [`crate::json::parse_record`]. [`Schema::check`] validates it.
+    Json(Subschema<'a>),
+}
+
 enum Model {
     Avro(avro::Model),
     Protobuf(protobuf::Model),
@@ -49,7 +58,7 @@ enum Model {
 
 /// The order in which a printer writes the parts whose order has no meaning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Order {
+pub enum Order {
     AsWritten,
     Sorted,
 }
@@ -154,14 +163,11 @@ impl Schema {
         }
     }
 
-    /// Takes the message indexes from the start of a Protobuf record, and returns the message that they name.
-    pub fn read_message_indexes(
-        &self,
-        payload: &mut &[u8],
-    ) -> Result<prost_reflect::MessageDescriptor, BadRecord> {
+    pub fn reader(&self) -> Reader<'_> {
         match &self.0.model {
-            Model::Protobuf(model) => protobuf::indexes::read(model, payload),
-            _ => Err(BadRecord::new("only a Protobuf schema has messages")),
+            Model::Avro(model) => Reader::Avro(model),
+            Model::Protobuf(model) => Reader::Protobuf(Messages(model)),
+            Model::Json(model) => Reader::Json(Subschema::root(model)),
         }
     }
 
@@ -187,14 +193,6 @@ impl Schema {
     pub fn serialized(&self) -> Option<String> {
         match &self.0.model {
             Model::Protobuf(model) => Some(model.serialized()),
-            _ => None,
-        }
-    }
-
-    /// The file of a Protobuf schema. Its pool has the imports.
-    pub fn descriptor(&self) -> Option<&prost_reflect::FileDescriptor> {
-        match &self.0.model {
-            Model::Protobuf(model) => Some(&model.file),
             _ => None,
         }
     }

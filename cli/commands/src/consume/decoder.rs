@@ -1,26 +1,15 @@
 //! Turns keys and values that name a registered schema into JSON. All other bytes stay as they are.
 
 use super::{Arguments, Output};
-use crate::{
-    output,
-    schemas::{self, Registry},
-};
+use crate::{output, schemas::Registry};
 use klamm_records::Record;
-use klamm_registry_formats::{
-    Schema,
-    framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER},
-};
-use klamm_types::Str;
-use std::collections::{BTreeMap, BTreeSet};
+use klamm_registry_client::Viewer;
+use klamm_registry_formats::framing::{self, Framed, Part, SchemaId};
+use std::collections::BTreeSet;
 
-/// Binary numbers can look like ids, and each new one costs a request. After this many in vain, none is looked up.
+/// After so many requests in vain, no new id is looked up.
 const UNKNOWN_IDS_MAX: usize = 1000;
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Part {
-    Key,
-    Value,
-}
+const OUTAGES_MAX: usize = 10;
 
 pub struct Decoded {
     pub json: String,
@@ -32,35 +21,37 @@ pub struct Decoder<'a> {
     arguments: &'a Arguments,
     /// Opened for the first record with an id. The inner `None` means that there is no registry.
     registry: Option<Option<Registry>>,
-    schemas: BTreeMap<(Str, Part, SchemaId), Option<Schema>>,
-    unknown_ids: [usize; 2],
+    failures_to_open: usize,
+    viewer: Viewer,
     reported: BTreeSet<SchemaId>,
 }
 
 impl<'a> Decoder<'a> {
     pub fn new(arguments: &'a Arguments) -> Self {
         let registry = arguments.raw.then_some(None);
-        Self { arguments, registry, schemas: BTreeMap::new(), unknown_ids: [0; 2], reported: BTreeSet::new() }
+        Self {
+            arguments,
+            registry,
+            failures_to_open: 0,
+            viewer: Viewer::new(UNKNOWN_IDS_MAX, OUTAGES_MAX),
+            reported: BTreeSet::new(),
+        }
     }
 
     /// Returns the key and the value, if they have a schema.
-    pub async fn decode(&mut self, topic: &Str, record: &Record) -> [Option<Decoded>; 2] {
+    pub async fn decode(&mut self, topic: &str, record: &Record) -> [Option<Decoded>; 2] {
         let mut decoded = [None, None];
-        if matches!(self.registry, Some(None)) {
+        if matches!(self.registry, Some(None)) || self.failures_to_open >= OUTAGES_MAX {
             return decoded;
         }
-        for (part, data, header) in
-            [(Part::Key, &record.key, KEY_HEADER), (Part::Value, &record.value, VALUE_HEADER)]
-        {
+
+        for (part, data) in [(Part::Key, &record.key), (Part::Value, &record.value)] {
             let Some(data) = data else { continue };
-            let header = record.headers.iter().rfind(|one| *one.key == *header.as_bytes());
-            let header = header.and_then(|one| one.value.as_deref());
-            // Most records end here, without the cost of an error.
-            if header.is_none() && data.first().is_none_or(|first| *first > 1) {
-                continue;
-            }
-            if let Ok(framed) = framing::read(header, data) {
-                decoded[part as usize] = self.decode_part(topic, part, &framed, data).await;
+            let headers = record.headers.iter().map(|one| (&one.key[..], one.value.as_deref()));
+            let Some(framed) = framing::find(part, headers, data) else { continue };
+            match self.decode_part(topic, part, framed, data).await {
+                Ok(found) => decoded[part as usize] = found,
+                Err(error) => self.report(framed.id, &format!("{error:#}")),
             }
         }
         decoded
@@ -68,46 +59,28 @@ impl<'a> Decoder<'a> {
 
     async fn decode_part(
         &mut self,
-        topic: &Str,
+        topic: &str,
         part: Part,
-        framed: &framing::Framed<'_>,
+        framed: Framed<'_>,
         data: &[u8],
-    ) -> Option<Decoded> {
-        let id = framed.id;
-        let key = (topic.clone(), part, id);
-        if !self.schemas.contains_key(&key) {
-            if matches!(id, SchemaId::Id(..=0)) || self.unknown_ids[part as usize] == UNKNOWN_IDS_MAX {
-                return None;
-            }
-            let schema = self.fetch(topic, part, id).await.unwrap_or_else(|error| {
-                self.report(id, &format!("{error:#}"));
-                // Each further id would wait for the same error.
-                self.unknown_ids[part as usize] += UNKNOWN_IDS_MAX / 10;
-                None
-            });
-            let unknown = &mut self.unknown_ids[part as usize];
-            *unknown = UNKNOWN_IDS_MAX.min(*unknown + usize::from(schema.is_none()));
-            self.schemas.insert(key.clone(), schema);
+    ) -> anyhow::Result<Option<Decoded>> {
+        if self.registry.is_none() {
+            let opened = self.arguments.address.open_if_present(&self.arguments.connection).await;
+            self.failures_to_open += usize::from(opened.is_err());
+            self.registry = Some(opened?);
         }
-        let schema = self.schemas[&key].clone()?;
-        let json = schema.to_json(&framed.payload()).map_err(|bad| self.report(id, &bad.to_string())).ok()?;
+        let Some(Some(registry)) = &mut self.registry else { return Ok(None) };
+        let Some((schema, json)) = self.viewer.show(registry, topic, part, framed).await? else {
+            return Ok(None);
+        };
+
         let is_reversible =
             |id| schema.from_json(&json, None).is_ok_and(|payload| framing::write(id, &payload) == data);
-        let reversible_id = match id {
+        let reversible_id = match framed.id {
             SchemaId::Id(id) if self.arguments.output == Some(Output::Json) && is_reversible(id) => Some(id),
             _ => None,
         };
-        Some(Decoded { json, reversible_id })
-    }
-
-    async fn fetch(&mut self, topic: &str, part: Part, id: SchemaId) -> anyhow::Result<Option<Schema>> {
-        let Arguments { address, connection, .. } = self.arguments;
-        if self.registry.is_none() {
-            self.registry = Some(address.open_if_present(connection).await?);
-        }
-        let Some(Some(registry)) = &mut self.registry else { return Ok(None) };
-        let subject = format!("{topic}-{}", if part == Part::Key { "key" } else { "value" });
-        schemas::parse_by_id(registry, &subject, id).await
+        Ok(Some(Decoded { json, reversible_id }))
     }
 
     fn report(&mut self, id: SchemaId, reason: &str) {

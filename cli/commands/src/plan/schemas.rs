@@ -2,7 +2,7 @@
 //! the same file will add.
 
 use super::{Kubectl, manifest::Manifest, placement};
-use crate::{output, schemas::parse_with};
+use crate::output;
 use anyhow::{Context, bail};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use klamm_operator_api::{Cluster, Schema};
@@ -92,14 +92,14 @@ async fn effects_of(registry: &mut Registry<Preview<'_>>, wanted: Wanted<'_>) ->
     let Wanted { subject, definition, level } = wanted;
     let effect = |action, text: String| Effect { action, detail: format!("subject {subject}: {text}") };
     let definition = registry.pin(subject, serde_json::from_value(definition)?).await?;
-    let new = parse_with(&definition, &registry.imports(subject, &definition).await?)?;
+    let new = registry.parse(subject, &definition).await?;
     let before = registry.level(subject).await?;
     let changed_level = level.filter(|level| *level != before);
     let mut effects =
         Vec::from_iter(changed_level.map(|level| effect("configure", format!("{level}, was {before}"))));
     let mut earlier = Vec::new();
     for one in registry.schemas(subject, false).await?.into_iter().filter(|one| one.subject == subject) {
-        let schema = parse_with(&one.definition, &registry.imports(subject, &one.definition).await?)?;
+        let schema = registry.parse(subject, &one.definition).await?;
         let references = |definition: &Definition| definition.references.clone().unwrap_or_default();
         if [new.text(), new.normalized()].contains(&schema.text())
             && references(&one.definition) == references(&definition)

@@ -5,6 +5,7 @@ use crate::{
     schemas::{self, Address, Registry},
 };
 use anyhow::Context;
+pub use klamm_registry_formats::framing::Part;
 use klamm_registry_formats::{
     Schema,
     framing::{self, SchemaId},
@@ -27,12 +28,6 @@ pub struct Options {
     message: Option<String>,
     #[command(flatten)]
     address: Address,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
-    Key,
-    Value,
 }
 
 pub struct Encoders<'a> {
@@ -73,7 +68,7 @@ impl<'a> Encoders<'a> {
         let name = self.options.schema(part);
         let key = (topic.clone(), part, id.filter(|_| name.is_none()));
         if !self.known.contains_key(&key) {
-            let subject = format!("{topic}-{}", if part == Part::Key { "key" } else { "value" });
+            let subject = part.subject(topic);
             let registry = || self.options.address.open(self.connection);
             let encoder = match (name, id) {
                 (Some(name), _) => {
@@ -81,10 +76,12 @@ impl<'a> Encoders<'a> {
                     Encoder::new(&mut registry()?, name, &subject, message).await?
                 }
                 (None, Some(id)) => {
-                    let schema = schemas::parse_by_id(&mut registry()?, &subject, SchemaId::Id(id)).await?;
+                    let mut registry = registry()?;
+                    let definition = registry.of_record(&subject, SchemaId::Id(id)).await?;
                     let missing =
                         || format!("the registry has no schema with the id {id}; --schema names another");
-                    Encoder { id, schema: schema.with_context(missing)?, message: None }
+                    let schema = registry.parse(&subject, &definition.with_context(missing)?).await?;
+                    Encoder { id, schema, message: None }
                 }
                 (None, None) => return Ok(None),
             };
@@ -102,7 +99,7 @@ impl Encoder {
         message: Option<String>,
     ) -> anyhow::Result<Self> {
         let version = schemas::fetch_or_register(registry, name, default).await?;
-        let schema = schemas::parse(registry, &version.subject, &version.definition).await?;
+        let schema = registry.parse(&version.subject, &version.definition).await?;
         Ok(Self { id: version.id, schema, message })
     }
 

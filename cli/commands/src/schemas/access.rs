@@ -5,8 +5,7 @@ use anyhow::anyhow;
 use clap::Args;
 use klamm_client::Client;
 use klamm_protocol::ErrorCode;
-use klamm_registry_client::{Credentials, Definition, Error, Http, Reply, Transport};
-use klamm_registry_formats::{Import, Schema, framing::SchemaId};
+use klamm_registry_client::{Credentials, Error, Http, Reply, Transport};
 use std::{collections::BTreeMap, time::Duration};
 
 pub type Registry = klamm_registry_client::Registry<Way>;
@@ -106,36 +105,4 @@ pub fn over_http(
         credentials.as_ref(),
         timeout,
     )?))))
-}
-
-/// Parses a schema of `subject`, with the schemas that it references.
-pub async fn parse<T: Transport>(
-    registry: &mut klamm_registry_client::Registry<T>,
-    subject: &str,
-    definition: &Definition,
-) -> anyhow::Result<Schema> {
-    parse_with(definition, &registry.imports(subject, definition).await?)
-}
-
-/// Returns the schema that a record of `subject` names, if the registry has it.
-pub async fn parse_by_id(
-    registry: &mut Registry,
-    subject: &str,
-    id: SchemaId,
-) -> anyhow::Result<Option<Schema>> {
-    let definition = match id {
-        SchemaId::Guid(_) => registry.by_guid(&id.to_string()).await?,
-        // Other strategies name the subject after the record.
-        SchemaId::Id(id) => match registry.by_id(id, Some(subject)).await? {
-            None => registry.by_id(id, None).await?,
-            found => found,
-        },
-    };
-    let Some(definition) = definition else { return Ok(None) };
-    parse(registry, subject, &definition).await.map(Some)
-}
-
-pub fn parse_with(definition: &Definition, imports: &BTreeMap<String, String>) -> anyhow::Result<Schema> {
-    let imports: Vec<Import<'_>> = imports.iter().map(|(name, text)| Import { name, text }).collect();
-    Ok(Schema::parse(definition.format().parse()?, &definition.schema, &imports)?)
 }

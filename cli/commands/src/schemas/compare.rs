@@ -1,6 +1,6 @@
 //! `klamm schemas compare`. Two files without references need no registry.
 
-use super::{Registry, fetch, parse, source::FileOptions};
+use super::{Registry, fetch, source::FileOptions};
 use crate::output::{self, Format};
 use anyhow::{Context, bail};
 use klamm_registry_formats::{Change, Schema, changes};
@@ -46,7 +46,7 @@ async fn load(registry: &mut Registry, name: &str, options: &FileOptions) -> any
         let version = fetch(registry, name).await.with_context(|| format!("{name} is no file"))?;
         (version.subject, version.definition)
     };
-    parse(registry, &subject, &definition).await.with_context(|| name.to_owned())
+    registry.parse(&subject, &definition).await.with_context(|| name.to_owned())
 }
 
 fn row(change: &Change) -> Vec<Value> {

@@ -170,7 +170,7 @@ fn check_conflicts(source: &Content, present: &Content) -> anyhow::Result<()> {
 /// Registries space their texts differently. Texts with references are compared by the registry, when it imports one.
 fn has_same_schema(one: &Registered, other: &Registered) -> bool {
     let references = |version: &Registered| version.definition.references.clone().unwrap_or_default();
-    let schemas = [one, other].map(|version| access::parse_with(&version.definition, &BTreeMap::new()));
+    let schemas = [one, other].map(|version| version.definition.parse(&BTreeMap::new()));
     let is_alike = match &schemas {
         [Ok(one), Ok(other)] => one.likeness(other, false).is_some(),
         [Err(_), Err(_)] => !references(one).is_empty() || one.definition.schema == other.definition.schema,

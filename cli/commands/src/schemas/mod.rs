@@ -6,7 +6,7 @@ mod import;
 mod show;
 mod source;
 
-pub use access::{Address, Registry, parse, parse_by_id, parse_with};
+pub use access::{Address, Registry};
 pub use source::fetch_or_register;
 
 use crate::{
@@ -119,7 +119,7 @@ impl NewSchema {
     async fn read(&self, registry: &mut Registry) -> anyhow::Result<Definition> {
         let definition = self.options.read(registry, &self.subject, &self.file).await?;
         let definition = registry.pin(&self.subject, definition).await?;
-        parse(registry, &self.subject, &definition).await.with_context(|| self.file.display().to_string())?;
+        registry.parse(&self.subject, &definition).await.with_context(|| self.file.display().to_string())?;
         Ok(definition)
     }
 }

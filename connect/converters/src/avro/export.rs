@@ -1,30 +1,32 @@
 //! From a schema of Connect to the text of one of Avro.
 
-use super::{NAMESPACE, UNION};
-use crate::{identifier, json};
+use super::{ENTRY, ENUM, NAMESPACE, UNION};
+use crate::json::{
+    Dialect, Style,
+    write::{object, text},
+};
+use crate::{names, options::Options};
 use klamm_connect_core::{DataError, Field, Kind, Logical, Schema, Value, java};
-use serde_json::json;
+use klamm_registry_formats::json::quote;
 
-/// With `has_metadata`, properties such as `connect.name` keep what Avro has no place for.
-pub fn export(schema: &Schema, has_metadata: bool) -> Result<String, DataError> {
-    Exporter { has_metadata, named: Vec::new() }.nullable(schema)
+pub fn export(schema: &Schema, options: Options) -> Result<String, DataError> {
+    Exporter { options, namespace: String::new(), named: Vec::new() }.nullable(schema)
 }
 
 struct Exporter {
-    has_metadata: bool,
-    /// The records so far: the wanted name, the type, and the name that it got.
+    options: Options,
+    /// That of the record around the present type.
+    namespace: String,
+    /// The named types so far: the wanted name, the type, and the name that it got.
     named: Vec<(String, Kind, String)>,
 }
 
-type Members = Vec<(&'static str, String)>;
+type Members<'a> = Vec<(&'a str, String)>;
 
-fn quoted(text: &str) -> String {
-    json!(text).to_string()
-}
-
-fn object(members: &Members) -> String {
-    let members: Vec<_> = members.iter().map(|(name, text)| format!("\"{name}\":{text}")).collect();
-    format!("{{{}}}", members.join(","))
+enum Named {
+    New(Members<'static>),
+    /// An equal type is defined already, with this name.
+    Known(String),
 }
 
 impl Exporter {
@@ -38,54 +40,72 @@ impl Exporter {
             _ => return self.required(schema),
         };
         if schema.optional {
-            branches.insert(usize::from(default(schema)?.is_some()), quoted("null"));
+            branches.insert(usize::from(self.default(schema)?.is_some()), quote("null"));
         }
         Ok(format!("[{}]", branches.join(",")))
     }
 
     fn required(&mut self, schema: &Schema) -> Result<String, DataError> {
-        let of = |word: &str| vec![("type", quoted(word))];
+        let of = |word: &str| vec![("type", quote(word))];
         let mut members = match &schema.kind {
             Kind::Boolean => of("boolean"),
             Kind::Int8 | Kind::Int16 | Kind::Int32 => of("int"),
             Kind::Int64 => of("long"),
             Kind::Float32 => of("float"),
             Kind::Float64 => of("double"),
+            Kind::String if self.options.is_enhanced_avro && schema.parameters.contains_key(ENUM) => {
+                let symbols =
+                    schema.parameters.keys().filter_map(|name| name.strip_prefix(ENUM)?.strip_prefix('.'));
+                let symbols = format!("[{}]", symbols.map(quote).collect::<Vec<_>>().join(","));
+                match self.define("enum", &schema.parameters[ENUM], &schema.kind)? {
+                    Named::New(members) => [members, vec![("symbols", symbols)]].concat(),
+                    Named::Known(name) => return Ok(name),
+                }
+            }
             Kind::String => of("string"),
             Kind::Bytes => of("bytes"),
             Kind::Array(item) => [of("array"), vec![("items", self.nullable(item)?)]].concat(),
-            Kind::Map(key, value) if key.kind == Kind::String && !key.optional => {
+            Kind::Map(key, value)
+                if key.kind == Kind::String && (!key.optional || self.options.allows_optional_keys) =>
+            {
                 [of("map"), vec![("values", self.nullable(value)?)]].concat()
             }
             Kind::Map(key, value) => {
-                let fields = [("key", key), ("value", value)]
-                    .map(|(name, schema)| Field { name: name.to_owned(), schema: schema.clone() });
-                let entry = self.record(super::ENTRY, &Kind::Struct(fields.into()))?;
-                let entry = entry.map_or_else(
-                    |name| name,
-                    |entry| object(&[entry, vec![("connect.internal.type", quoted("MapEntry"))]].concat()),
-                );
+                let name = schema.name.as_deref().filter(|_| !self.options.is_legacy()).unwrap_or(ENTRY);
+                let entry =
+                    match self.define("record", name, &Kind::Struct(crate::entry(key, value).into()))? {
+                        Named::New(mut members) => {
+                            let needs_mark = self.options.is_legacy()
+                                || name != ENTRY
+                                || members[1].1 != quote("MapEntry");
+                            members.extend(needs_mark.then(|| ("connect.internal.type", quote("MapEntry"))));
+                            object(members)
+                        }
+                        Named::Known(name) => name,
+                    };
                 [of("array"), vec![("items", entry)]].concat()
             }
-            Kind::Struct(_) => match self.record(
+            Kind::Struct(_) => match self.define(
+                "record",
                 schema.name.as_deref().unwrap_or(&format!("{NAMESPACE}.ConnectDefault")),
                 &schema.kind,
             )? {
-                Ok(members) => members,
-                Err(name) => return Ok(name),
+                Named::New(members) => members,
+                Named::Known(name) => return Ok(name),
             },
         };
         members.extend(self.properties(schema)?);
-        Ok(if members.len() == 1 { members.remove(0).1 } else { object(&members) })
+        Ok(if members.len() == 1 { members.remove(0).1 } else { object(members) })
     }
 
-    /// The inner error is the name of an equal record that is already defined.
-    fn record(&mut self, wanted: &str, kind: &Kind) -> Result<Result<Members, String>, DataError> {
-        let wanted = wanted.split('.').map(identifier).collect::<Vec<_>>().join(".");
+    fn define(&mut self, word: &str, wanted: &str, kind: &Kind) -> Result<Named, DataError> {
+        let wanted =
+            wanted.split('.').map(|part| names::for_avro(part, self.options)).collect::<Vec<_>>().join(".");
         let namesakes = || self.named.iter().filter(|known| known.0 == wanted);
         // Inside a namespace, no reference can name a type that has none.
-        if let Some(known) = namesakes().find(|known| known.1 == *kind && wanted.contains('.')) {
-            return Ok(Err(quoted(&known.2)));
+        let can_name = wanted.contains('.') || (self.namespace.is_empty() && !self.options.is_legacy());
+        if let Some(known) = namesakes().find(|known| known.1 == *kind && can_name) {
+            return Ok(Named::Known(quote(&known.2)));
         }
         let full = match namesakes().count() {
             0 => wanted.clone(),
@@ -93,43 +113,45 @@ impl Exporter {
         };
         self.named.push((wanted, kind.clone(), full.clone()));
         let (namespace, name) = full.rsplit_once('.').unwrap_or(("", &full));
-        let mut members = vec![("type", quoted("record")), ("name", quoted(name))];
-        members.extend(
-            (!namespace.is_empty() || self.named.len() > 1).then(|| ("namespace", quoted(namespace))),
-        );
-        let fields = if let Kind::Struct(fields) = kind { &fields[..] } else { &[] };
-        let fields = fields.iter().map(|field| self.field(field)).collect::<Result<Vec<_>, _>>()?;
-        members.push(("fields", format!("[{}]", fields.join(","))));
-        Ok(Ok(members))
+        let mut members = vec![("type", quote(word)), ("name", quote(name))];
+        members
+            .extend((!namespace.is_empty() || self.named.len() > 1).then(|| ("namespace", quote(namespace))));
+
+        if let Kind::Struct(fields) = kind {
+            let outer = std::mem::replace(&mut self.namespace, namespace.to_owned());
+            let fields = fields.iter().map(|field| self.field(field)).collect::<Result<Vec<_>, _>>()?;
+            self.namespace = outer;
+            members.push(("fields", format!("[{}]", fields.join(","))));
+        }
+        Ok(Named::New(members))
     }
 
     fn field(&mut self, Field { name, schema }: &Field) -> Result<String, DataError> {
-        let mut members = vec![("name", quoted(&identifier(name))), ("type", self.nullable(schema)?)];
-        let default = default(schema)?.or(schema.optional.then(|| "null".to_owned()));
+        let mut members =
+            vec![("name", quote(&names::for_avro(name, self.options))), ("type", self.nullable(schema)?)];
+        let default = self.default(schema)?.or(schema.optional.then(|| "null".to_owned()));
         members.extend(default.map(|text| ("default", text)));
-        Ok(object(&members))
+        Ok(object(members))
     }
 
-    fn properties(&self, schema: &Schema) -> Result<Members, DataError> {
+    fn properties<'a>(&self, schema: &'a Schema) -> Result<Members<'a>, DataError> {
+        let parameters = schema.parameters.iter().map(|(name, text)| (name.as_str(), quote(text)));
         let mut members = Members::new();
         if let Some(Logical::Decimal { scale }) = schema.logical() {
             let precision = schema.parameters.get(Schema::PRECISION).and_then(|text| text.parse().ok());
             members
                 .extend([("scale", scale.to_string()), ("precision", precision.unwrap_or(64).to_string())]);
         }
-        if self.has_metadata {
-            members.extend(schema.doc.as_deref().map(|doc| ("connect.doc", quoted(doc))));
+        if !self.options.omits_metadata {
+            members.extend(schema.doc.as_deref().map(|doc| ("connect.doc", quote(doc))));
             members.extend(schema.version.map(|version| ("connect.version", version.to_string())));
-            let parameters: Vec<_> =
-                schema.parameters.iter().map(|(name, text)| [quoted(name), quoted(text)].join(":")).collect();
             members.extend(
-                (!parameters.is_empty())
-                    .then(|| ("connect.parameters", format!("{{{}}}", parameters.join(",")))),
+                (!schema.parameters.is_empty()).then(|| ("connect.parameters", object(parameters.clone()))),
             );
-            members.extend(default(schema)?.map(|text| ("connect.default", text)));
-            members.extend(schema.name.as_deref().map(|name| ("connect.name", quoted(name))));
-            members.extend((schema.kind == Kind::Int8).then(|| ("connect.type", quoted("int8"))));
-            members.extend((schema.kind == Kind::Int16).then(|| ("connect.type", quoted("int16"))));
+            members.extend(self.default(schema)?.map(|text| ("connect.default", text)));
+            members.extend(schema.name.as_deref().map(|name| ("connect.name", quote(name))));
+            members.extend((schema.kind == Kind::Int8).then(|| ("connect.type", quote("int8"))));
+            members.extend((schema.kind == Kind::Int16).then(|| ("connect.type", quote("int16"))));
         }
         let logical = schema.logical().map(|logical| match logical {
             Logical::Decimal { .. } => "decimal",
@@ -137,26 +159,32 @@ impl Exporter {
             Logical::Time => "time-millis",
             Logical::Timestamp => "timestamp-millis",
         });
-        members.extend(logical.map(|word| ("logicalType", quoted(word))));
+        members.extend(logical.map(|word| ("logicalType", quote(word))));
+        members.extend(parameters.filter(|(name, _)| name.starts_with("avro") && !self.options.is_legacy()));
         Ok(members)
     }
-}
 
-/// Avro has one character for each byte. Of arrays, maps and structs, only an empty default is kept.
-fn default(schema: &Schema) -> Result<Option<String>, DataError> {
-    let letters = |bytes: &[u8]| quoted(&bytes.iter().copied().map(char::from).collect::<String>());
-    Ok(match (&schema.default, schema.logical()) {
-        (None | Some(Value::Struct(_)), _) => None,
-        (Some(Value::Array(items)), _) if !items.is_empty() => None,
-        (Some(Value::Map(entries)), _) if !entries.is_empty() => None,
-        (Some(Value::Bytes(bytes)), _) => Some(letters(bytes)),
-        (Some(Value::Decimal(number)), Some(Logical::Decimal { scale })) => {
-            Some(letters(&java::decimal_bytes(number, scale)?))
-        }
-        (Some(value), _) => {
-            let mut text = Vec::new();
-            json::write::value(Some(schema), value, json::Style::default(), &mut text)?;
-            String::from_utf8(text).ok()
-        }
-    })
+    fn default(&self, schema: &Schema) -> Result<Option<String>, DataError> {
+        schema.default.as_ref().map_or(Ok(None), |value| self.literal(schema, value))
+    }
+
+    /// Avro has one character for each byte. Returns `None` for structs, and for maps that have entries.
+    fn literal(&self, schema: &Schema, value: &Value) -> Result<Option<String>, DataError> {
+        let letters = |bytes: &[u8]| quote(&bytes.iter().copied().map(char::from).collect::<String>());
+        Ok(match (value, &schema.kind, schema.logical()) {
+            (Value::Struct(_), ..) => None,
+            (Value::Map(entries), ..) if !entries.is_empty() => None,
+            (Value::Array(items), ..) if !items.is_empty() && self.options.is_legacy() => None,
+            (Value::Array(items), Kind::Array(of), _) => {
+                let items: Option<Vec<_>> =
+                    items.iter().map(|item| self.literal(of, item)).collect::<Result<_, _>>()?;
+                items.map(|items| format!("[{}]", items.join(",")))
+            }
+            (Value::Bytes(bytes), ..) => Some(letters(bytes)),
+            (Value::Decimal(number), _, Some(Logical::Decimal { scale })) => {
+                Some(letters(&java::decimal_bytes(number, scale)?))
+            }
+            _ => Some(text(schema, value, Dialect::kafka(Style::default()))?),
+        })
+    }
 }

@@ -1,34 +1,26 @@
-//! From the text of a schema of Avro to its nodes. The registry has checked that it is valid.
+//! From the types of an Avro schema to its nodes.
 
-use super::{ENTRY, NAMESPACE, Node, UNION, Wire};
-use crate::{
-    DEPTH_MAX, TYPES_MAX, bad,
-    json::{
-        read,
-        tree::{self, Json},
-    },
-};
+use super::{ENTRY, ENUM, NAMESPACE, Node, UNION, Wire};
+use crate::{DEPTH_MAX, TYPES_MAX, annotate, bad, json::read, options::Options};
 use klamm_connect_core::{DataError, Field, Kind, Logical, Schema, Value, java};
+use klamm_registry_formats::avro::{self, Model, Primitive, Type, TypeId};
+use klamm_registry_formats::json::Json;
 use std::{collections::BTreeMap, sync::Arc};
 
-/// `imports` has the texts of the references.
-pub fn import(text: &str, imports: &BTreeMap<String, String>) -> Result<Node, DataError> {
-    let imports = imports.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
-    Importer { imports, named: BTreeMap::new(), depth: 0 }.node(&tree::parse(text.as_bytes())?, "")
+pub fn import(model: &Model, options: Options) -> Result<Node, DataError> {
+    Importer { model, options, nodes: BTreeMap::new() }.node(model.root, 0)
 }
 
 struct Importer<'a> {
-    /// Those that are not read yet.
-    imports: BTreeMap<&'a str, &'a str>,
-    /// A record has no node until its last field is read.
-    named: BTreeMap<String, Option<Node>>,
-    depth: usize,
+    model: &'a Model,
+    options: Options,
+    /// A type has no node until all of its parts have one.
+    nodes: BTreeMap<TypeId, Option<Node>>,
 }
 
 fn node(wire: Wire, schema: Schema) -> Result<Node, DataError> {
     let children: Vec<&Node> = match &wire {
-        Wire::Array(item) => vec![item],
-        Wire::Map(key, value) => vec![key, value],
+        Wire::Array(item) | Wire::Map(item) | Wire::Entries(item) => vec![item],
         Wire::Record(nodes) | Wire::Union(nodes, _) => nodes.iter().collect(),
         _ => Vec::new(),
     };
@@ -37,158 +29,127 @@ fn node(wire: Wire, schema: Schema) -> Result<Node, DataError> {
     if size > TYPES_MAX || height > DEPTH_MAX {
         return bad(format!("the schema has more than {TYPES_MAX} types or {DEPTH_MAX} levels"));
     }
-    Ok(Node { wire: Arc::new(wire), schema: schema.shared(), size, height })
-}
-
-fn primitive(word: &str) -> Option<(Wire, Schema)> {
-    let (wire, kind) = match word {
-        "null" => return Some((Wire::Null, Schema::of(Kind::String).optional(true))),
-        "boolean" => (Wire::Boolean, Kind::Boolean),
-        "int" => (Wire::Int, Kind::Int32),
-        "long" => (Wire::Long, Kind::Int64),
-        "float" => (Wire::Float, Kind::Float32),
-        "double" => (Wire::Double, Kind::Float64),
-        "string" => (Wire::String, Kind::String),
-        "bytes" => (Wire::Bytes, Kind::Bytes),
-        _ => return None,
-    };
-    Some((wire, Schema::of(kind)))
-}
-
-fn full_name(name: &str, namespace: &str) -> String {
-    if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") }
+    Ok(Node { wire: Arc::new(wire), schema: schema.shared(), default: None, size, height })
 }
 
 impl Importer<'_> {
-    fn node(&mut self, json: &Json, namespace: &str) -> Result<Node, DataError> {
-        self.depth += 1;
-        let result = match json {
-            _ if self.depth > DEPTH_MAX => bad(format!("the schema has more than {DEPTH_MAX} levels")),
-            Json::String(word) => self.by_name(word, namespace),
-            Json::Array(branches) => self.union(branches, namespace),
-            _ => self.definition(json, namespace),
-        };
-        self.depth -= 1;
-        result
-    }
-
-    fn by_name(&mut self, word: &str, namespace: &str) -> Result<Node, DataError> {
-        if let Some((wire, schema)) = primitive(word) {
-            return node(wire, schema);
-        }
-        let full = full_name(word, namespace);
-        loop {
-            match self.named.get(&full).or_else(|| self.named.get(word)) {
-                Some(Some(known)) => return Ok(known.clone()),
-                Some(None) => {
-                    return bad(format!(
-                        "the type {full} contains itself, which only Java's worker supports"
-                    ));
-                }
-                None => {}
+    fn node(&mut self, id: TypeId, depth: usize) -> Result<Node, DataError> {
+        let id = self.model.resolve(id);
+        let one = self.model.get(id);
+        match self.nodes.get(&id) {
+            Some(Some(known)) => return Ok(known.clone()),
+            Some(None) => {
+                return bad(format!(
+                    "the type {} contains itself, which only Java's worker supports",
+                    one.label()
+                ));
             }
-            let text =
-                self.imports.remove(&*full).or_else(|| self.imports.pop_first().map(|import| import.1));
-            let Some(text) = text else { return bad(format!("the schema does not define {full}")) };
-            self.node(&tree::parse(text.as_bytes())?, "")?;
+            None if depth >= DEPTH_MAX => return bad(format!("the schema has more than {DEPTH_MAX} levels")),
+            None => self.nodes.insert(id, None),
+        };
+
+        let (wire, schema) = self.plain(one, depth + 1)?;
+        let mut schema = annotated(schema, one);
+        if let Some(json) = one.property("connect.default").filter(|_| !self.options.is_legacy()) {
+            schema.default = default(&schema, json, self.options);
         }
+
+        let node = node(wire, schema)?;
+        self.nodes.insert(id, Some(node.clone()));
+        Ok(node)
     }
 
-    fn union(&mut self, branches: &[Json], namespace: &str) -> Result<Node, DataError> {
-        let nodes = branches.iter().map(|json| self.node(json, namespace)).collect::<Result<Vec<_>, _>>()?;
-        let member = |(node, json): (&Node, &Json)| {
-            let name = json.as_str().or(json.text("name")).or(json.text("type")).unwrap_or_default();
-            let schema = Schema::clone(&node.schema).optional(true).shared();
-            Field { name: name.rsplit('.').next().unwrap_or(name).to_owned(), schema }
-        };
-        let members: Vec<_> =
-            nodes.iter().zip(branches).filter(|(node, _)| !node.is_null()).map(member).collect();
-        let (is_optional, is_struct) = (members.len() < nodes.len(), members.len() != 1);
+    fn plain(&mut self, one: &Type, depth: usize) -> Result<(Wire, Schema), DataError> {
+        Ok(match &one.kind {
+            avro::Kind::Primitive(Primitive::Null) => (Wire::Null, Schema::of(Kind::String).optional(true)),
+            avro::Kind::Primitive(Primitive::Boolean) => (Wire::Boolean, Schema::of(Kind::Boolean)),
+            avro::Kind::Primitive(Primitive::Int) => (Wire::Int, Schema::of(Kind::Int32)),
+            avro::Kind::Primitive(Primitive::Long) => (Wire::Long, Schema::of(Kind::Int64)),
+            avro::Kind::Primitive(Primitive::Float) => (Wire::Float, Schema::of(Kind::Float32)),
+            avro::Kind::Primitive(Primitive::Double) => (Wire::Double, Schema::of(Kind::Float64)),
+            avro::Kind::Primitive(Primitive::String) => (Wire::String, Schema::of(Kind::String)),
+            avro::Kind::Primitive(Primitive::Bytes) => (Wire::Bytes, Schema::of(Kind::Bytes)),
+            avro::Kind::Fixed(size) => (Wire::Fixed(*size), Schema::of(Kind::Bytes).named(one.label())),
+            avro::Kind::Enum { symbols, .. } => {
+                let mut schema = Schema::of(Kind::String).named(one.label());
+                schema.parameters.insert(ENUM.to_owned(), one.label().to_owned());
+                schema.parameters.extend(symbols.iter().map(|one| (format!("{ENUM}.{one}"), one.clone())));
+                (Wire::Enum(symbols.clone()), schema)
+            }
+            avro::Kind::Array(items) => array(self.node(*items, depth)?),
+            avro::Kind::Map(values) => {
+                let values = self.node(*values, depth)?;
+                (
+                    Wire::Map(values.clone()),
+                    Schema::of(Kind::Map(Schema::of(Kind::String).shared(), values.schema)),
+                )
+            }
+            avro::Kind::Union(branches) => self.union(branches, depth)?,
+            avro::Kind::Record { fields, .. } => self.record(one.label(), fields, depth)?,
+            avro::Kind::Use(target) => self.plain(self.model.get(*target), depth)?,
+        })
+    }
+
+    fn union(&mut self, branches: &[TypeId], depth: usize) -> Result<(Wire, Schema), DataError> {
+        let nodes = branches.iter().map(|id| self.node(*id, depth)).collect::<Result<Vec<_>, _>>()?;
+        let members = nodes.iter().zip(branches).filter(|(node, _)| !node.is_null()).map(|(node, id)| {
+            let full = self.model.get(*id).label();
+            let name = full.rsplit('.').next().filter(|_| !self.options.is_enhanced_avro).unwrap_or(full);
+            Field { name: name.to_owned(), schema: Schema::clone(&node.schema).optional(true).shared() }
+        });
+        let members: Vec<_> = members.collect();
+
+        let is_optional = members.len() < nodes.len();
+        let is_struct = members.len() != 1;
         let schema = if is_struct {
             Schema::of(Kind::Struct(members)).named(UNION)
         } else {
             Schema::clone(&members[0].schema)
         };
-        node(Wire::Union(nodes, is_struct), schema.optional(is_optional))
+        Ok((Wire::Union(nodes, is_struct), schema.optional(is_optional)))
     }
 
-    fn definition(&mut self, json: &Json, outer: &str) -> Result<Node, DataError> {
-        let part =
-            |name: &str| json.get(name).map_or_else(|| bad(format!("a type of the schema lacks {name}")), Ok);
-        let full = full_name(json.text("name").unwrap_or_default(), json.text("namespace").unwrap_or(outer));
-        let word = json.text("type").unwrap_or_default();
-        let (wire, schema) = match word {
-            "record" | "error" => self.record(json, &full)?,
-            "enum" => {
-                let symbols: Vec<_> =
-                    part("symbols")?.items().iter().filter_map(Json::as_str).map(str::to_owned).collect();
-                let mut schema = Schema::of(Kind::String).named(&full);
-                schema.parameters.insert(format!("{NAMESPACE}.Enum"), full.clone());
-                schema
-                    .parameters
-                    .extend(symbols.iter().map(|one| (format!("{NAMESPACE}.Enum.{one}"), one.clone())));
-                (Wire::Enum(symbols), schema)
+    fn record(&mut self, name: &str, own: &[avro::Field], depth: usize) -> Result<(Wire, Schema), DataError> {
+        let mut nodes = Vec::new();
+        let mut fields = Vec::new();
+        for field in own {
+            let mut node = self.node(field.of, depth)?;
+            node.default = field.default.as_ref().and_then(|json| default(&node.schema, json, self.options));
+            if node.default.is_some() && (!node.schema.optional || self.options.is_legacy()) {
+                node.schema =
+                    Schema { default: node.default.clone(), ..Schema::clone(&node.schema) }.shared();
             }
-            "fixed" => {
-                (Wire::Fixed(json.number("size").unwrap_or(0) as usize), Schema::of(Kind::Bytes).named(&full))
-            }
-            "array" => array(self.node(part("items")?, outer)?),
-            "map" => map(self.by_name("string", "")?, self.node(part("values")?, outer)?),
-            _ => match primitive(word) {
-                Some(primitive) => primitive,
-                None => return self.node(part("type")?, outer),
-            },
-        };
-        let result = node(wire, annotated(schema, json))?;
-        if ["record", "error", "enum", "fixed"].contains(&word) {
-            self.named.insert(full, Some(result.clone()));
-        }
-        Ok(result)
-    }
-
-    fn record(&mut self, json: &Json, full: &str) -> Result<(Wire, Schema), DataError> {
-        self.named.insert(full.to_owned(), None);
-        let (mut nodes, mut fields) = (Vec::new(), Vec::new());
-        for field in json.get("fields").into_iter().flat_map(Json::items) {
-            let mut node = self.node(
-                field.get("type").unwrap_or(&Json::Null),
-                full.rsplit_once('.').map_or("", |parts| parts.0),
-            )?;
-            if let Some(default) = field.get("default").and_then(|json| default(&node.schema, json)) {
-                node.schema = Schema { default: Some(default), ..Schema::clone(&node.schema) }.shared();
-            }
-            fields.push(Field {
-                name: field.text("name").unwrap_or_default().to_owned(),
-                schema: node.schema.clone(),
-            });
+            fields.push(Field { name: field.name.clone(), schema: node.schema.clone() });
             nodes.push(node);
         }
+
         let name =
-            Some(full.to_owned()).filter(|name| !name.starts_with(&format!("{NAMESPACE}.ConnectDefault")));
+            Some(name.to_owned()).filter(|name| !name.starts_with(&format!("{NAMESPACE}.ConnectDefault")));
         Ok((Wire::Record(nodes), Schema { name, ..Schema::of(Kind::Struct(fields)) }))
     }
 }
 
 fn array(item: Node) -> (Wire, Schema) {
     let is_entry = item.schema.name.as_ref().is_some_and(|name| name.starts_with(ENTRY));
-    match &*item.wire {
-        Wire::Record(pair) if is_entry && pair.len() == 2 => map(pair[0].clone(), pair[1].clone()),
-        _ => (Wire::Array(item.clone()), Schema::of(Kind::Array(item.schema))),
+    match (&*item.wire, item.schema.fields()) {
+        (Wire::Record(_), [key, value]) if is_entry => {
+            (Wire::Entries(item.clone()), Schema::of(Kind::Map(key.schema.clone(), value.schema.clone())))
+        }
+        _ => (Wire::Array(item.clone()), Schema::of(Kind::Array(item.schema.clone()))),
     }
 }
 
-fn map(key: Node, value: Node) -> (Wire, Schema) {
-    let schema = Schema::of(Kind::Map(key.schema.clone(), value.schema.clone()));
-    (Wire::Map(key, value), schema)
-}
-
 /// Adds the logical type, and the properties that `export` writes.
-fn annotated(plain: Schema, json: &Json) -> Schema {
-    let mut schema = match (json.text("logicalType").or(json.text("connect.type")), &plain.kind) {
+fn annotated(plain: Schema, one: &Type) -> Schema {
+    let mut schema = match (one.text("logicalType").or(one.text("connect.type")), &plain.kind) {
         (Some("decimal"), Kind::Bytes) => {
-            let mut schema =
-                Schema::of_logical(Logical::Decimal { scale: json.number("scale").unwrap_or(0) });
-            let precision = json.number("precision").filter(|precision| *precision != 64);
+            let mut schema = Schema::of_logical(Logical::Decimal {
+                scale: one.property("scale").and_then(Json::as_integer).unwrap_or(0),
+            });
+            let precision = one
+                .property("precision")
+                .and_then(Json::as_integer::<i32>)
+                .filter(|precision| *precision != 64);
             schema
                 .parameters
                 .extend(precision.map(|digits| (Schema::PRECISION.to_owned(), digits.to_string())));
@@ -201,12 +162,12 @@ fn annotated(plain: Schema, json: &Json) -> Schema {
         (Some("int16"), Kind::Int32) => Schema::of(Kind::Int16),
         _ => plain,
     };
-    let entry = json.text("connect.internal.type").filter(|word| *word == "MapEntry").map(|_| ENTRY);
-    schema.name = entry.or(json.text("connect.name")).map(str::to_owned).or(schema.name);
-    crate::json_schema::annotate(schema, json)
+    let entry = one.text("connect.internal.type").filter(|word| *word == "MapEntry").map(|_| ENTRY);
+    schema.name = entry.or(one.text("connect.name")).map(str::to_owned).or(schema.name);
+    annotate(schema, |name| one.property(name))
 }
 
-fn default(schema: &Schema, json: &Json) -> Option<Value> {
+fn default(schema: &Schema, json: &Json, options: Options) -> Option<Value> {
     match (&schema.kind, json) {
         (Kind::Bytes, _) => {
             let bytes: Vec<u8> =
@@ -216,8 +177,10 @@ fn default(schema: &Schema, json: &Json) -> Option<Value> {
                 _ => Some(Value::Bytes(bytes.into())),
             }
         }
-        (Kind::Array(_), Json::Array(items)) if items.is_empty() => Some(Value::Array(Vec::new())),
-        (Kind::Map(..), Json::Object(members, _)) if members.is_empty() => Some(Value::Map(Vec::new())),
+        (Kind::Array(of), Json::Array(items)) if items.is_empty() || !options.is_legacy() => {
+            items.iter().map(|item| default(of, item, options)).collect::<Option<_>>().map(Value::Array)
+        }
+        (Kind::Map(..), Json::Object(_)) if json.members().is_empty() => Some(Value::Map(Vec::new())),
         (kind, _) => read::scalar(kind, schema.logical(), json),
     }
 }

@@ -3,17 +3,22 @@
 mod export;
 mod import;
 mod read;
+mod standalone;
 mod write;
 
 pub(crate) use export::export;
 pub(crate) use import::import;
+pub(crate) use read::read;
+pub use standalone::{Decoder, FileStyle, Writer};
 
-use klamm_connect_core::{DataError, Schema, SchemaRef, Value};
+use klamm_connect_core::{SchemaRef, Value};
 use std::sync::Arc;
 
 const NAMESPACE: &str = "io.confluent.connect.avro";
 /// A struct with this name stands for a union. At most one of its fields is not null.
 const UNION: &str = "io.confluent.connect.avro.Union";
+/// The parameter with the name of an enum. With a dot, it begins the parameter of each symbol.
+const ENUM: &str = "io.confluent.connect.avro.Enum";
 /// The record for an entry of a map whose keys are not strings.
 const ENTRY: &str = "io.confluent.connect.avro.MapEntry";
 
@@ -22,6 +27,8 @@ const ENTRY: &str = "io.confluent.connect.avro.MapEntry";
 pub(crate) struct Node {
     wire: Arc<Wire>,
     pub schema: SchemaRef,
+    /// The default of a field. `schema` lacks it if it would replace null in a sink.
+    default: Option<Value>,
     size: usize,
     height: usize,
 }
@@ -38,41 +45,15 @@ enum Wire {
     Fixed(usize),
     Enum(Vec<String>),
     Array(Node),
-    /// The keys and the values. An array of entries has the same bytes as a map.
-    Map(Node, Node),
+    Map(Node),
+    /// An array of records that are the entries of a map.
+    Entries(Node),
     Record(Vec<Node>),
     /// The branches, and whether their values stand in a struct.
     Union(Vec<Node>, bool),
 }
 
-/// Writes the values of one schema.
-pub struct Writer {
-    text: String,
-    root: Node,
-}
-
-impl Writer {
-    pub fn new(schema: &Schema) -> Result<Self, DataError> {
-        let text = export(schema, true)?;
-        Ok(Self { root: import(&text, &Default::default())?, text })
-    }
-
-    #[must_use]
-    pub fn schema(&self) -> &str {
-        &self.text
-    }
-
-    pub fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), DataError> {
-        self.root.write(value, true, out)
-    }
-}
-
 impl Node {
-    /// Confluent's serializers write a record of the type `bytes` without its length.
-    pub fn is_raw(&self) -> bool {
-        matches!(*self.wire, Wire::Bytes) && self.schema.logical().is_none()
-    }
-
     fn is_null(&self) -> bool {
         matches!(*self.wire, Wire::Null)
     }
@@ -82,6 +63,7 @@ impl Node {
 mod tests {
     use super::*;
     use crate::HeaderConverter;
+    use klamm_connect_core::DataError;
 
     const RECORD: &str = r#"{"schema":{"type":"struct","name":"shop.Order","fields":[
         {"field":"id","type":"int16"},{"field":"note","type":"string","optional":true},
@@ -92,14 +74,33 @@ mod tests {
         {"field":"b","type":"struct","fields":[{"field":"y","type":"boolean"}]}]},
         "payload":{"id":-300,"price":-1.25,"parts":[[1,[0.5]],[2,[]]],"a":{},"b":{"y":true}}}"#;
 
+    fn read(text: &str, bytes: &[u8]) -> Result<Value, DataError> {
+        Decoder::new(text)?.read(bytes)
+    }
+
+    #[test]
+    fn a_file_keeps_the_branch_of_a_union_and_its_enums() {
+        let text = r#"[{"type":"record","name":"a.In","fields":[]},{"type":"record","name":"a.Out","fields":[]},
+            {"type":"enum","name":"a.E","symbols":["X","Y"]}]"#;
+        let decoder = Decoder::new(text).unwrap();
+        let writer =
+            Writer::for_file(decoder.schema(), FileStyle { has_metadata: true, has_enums: true }).unwrap();
+
+        for record in [&[0][..], &[2], &[4, 2]] {
+            let mut written = Vec::new();
+            writer.write(&decoder.read(record).unwrap(), &mut written).unwrap();
+            assert_eq!(written, record);
+        }
+    }
+
     #[test]
     fn another_library_reads_what_is_written_and_no_part_of_it_is_a_record() {
         let mut json = HeaderConverter::new("JsonConverter", &Default::default()).unwrap();
         let data = json.decode(Some(&RECORD.into())).unwrap();
         let (writer, mut bytes) = (Writer::new(data.schema.as_ref().unwrap()).unwrap(), Vec::new());
         writer.write(&data.value, &mut bytes).unwrap();
-        assert_eq!(writer.root.read(&bytes).unwrap(), data.value);
-        assert!((0..bytes.len()).all(|length| writer.root.read(&bytes[..length]).is_err()));
+        assert_eq!(read(writer.schema(), &bytes).unwrap(), data.value);
+        assert!((0..bytes.len()).all(|length| read(writer.schema(), &bytes[..length]).is_err()));
         let schema = apache_avro::Schema::parse_str(writer.schema()).unwrap();
         let reader = apache_avro::reader::datum::GenericDatumReader::builder(&schema).build().unwrap();
         let theirs = format!("{:?}", reader.read_value(&mut &bytes[..]).unwrap());
@@ -114,8 +115,8 @@ mod tests {
     #[test]
     fn recursion_and_endless_arrays_are_refused() {
         let list = r#"{"type":"record","name":"L","fields":[{"name":"next","type":["null","L"]}]}"#;
-        assert!(import(list, &Default::default()).err().unwrap().0.contains("contains itself"));
-        let nulls = import(r#"{"type":"array","items":"null"}"#, &Default::default()).unwrap();
-        assert!(nulls.read(&[0xfe, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err());
+        assert!(read(list, &[0]).unwrap_err().0.contains("contains itself"));
+        let nulls = r#"{"type":"array","items":"null"}"#;
+        assert!(read(nulls, &[0xfe, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err());
     }
 }

@@ -1,113 +1,124 @@
-//! From Avro's binary encoding to a value.
+//! Builds a value from what the reader of Avro finds.
 
 use super::{Node, Wire};
-use crate::bad;
+use crate::options::Options;
 use bytes::Bytes;
-use klamm_connect_core::{DataError, Kind, Logical, SchemaRef, Struct, Value, java};
+use klamm_connect_core::{Kind, Logical, Schema, SchemaRef, Struct, Value, java};
+use klamm_registry_formats::BadRecord;
+use klamm_registry_formats::avro::{Model, Scalar, Step, Type, Visitor};
 
-impl Node {
-    pub fn read(&self, bytes: &[u8]) -> Result<Value, DataError> {
-        let mut reader = Reader { rest: bytes, budget: crate::TYPES_MAX + 16 * bytes.len() };
-        match reader.value(self, &self.schema) {
-            Some(value) if reader.rest.is_empty() => Ok(value),
-            _ => bad("the record does not match its Avro schema"),
-        }
+/// `root` is the node of `model`.
+pub fn read(model: &Model, root: &Node, payload: &[u8], options: Options) -> Result<Value, BadRecord> {
+    let budget = crate::TYPES_MAX + 16 * payload.len();
+    let mut builder = Builder { next: (root, &root.schema), open: Vec::new(), values: Vec::new(), budget };
+    if model.is_raw() && options.is_java() {
+        // The setting says that no decimal has a length.
+        builder.scalar(model.get(model.root), Scalar::Bytes(payload))?;
+    } else {
+        model.read(payload, &mut builder)?;
     }
+    Ok(builder.values.pop().unwrap_or_default())
 }
 
-struct Reader<'a> {
-    rest: &'a [u8],
-    /// Some values take no byte, so the length of a record does not limit their number.
+/// A node, with its schema as its parent has it, which may be optional or have a default.
+type Place<'a> = (&'a Node, &'a SchemaRef);
+
+struct Builder<'a> {
+    next: Place<'a>,
+    /// The values that have begun, each with the position of its first part in `values`.
+    open: Vec<(Place<'a>, usize)>,
+    /// A stack. The end of a value replaces its parts by the whole.
+    values: Vec<Value>,
+    /// Some values take no byte, so the length of a record does not limit their memory.
     budget: usize,
 }
 
-impl<'a> Reader<'a> {
-    /// `schema` is that of the node as its parent has it, which may be optional or have a default.
-    fn value(&mut self, node: &Node, schema: &SchemaRef) -> Option<Value> {
-        self.budget = self.budget.checked_sub(1)?;
-        let structure = |values| Value::Struct(Struct { schema: schema.clone(), values });
-        Some(match &*node.wire {
-            Wire::Null => Value::Null,
-            Wire::Boolean => Value::Boolean(self.take(1)?[0] != 0),
-            Wire::Int | Wire::Long => match (self.long()?, &schema.kind, schema.logical()) {
-                (number, _, Some(Logical::Date)) => Value::Date(number.try_into().ok()?),
-                (number, _, Some(Logical::Time)) => Value::Time(number.try_into().ok()?),
-                (number, _, Some(Logical::Timestamp)) => Value::Timestamp(number),
-                (number, Kind::Int8, _) => Value::Int8(number.try_into().ok()?),
-                (number, Kind::Int16, _) => Value::Int16(number.try_into().ok()?),
-                (number, Kind::Int32, _) => Value::Int32(number.try_into().ok()?),
-                (number, ..) => Value::Int64(number),
-            },
-            Wire::Float => Value::Float32(f32::from_le_bytes(self.take(4)?.try_into().ok()?)),
-            Wire::Double => Value::Float64(f64::from_le_bytes(self.take(8)?.try_into().ok()?)),
-            Wire::String => Value::String(String::from_utf8_lossy(self.counted()?).into_owned()),
-            Wire::Bytes => binary(self.counted()?, schema)?,
-            Wire::Fixed(size) => binary(self.take(*size)?, schema)?,
-            Wire::Enum(symbols) => Value::String(symbols.get(self.index()?)?.clone()),
-            Wire::Array(item) => Value::Array(self.blocks(|this| this.own(item))?),
-            Wire::Map(key, value) => {
-                Value::Map(self.blocks(|this| Some((this.own(key)?, this.own(value)?)))?)
+impl Visitor for Builder<'_> {
+    const REPAIRS_TEXT: bool = true;
+
+    fn scalar(&mut self, _: &Type, found: Scalar<'_>) -> Result<(), BadRecord> {
+        self.push(
+            scalar(found, self.next.1)
+                .ok_or_else(|| BadRecord::new("it does not fit its type in Connect"))?,
+        )
+    }
+
+    fn begin(&mut self, _: &Type) -> Result<(), BadRecord> {
+        self.open.push((self.next, self.values.len()));
+        Ok(())
+    }
+
+    fn enter(&mut self, _: &Type, step: Step<'_>) -> Result<(), BadRecord> {
+        let ((outer, schema), _) = *self.open.last().expect("a step follows a beginning");
+        self.next = match (&*outer.wire, step) {
+            (Wire::Record(fields), Step::Field(at, _)) => (&fields[at], &fields[at].schema),
+            (Wire::Array(item) | Wire::Entries(item), _) => (item, &item.schema),
+            (Wire::Map(item), Step::Entry(_, key)) => {
+                self.push(Value::String(key.to_owned()))?;
+                (item, &item.schema)
             }
-            Wire::Record(fields) => {
-                structure(fields.iter().map(|field| self.own(field)).collect::<Option<_>>()?)
+            (Wire::Union(branches, true), Step::Branch(at)) if !branches[at].is_null() => {
+                let member = branches[..at].iter().filter(|one| !one.is_null()).count();
+                self.budget = self.budget.saturating_sub(branches.len() / 4);
+                self.values.resize(self.values.len() + member, Value::Null);
+                (&branches[at], &schema.fields()[member].schema)
             }
-            Wire::Union(branches, is_struct) => {
-                let index = self.index()?;
-                let branch = branches.get(index)?;
-                if branch.is_null() || !is_struct {
-                    return self.value(branch, schema);
-                }
-                let at = branches[..index].iter().filter(|one| !one.is_null()).count();
-                let mut values = vec![Value::Null; schema.fields().len()];
-                self.budget = self.budget.checked_sub(values.len() / 4)?;
-                values[at] = self.value(branch, &schema.fields().get(at)?.schema)?;
-                structure(values)
+            (Wire::Union(branches, _), Step::Branch(at)) => (&branches[at], schema),
+            _ => return Err(BadRecord::new("the record has another schema")),
+        };
+        Ok(())
+    }
+
+    fn end(&mut self, _: &Type) -> Result<(), BadRecord> {
+        let ((node, schema), start) = self.open.pop().expect("an end follows a beginning");
+        let whole = match &*node.wire {
+            Wire::Union(_, is_struct) if !is_struct || self.values.last().is_some_and(Value::is_null) => {
+                return Ok(());
             }
-        })
-    }
-
-    fn own(&mut self, node: &Node) -> Option<Value> {
-        self.value(node, &node.schema)
-    }
-
-    /// A negative count is followed by the size of its block.
-    fn blocks<T>(&mut self, item: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
-        let mut items = Vec::new();
-        loop {
-            let count = self.long()?;
-            match count {
-                0 => return Some(items),
-                ..0 => _ = self.long()?,
-                _ => {}
+            Wire::Array(_) => Value::Array(self.values.drain(start..).collect()),
+            Wire::Map(_) => pairs(self.values.drain(start..)),
+            Wire::Entries(_) => pairs(self.values.drain(start..).flat_map(|entry| match entry {
+                Value::Struct(entry) => entry.values,
+                _ => Vec::new(),
+            })),
+            _ => {
+                self.values.resize(start + schema.fields().len(), Value::Null);
+                Value::Struct(Struct { schema: schema.clone(), values: self.values.drain(start..).collect() })
             }
-            for _ in 0..count.unsigned_abs() {
-                items.push(item(self)?);
-            }
-        }
-    }
-
-    fn long(&mut self) -> Option<i64> {
-        let number = prost::encoding::decode_varint(&mut self.rest).ok()?;
-        Some((number >> 1).cast_signed() ^ -(number & 1).cast_signed())
-    }
-
-    fn index(&mut self) -> Option<usize> {
-        self.long()?.try_into().ok()
-    }
-
-    fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        self.rest.split_off(..count)
-    }
-
-    fn counted(&mut self) -> Option<&'a [u8]> {
-        let count = self.index()?;
-        self.take(count)
+        };
+        self.push(whole)
     }
 }
 
-fn binary(bytes: &[u8], schema: &SchemaRef) -> Option<Value> {
-    match schema.logical() {
-        Some(Logical::Decimal { scale }) => java::decimal_from_bytes(bytes, scale).ok(),
-        _ => Some(Value::Bytes(Bytes::copy_from_slice(bytes))),
+impl Builder<'_> {
+    fn push(&mut self, value: Value) -> Result<(), BadRecord> {
+        self.budget = self.budget.checked_sub(1).ok_or_else(BadRecord::too_costly)?;
+        self.values.push(value);
+        Ok(())
     }
+}
+
+fn pairs(mut parts: impl Iterator<Item = Value>) -> Value {
+    Value::Map(std::iter::from_fn(|| parts.next().zip(parts.next())).collect())
+}
+
+fn scalar(found: Scalar<'_>, schema: &Schema) -> Option<Value> {
+    Some(match (found, &schema.kind, schema.logical()) {
+        (Scalar::Null, ..) => Value::Null,
+        (Scalar::Boolean(flag), ..) => Value::Boolean(flag),
+        (Scalar::Int(days), _, Some(Logical::Date)) => Value::Date(days),
+        (Scalar::Int(millis), _, Some(Logical::Time)) => Value::Time(millis),
+        (Scalar::Int(number), Kind::Int8, _) => Value::Int8(number.try_into().ok()?),
+        (Scalar::Int(number), Kind::Int16, _) => Value::Int16(number.try_into().ok()?),
+        (Scalar::Int(number), ..) => Value::Int32(number),
+        (Scalar::Long(millis), _, Some(Logical::Timestamp)) => Value::Timestamp(millis),
+        (Scalar::Long(number), ..) => Value::Int64(number),
+        (Scalar::Float(number), ..) => Value::Float32(number),
+        (Scalar::Double(number), ..) => Value::Float64(number),
+        (Scalar::String(text), ..) => Value::String(text.to_owned()),
+        (Scalar::Bytes(bytes), _, Some(Logical::Decimal { scale })) => {
+            java::decimal_from_bytes(bytes, scale).ok()?
+        }
+        (Scalar::Bytes(bytes), ..) => Value::Bytes(Bytes::copy_from_slice(bytes)),
+    })
 }

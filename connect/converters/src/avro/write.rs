@@ -1,11 +1,12 @@
 //! From a value to Avro's binary encoding. Fields are matched by name, so the value may have another schema.
 
 use super::{Node, UNION, Wire};
-use crate::{bad, field_of, in_field, real_number, whole_number};
+use crate::{bad, fit, in_field, options::Options};
 use klamm_connect_core::{DataError, Logical, Value, java};
+use klamm_registry_formats::avro::{pad_decimal, write_long};
 
 fn long(number: i64, out: &mut Vec<u8>) {
-    prost::encoding::encode_varint((number << 1 ^ number >> 63).cast_unsigned(), out);
+    write_long(out, number);
 }
 
 fn counted(bytes: &[u8], out: &mut Vec<u8>) {
@@ -29,19 +30,38 @@ fn mismatch<T>(value: &Value) -> Result<T, DataError> {
 }
 
 impl Node {
-    /// With `defaults`, the default of an optional field replaces null.
-    pub fn write(&self, value: &Value, defaults: bool, out: &mut Vec<u8>) -> Result<(), DataError> {
-        let value =
-            if defaults || !self.schema.optional { java::or_default(&self.schema, value) } else { value };
-        let whole = || whole_number(value).map_or_else(|| mismatch(value), Ok);
-        let real = || real_number(value).map_or_else(|| mismatch(value), Ok);
+    /// Writes a whole key or value. If that is `bytes`, it has no length.
+    pub fn write_record(&self, value: &Value, options: Options, out: &mut Vec<u8>) -> Result<(), DataError> {
+        match (&*self.wire, self.schema.logical(), value) {
+            (Wire::Bytes, None, Value::Bytes(bytes)) => out.extend(bytes),
+            (Wire::Bytes, Some(Logical::Decimal { scale }), Value::Decimal(number))
+                if !options.is_legacy() =>
+            {
+                let bytes = java::decimal_bytes(number, scale)?;
+                out.extend(if options.is_java() { bytes } else { pad_decimal(&bytes) });
+            }
+            _ => self.write(value, options, out)?,
+        }
+        Ok(())
+    }
+
+    pub fn write(&self, value: &Value, options: Options, out: &mut Vec<u8>) -> Result<(), DataError> {
+        // Only the value's own schema says that null means the default; the registered one may be another.
+        let takes_default =
+            value.is_null() && (!self.schema.optional || (options.is_legacy() && options.style.defaults));
+        let value = self.default.as_ref().filter(|_| takes_default).unwrap_or(value);
+        let whole = || fit::whole_number(value).map_or_else(|| mismatch(value), Ok);
         match (&*self.wire, value) {
             (Wire::Null, Value::Null) => {}
             (Wire::Boolean, Value::Boolean(flag)) => out.push((*flag).into()),
             (Wire::Int, _) => long(i32::try_from(whole()?).or_else(|_| mismatch(value))?.into(), out),
             (Wire::Long, _) => long(whole()?, out),
-            (Wire::Float, _) => out.extend((real()? as f32).to_le_bytes()),
-            (Wire::Double, _) => out.extend(real()?.to_le_bytes()),
+            (Wire::Float, _) => {
+                out.extend(fit::float(value, options).map_or_else(|| mismatch(value), Ok)?.to_le_bytes())
+            }
+            (Wire::Double, _) => {
+                out.extend(fit::double(value, options).map_or_else(|| mismatch(value), Ok)?.to_le_bytes())
+            }
             (Wire::String, Value::String(text)) => counted(text.as_bytes(), out),
             (Wire::Bytes, Value::Bytes(bytes)) => counted(bytes, out),
             (Wire::Fixed(size), Value::Bytes(bytes)) if bytes.len() == *size => out.extend(bytes),
@@ -67,22 +87,37 @@ impl Node {
                 );
             }
             (Wire::Array(node), Value::Array(items)) => {
-                block(items, out, |item, out| node.write(item, defaults, out))?
+                block(items, out, |item, out| node.write(item, options, out))?
             }
-            (Wire::Map(keys, values), Value::Map(entries)) => block(entries, out, |(key, item), out| {
-                keys.write(key, defaults, out).and_then(|()| values.write(item, defaults, out))
+            (Wire::Map(values), Value::Map(entries)) => block(entries, out, |(key, item), out| {
+                let Value::String(key) = key else { return mismatch(key) };
+                counted(key.as_bytes(), out);
+                values.write(item, options, out)
+            })?,
+            (Wire::Entries(entry), Value::Map(entries)) => block(entries, out, |(key, item), out| {
+                let Wire::Record(pair) = &*entry.wire else { return mismatch(value) };
+                pair.iter().zip([key, item]).try_for_each(|(node, part)| node.write(part, options, out))
             })?,
             (Wire::Record(nodes), Value::Struct(_) | Value::Map(_)) => {
+                fit::all_members(value, options, |name| self.schema.position(name).is_some())?;
                 for (at, (node, field)) in nodes.iter().zip(self.schema.fields()).enumerate() {
-                    let item = field_of(value, at, &field.name)
-                        .unwrap_or_else(|| java::or_default(&node.schema, &Value::Null));
-                    node.write(item, defaults, out).map_err(in_field(&field.name))?;
+                    let item = fit::field(value, at, &field.name, options.takes_own_defaults());
+                    let item = item.or(node.default.as_ref()).unwrap_or(&Value::Null);
+                    node.write(item, options, out).map_err(in_field(&field.name))?;
                 }
             }
-            (Wire::Union(branches, _), _) => return self.write_union(branches, value, defaults, out),
+            (Wire::Union(branches, _), _) => return self.write_union(branches, value, options, out),
             _ => return mismatch(value),
         }
         Ok(())
+    }
+
+    /// Finds a branch. With `enhanced.avro.schema.support`, only one of the two names may have its namespace.
+    fn member(&self, name: &str) -> Option<usize> {
+        let mut members = self.schema.fields().iter();
+        self.schema
+            .position(name)
+            .or_else(|| members.position(|one| one.name.rsplit('.').next() == name.rsplit('.').next()))
     }
 
     /// Takes the branch that the struct of a union names, or else the first that fits.
@@ -90,13 +125,13 @@ impl Node {
         &self,
         branches: &[Node],
         value: &Value,
-        defaults: bool,
+        options: Options,
         out: &mut Vec<u8>,
     ) -> Result<(), DataError> {
         let (value, named) = match value {
             Value::Struct(members) if members.schema.name.as_deref() == Some(UNION) => {
                 let set = members.iter().find(|(_, value)| !value.is_null());
-                set.map_or((&Value::Null, None), |(field, value)| (value, self.schema.position(&field.name)))
+                set.map_or((&Value::Null, None), |(field, value)| (value, self.member(&field.name)))
             }
             _ => (value, None),
         };
@@ -104,7 +139,7 @@ impl Node {
         let (start, mut failure) = (out.len(), None);
         for (index, branch) in fitting.skip(named.unwrap_or(0)) {
             long(index, out);
-            match branch.write(value, defaults, out) {
+            match branch.write(value, options, out) {
                 Ok(()) => return Ok(()),
                 Err(error) => failure = Some(error),
             }

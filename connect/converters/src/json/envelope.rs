@@ -1,12 +1,12 @@
 //! The member `schema` of JsonConverter's records.
 
 use super::{
-    Style, read,
-    tree::Json,
+    Dialect, read,
     write::{self, list, name, string},
 };
 use crate::bad;
 use klamm_connect_core::{DataError, Field, Kind, Schema, SchemaRef};
+use klamm_registry_formats::json::Json;
 
 const SCALARS: [(&str, Kind); 9] = [
     ("boolean", Kind::Boolean),
@@ -20,15 +20,15 @@ const SCALARS: [(&str, Kind); 9] = [
     ("bytes", Kind::Bytes),
 ];
 
-pub fn read(json: &Json, defaults: bool) -> Result<SchemaRef, DataError> {
+pub fn read(json: &Json, dialect: Dialect) -> Result<SchemaRef, DataError> {
     let part = |name: &str| json.get(name).map_or_else(|| bad(format!("a schema lacks {name}")), Ok);
     let field = |json: &Json| match json.text("field") {
-        Some(name) => Ok(Field { name: name.to_owned(), schema: read(json, defaults)? }),
+        Some(name) => Ok(Field { name: name.to_owned(), schema: read(json, dialect)? }),
         None => bad("a field of a schema has no name in \"field\""),
     };
     let kind = match part("type")?.as_str().unwrap_or_default() {
-        "array" => Kind::Array(read(part("items")?, defaults)?),
-        "map" => Kind::Map(read(part("keys")?, defaults)?, read(part("values")?, defaults)?),
+        "array" => Kind::Array(read(part("items")?, dialect)?),
+        "map" => Kind::Map(read(part("keys")?, dialect)?, read(part("values")?, dialect)?),
         "struct" => Kind::Struct(part("fields")?.items().iter().map(field).collect::<Result<_, _>>()?),
         word => SCALARS
             .into_iter()
@@ -40,37 +40,42 @@ pub fn read(json: &Json, defaults: bool) -> Result<SchemaRef, DataError> {
         parameters.map(|(name, text)| Some((name.to_string(), text.as_str()?.to_owned()))).collect();
     let mut schema = Schema {
         kind,
-        optional: matches!(json.get("optional"), Some(Json::Boolean(true))),
+        optional: matches!(json.get("optional"), Some(Json::Bool(true))),
         name: json.text("name").map(str::to_owned),
-        version: json.number("version"),
+        version: json.get("version").and_then(Json::as_integer),
         doc: json.text("doc").map(str::to_owned),
         default: None,
         parameters: parameters.map_or_else(|| bad("the parameters of a schema are not strings"), Ok)?,
     };
     if let Some(default) = json.get("default") {
-        schema.default = Some(read::value(Some(&schema.clone().shared()), default, defaults)?)
+        schema.default = Some(read::value(Some(&schema.clone().shared()), default, dialect)?)
             .filter(|value| !value.is_null());
     }
     Ok(schema.shared())
 }
 
 /// The members have the order of Kafka's.
-pub fn write(schema: &Schema, field: Option<&str>, style: Style, out: &mut Vec<u8>) -> Result<(), DataError> {
+pub fn write(
+    schema: &Schema,
+    field: Option<&str>,
+    dialect: Dialect,
+    out: &mut Vec<u8>,
+) -> Result<(), DataError> {
     out.extend(b"{\"type\":");
     match &schema.kind {
         Kind::Array(item) => {
             out.extend(b"\"array\"");
-            write(item, None, style, member("items", out))?;
+            write(item, None, dialect, member("items", out))?;
         }
         Kind::Map(keys, values) => {
             out.extend(b"\"map\"");
-            write(keys, None, style, member("keys", out))?;
-            write(values, None, style, member("values", out))?;
+            write(keys, None, dialect, member("keys", out))?;
+            write(values, None, dialect, member("values", out))?;
         }
         Kind::Struct(fields) => {
             out.extend(b"\"struct\"");
             list(*b"[]", fields, member("fields", out), |field, out| {
-                write(&field.schema, Some(&field.name), style, out)
+                write(&field.schema, Some(&field.name), dialect, out)
             })?;
         }
         kind => SCALARS.iter().filter(|one| one.1 == *kind).for_each(|one| string(one.0, out)),
@@ -86,7 +91,7 @@ pub fn write(schema: &Schema, field: Option<&str>, style: Style, out: &mut Vec<u
         })?;
     }
     if let Some(default) = &schema.default {
-        write::value(Some(schema), default, style, member("default", out))?;
+        write::value(Some(schema), default, dialect, member("default", out))?;
     }
     field.iter().for_each(|text| string(text, member("field", out)));
     out.push(b'}');

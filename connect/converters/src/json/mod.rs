@@ -2,16 +2,15 @@
 
 mod envelope;
 pub(crate) mod read;
-pub(crate) mod tree;
 pub(crate) mod write;
 
 pub use write::{Style, write};
 
-use crate::{bad, classes::Local};
+use crate::{bad, classes::Local, refused};
 use bytes::Bytes;
-use klamm_connect_core::{Data, DataError, Key, Problem, SchemaRef, Settings, Type};
+use klamm_connect_core::{Data, DataError, Key, Kind, Problem, Schema, SchemaRef, Settings, Type};
+use klamm_registry_formats::json::{Json, Order, parse_like_jackson};
 use std::{collections::HashMap, sync::Arc};
-use tree::Json;
 
 const ENVELOPES: Key =
     Key::new("schemas.enable", Type::Boolean, "true", "Each record has `schema` and `payload`.");
@@ -25,12 +24,44 @@ pub(crate) const DEFAULTS: Key =
     Key::new("replace.null.with.default", Type::Boolean, "true", "The default of a field stands for null.");
 pub(crate) const KEYS: &[Key] = &[ENVELOPES, CACHE, CONTENT, DECIMALS, DEFAULTS];
 
+/// The two converters of JSON differ in maps and unions.
+#[derive(Clone, Copy)]
+pub(crate) struct Dialect {
+    pub style: Style,
+    /// An entry is an object with `key` and `value`, unless the keys are required strings. A union has no braces.
+    pub is_confluent: bool,
+}
+
+impl Dialect {
+    pub fn kafka(style: Style) -> Self {
+        Self { style, is_confluent: false }
+    }
+
+    /// Returns true if a map with these keys is an object, and not an array of entries.
+    pub fn has_names(self, keys: &Schema) -> bool {
+        keys.kind == Kind::String && !(self.is_confluent && keys.optional)
+    }
+}
+
+/// As for Kafka, an empty text is null.
+pub(crate) fn parse(bytes: &[u8]) -> Result<Json, DataError> {
+    if bytes.starts_with(&[0]) {
+        return bad("it is no JSON; it looks like a record with a schema of the registry");
+    }
+
+    let text = str::from_utf8(bytes).or_else(|_| bad("it is no JSON, because it is not UTF-8"))?;
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    if text.trim_ascii().is_empty() { Ok(Json::Null) } else { parse_like_jackson(text).map_err(refused) }
+}
+
 pub(crate) struct JsonConverter {
     has_envelopes: bool,
-    style: Style,
+    dialect: Dialect,
     fixed: Option<SchemaRef>,
     /// The schemas of records that were read, by their text.
     read: HashMap<String, SchemaRef>,
+    /// The text before the payload of the last record, and its schema.
+    last: Option<(String, SchemaRef)>,
     cache_size: usize,
     /// The schemas that were written last, with their text.
     written: Vec<(SchemaRef, Vec<u8>)>,
@@ -38,15 +69,15 @@ pub(crate) struct JsonConverter {
 
 impl JsonConverter {
     pub fn new(settings: &Settings) -> Result<Self, Problem> {
-        let style = Style::of(settings);
+        let dialect = Dialect::kafka(Style::of(settings));
         let content = settings.get(&CONTENT).filter(|text| !text.is_empty());
-        let fixed =
-            content.map(|text| envelope::read(&tree::parse(text.as_bytes())?, style.defaults)).transpose();
+        let fixed = content.map(|text| envelope::read(&parse(text.as_bytes())?, dialect)).transpose();
         Ok(Self {
             has_envelopes: settings.flag(&ENVELOPES),
-            style,
+            dialect,
             fixed: fixed.map_err(|error| Problem::error(CONTENT.name, error.0))?,
             read: HashMap::new(),
+            last: None,
             cache_size: settings.number(&CACHE) as usize,
             written: Vec::new(),
         })
@@ -57,7 +88,7 @@ impl JsonConverter {
         let known = same.or_else(|| self.written.iter().position(|(known, _)| known == schema));
         if known.is_none() {
             let mut text = Vec::new();
-            envelope::write(schema, None, self.style, &mut text)?;
+            envelope::write(schema, None, self.dialect, &mut text)?;
             self.written.truncate(self.cache_size.min(256));
             self.written.insert(0, (schema.clone(), text));
         }
@@ -65,18 +96,28 @@ impl JsonConverter {
     }
 
     fn schema_of(&mut self, json: &Json) -> Result<Option<SchemaRef>, DataError> {
-        let Json::Object(_, text) = json else {
+        if json.as_object().is_none() {
             return if matches!(json, Json::Null) { Ok(None) } else { bad("the schema is no object") };
-        };
-        if let Some(known) = self.read.get(*text) {
-            return Ok(Some(known.clone()));
         }
-        let schema = envelope::read(json, self.style.defaults)?;
-        if self.read.len() >= self.cache_size {
+
+        let text = json.print(Order::AsWritten);
+        let beginning = format!("{{\"schema\":{text},\"payload\":");
+        let known = self.read.get(&text).cloned();
+        if known.is_none() && self.read.len() >= self.cache_size {
             self.read.clear();
         }
-        self.read.insert((*text).to_owned(), schema.clone());
+
+        let schema = known.map_or_else(|| envelope::read(json, self.dialect), Ok)?;
+        self.read.insert(text, schema.clone());
+        self.last = Some((beginning, schema.clone()));
         Ok(Some(schema))
+    }
+
+    /// The schema is most of an envelope, and seldom changes. This parses only the payload.
+    fn split_like_last(&self, bytes: &[u8]) -> Option<(&SchemaRef, Json)> {
+        let (beginning, schema) = self.last.as_ref()?;
+        let payload = bytes.strip_prefix(beginning.as_bytes())?.strip_suffix(b"}")?;
+        Some((schema, parse_like_jackson(str::from_utf8(payload).ok()?).ok()?))
     }
 }
 
@@ -91,16 +132,20 @@ impl Local for JsonConverter {
             out.extend(data.schema.as_ref().map_or(Ok(&b"null"[..]), |schema| self.schema_text(schema))?);
             out.extend(b",\"payload\":");
         }
-        write(data, self.style, &mut out)?;
+        write(data, self.dialect.style, &mut out)?;
         out.extend(self.has_envelopes.then_some(b'}'));
         Ok(Some(out.into()))
     }
 
     fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError> {
         let Some(bytes) = bytes else { return Ok(Data::default()) };
-        let json = tree::parse(bytes)?;
+        if let Some((schema, payload)) = self.split_like_last(bytes) {
+            return Ok(Data::new(schema, read::value(Some(schema), &payload, self.dialect)?));
+        }
+
+        let json = parse(bytes)?;
         let (schema, payload) = match (json.get("schema"), json.get("payload")) {
-            _ if !self.has_envelopes => (None, &json),
+            _ if !self.has_envelopes => return Ok(Data::schemaless(read::schemaless(json))),
             _ if self.fixed.is_some() => (self.fixed.clone(), &json),
             (Some(schema), Some(payload)) if json.members().len() == 2 => (self.schema_of(schema)?, payload),
             _ => {
@@ -109,6 +154,24 @@ impl Local for JsonConverter {
                 );
             }
         };
-        Ok(Data { value: read::value(schema.as_ref(), payload, self.style.defaults)?, schema })
+        Ok(Data { value: read::value(schema.as_ref(), payload, self.dialect)?, schema })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_is_read_alike_after_any_other() {
+        let ends = ["1}", " 2 } ", "300}", "}", "1}}", r#"1,"x":2}"#, r#"1,"schema":{"type":"int16"}}"#];
+        let records = ends.map(|end| Bytes::from(format!(r#"{{"schema":{{"type":"int8"}},"payload":{end}"#)));
+
+        let mut used = JsonConverter::new(&Settings::default()).unwrap();
+        for record in records.iter().chain(&records) {
+            let mut new = JsonConverter::new(&Settings::default()).unwrap();
+            assert_eq!(used.decode(Some(record)), new.decode(Some(record)));
+            assert!(used.last.is_some());
+        }
     }
 }

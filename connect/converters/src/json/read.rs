@@ -1,36 +1,45 @@
 //! From JSON to a value.
 
-use super::tree::Json;
-use crate::{bad, in_field};
+use super::Dialect;
+use crate::{bad, in_field, json_schema::ONE_OF};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use bigdecimal::ToPrimitive;
-use indexmap::IndexMap;
 use klamm_connect_core::{DataError, Field, Kind, Logical, SchemaRef, Struct, Value, java};
+use klamm_registry_formats::json::Json;
 
-/// With `defaults`, the default of a schema replaces null.
-pub fn value(schema: Option<&SchemaRef>, json: &Json, defaults: bool) -> Result<Value, DataError> {
-    let Some(schema) = schema else { return Ok(schemaless(json)) };
-    let inner = |schema: &SchemaRef, json: &Json| value(Some(schema), json, defaults);
+pub fn value(schema: Option<&SchemaRef>, json: &Json, dialect: Dialect) -> Result<Value, DataError> {
+    let Some(schema) = schema else { return Ok(schemaless(json.clone())) };
+    let inner = |schema: &SchemaRef, json: &Json| value(Some(schema), json, dialect);
     Ok(match (&schema.kind, json) {
         (_, Json::Null) => match &schema.default {
-            Some(default) if defaults => default.clone(),
+            Some(default) if dialect.style.defaults => default.clone(),
             _ if schema.optional => Value::Null,
             _ => return bad("it is required, but null or absent"),
         },
         (Kind::Array(item), Json::Array(items)) => {
             Value::Array(items.iter().map(|one| inner(item, one)).collect::<Result<_, _>>()?)
         }
-        (Kind::Map(key, item), Json::Object(..)) if key.kind == Kind::String => {
-            let entries =
-                distinct(json).map(|(name, one)| Ok((Value::String(name.to_owned()), inner(item, one)?)));
+        (Kind::Map(key, item), Json::Object(..)) if dialect.has_names(key) => {
+            let entries = json
+                .members()
+                .iter()
+                .map(|(name, one)| Ok((Value::String(name.to_owned()), inner(item, one)?)));
             Value::Map(entries.collect::<Result<_, DataError>>()?)
         }
-        (Kind::Map(key, item), Json::Array(pairs)) if key.kind != Kind::String => {
-            let entry = |pair: &Json| match pair.items() {
-                [first, second] => Ok((inner(key, first)?, inner(item, second)?)),
+        (Kind::Map(key, item), Json::Array(pairs)) if !dialect.has_names(key) => {
+            let entry = |pair: &Json| match (
+                pair.items(),
+                pair.get("key").zip(pair.get("value")),
+                dialect.is_confluent,
+            ) {
+                ([first, second], _, false) | (_, Some((first, second)), true) => {
+                    Ok((inner(key, first)?, inner(item, second)?))
+                }
                 _ => bad("an entry of a map is no pair"),
             };
             Value::Map(pairs.iter().map(entry).collect::<Result<_, _>>()?)
+        }
+        (Kind::Struct(_), _) if dialect.is_confluent && schema.name.as_deref() == Some(ONE_OF) => {
+            union(schema, json, dialect)?
         }
         (Kind::Struct(fields), Json::Object(..)) => {
             let field = |field: &Field| {
@@ -47,17 +56,37 @@ pub fn value(schema: Option<&SchemaRef>, json: &Json, defaults: bool) -> Result<
     })
 }
 
+/// Takes the first of the branches that know most members of the value. Only that one is read, because to try them all
+/// takes exponential time in nested unions.
+fn union(schema: &SchemaRef, json: &Json, dialect: Dialect) -> Result<Value, DataError> {
+    let branches = schema.fields().iter().enumerate().rev();
+    let Some((at, branch)) = branches.max_by_key(|(_, branch)| likeness(&branch.schema, json)) else {
+        return bad("its union has no branch");
+    };
+
+    let mut values = vec![Value::Null; schema.fields().len()];
+    values[at] = value(Some(&branch.schema), json, dialect)?;
+    Ok(Value::Struct(Struct { schema: schema.clone(), values }))
+}
+
+/// Returns the number of known members at all depths, or `None` for a value of another type.
+fn likeness(schema: &SchemaRef, json: &Json) -> Option<usize> {
+    match (&schema.kind, json) {
+        (Kind::Struct(fields), Json::Object(_)) => {
+            let members = fields.iter().filter_map(|field| Some((&field.schema, json.get(&field.name)?)));
+            Some(members.map(|(schema, member)| 1 + likeness(schema, member).unwrap_or(0)).sum())
+        }
+        (Kind::Map(..), Json::Object(_)) | (Kind::Array(_) | Kind::Map(..), Json::Array(_)) => {
+            Some(json.members().len())
+        }
+        (kind, _) => scalar(kind, schema.logical(), json).map(|_| 0),
+    }
+}
+
 pub fn scalar(kind: &Kind, logical: Option<Logical>, json: &Json) -> Option<Value> {
     let bytes = || BASE64_STANDARD.decode(json.as_str()?).ok();
-    let whole = || {
-        let Json::Number(digits) = json else { return None };
-        digits
-            .parse::<i64>()
-            .ok()
-            .or_else(|| java::parse_decimal(digits).filter(|number| number.is_integer())?.to_i64())
-    };
     let float = || match json {
-        Json::Number(digits) => Some(*digits),
+        Json::Number(digits) => Some(digits.as_str()),
         _ => json.as_str().filter(|text| ["NaN", "Infinity", "-Infinity"].contains(text)),
     };
     Some(match (kind, logical, json) {
@@ -65,14 +94,14 @@ pub fn scalar(kind: &Kind, logical: Option<Logical>, json: &Json) -> Option<Valu
             Value::Decimal(java::parse_decimal(digits)?)
         }
         (_, Some(Logical::Decimal { scale }), _) => java::decimal_from_bytes(&bytes()?, scale).ok()?,
-        (_, Some(Logical::Date), _) => Value::Date(whole()?.try_into().ok()?),
-        (_, Some(Logical::Time), _) => Value::Time(whole()?.try_into().ok()?),
-        (_, Some(Logical::Timestamp), _) => Value::Timestamp(whole()?),
-        (Kind::Boolean, _, Json::Boolean(flag)) => Value::Boolean(*flag),
-        (Kind::Int8, ..) => Value::Int8(whole()?.try_into().ok()?),
-        (Kind::Int16, ..) => Value::Int16(whole()?.try_into().ok()?),
-        (Kind::Int32, ..) => Value::Int32(whole()?.try_into().ok()?),
-        (Kind::Int64, ..) => Value::Int64(whole()?),
+        (_, Some(Logical::Date), _) => Value::Date(json.as_integer()?),
+        (_, Some(Logical::Time), _) => Value::Time(json.as_integer()?),
+        (_, Some(Logical::Timestamp), _) => Value::Timestamp(json.as_integer()?),
+        (Kind::Boolean, _, Json::Bool(flag)) => Value::Boolean(*flag),
+        (Kind::Int8, ..) => Value::Int8(json.as_integer()?),
+        (Kind::Int16, ..) => Value::Int16(json.as_integer()?),
+        (Kind::Int32, ..) => Value::Int32(json.as_integer()?),
+        (Kind::Int64, ..) => Value::Int64(json.as_integer()?),
         (Kind::Float32, ..) => Value::Float32(float()?.parse().ok()?),
         (Kind::Float64, ..) => Value::Float64(float()?.parse().ok()?),
         (Kind::String, ..) => Value::String(json.as_str()?.to_owned()),
@@ -81,25 +110,25 @@ pub fn scalar(kind: &Kind, logical: Option<Logical>, json: &Json) -> Option<Valu
     })
 }
 
-fn distinct<'a>(object: &'a Json) -> impl Iterator<Item = (&'a str, &'a Json<'a>)> {
-    object.members().iter().map(|(name, json)| (&**name, json)).collect::<IndexMap<_, _>>().into_iter()
-}
-
-pub fn schemaless(json: &Json) -> Value {
+pub fn schemaless(json: Json) -> Value {
     match json {
         Json::Null => Value::Null,
-        Json::Boolean(flag) => Value::Boolean(*flag),
+        Json::Bool(flag) => Value::Boolean(flag),
         Json::Number(digits) => {
             let long = || {
-                java::parse_decimal(digits).filter(|_| !digits.contains(['.', 'e', 'E'])).map(Value::Decimal)
+                java::parse_decimal(&digits).filter(|_| !digits.contains(['.', 'e', 'E'])).map(Value::Decimal)
             };
             let whole = digits.parse().ok().map(Value::Int64).or_else(long);
             whole.unwrap_or_else(|| Value::Float64(digits.parse().unwrap_or(f64::NAN)))
         }
-        Json::String(text) => Value::String(text.to_string()),
-        Json::Array(items) => Value::Array(items.iter().map(schemaless).collect()),
-        Json::Object(..) => Value::Map(
-            distinct(json).map(|(name, one)| (Value::String(name.to_owned()), schemaless(one))).collect(),
+        Json::String(text) => Value::String(text),
+        Json::Array(items) => Value::Array(items.into_iter().map(schemaless).collect()),
+        Json::Object(object) => Value::Map(
+            object
+                .into_members()
+                .into_iter()
+                .map(|(name, one)| (Value::String(name), schemaless(one)))
+                .collect(),
         ),
     }
 }

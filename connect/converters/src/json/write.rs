@@ -1,8 +1,10 @@
 //! From a value to JSON, with the escapes and the numbers of Jackson.
 
+use super::Dialect;
 use crate::{bad, in_field};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use klamm_connect_core::{Data, DataError, Kind, Logical, Schema, Settings, Value, java};
+use klamm_registry_formats::json::quote;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Style {
@@ -29,16 +31,16 @@ impl Style {
 
 /// Appends the value without its schema.
 pub fn write(data: &Data, style: Style, out: &mut Vec<u8>) -> Result<(), DataError> {
-    value(data.schema.as_deref(), &data.value, style, out)
+    value(data.schema.as_deref(), &data.value, Dialect::kafka(style), out)
 }
 
 pub(crate) fn value(
     schema: Option<&Schema>,
     one: &Value,
-    style: Style,
+    dialect: Dialect,
     out: &mut Vec<u8>,
 ) -> Result<(), DataError> {
-    let one = schema.filter(|_| style.defaults).map_or(one, |schema| java::or_default(schema, one));
+    let one = schema.filter(|_| dialect.style.defaults).map_or(one, |schema| java::or_default(schema, one));
     match (one, schema.map(|schema| &schema.kind)) {
         (Value::Null, _) if schema.is_some_and(|schema| !schema.optional) => {
             return bad("it is required, but null");
@@ -50,38 +52,63 @@ pub(crate) fn value(
         (Value::Date(number) | Value::Time(number), _) => out.extend(number.to_string().bytes()),
         (Value::Timestamp(number), _) => out.extend(number.to_string().bytes()),
         (Value::Decimal(number), _) => match schema.and_then(Schema::logical) {
-            Some(Logical::Decimal { scale }) if !style.numeric_decimals => {
+            Some(Logical::Decimal { scale }) if !dialect.style.numeric_decimals => {
                 string(&BASE64_STANDARD.encode(java::decimal_bytes(number, scale)?), out);
             }
             _ => out.extend(java::decimal(number).bytes()),
         },
         (Value::Array(items), kind) => {
             let schema = if let Some(Kind::Array(item)) = kind { Some(&**item) } else { None };
-            list(*b"[]", items, out, |item, out| value(schema, item, style, out))?;
+            list(*b"[]", items, out, |item, out| value(schema, item, dialect, out))?;
         }
         (Value::Map(entries), kind) => {
             let (keys, values) =
                 if let Some(Kind::Map(keys, values)) = kind { Some((&**keys, &**values)) } else { None }
                     .unzip();
             let has_names = || entries.iter().all(|entry| matches!(entry.0, Value::String(_)));
-            if keys.map_or_else(has_names, |keys| keys.kind == Kind::String) {
+            if keys.map_or_else(has_names, |keys| dialect.has_names(keys)) {
                 list(*b"{}", entries, out, |(key, item), out| {
-                    value(values, item, style, name(&java::text(key), out))
+                    value(values, item, dialect, name(&java::text(key), out))
                 })?;
             } else {
                 list(*b"[]", entries, out, |(key, item), out| {
-                    list(*b"[]", [(keys, key), (values, item)], out, |(schema, one), out| {
-                        value(schema, one, style, out)
-                    })
+                    let brackets = if dialect.is_confluent { *b"{}" } else { *b"[]" };
+                    list(
+                        brackets,
+                        [("key", keys, key), ("value", values, item)],
+                        out,
+                        |(word, schema, one), out| {
+                            value(
+                                schema,
+                                one,
+                                dialect,
+                                if dialect.is_confluent { name(word, out) } else { out },
+                            )
+                        },
+                    )
                 })?;
             }
         }
         (Value::Struct(fields), _) => list(*b"{}", fields.iter(), out, |(field, item), out| {
-            value(Some(&field.schema), item, style, name(&field.name, out)).map_err(in_field(&field.name))
+            value(Some(&field.schema), item, dialect, name(&field.name, out)).map_err(in_field(&field.name))
         })?,
         _ => out.extend(java::text(one).bytes()),
     }
     Ok(())
+}
+
+/// Returns a default for the text of a schema.
+pub(crate) fn text(schema: &Schema, default: &Value, dialect: Dialect) -> Result<String, DataError> {
+    let mut out = Vec::new();
+    value(Some(schema), default, dialect, &mut out)?;
+    Ok(String::from_utf8_lossy(&out).into_owned())
+}
+
+/// Joins members whose values are JSON already.
+pub(crate) fn object(members: impl IntoIterator<Item = (impl AsRef<str>, String)>) -> String {
+    let members: Vec<_> =
+        members.into_iter().map(|(name, text)| format!("{}:{text}", quote(name.as_ref()))).collect();
+    format!("{{{}}}", members.join(","))
 }
 
 pub(crate) fn list<T>(

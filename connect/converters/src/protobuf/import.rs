@@ -1,15 +1,21 @@
-//! From a message of Protobuf to a schema of Connect. All fields are optional.
+//! From a message of Protobuf to a schema of Connect.
 
 use super::{DATE, DECIMAL, TIME, TIMESTAMP, oneofs, plain_fields, wrapped};
-use crate::{DEPTH_MAX, TYPES_MAX, bad};
+use crate::{DEPTH_MAX, TYPES_MAX, bad, options::Options};
 use klamm_connect_core::{DataError, Field, Kind, Logical, Schema, SchemaRef};
-use prost_reflect::{FieldDescriptor, Kind as Type, MapKey, MessageDescriptor};
+use klamm_registry_formats::field_parameter as parameter;
+use prost_reflect::{FieldDescriptor, Kind as Type, MessageDescriptor};
 
-pub fn import(message: &MessageDescriptor) -> Result<SchemaRef, DataError> {
-    Importer { open: Vec::new(), budget: TYPES_MAX }.message(message).map(Schema::shared)
+pub fn import(message: &MessageDescriptor, options: Options) -> Result<SchemaRef, DataError> {
+    let mut importer = Importer { options, open: Vec::new(), budget: TYPES_MAX };
+    match wrapped(message).filter(|_| !options.keeps_wrappers && !options.is_legacy()) {
+        Some(inner) => importer.item(&inner).map(Schema::shared),
+        None => importer.message(message).map(Schema::shared),
+    }
 }
 
 struct Importer {
+    options: Options,
     /// The messages around the present one.
     open: Vec<MessageDescriptor>,
     budget: usize,
@@ -25,17 +31,22 @@ impl Importer {
         }
         self.open.push(message.clone());
         let mut fields = Vec::new();
-        for (name, oneof) in oneofs(message) {
-            let members = oneof.fields().map(|field| self.field(&field)).collect::<Result<_, _>>()?;
+        for (name, oneof) in oneofs(message, self.options) {
+            let members = oneof.fields().map(|field| self.field(&field)).collect::<Result<Vec<_>, _>>()?;
+            if self.options.flattens_oneofs {
+                fields.extend(members);
+                continue;
+            }
             let schema = Schema::of(Kind::Struct(members))
-                .named(format!("io.confluent.connect.protobuf.Union.{}", oneof.name()));
+                .named(format!("io.confluent.connect.protobuf.Union.{}", self.name(oneof.full_name())));
             fields.push(Field { name, schema: schema.optional(true).shared() });
         }
         for field in plain_fields(message) {
             fields.push(self.field(&field)?);
         }
         self.open.pop();
-        let name = Some(message.name().to_owned()).filter(|name| !name.starts_with("ConnectDefault"));
+        let name = Some(self.name(message.full_name()))
+            .filter(|name| self.options.is_java() || !name.starts_with("ConnectDefault"));
         Ok(Schema { name, ..Schema::of(Kind::Struct(fields)) })
     }
 
@@ -45,16 +56,30 @@ impl Importer {
         }
         self.budget -= 1;
         let item = self.item(field)?;
-        let is_entry = field.kind().as_message().is_some_and(|message| message.name().ends_with("Entry"));
+        let is_java = self.options.is_java();
+        let is_entry = field.kind().as_message().is_some_and(|message| {
+            message.name().ends_with("Entry")
+                && !(is_java && message.fields().any(|part| part.is_list() || part.is_map()))
+        });
         let schema = match item.fields() {
             _ if !field.is_list() && !field.is_map() => item,
-            [key, value] if is_entry && key.name == "key" && value.name == "value" => Schema::of(Kind::Map(
-                Schema::clone(&key.schema).optional(false).shared(),
-                value.schema.clone(),
-            )),
-            _ => Schema::of(Kind::Array(item.shared())),
+            [key, value] if is_entry && key.name == "key" && value.name == "value" => {
+                let keys = Schema::clone(&key.schema).optional(key.schema.optional && is_java);
+                let name = item.name.as_deref().filter(|_| is_java).map(name_of_map);
+                Schema { name, ..Schema::of(Kind::Map(keys.shared(), value.schema.clone())) }
+            }
+            _ => Schema::of(Kind::Array(item.optional(is_java).shared())),
         };
-        Ok(Field { name: field.name().to_owned(), schema: schema.optional(true).shared() })
+
+        let has_value = field.is_required() || !(field.supports_presence() || field.is_list());
+        let is_plain = !matches!(field.kind(), Type::Message(_) | Type::Enum(_));
+        let is_required =
+            is_java && has_value && is_plain && (self.options.marks_optional || self.options.wraps_optional);
+        Ok(Field { name: field.name().to_owned(), schema: schema.optional(!is_required).shared() })
+    }
+
+    fn name(&self, full: &str) -> String {
+        full.rsplit('.').next().filter(|_| !self.options.is_enhanced_protobuf).unwrap_or(full).to_owned()
     }
 
     fn item(&mut self, field: &FieldDescriptor) -> Result<Schema, DataError> {
@@ -69,7 +94,14 @@ impl Importer {
             }
             Type::Float => Kind::Float32,
             Type::Double => Kind::Float64,
-            Type::String | Type::Enum(_) => Kind::String,
+            Type::String => Kind::String,
+            Type::Enum(symbols) => {
+                let kind = if self.options.numbers_enums { Kind::Int32 } else { Kind::String };
+                return Ok(Schema {
+                    name: self.options.is_java().then(|| self.name(symbols.full_name())),
+                    ..Schema::of(kind)
+                });
+            }
             Type::Bytes => Kind::Bytes,
             Type::Message(message) => {
                 return match (message.full_name(), wrapped(&message)) {
@@ -85,7 +117,9 @@ impl Importer {
                     (DATE, _) => Ok(Schema::of_logical(Logical::Date)),
                     (TIME, _) => Ok(Schema::of_logical(Logical::Time)),
                     (TIMESTAMP, _) => Ok(Schema::of_logical(Logical::Timestamp)),
-                    (_, Some(inner)) => self.item(&inner),
+                    (_, Some(inner)) if self.options.wraps_optional || !self.options.keeps_wrappers => {
+                        self.item(&inner)
+                    }
                     _ => self.message(&message),
                 };
             }
@@ -94,10 +128,13 @@ impl Importer {
     }
 }
 
-fn parameter(field: &FieldDescriptor, name: &str) -> Option<String> {
-    let options = field.options();
-    let (_, meta) =
-        options.extensions().find(|(extension, _)| extension.full_name() == "confluent.field_meta")?;
-    let parameters = meta.as_message()?.get_field_by_name("params")?;
-    parameters.as_map()?.get(&MapKey::String(name.to_owned()))?.as_str().map(str::to_owned)
+/// `shop.ByIdEntry` becomes `shop.by_id`.
+fn name_of_map(entry: &str) -> String {
+    let (scope, own) = entry.split_at(entry.rfind('.').map_or(0, |at| at + 1));
+    let mut name = scope.to_owned();
+    for (at, letter) in own.strip_suffix("Entry").unwrap_or(own).char_indices() {
+        name.extend((at > 0 && letter.is_ascii_uppercase()).then_some('_'));
+        name.push(letter.to_ascii_lowercase());
+    }
+    name
 }

@@ -7,11 +7,10 @@ mod write;
 
 pub use export::export;
 
-use crate::bad;
-use klamm_connect_core::{Data, DataError, SchemaRef, Value};
-use klamm_registry_formats::Schema;
-use prost::Message;
-use prost_reflect::{DynamicMessage, FieldDescriptor, FileDescriptor, MessageDescriptor, OneofDescriptor};
+use crate::{bad, options::Options, refused};
+use klamm_connect_core::{Data, DataError, Kind, Schema, SchemaRef};
+use klamm_registry_formats::Messages;
+use prost_reflect::{FieldDescriptor, MessageDescriptor, OneofDescriptor, ReflectMessage};
 use std::collections::HashMap;
 
 const DECIMAL: &str = "confluent.type.Decimal";
@@ -19,62 +18,75 @@ const DATE: &str = "google.type.Date";
 const TIME: &str = "google.type.TimeOfDay";
 const TIMESTAMP: &str = "google.protobuf.Timestamp";
 
-pub struct File {
-    schema: Schema,
-    descriptor: FileDescriptor,
-    /// The schemas of the messages that were read.
-    schemas: HashMap<String, SchemaRef>,
+/// The messages that wrap one scalar, in the order of Google's file.
+const WRAPPERS: [(&str, &str); 9] = [
+    ("DoubleValue", "double"),
+    ("FloatValue", "float"),
+    ("Int64Value", "int64"),
+    ("UInt64Value", "uint64"),
+    ("Int32Value", "int32"),
+    ("UInt32Value", "uint32"),
+    ("BoolValue", "bool"),
+    ("StringValue", "string"),
+    ("BytesValue", "bytes"),
+];
+
+/// The schemas of the messages that were read, by their full names.
+pub type Schemas = HashMap<String, SchemaRef>;
+
+pub fn read(
+    messages: Messages<'_>,
+    schemas: &mut Schemas,
+    payload: &[u8],
+    options: Options,
+) -> Result<Data, DataError> {
+    let message = messages.read(payload).map_err(refused)?;
+    let descriptor = message.descriptor();
+    if !schemas.contains_key(descriptor.full_name()) {
+        schemas.insert(descriptor.full_name().to_owned(), import::import(&descriptor, options)?);
+    }
+
+    let schema = &schemas[descriptor.full_name()];
+    Ok(Data::new(schema, read::message(&message, schema, options)?))
 }
 
-impl File {
-    /// Returns `None` for a schema of another format.
-    pub fn new(schema: Schema) -> Option<Self> {
-        Some(Self { descriptor: schema.descriptor()?.clone(), schema, schemas: HashMap::new() })
-    }
-
-    /// `payload` begins with the indexes of the message.
-    pub fn read(&mut self, mut payload: &[u8]) -> Result<Data, DataError> {
-        let Ok(descriptor) = self.schema.read_message_indexes(&mut payload) else {
-            return bad("the record names no message of its schema");
-        };
-        if !self.schemas.contains_key(descriptor.full_name()) {
-            self.schemas.insert(descriptor.full_name().to_owned(), import::import(&descriptor)?);
-        }
-        let schema = &self.schemas[descriptor.full_name()];
-        let value = DynamicMessage::decode(descriptor, payload)
-            .ok()
-            .and_then(|message| read::message(&message, schema));
-        value.map_or_else(
-            || bad("the record does not match its Protobuf schema"),
-            |value| Ok(Data::new(schema, value)),
-        )
-    }
-
-    /// Writes the message that has the name of the value's schema, or else the first.
-    pub fn write(&self, data: &Data, out: &mut Vec<u8>) -> Result<(), DataError> {
-        let name = data.schema.as_ref().and_then(|schema| schema.name.as_deref());
-        let index = self
-            .descriptor
-            .messages()
-            .position(|one| name == Some(one.full_name()) || name == Some(one.name()))
-            .unwrap_or(0);
-        let Some(descriptor) = self.descriptor.messages().nth(index) else {
-            return bad("the schema has no message");
-        };
-        out.extend((index > 0).then_some(2));
-        prost::encoding::encode_varint(2 * index as u64, out);
-        out.extend(write::message(descriptor, &data.value)?.encode_to_vec());
-        Ok(())
-    }
+/// Writes the message that has the name of the value's schema, or else the first.
+pub fn write(messages: Messages<'_>, data: &Data, options: Options) -> Result<Vec<u8>, DataError> {
+    let name =
+        data.schema.as_deref().and_then(|schema| wrapper(schema).map(|one| one.0).or(schema.name.as_deref()));
+    let named =
+        messages.file().messages().find(|one| name == Some(one.full_name()) || name == Some(one.name()));
+    let Some(descriptor) = named.or_else(|| messages.file().messages().next()) else {
+        return bad("the schema has no message");
+    };
+    messages.write(&write::message(descriptor, &data.value, options)?).map_err(refused)
 }
 
-/// In a struct, the oneofs of a message come first, each as a struct of its own.
-fn oneofs(message: &MessageDescriptor) -> impl Iterator<Item = (String, OneofDescriptor)> {
-    message
-        .oneofs()
-        .filter(|oneof| !oneof.is_synthetic())
-        .enumerate()
-        .map(|(at, oneof)| (format!("{}_{at}", oneof.name()), oneof))
+/// Returns the row of [`WRAPPERS`] for a scalar without a logical type.
+pub fn wrapper(schema: &Schema) -> Option<(&'static str, &'static str)> {
+    let word = match schema.kind {
+        Kind::Boolean => "bool",
+        Kind::Int8 | Kind::Int16 | Kind::Int32 => "int32",
+        Kind::Int64 => "int64",
+        Kind::Float32 => "float",
+        Kind::Float64 => "double",
+        Kind::String => "string",
+        Kind::Bytes => "bytes",
+        _ => return None,
+    };
+    WRAPPERS.into_iter().find(|one| one.1 == word && schema.logical().is_none())
+}
+
+/// In a struct, the oneofs of a message come first, each as a struct of its own unless they are flattened.
+fn oneofs(message: &MessageDescriptor, options: Options) -> impl Iterator<Item = (String, OneofDescriptor)> {
+    message.oneofs().filter(|oneof| !oneof.is_synthetic()).enumerate().map(move |(at, oneof)| {
+        let name = if options.omits_oneof_index {
+            oneof.name().to_owned()
+        } else {
+            format!("{}_{at}", oneof.name())
+        };
+        (name, oneof)
+    })
 }
 
 fn plain_fields(message: &MessageDescriptor) -> impl Iterator<Item = FieldDescriptor> {
@@ -85,9 +97,6 @@ fn plain_fields(message: &MessageDescriptor) -> impl Iterator<Item = FieldDescri
 
 /// The only field of a message such as `google.protobuf.StringValue`.
 fn wrapped(message: &MessageDescriptor) -> Option<FieldDescriptor> {
-    message.get_field(1).filter(|_| message.parent_file().name() == "google/protobuf/wrappers.proto")
-}
-
-fn is_present(value: &&Value) -> bool {
-    !value.is_null()
+    let name = message.full_name().strip_prefix("google.protobuf.")?;
+    message.get_field(1).filter(|_| WRAPPERS.iter().any(|one| one.0 == name))
 }

@@ -1,65 +1,102 @@
 //! From a message to a value of the schema that `import` made of it.
 
 use super::{oneofs, plain_fields, wrapped};
-use klamm_connect_core::{Kind, Logical, SchemaRef, Struct, Value, java};
-use prost_reflect::{DynamicMessage, FieldDescriptor, ReflectMessage, Value as Proto};
+use crate::{bad, in_field, options::Options};
+use klamm_connect_core::{DataError, Field, Kind, Logical, SchemaRef, Struct, Value, java};
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind as Type, ReflectMessage, Value as Proto};
+use std::collections::BTreeMap;
 
-pub fn message(message: &DynamicMessage, schema: &SchemaRef) -> Option<Value> {
-    let (descriptor, mut schemas, mut values) = (message.descriptor(), schema.fields().iter(), Vec::new());
-    for ((_, oneof), union) in oneofs(&descriptor).zip(&mut schemas) {
-        let members = oneof
-            .fields()
-            .zip(union.schema.fields())
-            .map(|(one, member)| field(message, &one, &member.schema));
-        let members: Vec<_> = members.collect::<Option<_>>()?;
-        let is_unset = members.iter().all(Value::is_null);
-        values.push(if is_unset {
-            Value::Null
-        } else {
-            Value::Struct(Struct { schema: union.schema.clone(), values: members })
-        });
-    }
-    for (one, known) in plain_fields(&descriptor).zip(schemas) {
-        values.push(field(message, &one, &known.schema)?);
-    }
-    Some(Value::Struct(Struct { schema: schema.clone(), values }))
+fn fitting(value: Option<Value>) -> Result<Value, DataError> {
+    value.map_or_else(|| bad("it does not fit its type in Connect"), Ok)
 }
 
-fn field(message: &DynamicMessage, field: &FieldDescriptor, schema: &SchemaRef) -> Option<Value> {
-    if field.supports_presence() && !message.has_field(field) {
-        return Some(Value::Null);
+pub fn message(message: &DynamicMessage, schema: &SchemaRef, options: Options) -> Result<Value, DataError> {
+    let descriptor = message.descriptor();
+    if let Some(kind) = schema.logical() {
+        return fitting(logical(kind, message, options));
     }
-    match (&*message.get_field(field), &schema.kind) {
-        (Proto::List(items), Kind::Array(of)) => {
-            items.iter().map(|one| item(one, field, of)).collect::<Option<_>>().map(Value::Array)
+    if let Some(only) = wrapped(&descriptor).filter(|_| schema.fields().is_empty()) {
+        return field(message, &only, schema, options);
+    }
+
+    let mut values = Vec::new();
+    for (_, oneof) in oneofs(&descriptor, options) {
+        let rest = &schema.fields()[values.len()..];
+        if options.flattens_oneofs {
+            values.extend(fields(message, oneof.fields(), rest, options)?);
+        } else if oneof.fields().any(|one| message.has_field(&one)) {
+            let members = fields(message, oneof.fields(), rest[0].schema.fields(), options)?;
+            values.push(Value::Struct(Struct { schema: rest[0].schema.clone(), values: members }));
+        } else {
+            values.push(Value::Null);
         }
-        (Proto::List(entries), Kind::Map(keys, values)) => {
-            let part = |entry: &Proto, name: &str, schema| {
-                self::field(entry.as_message()?, &field.kind().as_message()?.get_field_by_name(name)?, schema)
+    }
+    values.extend(fields(message, plain_fields(&descriptor), &schema.fields()[values.len()..], options)?);
+    Ok(Value::Struct(Struct { schema: schema.clone(), values }))
+}
+
+fn fields(
+    message: &DynamicMessage,
+    own: impl Iterator<Item = FieldDescriptor>,
+    known: &[Field],
+    options: Options,
+) -> Result<Vec<Value>, DataError> {
+    own.zip(known)
+        .map(|(one, known)| field(message, &one, &known.schema, options).map_err(in_field(&known.name)))
+        .collect()
+}
+
+fn field(
+    message: &DynamicMessage,
+    field: &FieldDescriptor,
+    schema: &SchemaRef,
+    options: Options,
+) -> Result<Value, DataError> {
+    if field.supports_presence() && !message.has_field(field) {
+        return Ok(Value::Null);
+    }
+
+    match (&*message.get_field(field), &schema.kind, field.kind()) {
+        (Proto::List(items), Kind::Array(of), _) => {
+            items.iter().map(|one| item(one, field, of, options)).collect::<Result<_, _>>().map(Value::Array)
+        }
+        (Proto::List(entries), Kind::Map(keys, values), Type::Message(of)) => {
+            let part = |entry: &Proto, name: &str, schema| match entry
+                .as_message()
+                .zip(of.get_field_by_name(name))
+            {
+                Some((entry, part)) => self::field(entry, &part, schema, options),
+                None => fitting(None),
             };
             let entries =
-                entries.iter().map(|entry| Some((part(entry, "key", keys)?, part(entry, "value", values)?)));
-            entries.collect::<Option<_>>().map(Value::Map)
+                entries.iter().map(|entry| Ok((part(entry, "key", keys)?, part(entry, "value", values)?)));
+            entries.collect::<Result<_, _>>().map(Value::Map)
         }
-        (Proto::Map(entries), Kind::Map(keys, values)) => {
-            let inner = field.kind().as_message()?.map_entry_value_field();
+        (Proto::Map(entries), Kind::Map(keys, values), Type::Message(of)) => {
+            let inner = of.map_entry_value_field();
             // The library's order differs from run to run.
-            let sorted: std::collections::BTreeMap<_, _> = entries.iter().collect();
-            let entries = sorted.into_iter().map(|(key, one)| {
-                Some((item(&key.clone().into(), field, keys)?, item(one, &inner, values)?))
+            let entries = BTreeMap::from_iter(entries).into_iter().map(|(key, one)| {
+                Ok((item(&key.clone().into(), field, keys, options)?, item(one, &inner, values, options)?))
             });
-            entries.collect::<Option<_>>().map(Value::Map)
+            entries.collect::<Result<_, _>>().map(Value::Map)
         }
-        (one, _) => item(one, field, schema),
+        (one, ..) => item(one, field, schema, options),
     }
 }
 
-fn item(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef) -> Option<Value> {
+fn item(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef, options: Options) -> Result<Value, DataError> {
+    match one {
+        Proto::Message(inner) => message(inner, schema, options),
+        _ => fitting(scalar(one, of, schema, options)),
+    }
+}
+
+fn scalar(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef, options: Options) -> Option<Value> {
     Some(match (one, &schema.kind) {
         (Proto::Bool(flag), _) => Value::Boolean(*flag),
         (Proto::I32(number), Kind::Int8) => Value::Int8((*number).try_into().ok()?),
         (Proto::I32(number), Kind::Int16) => Value::Int16((*number).try_into().ok()?),
-        (Proto::I32(number), _) => Value::Int32(*number),
+        (Proto::I32(number), _) | (Proto::EnumNumber(number), Kind::Int32) => Value::Int32(*number),
         (Proto::U32(number), _) => Value::Int64((*number).into()),
         (Proto::I64(number), _) => Value::Int64(*number),
         (Proto::U64(number), _) => Value::Int64(number.cast_signed()),
@@ -67,22 +104,16 @@ fn item(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef) -> Option<Value> 
         (Proto::F64(number), _) => Value::Float64(*number),
         (Proto::String(text), _) => Value::String(text.clone()),
         (Proto::Bytes(bytes), _) => Value::Bytes(bytes.clone()),
-        (Proto::EnumNumber(number), _) => Value::String(
-            of.kind()
-                .as_enum()?
-                .get_value(*number)
-                .map_or_else(|| number.to_string(), |symbol| symbol.name().to_owned()),
-        ),
-        (Proto::Message(inner), _) => match (schema.logical(), wrapped(&inner.descriptor())) {
-            (Some(kind), _) => logical(kind, inner)?,
-            (_, Some(only)) => field(inner, &only, schema)?,
-            _ => message(inner, schema)?,
-        },
-        (Proto::List(_) | Proto::Map(_), _) => return None,
+        (Proto::EnumNumber(number), _) => Value::String(match of.kind().as_enum()?.get_value(*number) {
+            Some(symbol) => symbol.name().to_owned(),
+            None if options.is_legacy() => number.to_string(),
+            None => format!("UNKNOWN_ENUM_VALUE_{}_{number}", of.kind().as_enum()?.name()),
+        }),
+        (Proto::Message(_) | Proto::List(_) | Proto::Map(_), _) => return None,
     })
 }
 
-fn logical(kind: Logical, message: &DynamicMessage) -> Option<Value> {
+fn logical(kind: Logical, message: &DynamicMessage, options: Options) -> Option<Value> {
     let int = |number: u32| message.get_field_by_number(number)?.as_i32();
     Some(match kind {
         Logical::Decimal { .. } => match &message.get_field_by_number(1)?.as_bytes()?[..] {
@@ -90,12 +121,9 @@ fn logical(kind: Logical, message: &DynamicMessage) -> Option<Value> {
             bytes => java::decimal_from_bytes(bytes, int(3)?).ok()?,
         },
         Logical::Date => {
-            let date = jiff::civil::Date::new(
-                int(1)?.try_into().ok()?,
-                int(2)?.try_into().ok()?,
-                int(3)?.try_into().ok()?,
-            );
-            Value::Date((date.ok()?.duration_since(jiff::civil::date(1970, 1, 1)).as_hours() / 24) as i32)
+            let days =
+                options.calendar().days(int(1)?.into(), int(2)?.try_into().ok()?, int(3)?.try_into().ok()?);
+            Value::Date(days?.try_into().ok()?)
         }
         Logical::Time => {
             let seconds = (i64::from(int(1)?) * 60 + i64::from(int(2)?)) * 60 + i64::from(int(3)?);

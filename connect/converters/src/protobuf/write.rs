@@ -1,7 +1,7 @@
 //! From a value to a message. Fields are matched by name, so the value may have another schema.
 
-use super::{DATE, DECIMAL, TIME, TIMESTAMP, is_present, oneofs, wrapped};
-use crate::{bad, field_of, in_field, real_number, whole_number};
+use super::{DATE, DECIMAL, TIME, TIMESTAMP, oneofs, wrapped};
+use crate::{bad, fit, in_field, options::Options};
 use klamm_connect_core::{DataError, Value, java};
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value as Proto};
 
@@ -9,9 +9,13 @@ fn fitting<T>(value: Option<T>) -> Result<T, DataError> {
     value.map_or_else(|| bad("it does not fit its Protobuf type"), Ok)
 }
 
-pub fn message(descriptor: MessageDescriptor, value: &Value) -> Result<DynamicMessage, DataError> {
+pub fn message(
+    descriptor: MessageDescriptor,
+    value: &Value,
+    options: Options,
+) -> Result<DynamicMessage, DataError> {
     let mut message = DynamicMessage::new(descriptor.clone());
-    if let Some(parts) = logical(descriptor.full_name(), value) {
+    if let Some(parts) = logical(descriptor.full_name(), value, options) {
         for (number, part) in (1..).zip(parts) {
             fitting(message.try_set_field_by_number(number, part).ok())?;
         }
@@ -19,19 +23,32 @@ pub fn message(descriptor: MessageDescriptor, value: &Value) -> Result<DynamicMe
     }
     let is_wrapper = wrapped(&descriptor).is_some();
     fitting((is_wrapper || matches!(value, Value::Struct(_) | Value::Map(_))).then_some(()))?;
-    let unions: Vec<_> =
-        oneofs(&descriptor).filter_map(|(name, oneof)| Some((oneof, value.field(&name)?))).collect();
+    let unions: Vec<_> = oneofs(&descriptor, options)
+        .filter_map(|(name, oneof)| Some((oneof, value.field(&name)?, name)))
+        .collect();
+    fit::all_members(value, options, |name| {
+        descriptor.get_field_by_name(name).is_some() || unions.iter().any(|union| union.2 == name)
+    })?;
+    for (oneof, members, _) in &unions {
+        fit::all_members(members, options, |name| oneof.fields().any(|one| one.name() == name))?;
+    }
+
     for (at, one) in descriptor.fields().enumerate() {
-        let union = unions.iter().find(|(oneof, _)| one.containing_oneof().as_ref() == Some(oneof));
+        let union = unions.iter().find(|(oneof, ..)| one.containing_oneof().as_ref() == Some(oneof));
         let found = if is_wrapper {
             Some(value)
         } else {
-            field_of(union.map_or(value, |union| union.1), at, one.name())
+            fit::field(union.map_or(value, |union| union.1), at, one.name(), options.takes_own_defaults())
         };
-        match found.filter(is_present) {
-            Some(found) => {
-                fitting(message.try_set_field(&one, field(&one, found).map_err(in_field(one.name()))?).ok())?
+        let has_rival =
+            one.containing_oneof().is_some_and(|oneof| oneof.fields().any(|other| message.has_field(&other)));
+        match found.filter(|found| !found.is_null()) {
+            Some(_) if has_rival && !options.is_legacy() => {
+                return bad(format!("field {}: another field of its oneof has a value too", one.name()));
             }
+            Some(found) => fitting(
+                message.try_set_field(&one, field(&one, found, options).map_err(in_field(one.name()))?).ok(),
+            )?,
             None if one.is_required() => {
                 return bad(format!("field {}: it is required, but null or absent", one.name()));
             }
@@ -41,42 +58,48 @@ pub fn message(descriptor: MessageDescriptor, value: &Value) -> Result<DynamicMe
     Ok(message)
 }
 
-fn field(field: &FieldDescriptor, value: &Value) -> Result<Proto, DataError> {
+fn field(field: &FieldDescriptor, value: &Value, options: Options) -> Result<Proto, DataError> {
     match (field.kind(), value) {
         (kind, Value::Array(items)) if field.is_list() => {
-            items.iter().map(|one| item(&kind, one)).collect::<Result<_, _>>().map(Proto::List)
+            items.iter().map(|one| item(&kind, one, options)).collect::<Result<_, _>>().map(Proto::List)
         }
         (Kind::Message(entry), Value::Map(entries)) if field.is_map() => {
             let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
             let pair = |(key, one): &(Value, Value)| {
-                Ok((fitting(item(&keys, key)?.into_map_key())?, item(&values, one)?))
+                Ok((fitting(item(&keys, key, options)?.into_map_key())?, item(&values, one, options)?))
             };
             entries.iter().map(pair).collect::<Result<_, _>>().map(Proto::Map)
         }
         (kind, Value::Map(entries)) if field.is_list() => {
             let named = |name: &str, value: &Value| (Value::String(name.to_owned()), value.clone());
-            let entries = entries
-                .iter()
-                .map(|(key, one)| item(&kind, &Value::Map(vec![named("key", key), named("value", one)])));
+            let entries = entries.iter().map(|(key, one)| {
+                item(&kind, &Value::Map(vec![named("key", key), named("value", one)]), options)
+            });
             entries.collect::<Result<_, _>>().map(Proto::List)
         }
-        (kind, _) => item(&kind, value),
+        (kind, _) => item(&kind, value, options),
     }
 }
 
-fn item(kind: &Kind, value: &Value) -> Result<Proto, DataError> {
-    let whole = whole_number(value);
+fn item(kind: &Kind, value: &Value, options: Options) -> Result<Proto, DataError> {
+    let whole = fit::whole_number(value);
     fitting(match (kind, value) {
-        (Kind::Message(descriptor), _) => Some(Proto::Message(message(descriptor.clone(), value)?)),
+        (_, Value::Null) => return bad("Protobuf has no null in arrays and maps"),
+        (Kind::Message(descriptor), _) => Some(Proto::Message(message(descriptor.clone(), value, options)?)),
         (Kind::Bool, Value::Boolean(flag)) => Some(Proto::Bool(*flag)),
         (Kind::Int32 | Kind::Sint32 | Kind::Sfixed32, _) => {
             whole.and_then(|one| one.try_into().ok()).map(Proto::I32)
         }
         (Kind::Uint32 | Kind::Fixed32, _) => whole.and_then(|one| one.try_into().ok()).map(Proto::U32),
         (Kind::Int64 | Kind::Sint64 | Kind::Sfixed64, _) => whole.map(Proto::I64),
-        (Kind::Uint64 | Kind::Fixed64, _) => whole.map(|one| Proto::U64(one.cast_unsigned())),
-        (Kind::Float, _) => real_number(value).map(|one| Proto::F32(one as f32)),
-        (Kind::Double, _) => real_number(value).map(Proto::F64),
+        (Kind::Uint64 | Kind::Fixed64, Value::Decimal(number)) => {
+            java::decimal(number).parse().ok().map(Proto::U64)
+        }
+        (Kind::Uint64 | Kind::Fixed64, _) => {
+            whole.filter(|one| *one >= 0 || options.is_legacy()).map(|one| Proto::U64(one.cast_unsigned()))
+        }
+        (Kind::Float, _) => fit::float(value, options).map(Proto::F32),
+        (Kind::Double, _) => fit::double(value, options).map(Proto::F64),
         (Kind::String, Value::String(text)) => Some(Proto::String(text.clone())),
         (Kind::Bytes, Value::Bytes(bytes)) => Some(Proto::Bytes(bytes.clone())),
         (Kind::Enum(symbols), Value::String(text)) => symbols
@@ -84,12 +107,13 @@ fn item(kind: &Kind, value: &Value) -> Result<Proto, DataError> {
             .map(|one| one.number())
             .or(text.parse().ok())
             .map(Proto::EnumNumber),
+        (Kind::Enum(_), _) => whole.and_then(|one| one.try_into().ok()).map(Proto::EnumNumber),
         _ => None,
     })
 }
 
 /// The fields of the message for a decimal or a time.
-fn logical(name: &str, value: &Value) -> Option<Vec<Proto>> {
+fn logical(name: &str, value: &Value, options: Options) -> Option<Vec<Proto>> {
     Some(match (name, value) {
         (DECIMAL, Value::Decimal(number)) => {
             let scale = number.fractional_digit_count().try_into().ok()?;
@@ -97,9 +121,8 @@ fn logical(name: &str, value: &Value) -> Option<Vec<Proto>> {
             vec![Proto::Bytes(bytes.into()), Proto::U32(number.digits() as u32), Proto::I32(scale)]
         }
         (DATE, Value::Date(days)) => {
-            let date =
-                jiff::civil::date(1970, 1, 1).checked_add(jiff::Span::new().try_days(*days).ok()?).ok()?;
-            [date.year().into(), date.month().into(), date.day().into()].map(Proto::I32).into()
+            let (year, month, day) = options.calendar().year_month_day((*days).into());
+            [year.try_into().ok()?, month.into(), day.into()].map(Proto::I32).into()
         }
         (TIME, Value::Time(millis)) => {
             [millis / 3_600_000, millis / 60_000 % 60, millis / 1000 % 60, millis % 1000 * 1_000_000]

@@ -1,15 +1,16 @@
 //! The connection to the registry, and the schemas that came from it.
 
 use super::{
-    CACHE_MAX, LOGIN, TOKEN, URL,
-    codec::{Codec, Options},
+    codec::Codec,
+    settings::{self, LOGIN, TOKEN, URL},
 };
+use crate::options::Options;
 use bytes::Bytes;
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Data, DataError, Problem, Settings};
-use klamm_registry_client::{self as client, Credentials, Http, Registry};
-use klamm_registry_formats::framing::{self, SchemaId};
-use std::{collections::HashMap, time::Duration};
+use klamm_registry_client::{self as client, Credentials, Decoder, Http, Registry};
+use klamm_registry_formats::framing::{self, Part, SchemaId};
+use std::time::Duration;
 
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
@@ -17,14 +18,14 @@ const IDLE_MAX: Duration = Duration::from_secs(30);
 pub struct Registered {
     pub(super) registry: Registry<Http>,
     pub(super) options: Options,
-    codecs: HashMap<SchemaId, Result<Codec, DataError>>,
+    codecs: Decoder<Result<Codec, DataError>>,
 }
 
 /// Only an answer about the schema itself makes a record bad. Otherwise `errors.tolerance=all` would skip all records
 /// during an outage, or while the login is wrong.
 pub(super) fn classify(error: client::Error) -> Error {
     match (&error, error.status()) {
-        (client::Error::Reference(_), _) | (_, Some(404 | 409 | 422)) => {
+        (client::Error::Reference(_) | client::Error::Unreadable(_), _) | (_, Some(404 | 409 | 422)) => {
             DataError(format!("the registry: {error}")).into()
         }
         (_, Some(401 | 403)) => {
@@ -38,7 +39,12 @@ pub(super) fn classify(error: client::Error) -> Error {
 }
 
 impl Registered {
+    /// Takes the legacy mapping, from which existing tables have their columns.
     pub fn new(settings: &Settings) -> Result<Self, Vec<Problem>> {
+        Self::with_options(settings, settings::options(settings).legacy())
+    }
+
+    pub(super) fn with_options(settings: &Settings, options: Options) -> Result<Self, Vec<Problem>> {
         let own =
             Settings(settings.0.clone().into_iter().chain(settings.below("schema.registry.").0).collect());
         let tls = klamm_auth::client_tls::config(&own.0, klamm_world::real::world().disk.as_ref())
@@ -47,38 +53,36 @@ impl Registered {
         let credentials = secret(&TOKEN).map(Credentials::Bearer).or(secret(&LOGIN).map(Credentials::Basic));
         let http = Http::new(settings.text(&URL), tls, credentials.as_ref(), IDLE_MAX)
             .map_err(|error| vec![Problem::error(URL.name, error.to_string())])?;
-        Ok(Self { registry: Registry(http), options: Options::of(settings), codecs: HashMap::new() })
+        Ok(Self { registry: Registry(http), options, codecs: Decoder::default() })
     }
 
     pub async fn decode(&mut self, bytes: &Bytes) -> Result<Data> {
-        let framed = framing::read(None, bytes).map_err(|_| {
+        self.read("", Part::Value, None, bytes).await
+    }
+
+    pub(super) async fn read(
+        &mut self,
+        topic: &str,
+        part: Part,
+        header: Option<&[u8]>,
+        bytes: &[u8],
+    ) -> Result<Data> {
+        let framed = framing::read(header, bytes).map_err(|_| {
             DataError("the record has no schema id, so no serializer of the registry wrote it".to_owned())
         })?;
         let options = self.options;
-        Ok(self.codec(framed.id).await?.read(&framed.payload(), options)?)
+        self.codec(topic, part, framed.id).await?.read(&framed.payload(), options)
     }
 
-    pub(super) async fn codec(&mut self, id: SchemaId) -> Result<&mut Codec> {
-        if !self.codecs.contains_key(&id) {
-            let codec = self.fetch(id).await?;
-            if self.codecs.len() >= CACHE_MAX {
-                self.codecs.clear();
-            }
-            self.codecs.insert(id, codec);
-        }
-        let codec = self.codecs.get_mut(&id).expect("it was there or was just inserted");
-        codec.as_mut().map_err(|error| DataError(format!("schema {id}: {error}")).into())
-    }
-
-    async fn fetch(&mut self, id: SchemaId) -> Result<Result<Codec, DataError>> {
-        let definition = match id {
-            SchemaId::Id(id) => self.registry.by_id(id, None).await,
-            SchemaId::Guid(_) => self.registry.by_guid(&id.to_string()).await,
-        };
-        let definition = definition
+    pub(super) async fn codec(&mut self, topic: &str, part: Part, id: SchemaId) -> Result<&mut Codec> {
+        let options = self.options;
+        let found = self.codecs.get(&mut self.registry, topic, part, id, |definition, parsed| {
+            Codec::new(definition, parsed, options)
+        });
+        let codec = found
+            .await
             .map_err(classify)?
             .ok_or_else(|| DataError(format!("the registry has no schema {id}")))?;
-        let imports = self.registry.imports("", &definition).await.map_err(classify)?;
-        Ok(Codec::new(definition.format(), &definition.schema, &imports, self.options))
+        codec.as_mut().map_err(|error| DataError(format!("schema {id}: {error}")).into())
     }
 }

@@ -1,137 +1,118 @@
 //! One registered schema, ready for records.
 
-use super::{KEEPS_NULL, MARKS_OPTIONAL, METADATA, VALIDATES};
-use crate::{
-    avro, bad,
-    json::{self, Style},
-    json_schema, protobuf,
-};
-use bytes::Bytes;
-use klamm_connect_core::{Data, DataError, Schema, SchemaRef, Settings, Value};
-use klamm_registry_formats::{self as formats, Format, Import};
-use std::collections::BTreeMap;
+use crate::{avro, bad, json, json_schema, options::Options, protobuf, refused};
+use klamm_connect_api::{Error, Result};
+use klamm_connect_core::{Data, DataError, SchemaRef};
+use klamm_registry_client::{Definition, Unreadable};
+use klamm_registry_formats::{Fault, Format, Reader, Schema};
 
-#[derive(Clone, Copy)]
-pub struct Options {
-    style: Style,
-    has_metadata: bool,
-    marks_optional: bool,
-    validates: bool,
+pub struct Codec {
+    /// JSON can be read without its schema, which may refer to a URL.
+    schema: Option<Schema>,
+    types: Types,
+    /// The schema has rules of a data contract, which can demand that fields are encrypted.
+    pub has_rules: bool,
 }
 
-impl Options {
-    pub fn of(settings: &Settings) -> Self {
-        let mut style = Style::of(settings);
-        style.defaults &= !settings.flag(&KEEPS_NULL);
-        Self {
-            style,
-            has_metadata: settings.flag(&METADATA),
-            marks_optional: settings.flag(&MARKS_OPTIONAL),
-            validates: settings.flag(&VALIDATES),
-        }
-    }
-
-    pub fn export(self, format: Format, schema: &Schema) -> Result<String, DataError> {
-        match format {
-            Format::Avro => avro::export(schema, self.has_metadata),
-            Format::Protobuf => protobuf::export(schema, self.marks_optional),
-            Format::Json => json_schema::export(schema, self.style).map(|document| document.to_string()),
-        }
-    }
-}
-
-pub enum Codec {
+/// What the schema is in Connect.
+enum Types {
     Avro(avro::Node),
-    Protobuf(protobuf::File),
-    /// The second is there if records are validated.
-    Json(Option<SchemaRef>, Option<formats::Schema>),
-}
-
-pub fn parse(
-    format: Format,
-    text: &str,
-    imports: &BTreeMap<String, String>,
-) -> Result<formats::Schema, DataError> {
-    let imports: Vec<_> = imports.iter().map(|(name, text)| Import { name, text }).collect();
-    formats::Schema::parse(format, text, &imports)
-        .or_else(|error| bad(format!("the schema is not valid: {error}")))
+    Protobuf(protobuf::Schemas),
+    Json(Option<SchemaRef>),
 }
 
 impl Codec {
     pub fn new(
-        format: &str,
-        text: &str,
-        imports: &BTreeMap<String, String>,
+        definition: &Definition,
+        parsed: Result<Schema, Unreadable>,
         options: Options,
     ) -> Result<Self, DataError> {
-        match format {
-            "AVRO" => avro::import(text, imports).map(Self::Avro),
-            "JSON" => {
-                let validator = options.validates.then(|| parse(Format::Json, text, imports)).transpose()?;
-                Ok(Self::Json(json_schema::import(text, imports), validator))
-            }
-            _ => match protobuf::File::new(parse(Format::Protobuf, text, imports)?) {
-                Some(file) => Ok(Self::Protobuf(file)),
-                None => bad("the schema has an unknown format"),
+        let types = match parsed.as_ref().map(Schema::reader) {
+            Ok(Reader::Avro(model)) => Types::Avro(avro::import(model, options)?),
+            Ok(Reader::Protobuf(_)) => Types::Protobuf(protobuf::Schemas::new()),
+            Ok(Reader::Json(root)) => Types::Json(json_schema::import(root, options)),
+            Err(_) if definition.format() == Format::Json.name() && !options.validates => Types::Json(None),
+            Err(error) => return bad(format!("the schema is not valid: {error}")),
+        };
+
+        let lists = definition.rule_set.iter().flat_map(|set| [&set["domainRules"], &set["encodingRules"]]);
+        let has_rules =
+            lists.filter_map(|list| list.as_array()).flatten().any(|rule| rule["disabled"] != true);
+        Ok(Self { schema: parsed.ok(), types, has_rules })
+    }
+
+    pub fn read(&mut self, payload: &[u8], options: Options) -> Result<Data> {
+        self.check(payload, options)?;
+        match (&mut self.types, self.schema.as_ref().map(Schema::reader)) {
+            (Types::Avro(root), Some(Reader::Avro(model))) => match avro::read(model, root, payload, options)
+            {
+                Err(error) if error.fault() == Fault::Ambiguous && !options.is_legacy() => {
+                    Err(Error::Fatal(format!(
+                        "{error}; set the converter's klamm.mapping=java if Confluent's serializers write this topic"
+                    )))
+                }
+                result => Ok(Data::new(&root.schema, result.map_err(refused)?)),
             },
-        }
-    }
-
-    pub fn read(&mut self, payload: &[u8], options: Options) -> Result<Data, DataError> {
-        self.validate(payload)?;
-        match self {
-            Self::Avro(root) if root.is_raw() => {
-                Ok(Data::new(&root.schema, Value::Bytes(Bytes::copy_from_slice(payload))))
+            (Types::Protobuf(schemas), Some(Reader::Protobuf(messages))) => {
+                Ok(protobuf::read(messages, schemas, payload, options)?)
             }
-            Self::Avro(root) => Ok(Data::new(&root.schema, root.read(payload)?)),
-            Self::Protobuf(file) => file.read(payload),
-            Self::Json(schema, _) => {
+            (Types::Json(Some(schema)), _) => {
                 let value =
-                    json::read::value(schema.as_ref(), &json::tree::parse(payload)?, options.style.defaults)?;
-                Ok(Data { schema: schema.clone(), value })
+                    json::read::value(Some(schema), &json::parse(payload)?, json_schema::dialect(options))?;
+                Ok(Data::new(schema, value))
             }
+            _ => Ok(Data::schemaless(json::read::schemaless(json::parse(payload)?))),
         }
     }
 
-    pub fn write(&self, data: &Data, options: Options, out: &mut Vec<u8>) -> Result<(), DataError> {
+    pub fn write(&self, data: &Data, options: Options, out: &mut Vec<u8>) -> Result<()> {
         let start = out.len();
-        match (self, &data.value) {
-            (Self::Avro(root), Value::Bytes(bytes)) if root.is_raw() => out.extend(bytes),
-            (Self::Avro(root), value) => root.write(value, options.style.defaults, out)?,
-            (Self::Protobuf(file), _) => file.write(data, out)?,
-            (Self::Json(..), _) => json::write(data, options.style, out)?,
+        match (&self.types, self.schema.as_ref().map(Schema::reader)) {
+            (Types::Avro(root), _) => root.write_record(&data.value, options, out)?,
+            (_, Some(Reader::Protobuf(messages))) => out.extend(protobuf::write(messages, data, options)?),
+            _ => json::write::value(data.schema.as_deref(), &data.value, json_schema::dialect(options), out)?,
         }
-        self.validate(&out[start..])
+        self.check(&out[start..], options)
     }
 
-    fn validate(&self, payload: &[u8]) -> Result<(), DataError> {
-        let Self::Json(_, Some(validator)) = self else { return Ok(()) };
-        validator.check(payload).or_else(|error| bad(error.to_string()))
+    fn check(&self, payload: &[u8], options: Options) -> Result<()> {
+        match (&self.types, &self.schema) {
+            (Types::Json(_), Some(schema)) if options.validates => {
+                Ok(schema.check(payload).map_err(refused)?)
+            }
+            _ => Ok(()),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use klamm_connect_core::java;
+    use crate::options::Mapping;
+    use klamm_connect_core::{Value, java};
 
-    fn options() -> Options {
-        Options { style: Style::default(), has_metadata: true, marks_optional: false, validates: false }
+    fn codec(format: Format, text: &str) -> Codec {
+        Codec::new(&Definition::default(), Ok(Schema::parse(format, text, &[]).unwrap()), Options::default())
+            .unwrap()
     }
 
     #[test]
-    fn a_record_of_bytes_has_no_length_unless_it_is_a_decimal() {
+    fn a_record_of_bytes_has_no_length_unless_it_is_a_legacy_decimal() {
         let decimal = r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#;
-        for (schema, payload, value) in [
-            (r#""bytes""#, &[0xff; 200][..], Value::Bytes(vec![0xff; 200].into())),
-            (decimal, &[4, 2, 7], java::decimal_from_bytes(&[2, 7], 2).unwrap()),
+        let number = java::decimal_from_bytes(&[2, 7], 2).unwrap();
+        for (mapping, schema, payload, value) in [
+            (Mapping::Auto, r#""bytes""#, &[0xff; 200][..], &Value::Bytes(vec![0xff; 200].into())),
+            (Mapping::Auto, decimal, &[0, 2, 7], &number),
+            (Mapping::Java, decimal, &[2, 7], &number),
+            (Mapping::Legacy, decimal, &[4, 2, 7], &number),
         ] {
-            let mut codec = Codec::new("AVRO", schema, &BTreeMap::new(), options()).unwrap();
-            let data = codec.read(payload, options()).unwrap();
-            assert_eq!(data.value, value);
+            let options = Options { mapping, ..Options::default() };
+            let mut codec = codec(Format::Avro, schema);
+            let data = codec.read(payload, options).unwrap();
+            assert_eq!(data.value, *value);
 
             let mut written = vec![0];
-            codec.write(&data, options(), &mut written).unwrap();
+            codec.write(&data, options, &mut written).unwrap();
             assert_eq!(&written[1..], payload);
         }
     }
@@ -142,8 +123,8 @@ mod tests {
         for (map, field) in [("map<bool, bool> a = 1;", "paid_out"), (entry, "paid_in")] {
             let nested = "message Deposit { int64 paid_in = 1; } message Withdrawal { int64 paid_out = 1; }";
             let text = format!("syntax = 'proto3'; message Account {{ {map} {nested} }}");
-            let mut codec = Codec::new("PROTOBUF", &text, &BTreeMap::new(), options()).unwrap();
-            let data = codec.read(&[4, 0, 2, 8, 5], options()).unwrap();
+            let mut codec = codec(Format::Protobuf, &text);
+            let data = codec.read(&[4, 0, 2, 8, 5], Options::default()).unwrap();
             assert_eq!(&*data.schema.unwrap().fields()[0].name, field);
         }
     }

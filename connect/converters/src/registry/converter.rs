@@ -1,120 +1,242 @@
 //! Chooses the subject and the schema with which a record is written.
+//!
+//! The id of a key's schema is part of its bytes, and so chooses its partition. Confluent's converters and release
+//! 309b13e5 register different texts for many schemas. Without `klamm.mapping` the subject decides between them
+//! (docs/adr/0068-converter-mappings.md):
+//!
+//! 1. Of the texts that the subject has, the later version counts.
+//! 2. If it has neither, Confluent's is registered.
+//! 3. If the subject refuses that as incompatible, the legacy text is registered.
 
-use super::{
-    CACHE_MAX, ID, KEY_STRATEGY, LATEST, LATEST_SECONDS, NORMALIZES, REGISTERS, Registered, VALUE_STRATEGY,
-    client::classify, codec,
-};
+use super::settings::{self, REGISTERS, Selection, Source, Strategy};
+use super::{Registered, client::classify};
+use crate::options::{Mapping, Options};
+use crate::{avro, bad, json_schema, protobuf};
 use async_trait::async_trait;
 use bytes::Bytes;
-use klamm_connect_api::{Converter, Result};
-use klamm_connect_core::{Data, DataError, Problem, SchemaRef, Settings};
-use klamm_registry_client::Definition;
-use klamm_registry_formats::{
-    Format,
-    framing::{self, SchemaId},
-};
+use klamm_connect_api::{Converter, Error, FindHeader, Result};
+use klamm_connect_core::{Data, DataError, Logical, Problem, SchemaRef, Settings};
+use klamm_registry_client::{Definition, LATEST};
+use klamm_registry_formats::framing::{self, Part, SchemaId};
+use klamm_registry_formats::{Format, Schema};
 use std::{collections::HashMap, time::Instant};
+
+/// The choices are forgotten when there are so many.
+const CHOICES_MAX: usize = 1000;
 
 pub struct RegistryConverter {
     format: Format,
-    settings: Settings,
-    is_key: bool,
+    part: Part,
+    selection: Selection,
     client: Registered,
-    /// The id for each topic and schema.
-    ids: HashMap<String, Vec<(Option<SchemaRef>, i32)>>,
-    id_count: usize,
+    /// For each topic and schema.
+    choices: HashMap<String, Vec<(Option<SchemaRef>, Choice)>>,
+    choice_count: usize,
     emptied: Instant,
-    /// In seconds.
-    lifetime: Option<u64>,
+}
+
+#[derive(Clone, Copy)]
+struct Choice {
+    id: i32,
+    /// Release 309b13e5 may have written such records with this id.
+    may_be_legacy: bool,
+}
+
+/// A text for the schema of a record.
+struct Candidate {
+    parsed: Schema,
+    may_be_legacy: bool,
+}
+
+impl Candidate {
+    fn definition(&self) -> Definition {
+        let schema_type = (self.parsed.format() != Format::Avro).then(|| self.parsed.format().to_string());
+        Definition { schema: self.parsed.text().to_owned(), schema_type, ..Definition::default() }
+    }
+
+    fn with_id(&self, id: i32) -> Choice {
+        Choice { id, may_be_legacy: self.may_be_legacy }
+    }
 }
 
 impl RegistryConverter {
     pub fn new(format: Format, settings: &Settings, is_key: bool) -> Result<Self, Vec<Problem>> {
+        let part = if is_key { Part::Key } else { Part::Value };
         Ok(Self {
             format,
-            settings: settings.clone(),
-            is_key,
-            client: Registered::new(settings)?,
-            ids: HashMap::new(),
-            id_count: 0,
+            part,
+            selection: Selection::of(settings, part),
+            client: Registered::with_options(settings, settings::options(settings))?,
+            choices: HashMap::new(),
+            choice_count: 0,
             emptied: Instant::now(),
-            lifetime: settings.number(&LATEST_SECONDS).try_into().ok(),
         })
     }
 
-    async fn id(&mut self, topic: &str, schema: &Option<SchemaRef>) -> Result<i32> {
-        if self.id_count >= CACHE_MAX
-            || self.lifetime.is_some_and(|seconds| self.emptied.elapsed().as_secs() >= seconds)
+    async fn choice(&mut self, topic: &str, schema: &Option<SchemaRef>) -> Result<Choice> {
+        if self.choice_count >= CHOICES_MAX
+            || self.selection.lifetime.is_some_and(|time| self.emptied.elapsed() >= time)
         {
-            (self.ids, self.id_count, self.emptied) = (HashMap::new(), 0, Instant::now());
+            self.choices.clear();
+            self.choice_count = 0;
+            self.emptied = Instant::now();
         }
+
         let address =
             |schema: &Option<SchemaRef>| schema.as_ref().map(|schema| SchemaRef::as_ptr(schema).addr());
-        let mut known = self.ids.get(topic).into_iter().flatten();
-        if let Some((_, id)) = known.find(|(one, _)| address(one) == address(schema) || one == schema) {
-            return Ok(*id);
+        let mut known = self.choices.get(topic).into_iter().flatten();
+        if let Some((_, choice)) = known.find(|(one, _)| address(one) == address(schema) || one == schema) {
+            return Ok(*choice);
         }
-        let id = self.ask(topic, schema.as_ref()).await?;
-        self.ids.entry(topic.to_owned()).or_default().push((schema.clone(), id));
-        self.id_count += 1;
-        Ok(id)
+
+        let choice = self.ask(topic, schema.as_ref()).await?;
+        if self.is_ambiguous_key(schema.as_ref()) {
+            tracing::warn!(
+                topic,
+                "a key that is one decimal gets a length, which Confluent's deserializers misread; \
+                 set key.converter.klamm.mapping to java or legacy"
+            );
+        }
+        self.choices.entry(topic.to_owned()).or_default().push((schema.clone(), choice));
+        self.choice_count += 1;
+        Ok(choice)
     }
 
-    async fn ask(&mut self, topic: &str, schema: Option<&SchemaRef>) -> Result<i32> {
-        let (registers, normalizes) = (self.settings.flag(&REGISTERS), self.settings.flag(&NORMALIZES));
-        if let (false, id @ 0..) = (registers, self.settings.number(&ID)) {
-            return Ok(id as i32);
+    async fn ask(&mut self, topic: &str, schema: Option<&SchemaRef>) -> Result<Choice> {
+        if let Source::Id(id) = self.selection.source {
+            return Ok(Choice { id, may_be_legacy: true });
         }
+
         let subject = self.subject(topic, schema)?;
-        let found = if !registers && self.settings.flag(&LATEST) {
-            self.client.registry.version(&subject, klamm_registry_client::LATEST).await
-        } else {
-            let schema_type = (self.format != Format::Avro).then(|| self.format.to_string());
-            let definition = Definition {
-                schema: self.parsed(schema)?.text().to_owned(),
-                schema_type,
-                ..Definition::default()
-            };
-            match registers {
-                true => self.client.registry.register(&subject, definition, None, normalizes).await.map(Some),
-                false => self.client.registry.find(&subject, &definition, normalizes).await,
-            }
-        };
         let absent = || {
             DataError(format!(
                 "the subject {subject} does not have the schema, and {} is false",
                 REGISTERS.name
             ))
         };
-        Ok(found.map_err(classify)?.ok_or_else(absent)?.id)
+        if self.selection.source == Source::Latest {
+            let latest = self.client.registry.version(&subject, LATEST).await.map_err(classify)?;
+            return Ok(Choice { id: latest.ok_or_else(absent)?.id, may_be_legacy: true });
+        }
+
+        let candidates = self.candidates(schema)?;
+        match self.find(&subject, &candidates).await.map_err(classify)? {
+            Some(choice) => Ok(choice),
+            None if self.selection.source == Source::LookUp => Err(absent().into()),
+            None if self.is_ambiguous_key(schema) => Err(Error::Fatal(
+                "a key that is one decimal has two encodings in Avro; set key.converter.klamm.mapping=java, \
+                 or legacy if Klamm has written such keys before"
+                    .to_owned(),
+            )),
+            None => self.register(&subject, &candidates).await.map_err(classify),
+        }
     }
 
-    fn parsed(&self, schema: Option<&SchemaRef>) -> Result<klamm_registry_formats::Schema, DataError> {
+    /// Both mappings have the same text for such a key, and other bytes.
+    fn is_ambiguous_key(&self, schema: Option<&SchemaRef>) -> bool {
+        (self.format, self.part, self.client.options.mapping) == (Format::Avro, Part::Key, Mapping::Auto)
+            && schema
+                .is_some_and(|one| !one.optional && matches!(one.logical(), Some(Logical::Decimal { .. })))
+    }
+
+    /// Returns one or two, with Confluent's first.
+    fn candidates(&self, schema: Option<&SchemaRef>) -> Result<Vec<Candidate>, DataError> {
+        let options = self.client.options;
+        let own = self.export(schema, options).map(|parsed| Candidate { parsed, may_be_legacy: false });
+        let legacy = match (options.mapping, self.part) {
+            (Mapping::Auto, Part::Key) => options.legacy(),
+            // A setting such as wrapper.for.nullables must take effect for values, even if it changes their id.
+            (Mapping::Auto, Part::Value) => Options { mapping: Mapping::Legacy, ..options },
+            _ => return Ok(vec![own?]),
+        };
+
+        let Ok(parsed) = self.export(schema, legacy) else { return Ok(vec![own?]) };
+        let own = own.ok().filter(|own| own.parsed.text() != parsed.text());
+        Ok(own.into_iter().chain([Candidate { parsed, may_be_legacy: true }]).collect())
+    }
+
+    async fn find(
+        &mut self,
+        subject: &str,
+        candidates: &[Candidate],
+    ) -> Result<Option<Choice>, klamm_registry_client::Error> {
+        let mut found = Vec::new();
+        for candidate in candidates {
+            let version = self
+                .client
+                .registry
+                .find(subject, &candidate.definition(), self.selection.normalizes)
+                .await?;
+            found.extend(version.map(|version| (candidate, version)));
+        }
+
+        // A registry can answer both texts with one version. The stored text then shows who has registered it.
+        let best = found
+            .into_iter()
+            .max_by_key(|(one, stored)| (stored.version, stored.definition.schema == one.parsed.text()));
+        if let Some((candidate, version)) = best {
+            return Ok(Some(candidate.with_id(version.id)));
+        }
+
+        // Other registries tell spellings of one schema apart, such as relative and full names in Protobuf.
+        let Some(latest) = self.client.registry.version(subject, LATEST).await? else { return Ok(None) };
+        let Ok(stored) = latest.definition.parse(&Default::default()) else { return Ok(None) };
+        Ok(candidates.iter().find(|one| one.parsed.text() == stored.text()).map(|one| one.with_id(latest.id)))
+    }
+
+    async fn register(
+        &mut self,
+        subject: &str,
+        mut candidates: &[Candidate],
+    ) -> Result<Choice, klamm_registry_client::Error> {
+        loop {
+            let candidate = candidates.split_off_first().expect("the last one ends the loop");
+            match self
+                .client
+                .registry
+                .register(subject, candidate.definition(), None, self.selection.normalizes)
+                .await
+            {
+                Err(error) if error.is_incompatible() && !candidates.is_empty() => {}
+                answer => return Ok(candidate.with_id(answer?.id)),
+            }
+        }
+    }
+
+    fn export(&self, schema: Option<&SchemaRef>, options: Options) -> Result<Schema, DataError> {
         let Some(schema) = schema else {
-            return crate::bad(
+            return bad(
                 "the record has no schema; use JsonConverter, or use.latest.version without auto.register.schemas",
             );
         };
-        codec::parse(self.format, &self.client.options.export(self.format, schema)?, &Default::default())
+
+        let text = match self.format {
+            Format::Avro => avro::export(schema, options)?,
+            Format::Protobuf => protobuf::export(schema, options)?,
+            Format::Json => json_schema::export(schema, options)?,
+        };
+        super::parse(self.format, &text)
     }
 
     fn subject(&self, topic: &str, schema: Option<&SchemaRef>) -> Result<String, DataError> {
-        let name = || {
-            let name = self
-                .parsed(schema.map(|schema| schema.as_ref().clone().optional(false).shared()).as_ref())?
-                .record_name();
-            name.ok_or_else(|| DataError("the strategy of subjects needs a struct with a name".to_owned()))
-        };
-        match self
-            .settings
-            .choice(if self.is_key { &KEY_STRATEGY } else { &VALUE_STRATEGY })
-            .rsplit('.')
-            .next()
-        {
-            Some("RecordNameStrategy") => name(),
-            Some("TopicRecordNameStrategy") => Ok(format!("{topic}-{}", name()?)),
-            _ => Ok(format!("{topic}-{}", if self.is_key { "key" } else { "value" })),
+        match self.selection.strategy {
+            Strategy::Topic => Ok(self.part.subject(topic)),
+            Strategy::Record => self.record_name(schema),
+            Strategy::TopicRecord => Ok(format!("{topic}-{}", self.record_name(schema)?)),
         }
+    }
+
+    /// The mappings can spell a name differently. The last candidate keeps a connector on its subject.
+    fn record_name(&self, schema: Option<&SchemaRef>) -> Result<String, DataError> {
+        if let (Format::Protobuf, Some((name, _))) =
+            (self.format, schema.and_then(|one| protobuf::wrapper(one)))
+        {
+            return Ok(format!("google.protobuf.{name}"));
+        }
+
+        let required = schema.map(|schema| schema.as_ref().clone().optional(false).shared());
+        let name = self.candidates(required.as_ref())?.pop().and_then(|last| last.parsed.record_name());
+        name.map_or_else(|| bad("the strategy of subjects needs a struct with a name"), Ok)
     }
 }
 
@@ -124,14 +246,34 @@ impl Converter for RegistryConverter {
         if data.value.is_null() {
             return Ok(None);
         }
-        let (id, options) = (self.id(topic, &data.schema).await?, self.client.options);
+
+        let Choice { id, may_be_legacy } = self.choice(topic, &data.schema).await?;
+        let options = self.client.options;
+        // A key keeps its bytes. JSON keeps the maps that its schema describes.
+        let stays_legacy =
+            may_be_legacy && !options.is_java() && (self.part == Part::Key || self.format == Format::Json);
+
+        let codec = self.client.codec("", self.part, SchemaId::Id(id)).await?;
+        if codec.has_rules && !options.is_legacy() {
+            return Err(Error::Fatal(format!("the schema {id} has rules, which only Java's worker applies")));
+        }
+
         let mut out = framing::write(id, &[]);
-        self.client.codec(SchemaId::Id(id)).await?.write(data, options, &mut out)?;
+        codec.write(data, if stays_legacy { options.legacy() } else { options }, &mut out)?;
         Ok(Some(out.into()))
     }
 
-    async fn decode(&mut self, _topic: &str, bytes: Option<&Bytes>) -> Result<Data> {
+    async fn decode(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data> {
+        self.decode_with_headers(topic, bytes, &|_| None).await
+    }
+
+    async fn decode_with_headers(
+        &mut self,
+        topic: &str,
+        bytes: Option<&Bytes>,
+        header: FindHeader<'_>,
+    ) -> Result<Data> {
         let Some(bytes) = bytes else { return Ok(Data::default()) };
-        self.client.decode(bytes).await
+        self.client.read(topic, self.part, header(self.part.header()).as_deref(), bytes).await
     }
 }

@@ -141,13 +141,14 @@ impl Pipeline {
         (topic, partition): &TopicPartition,
         raw: &klamm_records::Record,
     ) -> Result<Outcome<Record>> {
+        let header = |name: &str| raw.headers.iter().rfind(|one| *one.key == *name.as_bytes())?.value.clone();
         let key = converted!(
-            retry!(run, self.retries, self.key.0.decode(topic, raw.key.as_ref())),
+            retry!(run, self.retries, self.key.0.decode_with_headers(topic, raw.key.as_ref(), &header)),
             KeyConverter,
             self.key
         );
         let value = converted!(
-            retry!(run, self.retries, self.value.0.decode(topic, raw.value.as_ref())),
+            retry!(run, self.retries, self.value.0.decode_with_headers(topic, raw.value.as_ref(), &header)),
             ValueConverter,
             self.value
         );

@@ -106,8 +106,8 @@ fn source(version: &Registered) -> String {
 
 async fn differences(registry: &mut Registry, earlier: i32, new: &Registered) -> Answer<Markup> {
     let old = version(registry, &new.subject, earlier).await?;
-    let before = registry::parse(registry, &old.subject, &old.definition).await?;
-    let changes = changes(&before, &registry::parse(registry, &new.subject, &new.definition).await?);
+    let before = registry.parse(&old.subject, &old.definition).await?;
+    let changes = changes(&before, &registry.parse(&new.subject, &new.definition).await?);
     let columns = ["Path", "Change", "Before", "After", "Reads old records", "Old readers read it"];
     Ok(html! {
         h2 { "Changes from version " (old.version) " to " (new.version) }

@@ -9,31 +9,14 @@ use crate::{
 use hyper::StatusCode;
 use klamm_console_core::search::Search;
 use klamm_records::Record;
-use klamm_registry_formats::{
-    Schema,
-    framing::{self, KEY_HEADER, SchemaId, VALUE_HEADER},
-};
+use klamm_registry_client::{Error, Unreadable, Viewer};
+pub use klamm_registry_formats::framing::Part;
+use klamm_registry_formats::framing::{self, SchemaId};
 use klamm_types::{Bytes, Str};
-use std::collections::BTreeMap;
 
-/// Binary numbers can look like ids, and each new one costs a request. After this many in vain, none is looked up.
+/// After so many requests in vain, no new id is looked up.
 const UNKNOWN_IDS_MAX: usize = 50;
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
-    Key,
-    Value,
-}
-
-impl Part {
-    pub fn name(self) -> &'static str {
-        if self == Part::Key { "key" } else { "value" }
-    }
-
-    pub fn of(self, record: &Record) -> Option<&Bytes> {
-        if self == Part::Key { record.key.as_ref() } else { record.value.as_ref() }
-    }
-}
+const OUTAGES_MAX: usize = 1;
 
 /// A record whose key and value are JSON if they have a schema.
 pub struct Decoded {
@@ -47,8 +30,7 @@ pub struct Decoded {
 pub struct Decoder {
     topic: Str,
     registry: Registry,
-    schemas: BTreeMap<(Part, SchemaId), Option<(Schema, Str)>>,
-    unknown_ids: [usize; 2],
+    viewer: Viewer,
     /// The first reason why a record with a schema id stays undecoded.
     pub problem: Option<Problem>,
 }
@@ -56,66 +38,46 @@ pub struct Decoder {
 impl Decoder {
     pub fn new(visit: &Visit) -> Answer<Self> {
         let (topic, registry) = (visit.name.clone(), registry::open(visit)?);
-        Ok(Self { topic, registry, schemas: BTreeMap::new(), unknown_ids: [0; 2], problem: None })
+        Ok(Self { topic, registry, viewer: Viewer::new(UNKNOWN_IDS_MAX, OUTAGES_MAX), problem: None })
     }
 
     pub async fn decode(&mut self, mut record: Record) -> Decoded {
         let (mut schemas, mut encoded) = ([None, None], [None, None]);
-        for (part, header) in [(Part::Key, KEY_HEADER), (Part::Value, VALUE_HEADER)] {
-            let header = record.headers.iter().rfind(|one| *one.key == *header.as_bytes());
-            let header = header.and_then(|one| one.value.as_deref());
-            let Some(Ok(framed)) = part.of(&record).map(|data| framing::read(header, data)) else { continue };
-            if !self.schemas.contains_key(&(part, framed.id)) {
-                Box::pin(self.learn(part, framed.id)).await;
-            }
-            let Some(Some((schema, label))) = self.schemas.get(&(part, framed.id)) else { continue };
-            if let Ok(json) = schema.to_json(&framed.payload()) {
-                let bytes = if part == Part::Key { &mut record.key } else { &mut record.value };
-                encoded[part as usize] = bytes.replace(json.into());
-                schemas[part as usize] = Some(label.clone());
+        for (part, bytes) in [(Part::Key, &mut record.key), (Part::Value, &mut record.value)] {
+            let Some(data) = bytes.as_deref() else { continue };
+            let headers = record.headers.iter().map(|one| (&one.key[..], one.value.as_deref()));
+            let Some(framed) = framing::find(part, headers, data) else { continue };
+
+            let shown = self.viewer.show(&mut self.registry, &self.topic, part, framed).await;
+            match shown {
+                Ok(Some((schema, json))) => {
+                    let format = crate::pages::schemas::format_name(schema.format().name());
+                    schemas[part as usize] = Some(format!("{format} {}", framed.id).into());
+                    encoded[part as usize] = bytes.replace(json.into());
+                }
+                Ok(None) | Err(Error::Unreadable(Unreadable::Record(_))) => {}
+                Err(error) => self.report(framed.id, error.into()),
             }
         }
         Decoded { record, schemas, encoded }
     }
 
-    async fn learn(&mut self, part: Part, id: SchemaId) {
-        if matches!(id, SchemaId::Id(..=0)) || self.unknown_ids[part as usize] >= UNKNOWN_IDS_MAX {
-            return;
+    fn report(&mut self, id: SchemaId, problem: Problem) {
+        if problem.status != StatusCode::NOT_IMPLEMENTED {
+            let message = format!("Records with the schema id {id} are not decoded. {}", problem.message);
+            self.problem.get_or_insert(Problem { message, ..problem });
         }
-        let found = self.fetch(part, id).await.unwrap_or_else(|problem| {
-            if problem.status.is_server_error() {
-                self.unknown_ids = [UNKNOWN_IDS_MAX; 2]; // each further id would wait for the same error
-            }
-            if problem.status != StatusCode::NOT_IMPLEMENTED {
-                let message = format!("Records with the schema id {id} are not decoded. {}", problem.message);
-                self.problem.get_or_insert(Problem { message, ..problem });
-            }
-            None
-        });
-        self.unknown_ids[part as usize] += usize::from(found.is_none());
-        self.schemas.insert((part, id), found);
-    }
-
-    async fn fetch(&mut self, part: Part, id: SchemaId) -> Answer<Option<(Schema, Str)>> {
-        let (registry, subject) = (&mut self.registry, format!("{}-{}", self.topic, part.name()));
-        let definition = match id {
-            SchemaId::Guid(_) => registry.by_guid(&id.to_string()).await?,
-            // other strategies name the subject after the record
-            SchemaId::Id(id) => match registry.by_id(id, Some(&subject)).await? {
-                None => registry.by_id(id, None).await?,
-                found => found,
-            },
-        };
-        let Some(definition) = definition else { return Ok(None) };
-        let label = format!("{} {id}", crate::pages::schemas::format_name(definition.format()));
-        Ok(Some((registry::parse(registry, &subject, &definition).await?, label.into())))
     }
 }
 
 impl Decoded {
+    pub fn part(&self, part: Part) -> Option<&Bytes> {
+        if part == Part::Key { self.record.key.as_ref() } else { self.record.value.as_ref() }
+    }
+
     /// Returns the size in the log.
     pub fn size(&self, part: Part) -> f64 {
-        self.encoded[part as usize].as_ref().or(part.of(&self.record)).map_or(0, Bytes::len) as f64
+        self.encoded[part as usize].as_ref().or(self.part(part)).map_or(0, Bytes::len) as f64
     }
 
     /// Searches the key, the value, and the names and values of the headers.

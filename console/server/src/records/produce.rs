@@ -70,7 +70,7 @@ async fn encode(visit: &Visit, part: &str, json: &str) -> Answer<Vec<u8>> {
     let (mut registry, subject) = (registry::open(visit)?, format!("{}-{part}", visit.name));
     let latest = registry.version(&subject, LATEST).await?;
     let latest = latest.ok_or_else(|| Problem::invalid(format!("The registry has no subject {subject}.")))?;
-    let payload = registry::parse(&mut registry, &subject, &latest.definition).await?.from_json(json, None);
+    let payload = registry.parse(&subject, &latest.definition).await?.from_json(json, None);
     let payload =
         payload.map_err(|bad| Problem::invalid(format!("The {part} does not fit its schema: {bad}")))?;
     Ok(framing::write(latest.id, &payload))

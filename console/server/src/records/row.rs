@@ -21,7 +21,7 @@ pub fn row(topic: &str, partition: i32, decoded: &Decoded, search: Option<&str>)
     let cell = |part: Part, limit| {
         html! {
             @if let Some(schema) = &decoded.schemas[part as usize] { (ui::badge(Tone::Plain, schema)) " " }
-            @match part.of(record) {
+            @match decoded.part(part) {
                 Some(bytes) => (preview(bytes, limit, search)),
                 None if part == Part::Key => { span.muted { (ui::UNKNOWN) } }
                 None => (ui::badge(Tone::Plain, "tombstone")),

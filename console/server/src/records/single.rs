@@ -86,7 +86,7 @@ pub async fn page(visit: Visit) -> Answer {
 
 fn content(visit: &Visit, decoded: &Decoded, part: Part) -> Markup {
     let title = if part == Part::Key { "Key" } else { "Value" };
-    let Some(bytes) = part.of(&decoded.record) else {
+    let Some(bytes) = decoded.part(part) else {
         return html! {
             h2 { (title) } p.card.note { @if part == Part::Key { "None." } @else { "None: this is a tombstone." } }
         };
@@ -117,5 +117,6 @@ pub async fn download(visit: Visit) -> Answer<Response> {
     let (partition, record) = read(&visit).await?;
     let part = if visit.form.text("part") == "key" { Part::Key } else { Part::Value };
     let name = format!("{partition}-{}-{}-{}.bin", record.offset, part.name(), visit.name);
-    Ok(events::download(&name, Body::from(part.of(&record).cloned().unwrap_or_default())))
+    let bytes = if part == Part::Key { record.key } else { record.value };
+    Ok(events::download(&name, Body::from(bytes.unwrap_or_default())))
 }

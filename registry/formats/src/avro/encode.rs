@@ -15,7 +15,8 @@ pub fn from_json(model: &Model, text: &str) -> Result<Vec<u8>, BadRecord> {
     if model.is_raw() {
         let mut without_length = encoder.out.as_slice();
         wire::read_zigzag(&mut without_length)?;
-        return Ok(without_length.to_vec());
+        let is_decimal = model.get(model.root).is_meant_as_decimal();
+        return Ok(if is_decimal { super::pad_decimal(without_length) } else { without_length.to_vec() });
     }
     Ok(encoder.out)
 }

@@ -4,47 +4,53 @@ mod compare;
 mod decode;
 mod defaults;
 mod encode;
-pub mod idl;
+pub(crate) mod idl;
 mod meaning;
 mod parse;
 mod print;
+mod raw;
+mod show;
 
-pub use compare::problems;
-pub use decode::{check, to_json};
-pub use defaults::check_defaults;
-pub use encode::from_json;
-pub use meaning::meaning;
-pub use parse::parse;
-pub use print::{outline, print, print_resolved};
+pub use crate::wire::write_zigzag as write_long;
+pub(crate) use compare::problems;
+pub(crate) use decode::check;
+pub use decode::{Scalar, Step, Visitor};
+pub(crate) use defaults::check_defaults;
+pub(crate) use encode::from_json;
+pub(crate) use meaning::meaning;
+pub(crate) use parse::parse;
+pub(crate) use print::{outline, print, print_resolved};
+pub use raw::pad_decimal;
+pub(crate) use show::to_json;
 
 use crate::json::Json;
 
 /// A position in `Model::types`.
-type TypeId = usize;
+pub type TypeId = usize;
 
 /// Attributes without a meaning to Avro's encoding, such as `logicalType`.
-type Properties = Vec<(String, Json)>;
+pub type Properties = Vec<(String, Json)>;
 
 #[derive(Debug)]
 pub struct Model {
     types: Vec<Type>,
-    root: TypeId,
+    pub root: TypeId,
     /// The types before this one come from references.
     first_own: TypeId,
     /// The memory of the full names, which can be far larger than the text.
-    pub expanded_bytes: usize,
+    pub(crate) expanded_bytes: usize,
 }
 
 #[derive(Debug)]
-struct Type {
-    kind: Kind,
+pub struct Type {
+    pub kind: Kind,
     /// Records, enums and fixed types have one.
-    name: Option<Name>,
-    properties: Properties,
+    pub name: Option<Name>,
+    pub properties: Properties,
 }
 
 #[derive(Debug)]
-enum Kind {
+pub enum Kind {
     Primitive(Primitive),
     Array(TypeId),
     Map(TypeId),
@@ -58,12 +64,12 @@ enum Kind {
         default: Option<String>,
     },
     Fixed(usize),
-    /// The use of a named type. It never points to another use.
+    /// The use of a named type. It never points to another use, and [`Model::get`] never returns one.
     Use(TypeId),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Primitive {
+pub enum Primitive {
     Null,
     Boolean,
     Int,
@@ -86,23 +92,23 @@ const PRIMITIVES: [(&str, Primitive); 8] = [
 ];
 
 #[derive(Debug)]
-struct Name {
-    full: String,
+pub struct Name {
+    pub full: String,
     /// Full names.
-    aliases: Vec<String>,
-    doc: Option<String>,
+    pub aliases: Vec<String>,
+    pub doc: Option<String>,
 }
 
 #[derive(Debug)]
-struct Field {
-    name: String,
-    of: TypeId,
-    doc: Option<String>,
-    default: Option<Json>,
+pub struct Field {
+    pub name: String,
+    pub of: TypeId,
+    pub doc: Option<String>,
+    pub default: Option<Json>,
     /// `None` is ascending.
     order: Option<String>,
-    aliases: Vec<String>,
-    properties: Properties,
+    pub aliases: Vec<String>,
+    pub properties: Properties,
 }
 
 impl Model {
@@ -110,18 +116,17 @@ impl Model {
         self.get(self.root).name.as_ref().map(|name| name.full.clone())
     }
 
-    /// Confluent's serializers write a record of the type `bytes` without its length. A decimal keeps it here: stored
-    /// records of the worker have it, and would be read as other numbers.
-    fn is_raw(&self) -> bool {
-        let root = self.get(self.root);
-        matches!(root.kind, Kind::Primitive(Primitive::Bytes)) && root.decimal().is_none()
+    /// Confluent's serializers write a record of the type `bytes` without its length.
+    pub fn is_raw(&self) -> bool {
+        matches!(self.get(self.root).kind, Kind::Primitive(Primitive::Bytes))
     }
 
-    fn resolve(&self, id: TypeId) -> TypeId {
+    /// Returns the same id for all uses of a named type. A record can contain itself.
+    pub fn resolve(&self, id: TypeId) -> TypeId {
         if let Kind::Use(target) = self.types[id].kind { target } else { id }
     }
 
-    fn get(&self, id: TypeId) -> &Type {
+    pub fn get(&self, id: TypeId) -> &Type {
         &self.types[self.resolve(id)]
     }
 
@@ -133,7 +138,7 @@ impl Model {
 
 impl Type {
     /// The name that tells the branches of a union apart.
-    fn label(&self) -> &str {
+    pub fn label(&self) -> &str {
         match (&self.name, &self.kind) {
             (Some(name), _) => &name.full,
             (None, Kind::Primitive(primitive)) => PRIMITIVES[*primitive as usize].0,
@@ -143,12 +148,43 @@ impl Type {
         }
     }
 
-    fn is_null(&self) -> bool {
+    pub fn is_null(&self) -> bool {
         matches!(self.kind, Kind::Primitive(Primitive::Null))
     }
 
-    fn property(&self, name: &str) -> Option<&Json> {
+    pub fn property(&self, name: &str) -> Option<&Json> {
         self.properties.iter().find(|(key, _)| key == name).map(|(_, value)| value)
+    }
+
+    /// Returns a property that is a string, such as `connect.name`.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        self.property(name)?.as_str()
+    }
+
+    /// Returns `None` also for a `logicalType` that is unknown or does not fit the type, as the specification demands.
+    pub fn logical(&self) -> Option<Logical> {
+        use Primitive::{Int, Long};
+        Some(match (self.text("logicalType")?, &self.kind) {
+            ("decimal", _) => Logical::Decimal(self.decimal()?),
+            ("uuid", Kind::Primitive(Primitive::String) | Kind::Fixed(16)) => Logical::Uuid,
+            ("duration", Kind::Fixed(12)) => Logical::Duration,
+            ("date", Kind::Primitive(Int)) => Logical::Date,
+            ("time-millis", Kind::Primitive(Int)) => Logical::Time(Unit::Millis),
+            ("time-micros", Kind::Primitive(Long)) => Logical::Time(Unit::Micros),
+            ("timestamp-millis", Kind::Primitive(Long)) => Logical::Timestamp(Unit::Millis),
+            ("timestamp-micros", Kind::Primitive(Long)) => Logical::Timestamp(Unit::Micros),
+            ("timestamp-nanos", Kind::Primitive(Long)) => Logical::Timestamp(Unit::Nanos),
+            ("local-timestamp-millis", Kind::Primitive(Long)) => Logical::LocalTimestamp(Unit::Millis),
+            ("local-timestamp-micros", Kind::Primitive(Long)) => Logical::LocalTimestamp(Unit::Micros),
+            ("local-timestamp-nanos", Kind::Primitive(Long)) => Logical::LocalTimestamp(Unit::Nanos),
+            _ => return None,
+        })
+    }
+
+    /// Connect also has decimals that Avro does not allow, such as those with a negative scale.
+    fn is_meant_as_decimal(&self) -> bool {
+        self.text("logicalType") == Some("decimal")
+            || self.text("connect.name") == Some("org.apache.kafka.connect.data.Decimal")
     }
 
     fn decimal(&self) -> Option<Decimal> {
@@ -163,9 +199,28 @@ impl Type {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Decimal {
-    precision: u32,
-    scale: u32,
+pub enum Logical {
+    /// The bytes are the unscaled value in two's complement, with the highest byte first.
+    Decimal(Decimal),
+    Uuid,
+    Duration,
+    Date,
+    Time(Unit),
+    Timestamp(Unit),
+    LocalTimestamp(Unit),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    Millis,
+    Micros,
+    Nanos,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Decimal {
+    pub precision: u32,
+    pub scale: u32,
 }
 
 /// Returns the namespace, which may be empty, and the simple name.

@@ -1,13 +1,14 @@
-//! JSON that keeps the order of members and the digits of numbers. `serde_json::Value` loses both, and a stored
-//! schema needs them.
+//! JSON that keeps the order of members and the digits of numbers. `serde_json::Value` loses both, and stored
+//! schemas and exact values need them.
 
 mod number;
 mod parse;
 
 pub use number::{Number, exact_float};
-pub use parse::{parse_embedded, parse_record, parse_schema};
+pub(crate) use parse::{parse_embedded, parse_schema};
+pub use parse::{parse_like_jackson, parse_record};
 
-use crate::schema::Order;
+pub use crate::schema::Order;
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Json {
@@ -28,14 +29,19 @@ pub struct Object {
 }
 
 impl Object {
-    /// Returns the name of a member that occurs twice as the error.
-    fn new(members: Vec<(String, Json)>) -> Result<Object, String> {
+    fn new(members: Vec<(String, Json)>) -> Object {
         let mut sorted: Vec<usize> = (0..members.len()).collect();
         sorted.sort_by_key(|at| &members[*at].0);
-        match sorted.windows(2).find(|pair| members[pair[0]].0 == members[pair[1]].0) {
-            Some(pair) => Err(members[pair[0]].0.clone()),
-            None => Ok(Object { members, sorted }),
-        }
+        Object { members, sorted }
+    }
+
+    fn repeated_name(&self) -> Option<&str> {
+        let pair = self.sorted.windows(2).find(|pair| self.members[pair[0]].0 == self.members[pair[1]].0)?;
+        Some(&self.members[pair[0]].0)
+    }
+
+    pub fn into_members(self) -> Vec<(String, Json)> {
+        self.members
     }
 
     pub fn get(&self, name: &str) -> Option<&Json> {
@@ -43,7 +49,7 @@ impl Object {
         Some(&self.members[self.sorted[at]].1)
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.members.len()
     }
 
@@ -56,6 +62,26 @@ impl Object {
 }
 
 impl Json {
+    /// Returns a member of an object.
+    pub fn get(&self, name: &str) -> Option<&Json> {
+        self.as_object()?.get(name)
+    }
+
+    /// Returns a member of an object, if it is a string.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        self.get(name)?.as_str()
+    }
+
+    /// Empty unless it is an object. Each name occurs once.
+    pub fn members(&self) -> &[(String, Json)] {
+        self.as_object().map_or(&[], |object| &object.members)
+    }
+
+    /// Empty unless it is an array.
+    pub fn items(&self) -> &[Json] {
+        self.as_array().unwrap_or_default()
+    }
+
     pub fn as_str(&self) -> Option<&str> {
         if let Json::String(text) = self { Some(text) } else { None }
     }
@@ -82,7 +108,8 @@ impl Json {
     }
 
     pub fn as_integer<T: TryFrom<i128>>(&self) -> Option<T> {
-        self.as_number()?.scaled(0)?.try_into().ok()
+        let Json::Number(digits) = self else { return None };
+        digits.parse::<i128>().ok().or_else(|| Number::new(digits).scaled(0))?.try_into().ok()
     }
 
     pub fn kind(&self) -> &'static str {

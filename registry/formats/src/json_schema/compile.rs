@@ -44,7 +44,8 @@ pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<Model, Invalid> {
     let of_nodes: usize = nodes.iter().map(expanded_bytes).sum();
     let expanded_bytes = of_nodes + compiler.patterns.memory_bytes() + 32 * compiler.listed_bytes;
     let has_patterns = !compiler.patterns.is_empty();
-    Ok(Model { document, nodes, root, has_patterns, expanded_bytes })
+    let imported = imports.iter().map(|import| import.name.to_owned()).zip(imported).collect();
+    Ok(Model { document, imported, nodes, root, has_patterns, expanded_bytes })
 }
 
 fn expanded_bytes(node: &Node) -> usize {

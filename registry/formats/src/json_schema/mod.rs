@@ -8,6 +8,7 @@ mod keywords;
 mod link;
 mod outline;
 mod pattern;
+mod subschema;
 mod uri;
 mod validate;
 
@@ -18,6 +19,7 @@ pub use compare::problems;
 pub use compile::parse;
 pub use outline::outline;
 use pattern::Pattern;
+pub use subschema::Subschema;
 pub use validate::{check, to_json};
 
 use crate::json::{Json, Number};
@@ -35,6 +37,8 @@ const MAX_DEPTH: usize = 400;
 #[derive(Debug)]
 pub struct Model {
     document: Json,
+    /// The documents of the references, by name.
+    imported: BTreeMap<String, Json>,
     nodes: Vec<Node>,
     root: NodeId,
     has_patterns: bool,

@@ -18,7 +18,7 @@ pub use compare::{outline, problems};
 pub use load::parse;
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::{FileDescriptor, Kind};
-pub use record::{check, from_json, to_json};
+pub use record::{Messages, check, field_parameter, from_json, to_json};
 
 use crate::schema::Order;
 use indexes::Entries;

@@ -1,4 +1,4 @@
-//! Refuses the numbers in the JSON of a record that the library would round.
+//! Refuses the numbers in the JSON of a record that the library would round, or refuse without naming their field.
 
 use prost_reflect::{Kind, MessageDescriptor};
 
@@ -49,6 +49,10 @@ fn check(kind: &Kind, json: &Json, reads_quoted: bool) -> Result<(), BadRecord> 
         (_, Json::String(_)) if !reads_quoted => true,
         (Kind::Float, _) => json.as_digits().is_none_or(|digits| exact_float::<f32>(digits).is_some()),
         (Kind::Double, _) => json.as_digits().is_none_or(|digits| exact_float::<f64>(digits).is_some()),
+        (Kind::Enum(symbols), Json::String(text)) if symbols.get_value_by_name(text).is_none() => {
+            return Err(BadRecord::new(format!("found a string that is no value of {}", type_name(kind))));
+        }
+        _ if is_out_of_range(kind, json) == Some(true) => false,
         // Any other spelling of an integer passes through a double.
         (_, Json::Number(digits)) if digits.parse::<i64>().is_err() && digits.parse::<u64>().is_err() => {
             Number::new(digits)
@@ -64,6 +68,17 @@ fn check(kind: &Kind, json: &Json, reads_quoted: bool) -> Result<(), BadRecord> 
         "found a number that is no value of {}; numbers are never rounded",
         type_name(kind)
     )))
+}
+
+fn is_out_of_range(kind: &Kind, json: &Json) -> Option<bool> {
+    let range = match kind {
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => -(1 << 31)..1 << 31,
+        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => -(1 << 63)..1 << 63,
+        Kind::Uint32 | Kind::Fixed32 => 0..1 << 32,
+        Kind::Uint64 | Kind::Fixed64 => 0..1i128 << 64,
+        _ => return None,
+    };
+    Some(!range.contains(&Number::new(json.as_digits()?).scaled(0)?))
 }
 
 fn members(json: &Json) -> impl Iterator<Item = (&str, &Json)> {

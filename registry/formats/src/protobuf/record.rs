@@ -3,7 +3,7 @@
 use prost::Message;
 use prost::encoding::WireType;
 use prost_reflect::{
-    DynamicMessage, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, ReflectMessage,
+    DynamicMessage, FieldDescriptor, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage,
     SerializeOptions, Syntax, Value,
 };
 
@@ -12,14 +12,46 @@ use crate::error::shorten;
 use crate::limits::{Budget, MAX_RECORD_DEPTH};
 use crate::{BadRecord, json, wire};
 
+/// The messages of a Protobuf schema.
+#[derive(Clone, Copy)]
+pub struct Messages<'a>(pub(crate) &'a Model);
+
+impl<'a> Messages<'a> {
+    /// Its pool has the imports.
+    pub fn file(self) -> &'a FileDescriptor {
+        &self.0.file
+    }
+
+    /// `payload` begins with the message indexes. The message has its descriptor, and keeps unknown fields.
+    pub fn read(self, payload: &[u8]) -> Result<DynamicMessage, BadRecord> {
+        let (descriptor, bytes) = checked(self.0, payload, &mut Budget::for_batch())?;
+        DynamicMessage::decode(descriptor, bytes).map_err(failure)
+    }
+
+    /// Returns the payload for a message of [`Messages::file`].
+    pub fn write(self, message: &DynamicMessage) -> Result<Vec<u8>, BadRecord> {
+        let mut payload = indexes::write(self.0, &message.descriptor())?;
+        message.encode(&mut payload).map_err(failure)?;
+        Ok(payload)
+    }
+}
+
+/// Returns a parameter of the option `confluent.field_meta`, such as `scale`, `precision` or `connect.type`.
+pub fn field_parameter(field: &FieldDescriptor, name: &str) -> Option<String> {
+    let options = field.options();
+    let (_, meta) =
+        options.extensions().find(|(extension, _)| extension.full_name() == "confluent.field_meta")?;
+    let parameters = meta.as_message()?.get_field_by_name("params")?;
+    parameters.as_map()?.get(&MapKey::String(name.to_owned()))?.as_str().map(str::to_owned)
+}
+
 pub fn check(model: &Model, payload: &[u8], batch: &mut Budget) -> Result<(), BadRecord> {
     checked(model, payload, batch).map(drop)
 }
 
 /// Writes Protobuf's JSON mapping, with the field names of the schema, and with fields that have their default.
 pub fn to_json(model: &Model, payload: &[u8]) -> Result<String, BadRecord> {
-    let (descriptor, bytes) = checked(model, payload, &mut Budget::for_batch())?;
-    let message = DynamicMessage::decode(descriptor, bytes).map_err(failure)?;
+    let message = Messages(model).read(payload)?;
     check_depth_of_any(&message, 0)?;
     let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false);
     let mut json = serde_json::Serializer::new(Vec::new());
@@ -30,9 +62,8 @@ pub fn to_json(model: &Model, payload: &[u8]) -> Result<String, BadRecord> {
 pub fn from_json(model: &Model, text: &str, message: Option<&str>) -> Result<Vec<u8>, BadRecord> {
     let descriptor = message_named(&model.file, message)?;
     numbers::check_message(&descriptor, &json::parse_record(text)?)?;
-    let mut payload = indexes::write(model, &descriptor)?;
     let message = DynamicMessage::deserialize(descriptor, &mut serde_json::Deserializer::from_str(text));
-    payload.extend(message.map_err(failure)?.encode_to_vec());
+    let payload = Messages(model).write(&message.map_err(failure)?)?;
     check(model, &payload, &mut Budget::for_batch()).map(|()| payload)
 }
 

@@ -1,7 +1,8 @@
 //! Our inputs with the answers of the originals, in `answers/`: the Java classes of Confluent's registry 8.5, Apache
 //! Avro 1.12.1 with its reader of IDL, and two engines of regular expressions. `printed` is null for a refused text.
 
-use klamm_registry_formats::{Format, Idl, Import, Schema};
+use klamm_registry_formats::{Format, Idl, Import, Reader, Schema};
+use prost_reflect::ReflectMessage;
 use serde_json::{Value, json};
 
 use crate::tables::{avro, json_schema, protobuf};
@@ -68,7 +69,8 @@ fn protobuf_messages_have_the_indexes_of_java() {
             for (name, indexes) in row["indexes"].as_object().unwrap() {
                 let payload = schema.from_json("{}", Some(name)).unwrap();
                 assert_eq!(json!(payload), *indexes, "{name} in {text}");
-                assert_eq!(schema.read_message_indexes(&mut &payload[..]).unwrap().full_name(), name);
+                let Reader::Protobuf(messages) = schema.reader() else { panic!("{schema:?}") };
+                assert_eq!(messages.read(&payload).unwrap().descriptor().full_name(), name);
             }
         }
     }

@@ -1,7 +1,8 @@
 //! Records: their framing, their check, and JSON in both directions.
 
-use klamm_registry_formats::Format;
 use klamm_registry_formats::framing::{self, SchemaId};
+use klamm_registry_formats::json::{Json, Order, parse_like_jackson, parse_record};
+use klamm_registry_formats::{Fault, Format};
 
 use crate::tables::{avro, json_schema, protobuf};
 use crate::{json, parse};
@@ -31,8 +32,8 @@ fn json_becomes_a_record_and_comes_back() {
         (Format::Avro, avro("[null,string]"), "{string:x}", &[2, 2, b'x'], "x"),
         (Format::Avro, avro("[int,long]"), "{long:1}", &[2, 2], "{long:1}"),
         (Format::Avro, avro("[int,E(A,B)]"), "B", &[2, 2], "{E:B}"),
-        (Format::Avro, avro(decimal), "-1.29", &[4, 0xff, 0x7f], "-1.29"),
-        (Format::Avro, avro(decimal), "1.280", &[4, 0, 0x80], "1.28"),
+        (Format::Avro, avro(decimal), "-1.29", &[0xff, 0xff, 0x7f], "-1.29"),
+        (Format::Avro, avro(decimal), "1.280", &[0, 0, 0x80], "1.28"),
         (Format::Avro, avro("bytes"), "'ÿ'", &[0xff], "'ÿ'"),
         (Format::Avro, avro("float"), "Infinity", &[0, 0, 0x80, 0x7f], "Infinity"),
         (Format::Protobuf, protobuf("int32 my_a = 1; E e = 2;"), "{myA:3}", &[0, 8, 3], "{my_a:3,e:E0}"),
@@ -123,4 +124,55 @@ fn a_dynamic_reference_leads_to_the_root() {
         format!("{{D20,$id:root,$dynamicAnchor:node,$ref:list,properties:{{v:INT}},$defs:{{list:{list}}}}}");
     let schema = parse(Format::Json, &json_schema(&root));
     assert!(schema.check(br#"{"next":{"v":1}}"#).is_ok() && schema.check(br#"{"next":{"v":"x"}}"#).is_err());
+}
+
+#[test]
+fn a_record_that_is_one_decimal_means_the_same_with_and_without_a_length() {
+    let schema = parse(Format::Avro, &avro("{type:bytes,logicalType:decimal,precision:9}"));
+    for number in (-1000..1000).chain(262_100..262_200) {
+        let written = schema.from_json(&number.to_string(), None).unwrap();
+        let for_confluent = num_bigint::BigInt::from_signed_bytes_be(&written);
+        assert_eq!(for_confluent, number.into());
+
+        let of_confluent = for_confluent.to_signed_bytes_be();
+        schema.check(&of_confluent).unwrap();
+
+        let of_309b13e5 = [&[2 * of_confluent.len() as u8], &of_confluent[..]].concat();
+        for payload in [written, of_309b13e5] {
+            assert_eq!(schema.to_json(&payload).unwrap(), i32::to_string(&number));
+        }
+    }
+    assert_eq!(schema.to_json(&[4, 0xe2]).unwrap_err().fault(), Fault::Ambiguous);
+}
+
+#[test]
+fn a_record_of_bytes_keeps_a_first_byte_that_looks_like_a_length() {
+    assert_eq!(parse(Format::Avro, &avro("bytes")).to_json(b"\nhello").unwrap(), r#""\nhello""#);
+}
+
+#[test]
+fn json_keeps_its_digits_and_characters() {
+    let numbers = "[18446744073709551615,1.10,-0.0,1E+400]";
+    assert_eq!(parse_record(numbers).unwrap().print(Order::AsWritten), numbers);
+
+    let pieces =
+        ["", "ü", "\n", "\"", "\\", r"\/\b\f\n\r\t", r"\ud83d", r"\uDE00", r"\u00e4", r"\u+123", r"\u1"];
+    for first in pieces {
+        for second in pieces {
+            let text = format!("\"{first}{second}\"");
+            assert_eq!(
+                parse_record(&text).ok(),
+                serde_json::from_str(&text).ok().map(Json::String),
+                "{text}"
+            );
+        }
+    }
+
+    for (text, repaired) in
+        [(r#""\ud83d\ud83d\ude00\ude00""#, r#""?😀?""#), (r#"{"a":1,"a":2}"#, r#"{"a":2}"#)]
+    {
+        assert_eq!(parse_record(text).unwrap_err().fault(), Fault::Mismatch);
+        assert_eq!(parse_like_jackson(text).unwrap().print(Order::AsWritten), repaired);
+    }
+    assert_eq!(parse_like_jackson(&"[".repeat(100_000)).unwrap_err().fault(), Fault::PastLimit);
 }

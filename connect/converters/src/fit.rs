@@ -1,0 +1,70 @@
+//! Fits a value into a registered schema, which with `use.latest.version` is not the value's own.
+
+use crate::{bad, names, options::Options};
+use klamm_connect_core::{DataError, Value, java};
+use klamm_registry_formats::json::exact_float;
+
+/// Finds the value for the field `at` of the registered schema. With `defaults`, its own default replaces null.
+pub fn field<'a>(whole: &'a Value, at: usize, name: &str, defaults: bool) -> Option<&'a Value> {
+    let Value::Struct(members) = whole else { return whole.field(name) };
+    let fields = members.schema.fields();
+    let at = match fields.get(at) {
+        Some(field) if field.name == name => at,
+        _ => members
+            .schema
+            .position(name)
+            .or_else(|| fields.iter().position(|field| names::becomes(&field.name, name)))?,
+    };
+
+    let value = members.values.get(at)?;
+    Some(if defaults { java::or_default(&fields[at].schema, value) } else { value })
+}
+
+/// Refuses a member of plain JSON that would be dropped. The fields of a struct may be, as with Confluent's converters.
+pub fn all_members(
+    whole: &Value,
+    options: Options,
+    has_field: impl Fn(&str) -> bool,
+) -> Result<(), DataError> {
+    let Value::Map(entries) = whole else { return Ok(()) };
+    let mut names = entries.iter().filter(|(_, value)| !value.is_null()).map(|(name, _)| name);
+    match names.find(|name| !matches!(name, Value::String(name) if has_field(name))) {
+        Some(name) if !options.is_legacy() => {
+            let name = java::text(name).escape_debug().take(100).collect::<String>();
+            bad(format!(
+                "field {name}: the registered schema lacks it; the transformation ReplaceField drops fields"
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub fn whole_number(value: &Value) -> Option<i64> {
+    match value {
+        Value::Int8(number) => Some((*number).into()),
+        Value::Int16(number) => Some((*number).into()),
+        Value::Int32(number) | Value::Date(number) | Value::Time(number) => Some((*number).into()),
+        Value::Int64(number) | Value::Timestamp(number) => Some(*number),
+        _ => None,
+    }
+}
+
+/// Only the legacy mapping rounds, here and in [`float`].
+pub fn double(value: &Value, options: Options) -> Option<f64> {
+    match value {
+        Value::Float32(number) => Some((*number).into()),
+        Value::Float64(number) => Some(*number),
+        _ => {
+            let whole = whole_number(value)?;
+            (options.is_legacy() || whole as f64 as i128 == i128::from(whole)).then_some(whole as f64)
+        }
+    }
+}
+
+pub fn float(value: &Value, options: Options) -> Option<f32> {
+    let wide = double(value, options)?;
+    if options.is_legacy() || wide.is_nan() || f64::from(wide as f32) == wide {
+        return Some(wide as f32);
+    }
+    exact_float(&java::text(value))
+}

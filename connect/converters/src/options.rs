@@ -1,0 +1,60 @@
+//! How the converters of the registry map types and values. `registry::settings` has the setting of each field.
+
+use crate::json::Style;
+use klamm_connect_core::calendar::Calendar;
+
+/// See docs/adr/0068-converter-mappings.md.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Mapping {
+    /// Confluent's values. A sink's schemas are those of `Legacy` where that loses nothing.
+    #[default]
+    Auto,
+    Java,
+    /// That of release 309b13e5.
+    Legacy,
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct Options {
+    pub mapping: Mapping,
+    pub style: Style,
+    pub omits_metadata: bool,
+    pub marks_optional: bool,
+    pub validates: bool,
+    // Release 309b13e5 ignored the settings of all further fields.
+    pub scrubs_names: bool,
+    pub is_enhanced_avro: bool,
+    pub allows_optional_keys: bool,
+    pub is_enhanced_protobuf: bool,
+    pub wraps_optional: bool,
+    pub keeps_wrappers: bool,
+    pub numbers_enums: bool,
+    pub flattens_oneofs: bool,
+    pub omits_oneof_index: bool,
+    pub closes_objects: bool,
+}
+
+impl Options {
+    /// Returns what release 309b13e5 made of the same settings.
+    pub fn legacy(self) -> Self {
+        let Self { style, omits_metadata, marks_optional, validates, .. } = self;
+        Self { mapping: Mapping::Legacy, style, omits_metadata, marks_optional, validates, ..Self::default() }
+    }
+
+    pub fn is_legacy(self) -> bool {
+        self.mapping == Mapping::Legacy
+    }
+
+    pub fn is_java(self) -> bool {
+        self.mapping == Mapping::Java
+    }
+
+    /// Returns true if a writer replaces null by the default in the record's own schema.
+    pub fn takes_own_defaults(self) -> bool {
+        self.style.defaults && !self.is_legacy()
+    }
+
+    pub fn calendar(self) -> Calendar {
+        if self.is_legacy() { Calendar::Gregorian } else { Calendar::Hybrid }
+    }
+}
