@@ -9,6 +9,7 @@ pub mod file;
 pub mod java;
 mod java_only;
 pub mod literal;
+pub mod logical;
 pub mod pattern;
 mod record;
 mod schema;
