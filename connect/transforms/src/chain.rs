@@ -71,11 +71,13 @@ impl Chain {
     }
 
     /// The topic to which the records of `topic` go, unless they are tombstones or a predicate asks for their headers.
+    /// A name with a date has that of 1970.
     pub fn route(mut self, topic: &str) -> Option<Arc<str>> {
         self.links.retain(|link| link.class.ends_with("Router"));
 
         let record = Record {
             topic: topic.into(),
+            timestamp: Some(0),
             value: Data::schemaless(Value::Boolean(true)),
             ..Record::default()
         };

@@ -1,4 +1,4 @@
-//! The transformations and predicates of Apache Kafka's distribution.
+//! The transformations and predicates of Apache Kafka's distribution, and Debezium's ExtractNewRecordState.
 //!
 //! This crate does no I/O and reads no clock.
 
@@ -15,6 +15,7 @@ mod predicates;
 mod replace;
 mod routers;
 mod timestamps;
+mod unwrap;
 
 pub use chain::{Chain, Failure, missing_classes};
 pub use predicates::PREDICATES;
@@ -39,10 +40,12 @@ macro_rules! classes {
     (
         sides: [$($two:literal => $of_two:expr, $build_two:expr;)*]
         whole: [$($one:literal => $of_one:expr, $build_one:expr;)*]
+        others: [$($full:literal => $keys:expr, $build:expr;)*]
     ) => {
         &[
             $(classes!(@one $two, "$Key", $of_two, $build_two), classes!(@one $two, "$Value", $of_two, $build_two),)*
             $(classes!(@one $one, "", $of_one, $build_one),)*
+            $(Class { name: $full, keys: $keys, build: $build },)*
         ]
     };
 }
@@ -67,5 +70,9 @@ pub const TRANSFORMATIONS: &[Class] = classes! {
         "RegexRouter" => routers::REGEX, routers::regex;
         "TimestampRouter" => routers::TIMESTAMP, routers::timestamp;
         "ValueToKey" => extract::TO_KEY, extract::to_key;
+    ]
+    others: [
+        "io.debezium.transforms.ExtractNewRecordState" => unwrap::KEYS, unwrap::build;
+        "io.debezium.transforms.UnwrapFromEnvelope" => unwrap::KEYS, unwrap::build;
     ]
 };

@@ -2,6 +2,7 @@
 
 use super::{DAY_NANOS, Exact, SECOND_NANOS};
 use crate::calendar::Calendar;
+use jiff::{civil, fmt::temporal::Pieces};
 
 /// Returns days since 1970. Debezium appends `Z`.
 #[must_use]
@@ -35,6 +36,20 @@ pub fn parse_timestamp(text: &str) -> Option<i128> {
     let (nanos, offset) = parse_time(time)?;
 
     Some(i128::from(parse_date(date)?) * DAY_NANOS + nanos - i128::from(offset) * SECOND_NANOS)
+}
+
+/// Like [`parse_timestamp`], for text from any program: also without dashes, with a leap second, or with the name of
+/// a zone after the offset.
+#[must_use]
+pub fn parse_any_timestamp(text: &str) -> Option<i128> {
+    parse_timestamp(text).or_else(|| {
+        let pieces = Pieces::parse(text).ok()?;
+        let clock = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+        let offset = pieces.to_numeric_offset().map_or(0, |offset| offset.seconds());
+
+        let nanos = clock.duration_since(civil::date(1970, 1, 1).into()).as_nanos();
+        Some(nanos - i128::from(offset) * SECOND_NANOS)
+    })
 }
 
 /// Returns the seconds east of UTC for `Z`, `+08`, `+0800` or `+08:00`.

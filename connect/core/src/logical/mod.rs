@@ -20,6 +20,9 @@ const MINUS_INFINITY: i64 = -9_223_372_036_832_400_000;
 /// Debezium's days for an infinite date have overflowed. No database has a date near any of them.
 const INFINITE_DAYS: [i64; 2] = [i32::MAX as i64, -2_147_472_692];
 const MINUS_INFINITE_DAYS: [i64; 2] = [i32::MIN as i64, -2_147_472_691];
+/// A snapshot has these instead, or a day beside them in another zone of the JVM.
+const SNAPSHOT_INFINITY: i64 = -622_191_234;
+const SNAPSHOT_MINUS_INFINITY: i64 = -625_821_272;
 
 /// The finest step of a type. Text has [`Unit::Nanos`], although few databases fill more than six digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -173,6 +176,8 @@ impl Meaning {
         Some(match self {
             Self::Date if INFINITE_DAYS.contains(&number) => Exact::Infinity,
             Self::Date if MINUS_INFINITE_DAYS.contains(&number) => Exact::MinusInfinity,
+            Self::Date if number.abs_diff(SNAPSHOT_INFINITY) <= 1 => Exact::Infinity,
+            Self::Date if number.abs_diff(SNAPSHOT_MINUS_INFINITY) <= 1 => Exact::MinusInfinity,
             Self::Date => Exact::Date(number.try_into().ok()?),
             Self::Time(unit) => Exact::Time(i128::from(number) * unit.nanos()),
             Self::Duration(unit) => Exact::Duration(i128::from(number) * unit.nanos()),

@@ -27,6 +27,8 @@ fn a_number_has_the_unit_of_its_schema() {
     }
 
     check("time.Date", Value::Int32(2_932_896), Some(Exact::Date(2_932_896)));
+    check("time.Date", Value::Int32(-622_191_234), Some(Exact::Infinity));
+    check("time.Date", Value::Int32(-2_147_472_691), Some(Exact::MinusInfinity));
     check("data.Bits", Value::Bytes(vec![1, 2].into()), Some(Exact::Bits(513_u32.into())));
     assert_eq!(Meaning::of(&Schema::of(Kind::String).named("io.debezium.time.Date")), None);
 }
