@@ -5,6 +5,7 @@ use klamm_worker::Plugins;
 pub fn all() -> Plugins {
     let crates = [
         klamm_connector_file::plugins(),
+        klamm_connector_datagen::plugins(),
         klamm_connector_jdbc::plugins(),
         klamm_connector_mirror::plugins(),
         klamm_connector_bucket::plugins(),

@@ -1,7 +1,10 @@
 //! The columns of a table, as the REST API has them, and those that a schema needs.
 
 use crate::config::Config;
-use klamm_connect_core::{DataError, Kind, Logical, Schema};
+use klamm_connect_core::{
+    DataError, Kind, Logical, Schema,
+    logical::{Meaning, Unit},
+};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,17 +31,8 @@ impl Column {
         let refuse = |what: &str| Err(DataError(format!("{name}: BigQuery has no {what}")));
         let mut mode = if schema.optional || config.all_nullable { NULLABLE } else { REQUIRED };
         let mut fields = None;
-        let kind = match (schema.logical(), &schema.kind) {
-            (Some(Logical::Decimal { scale }), _) => {
-                let precision =
-                    schema.parameters.get(Schema::PRECISION).and_then(|text| text.parse::<i32>().ok());
-                let fits =
-                    scale <= 9 && precision.is_some_and(|precision| precision.saturating_sub(scale) <= 29);
-                if fits { "NUMERIC" } else { "BIGNUMERIC" }
-            }
-            (Some(Logical::Date), _) => "DATE",
-            (Some(Logical::Time), _) => "TIME",
-            (Some(Logical::Timestamp), _) => "TIMESTAMP",
+        let kind = match (logical_type(config, schema), &schema.kind) {
+            (Some(kind), _) => kind,
             (_, Kind::Boolean) => "BOOLEAN",
             (_, Kind::Int8 | Kind::Int16 | Kind::Int32 | Kind::Int64) => "INTEGER",
             (_, Kind::Float32 | Kind::Float64) => "FLOAT",
@@ -58,7 +52,6 @@ impl Column {
                 );
                 "RECORD"
             }
-            (_, Kind::Struct(none)) if none.is_empty() => return refuse("structs without fields"),
             (_, Kind::Struct(_)) => {
                 fields = Some(of_struct(config, schema)?);
                 "RECORD"
@@ -97,9 +90,42 @@ impl Column {
     }
 }
 
+/// A number of nanoseconds stays a number, as in Java, because BigQuery's times end at microseconds.
+fn logical_type(config: &Config, schema: &Schema) -> Option<&'static str> {
+    if let Some(Logical::Decimal { scale }) = schema.logical() {
+        let precision = schema.parameters.get(Schema::PRECISION).and_then(|text| text.parse::<i32>().ok());
+        let fits = scale <= 9 && precision.is_some_and(|precision| precision.saturating_sub(scale) <= 29);
+        return Some(if fits { "NUMERIC" } else { "BIGNUMERIC" });
+    }
+
+    match Meaning::of(schema)? {
+        Meaning::Time(Unit::Nanos) | Meaning::LocalTimestamp(Unit::Nanos) | Meaning::Instant(Unit::Nanos)
+            if schema.kind == Kind::Int64 =>
+        {
+            None
+        }
+        Meaning::LocalTimestamp(Unit::Millis) if config.plain_timestamps => None,
+        Meaning::Date => Some("DATE"),
+        Meaning::Time(_) => Some("TIME"),
+        Meaning::LocalTimestamp(_) | Meaning::Instant(_) => Some("TIMESTAMP"),
+        Meaning::VariableDecimal => Some("BIGNUMERIC"),
+        _ => None,
+    }
+}
+
+/// BigQuery has no record without fields. As in Java, such a struct gets no column, nor does one that has only those.
+pub fn is_hollow(schema: &Schema) -> bool {
+    match &schema.kind {
+        Kind::Struct(fields) => fields.iter().all(|field| is_hollow(&field.schema)),
+        Kind::Array(item) => is_hollow(item),
+        Kind::Map(key, value) => is_hollow(key) || is_hollow(value),
+        _ => false,
+    }
+}
+
 pub fn of_struct(config: &Config, schema: &Schema) -> Result<Vec<Column>, DataError> {
     let mut columns = Vec::new();
-    for field in schema.fields() {
+    for field in schema.fields().iter().filter(|field| !is_hollow(&field.schema)) {
         push_new(&mut columns, Column::new(config, &field.name, &field.schema)?)?;
     }
     Ok(columns)

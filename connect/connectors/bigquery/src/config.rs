@@ -14,6 +14,7 @@ pub struct Config {
     pub add: bool,
     pub relax: bool,
     pub all_nullable: bool,
+    pub plain_timestamps: bool,
     /// False if a bad record fails the task.
     pub is_tolerant: bool,
     pub key_column: Option<String>,
@@ -71,6 +72,7 @@ impl Config {
             add: settings.flag(&keys::ADD),
             relax: settings.flag(&keys::RELAX),
             all_nullable: settings.flag(&keys::ALL_NULLABLE),
+            plain_timestamps: settings.flag(&keys::PLAIN_TIMESTAMPS),
             is_tolerant: settings.choice(&common::TOLERANCE) == "all",
             key_column: given(&keys::KEY_COLUMN),
             origin_column: given(&keys::ORIGIN_COLUMN),

@@ -37,6 +37,8 @@ pub const RELAX: Key = flag(
     "Makes a required column nullable if a schema does not require it.",
 );
 pub const ALL_NULLABLE: Key = flag("allBQFieldsNullable", "Creates no required columns.");
+pub const PLAIN_TIMESTAMPS: Key =
+    flag("convertDebeziumTimestampToInteger", "Creates `INTEGER` columns for `io.debezium.time.Timestamp`.");
 pub const KEY_COLUMN: Key = Key::optional("kafkaKeyFieldName", Type::String, "A column for the key.");
 pub const ORIGIN_COLUMN: Key = Key::optional(
     "kafkaDataFieldName",
@@ -89,6 +91,7 @@ pub const ALL: &[Key] = &[
     ADD,
     RELAX,
     ALL_NULLABLE,
+    PLAIN_TIMESTAMPS,
     KEY_COLUMN,
     ORIGIN_COLUMN,
     PARTITIONING,
@@ -110,6 +113,8 @@ pub const ALL: &[Key] = &[
     no_effect("threadPoolSize"),
     no_effect("queueSize"),
     no_effect("max.retries"),
+    no_effect("enableRetries"),
+    no_effect("runtimeProvider"),
     no_effect("commitInterval"),
     no_effect("avroDataCacheSize"),
     no_effect("gcsBucketName"),

@@ -2,12 +2,14 @@
 //! of a schema, and JSON without one. The number of a field is the position of its column, from 1.
 
 use crate::{
-    columns::{Column, of_struct, position, push_new},
+    columns::{Column, is_hollow, of_struct, position, push_new},
     config::{Config, is_column},
     scalar,
 };
 use klamm_connect_api::SinkRecord;
-use klamm_connect_core::{DataError, Field, Kind, Logical, Record, Schema, SchemaRef, Struct, Value};
+use klamm_connect_core::{
+    Data, DataError, Field, Kind, Logical, Record, Schema, SchemaRef, Struct, Value, logical::Meaning,
+};
 use prost_types::{
     DescriptorProto, FieldDescriptorProto,
     field_descriptor_proto::{Label, Type},
@@ -26,14 +28,40 @@ static ORIGIN: LazyLock<SchemaRef> = LazyLock::new(|| {
     Schema::of(Kind::Struct(fields.into())).optional(true).shared()
 });
 
+#[derive(Clone, Copy)]
+struct Cell<'a> {
+    value: &'a Value,
+    schema: Option<&'a SchemaRef>,
+}
+
+impl<'a> Cell<'a> {
+    fn of(data: &'a Data) -> Self {
+        Self { value: &data.value, schema: data.schema.as_ref() }
+    }
+
+    /// Those of the keys and of the values or items.
+    fn inner_schemas(self) -> (Option<&'a SchemaRef>, Option<&'a SchemaRef>) {
+        match self.schema.map(|schema| &schema.kind) {
+            Some(Kind::Map(keys, values)) => (Some(keys), Some(values)),
+            Some(Kind::Array(items)) => (None, Some(items)),
+            _ => (None, None),
+        }
+    }
+}
+
 /// The columns that a record needs. `None` if it has no schema with fields.
 pub fn wanted_columns(config: &Config, record: &Record) -> Result<Option<Vec<Column>>, DataError> {
-    let Some(schema) = record.value.schema.as_ref().filter(|schema| !schema.fields().is_empty()) else {
+    let Some(schema) =
+        record.value.schema.as_ref().filter(|schema| !schema.fields().is_empty() && !is_hollow(schema))
+    else {
         return Ok(None);
     };
     let mut columns = of_struct(config, schema)?;
     let extra = [(&config.key_column, record.key.schema.as_ref()), (&config.origin_column, Some(&*ORIGIN))];
     for (name, schema) in extra.into_iter().filter_map(|(name, schema)| name.as_ref().zip(schema)) {
+        if is_hollow(schema) {
+            continue;
+        }
         let mut column = Column::new(config, name, schema)?;
         column.relax();
         push_new(&mut columns, column)?;
@@ -93,42 +121,48 @@ pub fn encode(
         (name, Value::Struct(Struct { schema: ORIGIN.clone(), values }))
     });
     let no_fields = "a row needs fields, and the value has none. Use JsonConverter for JSON, or HoistField.";
-    let mut fields = named(&record.record.value.value).ok_or_else(|| DataError(no_fields.to_owned()))?;
-    fields.extend(config.key_column.as_deref().map(|name| (name, &record.record.key.value)));
-    fields.extend(origin.as_ref().map(|(name, value)| (*name, value)));
+    let mut fields = named(Cell::of(&record.record.value)).ok_or_else(|| DataError(no_fields.to_owned()))?;
+    fields.extend(config.key_column.as_deref().map(|name| (name, Cell::of(&record.record.key))));
+    fields.extend(origin.as_ref().map(|(name, value)| (*name, Cell { value, schema: None })));
     message(config, columns, &fields)
 }
 
-fn named(value: &Value) -> Option<Vec<(&str, &Value)>> {
-    match value {
+fn named(cell: Cell<'_>) -> Option<Vec<(&str, Cell<'_>)>> {
+    match cell.value {
         Value::Struct(fields) => {
-            Some(fields.iter().map(|(field, value)| (field.name.as_str(), value)).collect())
+            let cells = fields
+                .iter()
+                .map(|(field, value)| (field.name.as_str(), Cell { value, schema: Some(&field.schema) }));
+            Some(cells.collect())
         }
-        Value::Map(entries) => entries
-            .iter()
-            .map(
-                |(key, value)| {
-                    if let Value::String(name) = key { Some((name.as_str(), value)) } else { None }
-                },
-            )
-            .collect(),
+        Value::Map(entries) => {
+            let (_, schema) = cell.inner_schemas();
+            let cells = entries.iter().map(|(key, value)| match key {
+                Value::String(name) => Some((name.as_str(), Cell { value, schema })),
+                _ => None,
+            });
+            cells.collect()
+        }
         _ => None,
     }
 }
 
-fn message(config: &Config, columns: &[Column], fields: &[(&str, &Value)]) -> Result<Vec<u8>, DataError> {
+fn message(config: &Config, columns: &[Column], fields: &[(&str, Cell)]) -> Result<Vec<u8>, DataError> {
     let (mut out, mut is_set) = (Vec::new(), vec![false; columns.len()]);
-    for (usual, (name, value)) in fields.iter().enumerate().filter(|(_, (_, value))| !value.is_null()) {
+    for (usual, (name, cell)) in fields.iter().enumerate().filter(|(_, (_, cell))| !cell.value.is_null()) {
         let name = config.column(name)?;
         let at_usual = columns.get(usual).is_some_and(|column| column.name == name).then_some(usual);
         let Some(position) = at_usual.or_else(|| position(columns, &name)) else {
+            if cell.schema.is_some_and(|schema| is_hollow(schema)) {
+                continue;
+            }
             let hint = "allowNewBigQueryFields=true adds those of a schema";
             return Err(DataError(format!("{name}: the table has no such column ({hint})")));
         };
         if std::mem::replace(&mut is_set[position], true) {
             return Err(DataError(format!("two fields have the column {name}")));
         }
-        column(config, &columns[position], position as u32 + 1, value, &mut out)
+        column(config, &columns[position], position as u32 + 1, *cell, &mut out)
             .map_err(|error| DataError(format!("{name}: {error}")))?;
     }
     let needs_value =
@@ -143,18 +177,18 @@ fn column(
     config: &Config,
     column: &Column,
     number: u32,
-    value: &Value,
+    cell: Cell,
     out: &mut Vec<u8>,
 ) -> Result<(), DataError> {
-    match value {
-        _ if !column.is_repeated() => single(config, column, number, value, out),
-        Value::Array(items) => items.iter().try_for_each(|item| single(config, column, number, item, out)),
+    let (keys, schema) = cell.inner_schemas();
+    match cell.value {
+        _ if !column.is_repeated() => single(config, column, number, cell, out),
+        Value::Array(items) => {
+            items.iter().try_for_each(|value| single(config, column, number, Cell { value, schema }, out))
+        }
         Value::Map(entries) => entries.iter().try_for_each(|(key, value)| {
-            scalar::delimited(
-                number,
-                &message(config, column.inner(), &[("key", key), ("value", value)])?,
-                out,
-            );
+            let entry = [("key", Cell { value: key, schema: keys }), ("value", Cell { value, schema })];
+            scalar::delimited(number, &message(config, column.inner(), &entry)?, out);
             Ok(())
         }),
         _ => Err(DataError("the column needs an array".to_owned())),
@@ -165,21 +199,18 @@ fn single(
     config: &Config,
     column: &Column,
     number: u32,
-    value: &Value,
+    cell: Cell,
     out: &mut Vec<u8>,
 ) -> Result<(), DataError> {
-    let misfit = || DataError(format!("the value does not fit the type {}", column.kind));
-    if value.is_null() {
+    if cell.value.is_null() {
         return Err(DataError("an array of BigQuery cannot have null".to_owned()));
     }
-    match scalar::proto_type(&column.kind) {
-        Type::Message => scalar::delimited(
-            number,
-            &message(config, column.inner(), &named(value).ok_or_else(misfit)?)?,
-            out,
-        ),
-        _ if column.kind == "RANGE" => return Err(misfit()),
-        _ => scalar::write(&column.kind, number, value, out).ok_or_else(misfit)?,
+    if scalar::proto_type(&column.kind) != Type::Message {
+        let meaning = cell.schema.and_then(|schema| Meaning::of_plain(schema));
+        return scalar::write(&column.kind, number, cell.value, meaning, out);
     }
+
+    let fields = named(cell).ok_or_else(|| scalar::misfit(&column.kind))?;
+    scalar::delimited(number, &message(config, column.inner(), &fields)?, out);
     Ok(())
 }

@@ -3,7 +3,7 @@
 use crate::{
     config::{Config, Part},
     content::Content,
-    projection::project,
+    projection::{keeps_meaning, project},
 };
 use klamm_connect_converters::json;
 use klamm_connect_core::{Data, DataError, Field, Kind, Record, Schema, SchemaRef, Struct, Value};
@@ -121,7 +121,9 @@ fn fit<'a>(config: &Config, data: &'a Data, target: Option<&SchemaRef>) -> Optio
         (None, None) => Some(Cow::Borrowed(data)),
         (Some(own), Some(target)) if Arc::ptr_eq(own, target) || own == target => Some(Cow::Borrowed(data)),
         (Some(own), Some(target))
-            if own.name == target.name && own.version?.cmp(&target.version?) == config.projected? =>
+            if own.name == target.name
+                && own.version?.cmp(&target.version?) == config.projected?
+                && keeps_meaning(own, target) =>
         {
             Some(Cow::Owned(Data::new(target, project(&data.value, target)?)))
         }

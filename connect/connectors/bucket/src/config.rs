@@ -6,9 +6,10 @@ use crate::{
     location::Service,
     partitioner::{Extractor, Partitioner, escape},
 };
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use klamm_connect_api::Origin;
-use klamm_connect_core::{Key, Problem, Settings};
+use klamm_connect_converters::avro::FileStyle;
+use klamm_connect_core::{Key, Problem, Settings, logical::iso};
 use parquet::basic::Compression;
 
 /// The part of the records that an object holds.
@@ -60,9 +61,11 @@ impl Config {
                 None => {}
             }
         }
-        let zone = TimeZone::get(settings.text(&keys::TIMEZONE)).unwrap_or_else(|_| {
-            problems
-                .push(Problem::error(keys::TIMEZONE.name, "is not a time zone such as UTC or Europe/Vienna"));
+        let zone = find_zone(settings.text(&keys::TIMEZONE)).unwrap_or_else(|| {
+            problems.push(Problem::error(
+                keys::TIMEZONE.name,
+                "is not a time zone such as UTC, Europe/Vienna or +08:00",
+            ));
             TimeZone::UTC
         });
         let partitioner = Partitioner::new(settings).map_err(|more| problems.extend(more));
@@ -118,6 +121,34 @@ pub fn folders(settings: &Settings) -> impl Iterator<Item = &str> {
     settings.text(&keys::TOPICS_DIR).split('/').filter(|folder| !folder.is_empty())
 }
 
+/// The empty name is Java's default.
+fn find_zone(name: &str) -> Option<TimeZone> {
+    match iso::parse_offset(name) {
+        Some(seconds) => Offset::from_seconds(seconds).ok().map(TimeZone::fixed),
+        None if name.is_empty() => Some(TimeZone::UTC),
+        None => TimeZone::get(name).ok(),
+    }
+}
+
+/// Names the settings without an effect whose value would change what the Java connector writes.
+pub fn warnings(settings: &Settings) -> Vec<Problem> {
+    let mut warnings = Vec::new();
+
+    let letters: String = settings.text(&keys::PATH_FORMAT).split('\'').step_by(2).collect();
+    let has_names = letters.contains("MMM") || letters.contains(['E', 'a', 'G']);
+    let locale = settings.text(&keys::LOCALE).to_lowercase();
+    if has_names && !matches!(locale.get(..2), None | Some("en" | "us")) {
+        warnings.push(Problem::warning(keys::LOCALE.name, "has no effect: folders have English names"));
+    }
+
+    if settings.flag(&keys::REPORT_NULLS) && settings.choice(&keys::NULLS) == "ignore" {
+        let why =
+            "has no effect. With behavior.on.null.values=fail, errors.tolerance=all reports tombstones.";
+        warnings.push(Problem::warning(keys::REPORT_NULLS.name, why));
+    }
+    warnings
+}
+
 fn check_rest(settings: &Settings, problems: &mut Vec<Problem>) {
     if folders(settings).any(|folder| matches!(folder, "." | "..") || folder.contains(char::is_control)) {
         problems
@@ -157,7 +188,14 @@ fn format(service: Service, settings: &Settings, key: &Key) -> Result<Format, Pr
             Format::Bytes { separator, extension: escape(settings.text(&keys::BYTES_EXTENSION)), gzip }
         }
         "avro" => {
-            Format::Avro(settings.choice(&keys::AVRO_CODEC).parse().unwrap_or(apache_avro::Codec::Null))
+            let style = FileStyle {
+                has_metadata: settings.flag(&keys::AVRO_METADATA),
+                has_enums: settings.flag(&keys::AVRO_ENUMS),
+            };
+            Format::Avro(
+                settings.choice(&keys::AVRO_CODEC).parse().unwrap_or(apache_avro::Codec::Null),
+                style,
+            )
         }
         "parquet" => Format::Parquet(match settings.choice(&keys::PARQUET_CODEC) {
             "snappy" => Compression::SNAPPY,

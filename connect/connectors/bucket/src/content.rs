@@ -16,7 +16,7 @@ const AVRO_BLOCK_BYTES: usize = 256 * 1024;
 pub enum Format {
     Json { numeric_decimals: bool, gzip: Option<flate2::Compression> },
     Bytes { separator: String, extension: String, gzip: Option<flate2::Compression> },
-    Avro(Codec),
+    Avro(Codec, avro::FileStyle),
     Parquet(Compression),
 }
 
@@ -27,7 +27,7 @@ impl Format {
         match self {
             Self::Json { gzip, .. } => with(".json", gzip),
             Self::Bytes { extension, gzip, .. } => with(extension, gzip),
-            Self::Avro(_) => ".avro".to_owned(),
+            Self::Avro(..) => ".avro".to_owned(),
             Self::Parquet(Compression::SNAPPY) => ".snappy.parquet".to_owned(),
             Self::Parquet(Compression::GZIP(_)) => ".gz.parquet".to_owned(),
             Self::Parquet(Compression::ZSTD(_)) => ".zstd.parquet".to_owned(),
@@ -66,11 +66,11 @@ impl Content {
         let bytes = |avro| Body::Bytes { bytes: Vec::new(), ends: Vec::new(), avro };
         let body = match format {
             Format::Json { .. } | Format::Bytes { .. } => bytes(None),
-            Format::Avro(_) => {
+            Format::Avro(_, style) => {
                 // Readers expect a record at the top, and not a union with null.
                 let schema = Schema::clone(required()?);
                 let optional = schema.optional && !matches!(schema.kind, Kind::Struct(_));
-                bytes(Some(Box::new(avro::Writer::new(&schema.optional(optional))?)))
+                bytes(Some(Box::new(avro::Writer::for_file(&schema.optional(optional), *style)?)))
             }
             Format::Parquet(_) => {
                 let schema = required()?;
@@ -141,7 +141,7 @@ impl Content {
                 writer.write(&batch)?;
                 writer.into_inner()?
             }
-            (Body::Bytes { bytes, ends, avro: Some(writer) }, Format::Avro(codec)) => {
+            (Body::Bytes { bytes, ends, avro: Some(writer) }, Format::Avro(codec, _)) => {
                 avro_container(writer.schema(), codec, &bytes, &ends)?
             }
             (

@@ -68,7 +68,7 @@ pub const PATH_FORMAT: Key = Key::optional(
     "The folders of `TimeBasedPartitioner` as a date pattern, such as `'year'=YYYY/'month'=MM`.",
 );
 pub const TIMEZONE: Key =
-    Key::new("timezone", Type::String, "UTC", "The time zone of folders and of the schedule.");
+    Key::new("timezone", Type::String, "UTC", "The time zone or offset of folders and of the schedule.");
 pub const EXTRACTOR: Key = Key::new(
     "timestamp.extractor",
     Type::Choice(&["Wallclock", "Record", "RecordField"]),
@@ -123,6 +123,18 @@ pub const AVRO_CODEC: Key = Key::new(
     "null",
     "The compression of Avro.",
 );
+pub const AVRO_ENUMS: Key = Key::new(
+    "enhanced.avro.schema.support",
+    Type::Boolean,
+    "true",
+    "An enum stays one in `AvroFormat`, and is no string.",
+);
+pub const AVRO_METADATA: Key = Key::new(
+    "connect.meta.data",
+    Type::Boolean,
+    "true",
+    "The schemas of `AvroFormat` have `connect.name` and the like.",
+);
 pub const PARQUET_CODEC: Key = Key::new(
     "parquet.codec",
     Type::Choice(&["none", "uncompressed", "snappy", "gzip", "zstd"]),
@@ -153,6 +165,9 @@ const fn compression(name: &'static str) -> Key {
 const fn no_effect(name: &'static str) -> Key {
     Key::optional(name, Type::String, "Has no effect.")
 }
+
+pub const LOCALE: Key = no_effect("locale");
+pub const REPORT_NULLS: Key = no_effect("report.null.values.to.dlq");
 
 pub const S3_BUCKET: Key = Key::required("s3.bucket.name", Type::String, "The bucket.");
 pub const S3_REGION: Key = Key::optional(
@@ -213,9 +228,9 @@ macro_rules! with_common {
             FILE_DELIMITER, PAD, PARTITIONER, PARTITION_FIELDS, DURATION, PATH_FORMAT, TIMEZONE, EXTRACTOR,
             TIMESTAMP_FIELD, COMPATIBILITY, NULLS, TOMBSTONE_FOLDER, STORE_KEYS, KEYS_FORMAT, STORE_HEADERS,
             HEADERS_FORMAT, AVRO_CODEC, PARQUET_CODEC, DECIMALS, BYTES_EXTENSION, BYTES_SEPARATOR,
-            no_effect("storage.class"), no_effect("locale"), no_effect("schema.generator.class"),
+            no_effect("storage.class"), LOCALE, no_effect("schema.generator.class"),
             no_effect("schemas.cache.config"), no_effect("schema.cache.size"), no_effect("retry.backoff.ms"),
-            no_effect("enhanced.avro.schema.support"), no_effect("connect.meta.data"),
+            AVRO_ENUMS, AVRO_METADATA,
         ]
     };
 }
@@ -237,7 +252,14 @@ pub const S3: &[Key] = with_common![
     no_effect("s3.send.digest"),
     no_effect("s3.object.behavior.on.tagging.error"),
     no_effect("rotate.file.on.partition.change"),
-    no_effect("report.null.values.to.dlq"),
+    REPORT_NULLS,
+    no_effect("enable.conditional.writes"),
+    no_effect("max.files.scan.limit"),
+    no_effect("max.write.duration.ms"),
+    no_effect("partitioner.max.open.files"),
+    no_effect("s3.elastic.buffer.enable"),
+    no_effect("s3.elastic.buffer.init.capacity"),
+    no_effect("shutdown.timeout.ms"),
     S3_PROVIDER,
     S3_AFFIX,
 ];

@@ -1,9 +1,14 @@
 //! The folder and the time of a record.
 
 use crate::keys;
-use jiff::{Timestamp, civil, tz::TimeZone};
+use jiff::tz::TimeZone;
 use klamm_connect_api::SinkRecord;
-use klamm_connect_core::{DataError, Problem, Record, Settings, Value, dates::DatePattern};
+use klamm_connect_core::{
+    DataError, Problem, Record, Schema, Settings, Value,
+    calendar::equivalent_time,
+    dates::DatePattern,
+    logical::{Meaning, Unit, iso},
+};
 
 const HOUR: i64 = 3_600_000;
 
@@ -77,22 +82,32 @@ impl Partitioner {
 /// Rounds the local time, so that a day begins at the zone's midnight.
 fn round_down(time: i64, duration_ms: i64, zone: &TimeZone) -> Result<i64, DataError> {
     let rounded = || {
-        let offset = i64::from(zone.to_offset(Timestamp::from_millisecond(time).ok()?).seconds()) * 1000;
-        let local = (time + offset).div_euclid(duration_ms).checked_mul(duration_ms)?;
-        let local = TimeZone::UTC.to_datetime(Timestamp::from_millisecond(local).ok()?);
-        Some(zone.to_timestamp(local).ok()?.as_millisecond())
+        let offset = i64::from(zone.to_offset(equivalent_time(time)).seconds()) * 1000;
+        let local = time.checked_add(offset)?.div_euclid(duration_ms).checked_mul(duration_ms)?;
+        let near = equivalent_time(local);
+        let instant = zone.to_timestamp(TimeZone::UTC.to_datetime(near)).ok()?;
+        local.checked_add(instant.as_millisecond() - near.as_millisecond())
     };
     rounded().ok_or_else(|| DataError("the time of the record is not in the years -9999 to 9999".to_owned()))
 }
 
-fn field<'a>(record: &'a Record, name: &str) -> Result<&'a Value, DataError> {
-    let value = &record.value.value;
-    let found = value.field(name).or_else(|| name.split('.').try_fold(value, Value::field));
+type Found<'a> = (&'a Value, Option<&'a Schema>);
+
+/// The fields of a struct that is null are null.
+fn child<'a>((value, schema): Found<'a>, name: &str) -> Option<Found<'a>> {
+    let field = schema.and_then(|schema| schema.fields().iter().find(|field| field.name == name));
+    let inner = if value.is_null() && field.is_some() { value } else { value.field(name)? };
+    Some((inner, field.map(|field| &*field.schema)))
+}
+
+fn field<'a>(record: &'a Record, name: &str) -> Result<Found<'a>, DataError> {
+    let root = (&record.value.value, record.value.schema.as_deref());
+    let found = child(root, name).or_else(|| name.split('.').try_fold(root, child));
     found.ok_or_else(|| DataError(format!("the value has no field {name}")))
 }
 
 fn text(record: &Record, name: &str) -> Result<String, DataError> {
-    Ok(match field(record, name)? {
+    Ok(match field(record, name)?.0 {
         Value::Null => "null".to_owned(),
         Value::String(text) => text.clone(),
         Value::Boolean(flag) => flag.to_string(),
@@ -141,18 +156,32 @@ impl Extractor {
             }
             Self::Field(name) => name,
         };
-        let time = match field(record, name)? {
-            Value::Timestamp(millis) | Value::Int64(millis) => Some(*millis),
-            Value::Int32(millis) => Some((*millis).into()),
-            Value::Date(days) => Some(i64::from(*days) * 24 * HOUR),
-            Value::String(text) => {
-                let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<civil::DateTime>().ok()?).ok();
-                text.parse().ok().or_else(in_utc).map(Timestamp::as_millisecond)
-            }
-            _ => None,
+        let (value, schema) = field(record, name)?;
+        let time = match schema.and_then(Meaning::of_plain) {
+            Some(meaning) => meaning.read(value).ok().and_then(|exact| to_millis(exact.epoch_nanos()?)),
+            None => plain_time(value),
         };
         time.ok_or_else(|| {
-            DataError(format!("the field {name} must be a timestamp, milliseconds or a time in ISO 8601"))
+            DataError(format!(
+                "the field {name} must be a finite timestamp, milliseconds or a time in ISO 8601"
+            ))
         })
     }
+}
+
+fn plain_time(value: &Value) -> Option<i64> {
+    match value {
+        Value::Timestamp(millis) | Value::Int64(millis) => Some(*millis),
+        Value::Int32(millis) => Some((*millis).into()),
+        Value::Float64(millis) if millis.is_finite() => Some(*millis as i64),
+        Value::Date(days) => Some(i64::from(*days) * 24 * HOUR),
+        Value::String(text) => {
+            iso::parse_any_timestamp(text).and_then(to_millis).or_else(|| text.parse().ok())
+        }
+        _ => None,
+    }
+}
+
+fn to_millis(nanos: i128) -> Option<i64> {
+    nanos.div_euclid(Unit::Millis.nanos()).try_into().ok()
 }

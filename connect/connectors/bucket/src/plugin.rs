@@ -1,7 +1,7 @@
 //! The four classes.
 
 use crate::{
-    config::{Config, folders},
+    config::{Config, folders, warnings},
     keys,
     location::Service,
     store::within,
@@ -48,7 +48,7 @@ impl Plugin for BucketSink {
     }
 
     fn check(&self, settings: &Settings) -> Vec<Problem> {
-        Config::new(self.service, settings).err().unwrap_or_default()
+        [Config::new(self.service, settings).err().unwrap_or_default(), warnings(settings)].concat()
     }
 
     fn java_only(&self, settings: &Settings) -> Vec<Problem> {
@@ -57,6 +57,9 @@ impl Plugin for BucketSink {
         }
         let mut problems = settings.java_features(&[keys::REFUSED, keys::JAVA_ONLY].concat());
         problems.extend(settings.foreign_classes(keys::CLASSES, "io.confluent."));
+        if settings.given(&keys::EXTRACTOR).is_some_and(|class| class.starts_with("io.confluent.")) {
+            problems.push(Problem::needs_java(keys::EXTRACTOR.name));
+        }
         let provider = settings.text(&keys::S3_PROVIDER);
         if !provider.is_empty()
             && !provider.contains(".Default")

@@ -1,6 +1,25 @@
 //! A value in another version of its schema.
 
-use klamm_connect_core::{Kind, SchemaRef, Struct, Value};
+use klamm_connect_core::{Kind, Schema, SchemaRef, Struct, Value, logical::Meaning};
+
+/// Returns false if a value would mean something else in `target`, such as microseconds in a field of milliseconds.
+/// Parameters have the symbols of an enum, so `target` must have them all.
+pub fn keeps_meaning(own: &Schema, target: &Schema) -> bool {
+    let keeps_parts = match (&own.kind, &target.kind) {
+        (Kind::Struct(fields), Kind::Struct(others)) => fields.iter().all(|field| {
+            target.position(&field.name).is_none_or(|at| keeps_meaning(&field.schema, &others[at].schema))
+        }),
+        (Kind::Array(item), Kind::Array(other)) => keeps_meaning(item, other),
+        (Kind::Map(key, value), Kind::Map(other_key, other_value)) => {
+            keeps_meaning(key, other_key) && keeps_meaning(value, other_value)
+        }
+        (Kind::String, _) => {
+            own.name == target.name && own.parameters.keys().all(|name| target.parameters.contains_key(name))
+        }
+        _ => true,
+    };
+    keeps_parts && Meaning::of(own) == Meaning::of(target)
+}
 
 /// Drops the fields that `target` lacks, fills in defaults and widens numbers. `None` if that is not enough.
 pub fn project(value: &Value, target: &SchemaRef) -> Option<Value> {

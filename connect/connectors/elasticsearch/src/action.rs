@@ -2,8 +2,10 @@
 
 use crate::{
     config::{Config, Id, Tombstones},
-    document,
+    document::{self, Writer},
+    index::Index,
 };
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use klamm_connect_api::SinkRecord;
 use klamm_connect_core::{DataError, Record, Value};
 use serde::Serialize;
@@ -25,6 +27,8 @@ pub struct Action {
     pub operation: Operation,
     pub index: String,
     pub id: Option<String>,
+    /// The id ends in a hash of the document.
+    pub is_renamed: bool,
     pub lines: Vec<u8>,
 }
 
@@ -52,7 +56,12 @@ impl From<DataError> for Refusal {
 
 impl Action {
     /// `None` if the record needs no action.
-    pub fn new(config: &Config, position: usize, sink_record: &SinkRecord) -> Result<Option<Self>, Refusal> {
+    pub fn new(
+        config: &Config,
+        target: &Index,
+        position: usize,
+        sink_record: &SinkRecord,
+    ) -> Result<Option<Self>, Refusal> {
         let SinkRecord { record, origin } = sink_record;
         let (data, kind) = (&record.value, config.id(&record.topic));
         let operation = match (data.value.is_null(), config.tombstones) {
@@ -65,7 +74,11 @@ impl Action {
         };
         let id = match kind {
             Id::Key => Some(key_text(&record.key.value)?),
-            Id::Offset => Some(format!("{}+{}+{}", origin.partition.0, origin.partition.1, origin.offset)),
+            Id::Offset => {
+                let topic =
+                    if target.has_routed_ids == Some(true) { &record.topic } else { &origin.partition.0 };
+                Some(format!("{topic}+{}+{}", origin.partition.1, origin.offset))
+            }
             Id::Generated => None,
         };
         // An update counts versions itself, so its deletes must not name one.
@@ -87,21 +100,35 @@ impl Action {
         if operation != Operation::Delete {
             let (before, after) =
                 if config.upsert { ("{\"doc_as_upsert\":true,\"doc\":", "}\n") } else { ("", "\n") };
-            let own_time = record.timestamp.map(Value::Timestamp);
-            let time = config
-                .is_stream
-                .then(|| document::stream_time(&data.value, &config.time_fields).or(own_time.as_ref()));
+            let time = if config.is_stream {
+                document::stream_time(data, &config.time_fields)?.or(record.timestamp.map(Value::Timestamp))
+            } else {
+                None
+            };
+
             lines.extend_from_slice(before.as_bytes());
-            document::write(
-                &data.value,
-                data.schema.as_deref(),
-                config.compact_maps,
-                time.flatten(),
-                &mut lines,
-            )?;
+            let mut writer = Writer { compact_maps: config.compact_maps, out: &mut lines };
+            writer.document(data, &target.mapping, time.as_ref())?;
             lines.extend_from_slice(after.as_bytes());
         }
-        Ok(Some(Self { position, operation, index, id, lines }))
+        Ok(Some(Self { position, operation, index, id, is_renamed: false, lines }))
+    }
+
+    pub fn document(&self) -> &[u8] {
+        self.lines.splitn(2, |byte| *byte == b'\n').nth(1).unwrap_or_default()
+    }
+
+    /// Gives the document of a data stream a second id. A repetition of the record arrives at the same one.
+    pub fn renamed(self) -> Self {
+        let hash = ring::digest::digest(&ring::digest::SHA256, self.document());
+        let id = self
+            .id
+            .as_ref()
+            .map(|id| format!("{id}+{}", BASE64_URL_SAFE_NO_PAD.encode(&hash.as_ref()[..12])));
+
+        let head = serde_json::json!({"create": {"_index": self.index, "_id": id}});
+        let lines = [format!("{head}\n").as_bytes(), self.document()].concat();
+        Self { id, is_renamed: true, lines, ..self }
     }
 }
 
@@ -157,7 +184,12 @@ mod tests {
             record,
             origin: Origin { partition: ("read".into(), 1), offset: 7, ..Origin::default() },
         };
-        match Action::new(&Config::new(Family::Confluent, &settings).ok().unwrap(), 0, &record) {
+        match Action::new(
+            &Config::new(Family::Confluent, &settings).ok().unwrap(),
+            &Index::default(),
+            0,
+            &record,
+        ) {
             Ok(action) => action.map(|action| String::from_utf8(action.lines).unwrap()).unwrap_or_default(),
             Err(Refusal::Tombstone) => "tombstone".to_owned(),
             Err(Refusal::Invalid(error)) => error.0,

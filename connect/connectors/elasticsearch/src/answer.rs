@@ -20,13 +20,34 @@ pub struct Item {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Outcome {
     Done,
-    /// The document has this version or a higher one.
-    Outdated,
+    /// The document exists, with this version or a higher one.
+    Outdated(Conflict),
+    /// Another record has the id in a data stream.
+    Taken,
+    /// The version of the document is no offset of the record's partition.
+    Foreign,
     Later(String),
+    /// An error of the server that is not known to pass.
+    Unexplained(String),
     /// It follows an action for the same document that is repeated.
     Again,
     Malformed(String),
     Forbidden(String),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Conflict {
+    /// In a data stream, the index that has the document.
+    pub index: String,
+    pub version: Option<i64>,
+}
+
+impl Conflict {
+    fn of(error: &serde_json::Value) -> Self {
+        let rest = error["reason"].as_str().and_then(|reason| reason.rsplit_once("current version ["));
+        let version = rest.and_then(|(_, rest)| rest.split(']').next()?.parse().ok());
+        Self { index: error["index"].as_str().unwrap_or_default().to_owned(), version }
+    }
 }
 
 /// The type and the reason of an error of the server.
@@ -52,7 +73,8 @@ pub fn is_passing(error: &serde_json::Value) -> bool {
 
 /// These errors have the status 400, but hit every document of the index. As malformed documents, all would be skipped.
 fn is_wrong_index(error: &serde_json::Value) -> bool {
-    const REASONS: [&str; 3] = [
+    const REASONS: [&str; 4] = [
+        "pipeline with id",
         "only write ops with an op_type of create",
         "no write index is defined",
         "number of documents in the",
@@ -63,12 +85,31 @@ fn is_wrong_index(error: &serde_json::Value) -> bool {
         || (kind == "illegal_argument_exception" && REASONS.iter().any(|start| reason.starts_with(*start)))
 }
 
+/// The server has the status 500 for each exception without one of its own, so only the type tells its cause.
+fn internal_error(error: &serde_json::Value, cause: String) -> Outcome {
+    const OF_DOCUMENTS: [&str; 3] = ["processor", "script", "pars"];
+    const OF_NODES: [&str; 7] = ["node", "transport", "shard", "closed", "timeout", "i_o", "engine"];
+
+    let errors = std::iter::successors(Some(error), |error| error.get("caused_by"));
+    let kinds: String = errors.filter_map(|error| error["type"].as_str()).collect();
+    if OF_NODES.iter().any(|word| kinds.contains(word)) {
+        Outcome::Later(cause)
+    } else if OF_DOCUMENTS.iter().any(|word| kinds.contains(word))
+        || !error["header"]["processor_type"].is_null()
+    {
+        Outcome::Malformed(cause)
+    } else {
+        Outcome::Unexplained(cause)
+    }
+}
+
 fn outcome(operation: Operation, item: &Item) -> Outcome {
     let cause = || format!("{} {}", item.status, describe(&item.error));
     match (item.status, operation) {
         (200..=299, _) | (404, Operation::Delete) => Outcome::Done,
-        (409, Operation::Update) | (408 | 429 | 500.., _) => Outcome::Later(cause()),
-        (409, _) => Outcome::Outdated,
+        (500, _) => internal_error(&item.error, cause()),
+        (409, Operation::Update) | (408 | 429 | 501.., _) => Outcome::Later(cause()),
+        (409, _) => Outcome::Outdated(Conflict::of(&item.error)),
         _ if is_passing(&item.error) => Outcome::Later(cause()),
         (400 | 413, _) if !is_wrong_index(&item.error) => Outcome::Malformed(cause()),
         _ => Outcome::Forbidden(cause()),
@@ -83,7 +124,7 @@ pub fn outcomes<'a>(actions: impl Iterator<Item = &'a Action>, answer: &BulkAnsw
         let outcome = item.values().next().map_or_else(no_status, |item| outcome(action.operation, item));
         let Some(id) = &action.id else { return outcome };
         match outcome {
-            Outcome::Later(_) => drop(repeated.insert((&action.index, id))),
+            Outcome::Later(_) | Outcome::Unexplained(_) => drop(repeated.insert((&action.index, id))),
             Outcome::Done if repeated.contains(&(&action.index, id)) => return Outcome::Again,
             _ => {}
         }
@@ -111,6 +152,9 @@ mod tests {
             (Index, "g", 403, "cluster_block_exception", "Later"),
             (Index, "h", 403, "security_exception", "Forbidden"),
             (Index, "i", 404, "index_not_found_exception", "Forbidden"),
+            (Index, "k", 500, "fail_processor_exception", "Malformed"),
+            (Index, "l", 500, "node_closed_exception", "Later"),
+            (Index, "m", 500, "null_pointer_exception", "Unexplained"),
             (Index, "j", 400, "invalid_index_name_exception", "Forbidden"),
         ];
         let actions = cases.map(|(operation, id, ..)| Action {
@@ -118,6 +162,7 @@ mod tests {
             operation,
             index: "t".to_owned(),
             id: Some(id.to_owned()),
+            is_renamed: false,
             lines: Vec::new(),
         });
         let items =
@@ -136,6 +181,7 @@ mod tests {
             ("validation_exception", "[1000]/[1000] maximum normal shards open;", "Later"),
             ("mapper_parsing_exception", "Preview of field's value: 'shards open'", "Malformed"),
             (argument, "only write ops with an op_type of create are allowed in data streams", "Forbidden"),
+            (argument, "pipeline with id [p] does not exist", "Forbidden"),
             (argument, "no write index is defined for alias [a]", "Forbidden"),
             (argument, "Number of documents in the shard cannot exceed [2147483519]", "Forbidden"),
             (argument, "mapper [n] cannot be changed from type [long] to [text]", "Malformed"),

@@ -82,6 +82,10 @@ impl Client {
         self.send(Method::PUT, path, body).await
     }
 
+    pub async fn post(&mut self, path: &[&str], body: &serde_json::Value) -> Result<Reply> {
+        self.send(Method::POST, path, Some(("application/json", body.to_string().into_bytes()))).await
+    }
+
     pub async fn bulk(&mut self, lines: Vec<u8>) -> Result<Reply> {
         self.send(Method::POST, &["_bulk"], Some(("application/x-ndjson", lines))).await
     }
@@ -124,6 +128,14 @@ impl Reply {
     /// Null unless the body is JSON.
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
+    }
+
+    /// Null for an index that does not exist, and for a user who may only write.
+    pub fn json_if_readable(self) -> Result<serde_json::Value> {
+        if matches!(self.status, 403 | 404) {
+            return Ok(serde_json::Value::Null);
+        }
+        Ok(self.success()?.json())
     }
 
     pub fn cause(&self) -> String {

@@ -52,6 +52,8 @@ impl Topics {
 
 pub struct Config {
     pub is_stream: bool,
+    /// A router begins a new index for each day or month.
+    pub has_dated_names: bool,
     pub upsert: bool,
     pub compact_maps: bool,
     pub tombstones: Tombstones,
@@ -81,6 +83,11 @@ impl Config {
             settings.0.get("errors.tolerance").is_some_and(|value| value.trim().eq_ignore_ascii_case("all"));
         let config = Self {
             is_stream: stream.is_some() || settings.choice(&keys::RESOURCE_USAGE).ends_with("DATASTREAM"),
+            has_dated_names: settings
+                .below("transforms.")
+                .0
+                .values()
+                .any(|value| value.contains("TimestampRouter")),
             upsert: settings.choice(method) == "upsert",
             compact_maps: settings.flag(&keys::COMPACT_MAPS),
             tombstones: match settings.choice(nulls) {

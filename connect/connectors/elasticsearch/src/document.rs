@@ -1,161 +1,197 @@
-//! A value as a document, and a schema as the mapping of such documents. They differ from JsonConverter's JSON: a
-//! decimal is a number, and a date has milliseconds, which is how a `date` field reads a number.
+//! A value as a document. It differs from JsonConverter's JSON: a decimal is a number, and a date has milliseconds,
+//! which is how a `date` field reads a number.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use klamm_connect_core::{DataError, Kind, Logical, Schema, Value};
-use serde::{
-    Serialize, Serializer,
-    ser::{Error, SerializeMap},
+use klamm_connect_core::{
+    Data, DataError, Kind, Schema, Value, java,
+    logical::{Exact, Meaning, Unit, iso},
 };
-use serde_json::json;
+use serde::Serialize;
+use serde_json::Value as Json;
 
-const DAY_MS: i64 = 86_400_000;
-const TIME_FIELD: &str = "@timestamp";
+pub const TIME_FIELD: &str = "@timestamp";
 
 #[derive(Clone, Copy)]
-struct Json<'a> {
+struct Node<'a> {
     value: &'a Value,
     schema: Option<&'a Schema>,
-    compact_maps: bool,
-    /// It becomes the field `@timestamp`.
-    time: Option<&'a Value>,
+    /// What the index says about this field, or null.
+    mapping: &'a Json,
 }
 
-#[derive(Serialize)]
-struct Entry<'a> {
-    key: Json<'a>,
-    value: Json<'a>,
+pub struct Writer<'a> {
+    pub compact_maps: bool,
+    pub out: &'a mut Vec<u8>,
 }
 
-pub fn write(
-    value: &Value,
-    schema: Option<&Schema>,
-    compact_maps: bool,
-    time: Option<&Value>,
-    out: &mut Vec<u8>,
-) -> Result<(), DataError> {
-    let json = Json { value, schema, compact_maps, time };
-    if !json.is_object() {
-        return Err(DataError(
-            "a document needs fields, and the value has none. Use JsonConverter for JSON, or the transformation \
-             HoistField."
-                .to_owned(),
-        ));
-    }
-    serde_json::to_writer(out, &json).map_err(|error| DataError(error.to_string()))
-}
-
-pub fn stream_time<'a>(value: &'a Value, fields: &[String]) -> Option<&'a Value> {
-    fields
-        .iter()
-        .map(String::as_str)
-        .chain([TIME_FIELD])
-        .find_map(|name| value.field(name).filter(|v| !v.is_null()))
-}
-
-impl<'a> Json<'a> {
-    fn inner(self, value: &'a Value, schema: Option<&'a Schema>) -> Self {
-        Self { value, schema, time: None, ..self }
-    }
-
-    fn is_object(self) -> bool {
-        match (self.value, self.schema.map(|schema| &schema.kind)) {
-            (Value::Struct(_), _) => true,
-            (Value::Map(_), Some(Kind::Map(keys, _))) => self.compact_maps && keys.kind == Kind::String,
-            (Value::Map(entries), _) => entries.iter().all(|(key, _)| matches!(key, Value::String(_))),
-            _ => false,
-        }
-    }
-
-    fn object<S: Serializer>(
-        self,
-        fields: impl Iterator<Item = (&'a str, Self)>,
-        to: S,
-    ) -> Result<S::Ok, S::Error> {
-        let mut object = to.serialize_map(None)?;
-        for (name, value) in fields.filter(|(name, _)| self.time.is_none() || *name != TIME_FIELD) {
-            object.serialize_entry(name, &value)?;
-        }
-        if let Some(time) = self.time {
-            object.serialize_entry(TIME_FIELD, &self.inner(time, None))?;
-        }
-        object.end()
-    }
-}
-
-impl Serialize for Json<'_> {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let (keys, values) = match self.schema.map(|schema| &schema.kind) {
-            Some(Kind::Map(keys, values)) => (Some(&**keys), Some(&**values)),
-            Some(Kind::Array(elements)) => (None, Some(&**elements)),
-            _ => (None, None),
+impl Writer<'_> {
+    /// `time` becomes the field `@timestamp`.
+    pub fn document(&mut self, data: &Data, mapping: &Json, time: Option<&Value>) -> Result<(), DataError> {
+        let root = Node { value: &data.value, schema: data.schema.as_deref(), mapping };
+        let Some(mut members) = root.members(self.compact_maps) else {
+            return Err(DataError(
+                "a document needs fields, and the value has none. Use JsonConverter for JSON, or the transformation \
+                 HoistField."
+                    .to_owned(),
+            ));
         };
-        let not_finite = || S::Error::custom("a document cannot have NaN or an infinite number");
-        match self.value {
-            Value::Null => to.serialize_unit(),
-            Value::Boolean(flag) => to.serialize_bool(*flag),
-            Value::Int8(number) => to.serialize_i8(*number),
-            Value::Int16(number) => to.serialize_i16(*number),
-            Value::Int32(number) | Value::Time(number) => to.serialize_i32(*number),
-            Value::Int64(number) | Value::Timestamp(number) => to.serialize_i64(*number),
-            Value::Date(days) => to.serialize_i64(i64::from(*days) * DAY_MS),
-            Value::Float32(number) if number.is_finite() => to.serialize_f32(*number),
-            Value::Float64(number) if number.is_finite() => to.serialize_f64(*number),
-            Value::Float32(_) | Value::Float64(_) => Err(not_finite()),
+
+        if let Some(time) = time {
+            members.retain(|(name, _)| *name != TIME_FIELD);
+            members.push(root.member(TIME_FIELD, time, None));
+        }
+        self.object(&members)
+    }
+
+    fn value(&mut self, node: Node) -> Result<(), DataError> {
+        if let Some(value) = node.logical()? {
+            return self.value(Node { value: &value, schema: None, ..node });
+        }
+        if let Some(members) = node.members(self.compact_maps) {
+            return self.object(&members);
+        }
+
+        let (keys, values) = node.inner_schemas();
+        match node.value {
+            Value::Null => self.scalar(()),
+            Value::Boolean(flag) => self.scalar(flag),
+            Value::Int8(number) => self.scalar(number),
+            Value::Int16(number) => self.scalar(number),
+            Value::Int32(number) | Value::Time(number) => self.scalar(number),
+            Value::Int64(number) | Value::Timestamp(number) => self.scalar(number),
+            Value::Date(days) => self.scalar(i64::from(*days) * java::DAY_MILLIS),
+            Value::Float32(number) if number.is_finite() => self.scalar(number),
+            Value::Float64(number) if number.is_finite() => self.scalar(number),
+            Value::Float32(_) | Value::Float64(_) => {
+                Err(DataError("a document cannot have NaN or an infinite number".to_owned()))
+            }
             Value::Decimal(number) => {
-                let number =
-                    number.to_scientific_notation().parse::<f64>().ok().filter(|number| number.is_finite());
-                to.serialize_f64(number.ok_or_else(not_finite)?)
+                self.out.extend(java::decimal(number).bytes());
+                // Without the point a server would infer `long`, which later values may exceed.
+                if node.schema.is_some() && number.fractional_digit_count() == 0 {
+                    self.out.extend(b".0");
+                }
+                Ok(())
             }
-            Value::String(text) => to.serialize_str(text),
-            Value::Bytes(bytes) => to.serialize_str(&BASE64_STANDARD.encode(bytes)),
-            Value::Array(items) => to.collect_seq(items.iter().map(|item| self.inner(item, values))),
-            Value::Struct(fields) => self.object(
-                fields.iter().map(|(field, v)| (field.name.as_str(), self.inner(v, Some(&field.schema)))),
-                to,
+            Value::String(text) => self.scalar(text),
+            Value::Bytes(bytes) => self.scalar(BASE64_STANDARD.encode(bytes)),
+            Value::Array(items) => {
+                self.list(b"[]", items, |this, value| this.value(Node { value, schema: values, ..node }))
+            }
+            Value::Map(entries) => self.list(b"[]", entries, |this, (key, value)| {
+                this.object(&[node.member("key", key, keys), node.member("value", value, values)])
+            }),
+            Value::Struct(_) => unreachable!("a struct has members"),
+        }
+    }
+
+    fn object(&mut self, members: &[(&str, Node)]) -> Result<(), DataError> {
+        self.list(b"{}", members, |this, (name, node)| {
+            this.scalar(name)?;
+            this.out.push(b':');
+            this.value(*node).map_err(|error| DataError(format!("field {name}: {error}")))
+        })
+    }
+
+    fn list<T>(
+        &mut self,
+        brackets: &[u8; 2],
+        items: &[T],
+        write: impl Fn(&mut Self, &T) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
+        self.out.push(brackets[0]);
+        for (position, item) in items.iter().enumerate() {
+            if position > 0 {
+                self.out.push(b',');
+            }
+            write(self, item)?;
+        }
+        self.out.push(brackets[1]);
+        Ok(())
+    }
+
+    fn scalar(&mut self, value: impl Serialize) -> Result<(), DataError> {
+        serde_json::to_writer(&mut *self.out, &value).map_err(|error| DataError(error.to_string()))
+    }
+}
+
+impl<'a> Node<'a> {
+    fn member(self, name: &'a str, value: &'a Value, schema: Option<&'a Schema>) -> (&'a str, Self) {
+        // The server reads the dots of a name, such as those of Flatten, as a path.
+        let mapping = name.split('.').fold(self.mapping, |outer, part| &outer["properties"][part]);
+        (name, Self { value, schema, mapping })
+    }
+
+    /// Returns `None` for a value that is no object.
+    fn members(self, compact_maps: bool) -> Option<Vec<(&'a str, Self)>> {
+        let (keys, values) = self.inner_schemas();
+        match self.value {
+            Value::Struct(fields) => Some(
+                fields
+                    .iter()
+                    .map(|(field, value)| self.member(&field.name, value, Some(&field.schema)))
+                    .collect(),
             ),
-            Value::Map(entries) if self.is_object() => {
-                let fields = entries.iter().map(|(key, value)| match key {
-                    Value::String(name) => (name.as_str(), self.inner(value, values)),
-                    _ => ("null", self.inner(value, values)),
+            Value::Map(entries) if keys.is_none_or(|keys| compact_maps && keys.kind == Kind::String) => {
+                let members = entries.iter().map(|(key, value)| match key {
+                    Value::String(name) => Some(self.member(name, value, values)),
+                    _ => keys.map(|_| self.member("null", value, values)),
                 });
-                self.object(fields, to)
+                members.collect()
             }
-            Value::Map(entries) => {
-                to.collect_seq(entries.iter().map(|(key, value)| Entry {
-                    key: self.inner(key, keys),
-                    value: self.inner(value, values),
-                }))
+            _ => None,
+        }
+    }
+
+    /// Those of the keys and of the values or items.
+    fn inner_schemas(self) -> (Option<&'a Schema>, Option<&'a Schema>) {
+        match self.schema.map(|schema| &schema.kind) {
+            Some(Kind::Map(keys, values)) => (Some(keys), Some(values)),
+            Some(Kind::Array(items)) => (None, Some(items)),
+            _ => (None, None),
+        }
+    }
+
+    /// Converts a value of Debezium for a field that has its meaning. A `format` says how the user reads the plain one.
+    fn logical(self) -> Result<Option<Value>, DataError> {
+        let Some(meaning) = self.schema.and_then(Meaning::of_plain) else { return Ok(None) };
+
+        match self.mapping["type"].as_str() {
+            Some("date" | "date_nanos") if self.mapping["format"].is_null() => to_date(meaning, self.value),
+            Some("double" | "float" | "scaled_float" | "keyword") if meaning == Meaning::VariableDecimal => {
+                let Exact::Decimal(number) = meaning.read(self.value)? else { return Ok(None) };
+                Ok(Some(Value::Decimal(number)))
             }
+            _ => Ok(None),
         }
     }
 }
 
-pub fn mapping(schema: &Schema, compact_maps: bool) -> serde_json::Value {
-    let inner = |schema: &Schema| mapping(schema, compact_maps);
-    let name = match (schema.logical(), &schema.kind) {
-        (Some(Logical::Decimal { .. }), _) | (None, Kind::Float64) => "double",
-        (Some(_), _) => "date",
-        (_, Kind::Boolean) => "boolean",
-        (_, Kind::Int8) => "byte",
-        (_, Kind::Int16) => "short",
-        (_, Kind::Int32) => "integer",
-        (_, Kind::Int64) => "long",
-        (_, Kind::Float32) => "float",
-        (_, Kind::Bytes) => "binary",
-        (_, Kind::String) => {
-            return json!({"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}});
-        }
-        (_, Kind::Array(elements)) => return inner(elements),
-        (_, Kind::Map(keys, _)) if compact_maps && keys.kind == Kind::String => "object",
-        (_, Kind::Map(keys, values)) => {
-            return json!({"properties": {"key": inner(keys), "value": inner(values)}});
-        }
-        (_, Kind::Struct(fields)) => {
-            let fields: serde_json::Map<_, _> =
-                fields.iter().map(|f| (f.name.clone(), inner(&f.schema))).collect();
-            return json!({"properties": fields});
-        }
+/// Returns `None` if a `date` field reads the plain value correctly: milliseconds, or a timestamp in ISO 8601.
+fn to_date(meaning: Meaning, value: &Value) -> Result<Option<Value>, DataError> {
+    let is_plain = matches!(value, Value::String(_)) || meaning == Meaning::LocalTimestamp(Unit::Millis);
+
+    let text = match meaning.read(value)? {
+        Exact::Date(days) => iso::format_date(days.into()),
+        Exact::Timestamp(nanos) if !is_plain => iso::format_timestamp(nanos, 'T') + "Z",
+        Exact::Infinity if !is_plain => "infinity".to_owned(),
+        Exact::MinusInfinity if !is_plain => "-infinity".to_owned(),
+        _ => return Ok(None),
     };
-    json!({"type": name})
+    Ok(Some(Value::String(text)))
+}
+
+/// Returns the first of these fields that has a value, or else the record's own `@timestamp`.
+pub fn stream_time(data: &Data, fields: &[String]) -> Result<Option<Value>, DataError> {
+    for name in fields.iter().map(String::as_str).chain([TIME_FIELD]) {
+        let Some(value) = data.value.field(name).filter(|value| !value.is_null()) else { continue };
+        let field = data.schema.iter().flat_map(|schema| schema.fields()).find(|field| field.name == name);
+
+        let date = match field.and_then(|field| Meaning::of_plain(&field.schema)) {
+            Some(meaning) => to_date(meaning, value)?,
+            None => None,
+        };
+        return Ok(date.or_else(|| Some(value.clone())));
+    }
+    Ok(None)
 }

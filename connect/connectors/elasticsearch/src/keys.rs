@@ -120,6 +120,7 @@ pub const ID_STRATEGY: Key = Key::new(
     "topic.partition.offset",
     "The id with `key.ignore=true`. With `none` the server chooses it, and a retry can double documents.",
 );
+pub const CONFLICTS: Key = no_effect("behavior.on.version.conflict");
 pub const STREAM_ENABLED: Key =
     Key::new("data.stream.enabled", Type::Boolean, "false", "Records go to a data stream.");
 pub const STREAM_PREFIX: Key =
@@ -168,11 +169,5 @@ pub const CONFLUENT: &[Key] = with_common![
     no_effect("max.connection.idle.time.ms"),
     no_effect("max.external.resource.mappings"),
 ];
-pub const AIVEN: &[Key] = with_common![
-    AIVEN_NULLS,
-    AIVEN_METHOD,
-    ID_STRATEGY,
-    STREAM_ENABLED,
-    STREAM_PREFIX,
-    no_effect("behavior.on.version.conflict"),
-];
+pub const AIVEN: &[Key] =
+    with_common![AIVEN_NULLS, AIVEN_METHOD, ID_STRATEGY, STREAM_ENABLED, STREAM_PREFIX, CONFLICTS,];

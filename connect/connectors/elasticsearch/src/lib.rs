@@ -4,10 +4,13 @@ mod action;
 mod answer;
 mod client;
 mod config;
+mod conflict;
 mod document;
 mod index;
 mod keys;
+mod mapping;
 mod plugin;
+mod routing;
 mod task;
 
 pub use plugin::plugins;

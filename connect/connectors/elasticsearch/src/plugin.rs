@@ -54,6 +54,11 @@ impl Plugin for IndexSink {
             problems
                 .push(Problem::warning(keys::USER.name, "and connection.password take effect only together"));
         }
+        if ["fail", "report"].contains(&settings.text(&keys::CONFLICTS).to_lowercase().as_str()) {
+            let why =
+                "has no effect: a repeated record is no error, and a version from another partition is one";
+            problems.push(Problem::warning(keys::CONFLICTS.name, why));
+        }
         problems
     }
 
@@ -96,12 +101,12 @@ impl Plugin for IndexSink {
         problems
     }
 
-    async fn start(&self, settings: &Settings, _context: &Context) -> Result<Task> {
+    async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let config = Config::new(self.family, settings).map_err(|problems| {
             Error::Fatal(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("; "))
         })?;
         let client = Client::new(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
-        Ok(Task::Sink(Box::new(IndexTask::new(config, client, settings))))
+        Ok(Task::Sink(Box::new(IndexTask::new(config, client, settings, context.cluster.clone()))))
     }
 }
 

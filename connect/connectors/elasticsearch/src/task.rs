@@ -4,29 +4,36 @@ use crate::{
     action::{Action, Refusal},
     answer::{BulkAnswer, Outcome, outcomes},
     client::Client,
-    config::{Bad, Config},
-    index, keys,
+    config::{Bad, Config, Id},
+    conflict,
+    index::{self, Index},
+    keys, routing,
 };
 use async_trait::async_trait;
 use klamm_connect_api::{Error, Origin, Rejected, Result, SinkRecord, SinkTask};
 use klamm_connect_core::{DataError, Settings};
+use klamm_sdk::Cluster;
 use std::{
-    collections::{HashSet, VecDeque},
+    collections::{HashMap, VecDeque},
     time::Duration,
 };
 
 /// A router can give each day an index. The task forgets them all at this number.
 const KNOWN_INDICES: usize = 10_000;
+/// The task fails after so many requests in a row with an error that is not known to pass.
+const UNEXPLAINED_MAX: usize = 10;
 
 pub struct IndexTask {
     config: Config,
+    settings: Settings,
+    cluster: Cluster,
     client: Client,
     most_actions: usize,
     most_bytes: usize,
     /// It halves when the server finds a request too large, and grows slowly.
     bytes: usize,
     backoff: Duration,
-    prepared: HashSet<String>,
+    prepared: HashMap<String, Index>,
     /// The rest of a `put` that has failed.
     unfinished: Option<Progress>,
 }
@@ -35,6 +42,7 @@ struct Progress {
     origins: Vec<Origin>,
     actions: VecDeque<Action>,
     rejected: Vec<Rejected>,
+    unexplained: usize,
 }
 
 impl Progress {
@@ -49,30 +57,39 @@ impl Progress {
 }
 
 impl IndexTask {
-    pub fn new(config: Config, client: Client, settings: &Settings) -> Self {
+    pub fn new(config: Config, client: Client, settings: &Settings, cluster: Cluster) -> Self {
         let most_bytes = usize::try_from(settings.number(&keys::BULK_BYTES)).unwrap_or(usize::MAX);
         Self {
             config,
+            settings: settings.clone(),
+            cluster,
             client,
             most_actions: settings.number(&keys::BATCH_SIZE) as usize,
             most_bytes,
             bytes: most_bytes,
             backoff: settings.millis(&keys::BACKOFF),
-            prepared: HashSet::new(),
+            prepared: HashMap::new(),
             unfinished: None,
         }
     }
 
     async fn begin(&mut self, records: &[SinkRecord]) -> Result<Progress> {
         let origins = records.iter().map(|record| record.origin.clone()).collect();
-        let mut progress = Progress { origins, actions: VecDeque::new(), rejected: Vec::new() };
+        let mut progress =
+            Progress { origins, actions: VecDeque::new(), rejected: Vec::new(), unexplained: 0 };
+        let unknown = Index::default();
         for (position, record) in records.iter().enumerate() {
-            match Action::new(&self.config, position, record) {
-                Ok(None) => {}
-                Ok(Some(action)) => {
-                    self.prepare(&action.index, record).await?;
-                    progress.actions.push_back(action);
+            // The action reports a bad name.
+            let target = match self.config.index(&record.record.topic) {
+                Ok(name) if !record.record.value.value.is_null() => {
+                    self.prepare(&name, record).await?;
+                    &self.prepared[&name]
                 }
+                _ => &unknown,
+            };
+
+            match Action::new(&self.config, target, position, record) {
+                Ok(action) => progress.actions.extend(action),
                 Err(Refusal::Invalid(reason)) => progress.refuse(self.config.invalid, position, reason),
                 Err(Refusal::Tombstone) => {
                     let reason = "the value is null. Set behavior.on.null.values to ignore or delete.";
@@ -83,14 +100,21 @@ impl IndexTask {
         Ok(progress)
     }
 
-    async fn prepare(&mut self, name: &str, SinkRecord { record, .. }: &SinkRecord) -> Result<()> {
-        if !record.value.value.is_null() && !self.prepared.contains(name) {
+    async fn prepare(&mut self, name: &str, SinkRecord { record, origin }: &SinkRecord) -> Result<()> {
+        if !self.prepared.contains_key(name) {
             let schema = record.value.schema.as_deref().filter(|_| self.config.uses_schema(&record.topic));
-            index::prepare(&mut self.client, &self.config, name, schema).await?;
+            let index = index::prepare(&mut self.client, &self.config, name, schema).await?;
             if self.prepared.len() >= KNOWN_INDICES {
                 self.prepared.clear();
             }
-            self.prepared.insert(name.to_owned());
+            self.prepared.insert(name.to_owned(), index);
+        }
+
+        let index = self.prepared.get_mut(name).expect("it has been inserted");
+        let is_renamed = record.topic != origin.partition.0;
+        if is_renamed && index.has_routed_ids.is_none() && self.config.id(&record.topic) == Id::Offset {
+            index.has_routed_ids =
+                Some(routing::has_routed_ids(&mut self.client, &self.settings, name, &record.topic).await?);
         }
         Ok(())
     }
@@ -126,19 +150,67 @@ impl IndexTask {
         let answer =
             answer.ok_or_else(|| Error::Retriable(format!("{}, but not as _bulk does", reply.cause())))?;
         self.bytes = self.bytes.saturating_add(self.bytes / 8 + 1024).min(self.most_bytes);
-        let outcomes = outcomes(progress.actions.iter(), &answer);
+        let mut outcomes = outcomes(progress.actions.iter(), &answer);
+        self.examine_conflicts(progress, &mut outcomes).await?;
         self.settle(progress, outcomes).await
     }
 
+    async fn examine_conflicts(&mut self, progress: &Progress, outcomes: &mut [Outcome]) -> Result<()> {
+        let mut positions = Vec::new();
+        let mut conflicts = Vec::new();
+        for (position, (action, outcome)) in progress.actions.iter().zip(&*outcomes).enumerate() {
+            if let Outcome::Outdated(conflict) = outcome
+                && !action.is_renamed
+            {
+                positions.push(position);
+                conflicts.push((action, conflict));
+            }
+        }
+        if conflicts.is_empty() || (!self.config.is_stream && self.config.version_header.is_some()) {
+            return Ok(());
+        }
+
+        let are_repeated = if self.config.is_stream {
+            conflict::are_stored(&mut self.client, &conflicts).await?
+        } else {
+            let versions: Vec<_> = conflicts
+                .iter()
+                .map(|(action, conflict)| (&progress.origins[action.position].partition, conflict.version))
+                .collect();
+            conflict::are_in_log(&self.cluster, &versions).await?
+        };
+        for (position, is_repeated) in positions.into_iter().zip(are_repeated) {
+            if !is_repeated {
+                outcomes[position] = if self.config.is_stream { Outcome::Taken } else { Outcome::Foreign };
+            }
+        }
+        Ok(())
+    }
+
     async fn settle(&self, progress: &mut Progress, outcomes: Vec<Outcome>) -> Result<()> {
+        let is_unexplained = outcomes.iter().any(|outcome| matches!(outcome, Outcome::Unexplained(_)));
+        progress.unexplained = if is_unexplained { progress.unexplained + 1 } else { 0 };
+
         let sent: Vec<_> = progress.actions.drain(..outcomes.len()).collect();
         let (count, mut repeated, mut cause, mut outdated) = (sent.len(), Vec::new(), None, 0_usize);
         for (action, outcome) in sent.into_iter().zip(outcomes) {
             match outcome {
                 Outcome::Done => {}
-                Outcome::Outdated => outdated += 1,
+                Outcome::Outdated(_) => outdated += 1,
+                Outcome::Taken => repeated.push(action.renamed()),
+                Outcome::Foreign => {
+                    let reason = format!(
+                        "the index {} has this key in a version beyond the end of its partition, as after the topic \
+                         was created again or got more partitions. Use a new index, or external.version.header.",
+                        action.index
+                    );
+                    progress.refuse(Bad::Reject, action.position, DataError(reason));
+                }
+                Outcome::Unexplained(reason) if progress.unexplained >= UNEXPLAINED_MAX => {
+                    return Err(Error::Fatal(format!("the index {} keeps answering {reason}", action.index)));
+                }
                 Outcome::Again => repeated.push(action),
-                Outcome::Later(reason) => {
+                Outcome::Later(reason) | Outcome::Unexplained(reason) => {
                     cause = Some(format!("the index {} answers {reason}", action.index));
                     repeated.push(action);
                 }

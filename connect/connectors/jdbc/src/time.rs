@@ -123,6 +123,10 @@ impl Zone {
         Offset::from_seconds(seconds).ok().map(|offset| Self(TimeZone::fixed(offset)))
     }
 
+    pub fn is_utc(&self) -> bool {
+        SEASONS.iter().all(|day| self.to_local(*day) == *day)
+    }
+
     /// Outside of jiff's years this and its inverse use UTC.
     pub fn to_local(&self, instant: i64) -> i64 {
         let second = Timestamp::from_second(instant.div_euclid(SECOND));

@@ -37,6 +37,14 @@ pub struct Column {
     pub cast: String,
 }
 
+impl Column {
+    /// A column with the type of the items of this array.
+    pub fn item(&self) -> Self {
+        let cast = self.cast.trim_end_matches("[]").to_owned();
+        Self { kind: SqlType::of_postgres(&cast, -1, false), cast, ..self.clone() }
+    }
+}
+
 /// Prefers the exact name to one in another case.
 pub fn find_column(columns: &[Column], name: &str) -> Option<usize> {
     let exact = columns.iter().position(|column| column.name == name);

@@ -77,8 +77,7 @@ impl From<sqlx::Error> for Failure {
                 Self::new(number.and_then(mysql_cause).unwrap_or_else(|| cause(&state)), answer.message())
             }
             sqlx::Error::Io(io) if io.to_string().contains("CaUsedAsEndEntity") => Self::other(
-                "the server's certificate is that of an authority, which the native worker cannot verify. Create \
-                 one with basicConstraints=CA:FALSE, or take Java's worker",
+                "the server's certificate is that of an authority, so name its file in sslrootcert of the URL",
             ),
             // A certificate is refused, or its file is missing.
             sqlx::Error::Io(io) if [InvalidData, NotFound].contains(&io.kind()) => {

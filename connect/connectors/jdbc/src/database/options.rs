@@ -1,6 +1,6 @@
 //! From the parameters of the JDBC drivers to those of sqlx.
 
-use super::{Address, Dialect, URL, parameters::server_options};
+use super::{Address, Dialect, URL, parameters::server_options, tunnel::Trust};
 use klamm_connect_core::Problem;
 use klamm_http::authorities;
 use sqlx::{
@@ -21,14 +21,40 @@ impl Address {
         }
     }
 
-    /// sqlx adds the system's authorities to a file, and they sign a certificate for the host of anybody.
+    /// Returns `None` unless the URL verifies the server, and else whether it checks the host's name.
+    fn checks_host(&self) -> Option<bool> {
+        match (self.dialect, self.mysql_ssl_mode(), self.postgres_ssl_mode()) {
+            (Dialect::MySql, Ok(MySqlSslMode::VerifyCa), _)
+            | (Dialect::Postgres, _, Ok(PgSslMode::VerifyCa)) => Some(false),
+            (Dialect::MySql, Ok(MySqlSslMode::VerifyIdentity), _)
+            | (Dialect::Postgres, _, Ok(PgSslMode::VerifyFull)) => Some(true),
+            _ => None,
+        }
+    }
+
+    /// Returns `None` if the URL does not verify, or takes the default authorities.
+    pub(super) fn trust(&self) -> Option<Trust> {
+        let checks_host = self.checks_host()?;
+        let certificates = self.tls_file("sslrootcert").or_else(|| match self.dialect {
+            Dialect::MySql => self.tls_file("serverSslCert"),
+            Dialect::Postgres => {
+                let usual = std::env::home_dir()?.join(".postgresql/root.crt");
+                usual.exists().then(|| usual.display().to_string())
+            }
+        })?;
+        Some(Trust { certificates, checks_host })
+    }
+
+    /// For PostgreSQL, a variable such as `PGSSLROOTCERT` is the default.
+    pub(super) fn tls_file(&self, name: &str) -> Option<String> {
+        let variable = std::env::var(format!("PG{}", name.to_uppercase())).ok();
+        self.parameter(name).map(str::to_owned).or(variable.filter(|_| self.dialect == Dialect::Postgres))
+    }
+
+    /// The system's authorities sign a certificate for the host of anybody.
     pub(super) fn check_trust(&self) -> Option<Problem> {
-        let ignores_host = match self.dialect {
-            Dialect::MySql => matches!(self.mysql_ssl_mode(), Ok(MySqlSslMode::VerifyCa)),
-            Dialect::Postgres => matches!(self.postgres_ssl_mode(), Ok(PgSslMode::VerifyCa)),
-        };
-        let why = "verify-ca also accepts any certificate from the system's authorities. Use verify-full.";
-        ignores_host.then(|| Problem::warning(URL.name, why))
+        let why = "verify-ca accepts any certificate from the system's authorities. Set sslrootcert, or verify-full.";
+        (self.checks_host() == Some(false) && self.trust().is_none()).then(|| Problem::warning(URL.name, why))
     }
 
     /// Users of PgBouncer set this parameter. Each transaction may then get another session.
@@ -61,13 +87,9 @@ impl Address {
         options = with(options, self.user.as_deref(), MySqlConnectOptions::username);
         options = with(options, self.password.as_deref(), MySqlConnectOptions::password);
         options = with(options, self.database.as_deref(), MySqlConnectOptions::database);
-        let authority = self.parameter("sslrootcert").or(self.parameter("serverSslCert"));
-        let verifies =
-            matches!(options.get_ssl_mode(), MySqlSslMode::VerifyCa | MySqlSslMode::VerifyIdentity);
-        if verifies && authority.is_none() {
+        if self.checks_host().is_some() && self.trust().is_none() {
             options = options.ssl_ca_from_pem(authorities::load_as_pem().into_bytes());
         }
-        options = with(options, authority, MySqlConnectOptions::ssl_ca);
         options = with(options, self.parameter("sslcert"), MySqlConnectOptions::ssl_client_cert);
         options = with(options, self.parameter("sslkey"), MySqlConnectOptions::ssl_client_key);
         Ok(options.disable_statement_logging())
@@ -85,13 +107,9 @@ impl Address {
         options = with(options, self.user.as_deref(), PgConnectOptions::username);
         options = with(options, self.password.as_deref(), PgConnectOptions::password);
         options = with(options, self.database.as_deref(), PgConnectOptions::database);
-        let authority = self.parameter("sslrootcert");
-        let verifies = matches!(options.get_ssl_mode(), PgSslMode::VerifyCa | PgSslMode::VerifyFull);
-        // sqlx has taken the file in the variable already.
-        if verifies && authority.is_none() && std::env::var_os("PGSSLROOTCERT").is_none() {
+        if self.checks_host().is_some() && self.trust().is_none() {
             options = options.ssl_root_cert_from_pem(authorities::load_as_pem().into_bytes());
         }
-        options = with(options, authority, PgConnectOptions::ssl_root_cert);
         options = with(options, self.parameter("sslcert"), PgConnectOptions::ssl_client_cert);
         options = with(options, self.parameter("sslkey"), PgConnectOptions::ssl_client_key);
         Ok(options.disable_statement_logging())

@@ -4,8 +4,9 @@ use super::{
     Address, Cause, Connection, Dialect, Failure, Statement,
     connection::{Link, Patience},
     parameters::set_variables,
+    tunnel::Tunnel,
 };
-use sqlx::ConnectOptions;
+use sqlx::{ConnectOptions, mysql::MySqlSslMode, postgres::PgSslMode};
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -68,19 +69,36 @@ impl Database {
     }
 }
 
-async fn connect(address: &Address, host: &str, port: u16, limit: Duration) -> Result<Connection, Failure> {
-    let timeout = address.timeout("connectTimeout").unwrap_or(CONNECT_TIMEOUT);
-    let mut patience = Patience { limit: timeout, is_exhausted: false };
-    let link = match address.dialect {
+async fn open_link(
+    address: &Address,
+    host: &str,
+    port: u16,
+    patience: &mut Patience,
+) -> Result<Link, Failure> {
+    let tunnel = Tunnel::new(address, host, port)?;
+
+    match address.dialect {
         Dialect::MySql => {
             let options = address.mysql_options(host, port).map_err(Failure::other)?;
-            Link::MySql(patience.wait(options.connect()).await?)
+            let Some(tunnel) = tunnel else { return patience.wait(options.connect()).await.map(Link::MySql) };
+            let options = options.socket(&tunnel.socket).ssl_mode(MySqlSslMode::Required);
+            patience.wait(Box::pin(tunnel.carry(options.connect()))).await.map(Link::MySql)
         }
         Dialect::Postgres => {
             let options = address.postgres_options(host, port).map_err(Failure::other)?;
-            Link::Postgres(patience.wait(options.connect()).await?)
+            let Some(tunnel) = tunnel else {
+                return patience.wait(options.connect()).await.map(Link::Postgres);
+            };
+            let options = options.socket(&tunnel.socket).ssl_mode(PgSslMode::Require);
+            patience.wait(Box::pin(tunnel.carry(options.connect()))).await.map(Link::Postgres)
         }
-    };
+    }
+}
+
+async fn connect(address: &Address, host: &str, port: u16, limit: Duration) -> Result<Connection, Failure> {
+    let timeout = address.timeout("connectTimeout").unwrap_or(CONNECT_TIMEOUT);
+    let mut patience = Patience { limit: timeout, is_exhausted: false };
+    let link = open_link(address, host, port, &mut patience).await?;
     let mut connection = Connection::new(link, address, patience);
     if address.dialect == Dialect::MySql {
         if let Some(zone) = address.session_zone() {

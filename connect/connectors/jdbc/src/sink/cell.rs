@@ -1,14 +1,15 @@
 //! From a value to the parameter for its column. PostgreSQL gets only text, which it parses by the column's type.
 
+use super::keys;
 use crate::{
-    database::{Dialect, Parameter, SqlType},
+    database::{Address, Dialect, Parameter, SqlType},
     rest::Rest,
     style::{Style, Times},
     time::{self, DAY},
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bigdecimal::{BigDecimal, RoundingMode};
-use klamm_connect_core::Value;
+use klamm_connect_core::{Settings, Value};
 use serde_json::Value as Json;
 
 pub struct Encoder {
@@ -19,6 +20,11 @@ pub struct Encoder {
 }
 
 impl Encoder {
+    pub fn new(settings: &Settings, address: &Address, style: Style) -> Self {
+        let has_zoned_dates = settings.choice(&keys::DATE_ZONE) == "DB_TIMEZONE";
+        Self { dialect: address.dialect, times: Times::of(settings, address, style), has_zoned_dates }
+    }
+
     pub fn parameter(&self, value: &Value, rest: Option<Rest>, target: SqlType) -> Result<Parameter, String> {
         // MySQL compares a number with a text as two floats, so a key must have the kind of its column.
         let is_typed = self.dialect == Dialect::MySql && !matches!(target, SqlType::Text | SqlType::Bytes);

@@ -1,6 +1,6 @@
 //! The statements that create and extend a table.
 
-use super::layout::Part;
+use super::{layout::Part, logical};
 use crate::{
     database::{Dialect, TableName},
     rest,
@@ -30,14 +30,22 @@ pub fn add_column(dialect: Dialect, table: &TableName, name: &str, part: &Part) 
 
 fn column(dialect: Dialect, name: &str, part: &Part) -> String {
     let origin = part.origin.as_deref().unwrap_or_default();
-    let kind = match dialect {
+    let kind = logical::column_type(dialect, &part.schema, part.is_key).unwrap_or_else(|| match dialect {
         Dialect::MySql => mysql_type(&part.schema, origin, part.is_key),
         Dialect::Postgres => postgres_type(&part.schema, origin),
-    };
+    });
     format!("{} {kind}", dialect.quote(name))
 }
 
 fn postgres_type(schema: &Schema, origin: &str) -> String {
+    // The catalog does not tell the width of the items of a BIT(n)[].
+    if let Kind::Array(item) = &schema.kind
+        && item.kind != Kind::Bytes
+        && let Some(name) = logical::column_type(Dialect::Postgres, item, false)
+    {
+        return format!("{name}[]");
+    }
+
     let name = match (schema.logical(), &schema.kind) {
         (Some(Logical::Decimal { .. }), _) => "NUMERIC",
         (Some(Logical::Date), _) if origin == rest::YEAR => "SMALLINT",

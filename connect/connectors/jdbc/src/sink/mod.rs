@@ -2,8 +2,10 @@
 
 mod cell;
 mod definition;
+mod doubt;
 mod keys;
 mod layout;
+mod logical;
 mod names;
 mod plan;
 mod statement;
@@ -69,9 +71,10 @@ impl Plugin for Sink {
         problems.unwrap_or_else(|failure| vec![failure.problem()])
     }
 
-    async fn start(&self, settings: &Settings, _: &Context) -> Result<Task> {
+    async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
-        Ok(Task::Sink(Box::new(task::Task::new(settings.clone(), address))))
+        let doubt = doubt::Doubt::of(settings, &address, context).await?;
+        Ok(Task::Sink(Box::new(task::Task::new(settings.clone(), address, doubt))))
     }
 }
 

@@ -2,8 +2,11 @@
 
 use super::{
     cell::Encoder,
-    definition, keys,
+    definition,
+    doubt::Doubt,
+    keys,
     layout::{self, Part},
+    logical,
     names::{find_table, fold},
     statement::{Action, Target},
 };
@@ -87,18 +90,34 @@ impl Plan {
             && same(&self.value_schema, &record.record.value.schema)
     }
 
-    pub fn row(&self, encoder: &Encoder, record: &SinkRecord) -> Result<Vec<Parameter>, String> {
+    pub fn row(
+        &self,
+        encoder: &Encoder,
+        doubt: Option<&Doubt>,
+        record: &SinkRecord,
+    ) -> Result<Vec<Parameter>, Failure> {
         let mut row = Vec::with_capacity(self.parts.len());
         for (part, column) in self.parts.iter().zip(&self.target.columns) {
             let value = part.value(record);
             let default = part.schema.default.as_ref().filter(|_| self.uses_defaults && value.is_null());
             let value = default.unwrap_or(&value);
             if part.is_key && value.is_null() {
-                return Err(format!("{} belongs to the primary key, and is null", part.name));
+                return Err(Failure::new(
+                    Cause::Row,
+                    format!("{} belongs to the primary key, and is null", part.name),
+                ));
             }
+            if let Some(doubt) = doubt {
+                doubt.check(value, column)?;
+            }
+
+            let bad = |why: String| Failure::new(Cause::Row, why).during(&part.name);
+            let converted = logical::convert(&encoder.times, &part.schema, value, column)
+                .map_err(|error| bad(error.0))?;
+            let value = converted.as_ref().unwrap_or(value);
             let parameter =
                 encoder.parameter(value, Rest::find(&record.record.headers, &part.name), column.kind);
-            row.push(parameter.map_err(|why| format!("{}: {why}", part.name))?);
+            row.push(parameter.map_err(bad)?);
         }
         Ok(row)
     }

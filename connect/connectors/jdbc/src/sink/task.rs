@@ -11,13 +11,14 @@
 
 use super::{
     cell::Encoder,
+    doubt::Doubt,
     keys,
     plan::Plan,
     statement::{Row, Target},
 };
 use crate::{
     database::{Address, Cause, Connection, Database, Dialect, Failure},
-    style::{Style, Times},
+    style::Style,
 };
 use klamm_connect_api::{Error, Rejected, Result, SinkRecord, SinkTask, async_trait};
 use klamm_connect_core::{DataError, Settings, common};
@@ -32,6 +33,7 @@ pub struct Task {
     settings: Settings,
     database: Database,
     encoder: Encoder,
+    doubt: Option<Doubt>,
     plans: HashMap<Arc<str>, Vec<Arc<Plan>>>,
     /// The bytes that the server accepts in a request. It closes the connection after more, which looks like an outage.
     largest_request: Option<usize>,
@@ -68,14 +70,13 @@ impl SinkTask for Task {
 }
 
 impl Task {
-    pub fn new(settings: Settings, address: Address) -> Self {
-        let times = Times::of(&settings, &address, Style::given(&settings).unwrap_or(Style::Java));
-        let has_zoned_dates = settings.choice(&keys::DATE_ZONE) == "DB_TIMEZONE";
-        let encoder = Encoder { dialect: address.dialect, times, has_zoned_dates };
+    pub fn new(settings: Settings, address: Address, doubt: Option<Doubt>) -> Self {
+        let encoder = Encoder::new(&settings, &address, Style::given(&settings).unwrap_or(Style::Java));
         Self {
             settings,
             database: Database::new(address),
             encoder,
+            doubt,
             plans: HashMap::new(),
             largest_request: None,
             changes: 0,
@@ -148,8 +149,9 @@ impl Task {
                 runs.push(Run { plan, rows: Vec::new() });
             }
             let run = runs.last_mut().expect("there is one for the plan");
-            match run.plan.row(&self.encoder, record).map(|cells| Row { index, cells }) {
-                Err(why) => rejects.add(index, why)?,
+            match run.plan.row(&self.encoder, self.doubt.as_ref(), record).map(|cells| Row { index, cells }) {
+                Err(Failure { cause: Cause::Row, message }) => rejects.add(index, message)?,
+                Err(failure) => return Err(failure),
                 Ok(row) if row.size() > largest => {
                     rejects.add(
                         index,
@@ -188,6 +190,9 @@ impl Task {
             if self.encoder.times.style == Style::Legacy {
                 connection.set_style(Style::Legacy).await?;
                 connection.command("SET sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO')").await?;
+            }
+            if let Some(doubt) = &mut self.doubt {
+                doubt.read_server_zone(connection).await?;
             }
 
             let text = connection.text("SELECT CAST(@@max_allowed_packet AS CHAR)").await?;

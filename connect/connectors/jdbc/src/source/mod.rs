@@ -1,13 +1,13 @@
 //! Polls tables, or a query, for rows.
 
 mod check;
-mod clock;
+pub mod clock;
 mod cursor;
 mod fields;
 mod history;
 mod keys;
 mod order;
-mod resume;
+pub mod resume;
 mod scan;
 mod select;
 mod table;

@@ -36,22 +36,35 @@ pub struct Resume<'a> {
 }
 
 impl Resume<'_> {
-    pub fn style(&self) -> Style {
+    pub fn style(&self) -> Result<Style, Failure> {
         if let Some(style) = Style::given(self.settings).or(mark_of(self.offset)) {
-            return style;
+            return Ok(style);
         }
         let Some(legacy) = self.legacy.filter(|legacy| legacy.may_differ_from(self.java)) else {
-            return Style::Java;
+            return Ok(Style::Java);
         };
 
         // The mode bulk had no offsets.
         let has_run =
             (self.offset.is_some() || legacy.mode == Mode::Bulk) && !matches!(self.history, History::Empty);
-        if has_run {
-            self.writer().unwrap_or(Style::Legacy)
-        } else {
-            self.history.style_of_fields(&self.java.schema, &legacy.schema).unwrap_or(Style::Java)
+        if !has_run {
+            return Ok(self
+                .history
+                .style_of_fields(&self.java.schema, &legacy.schema)
+                .unwrap_or(Style::Java));
         }
+
+        // With these, the two differ only in dates before 1582.
+        let is_alike = legacy.schema == self.java.schema
+            && self.address.dialect == Dialect::Postgres
+            && self.address.zone(Style::Legacy).is_none_or(|zone| zone.is_utc());
+        self.writer().or(is_alike.then_some(Style::Legacy)).ok_or_else(|| {
+            Failure::other(format!(
+                "the records of {} have expired or may not be read, so their types and times are unknown. Set \
+                 klamm.mapping=legacy if the source has run in an earlier native worker, and else klamm.mapping=java",
+                self.topic
+            ))
+        })
     }
 
     fn writer(&self) -> Option<Style> {

@@ -136,7 +136,7 @@ impl Table {
             legacy: legacy.as_ref(),
         };
 
-        let style = resume.style();
+        let style = resume.style()?;
         if style == Style::Legacy && Style::given(settings).is_none() {
             tracing::warn!(
                 topic = &*self.topic,

@@ -1,0 +1,101 @@
+//! A sink that has run before, without `klamm.mapping` (ADR 67).
+//!
+//! Nothing tells whether the Java connector or Klamm at 309b13e5 has written its rows. It goes on as long as both would
+//! write the same, and stops at the first value for which they differ.
+
+use super::cell::Encoder;
+use crate::{
+    database::{Address, Column, Connection, Dialect, Failure, Parameter, SqlType},
+    source::{clock, resume::MARK},
+    style::Style,
+    time::DAY,
+};
+use klamm_connect_api::{Context, Error, Position, Result};
+use klamm_connect_core::{Settings, Value};
+
+pub struct Doubt {
+    java: Encoder,
+    legacy: Encoder,
+    /// The server of MySQL has another zone than `db.timezone`.
+    shifts_instants: bool,
+}
+
+impl Doubt {
+    /// Returns `None` for a sink that has the setting, or whose first start was with this code. Such a sink stores a
+    /// mark among the offsets of sources before its first commit. So a task that sees a commit and then no mark knows
+    /// that the commit is older.
+    pub async fn of(settings: &Settings, address: &Address, context: &Context) -> Result<Option<Self>> {
+        if Style::given(settings).is_some() {
+            return Ok(None);
+        }
+
+        let group = match settings.0.get("consumer.override.group.id") {
+            Some(group) => group.trim().into(),
+            None => format!("connect-{}", context.connector).as_str().into(),
+        };
+        let committed = context.cluster.client().committed_offsets(&group).await;
+        let has_run = match committed {
+            Err(error) if error.is_retriable() => return Err(Error::Retriable(error.to_string())),
+            committed => !committed.is_ok_and(|offsets| offsets.is_empty()),
+        };
+
+        let place = Position::from_iter([("klamm".to_owned(), "sink".into())]);
+        if context.offsets.get(&place).await?.is_some() {
+            return Ok(None);
+        }
+        if !has_run {
+            let mark = Position::from_iter([(MARK.to_owned(), Style::Java.name().into())]);
+            return context.offsets.put(place.into(), mark).await.map(|()| None);
+        }
+
+        let [java, legacy] = [Style::Java, Style::Legacy].map(|style| Encoder::new(settings, address, style));
+        Ok(Some(Self { java, legacy, shifts_instants: false }))
+    }
+
+    /// Compares the zones in all seasons.
+    pub async fn read_server_zone(&mut self, connection: &mut Connection) -> Result<(), Failure> {
+        let now = clock::now(connection).await?;
+
+        self.shifts_instants = false;
+        for instant in (0..4).map(|quarter| now - quarter * 91 * DAY) {
+            let expected = self.java.times.to_shown(SqlType::Instant, instant);
+            self.shifts_instants |= clock::to_server(connection, instant).await? != expected;
+        }
+        Ok(())
+    }
+
+    pub fn check(&self, value: &Value, column: &Column) -> Result<(), Failure> {
+        if self.agree(value, column) {
+            return Ok(());
+        }
+        Err(Failure::other(format!(
+            "the sink has run before, and the Java connector and an earlier Klamm write different values to the column \
+             {}. Set klamm.mapping=java if it ran in Java's worker, or klamm.mapping=legacy if it ran natively",
+            column.name
+        )))
+    }
+
+    fn agree(&self, value: &Value, column: &Column) -> bool {
+        let is_mysql = self.java.dialect == Dialect::MySql;
+        let encode = |encoder: &Encoder| encoder.parameter(value, None, column.kind);
+
+        match value {
+            Value::Null => true,
+            // The sessions have different zones, so the texts may differ and still mean the same instant.
+            Value::Timestamp(_) if is_mysql && column.kind == SqlType::Instant => !self.shifts_instants,
+            _ if is_mysql && column.kind == SqlType::Instant => {
+                !self.shifts_instants && self.java.times.zone.is_utc()
+            }
+            // Only the legacy mapping stores a 0 there.
+            _ if is_mysql && column.is_auto_increment => encode(&self.java) != Ok(Parameter::Signed(0)),
+            Value::Boolean(_)
+            | Value::Date(_)
+            | Value::Time(_)
+            | Value::Timestamp(_)
+            | Value::Array(_)
+            | Value::Map(_)
+            | Value::Struct(_) => encode(&self.java) == encode(&self.legacy),
+            _ => true,
+        }
+    }
+}
