@@ -24,7 +24,7 @@ pub(crate) fn check(class: &str, key: &str, value: &str) -> Result<(), Refusal> 
     } else if key == "config.providers" || key.ends_with(".config.providers") {
         // Kafka creates the providers that any of its configurations names, without the limits of the workers' own.
         "would let the connector read any file; put the provider into spec.connect.config of the Cluster"
-    } else if key == "file" && class.contains("FileStreamSource") && !may_read(value) {
+    } else if is_input(class, key) && !may_read(value) {
         "must be a plain path outside of /dev, /proc, /sys, /run and /etc/klamm; spec.connect.volumes of the Cluster \
          are below /mnt"
     } else if key == "file" && class.contains("FileStreamSink") && !may_write(value) {
@@ -33,6 +33,11 @@ pub(crate) fn check(class: &str, key: &str, value: &str) -> Result<(), Refusal> 
         return Ok(());
     };
     Err(Refusal::new(Reason::InvalidConfig, format!("the setting {key} {problem}")))
+}
+
+fn is_input(class: &str, key: &str) -> bool {
+    (key == "file" && class.contains("FileStreamSource"))
+        || (key == "schema.filename" && class.contains("Datagen"))
 }
 
 /// A value may contain paths among other text, and a `..` in that text must not hide them. So each part counts alone,

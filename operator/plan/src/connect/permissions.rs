@@ -116,6 +116,10 @@ fn of_settings(name: &str, settings: &Settings) -> Vec<AclRule> {
     ]);
     if let Some(prefix) = get("topic.prefix") {
         rules.push(rule(Topic, &format!("{prefix}*"), PRODUCE));
+        // The native source looks at the last record of its topic (ADR 67).
+        if get("connector.class").is_some_and(|class| class.contains("JdbcSource")) {
+            rules.push(rule(Topic, &format!("{prefix}*"), &[Read]));
+        }
         if get("heartbeat.interval.ms").is_some() {
             let heartbeats = get("topic.heartbeat.prefix").unwrap_or("__debezium-heartbeat");
             rules.push(rule(Topic, &format!("{heartbeats}.{prefix}"), PRODUCE));

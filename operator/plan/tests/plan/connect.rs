@@ -18,7 +18,8 @@ pub fn secret(key: &str, value: &[u8]) -> Arc<Secret> {
 }
 
 pub fn connector(mut spec: Value) -> klamm_operator_api::Connector {
-    (spec["clusterRef"], spec["class"]) = (json!({"name": "orders"}), json!("Files"));
+    spec["clusterRef"] = json!({"name": "orders"});
+    spec["class"] = spec["class"].as_str().unwrap_or("Files").into();
     from_value(json!({"metadata": {"name": "files", "generation": 1}, "spec": spec})).unwrap()
 }
 
@@ -150,6 +151,10 @@ fn the_user_has_only_the_permissions_of_the_connectors() {
         &["topic a [Read]", "topic b [Read]", "group connect-files [Read,Delete]"],
     );
     check(json!({"config": {"topic.prefix": "db"}}), &["topic db* [Write,Create]"]);
+    check(
+        json!({"class": "JdbcSourceConnector", "config": {"topic.prefix": "db"}}),
+        &["topic db* [Read]", "topic db* [Write,Create]"],
+    );
     check(json!({"access": [{"produce": "x-*"}]}), &["topic x-* [Write,Create]"]);
     check(json!({"access": [{"produce": "x-*"}], "config": {"refused": []}}), &[]);
 }

@@ -234,6 +234,7 @@ fn a_connector_reaches_no_credentials_of_the_workers() {
         "/mnt/${env:A}",
     ] {
         check("FileStreamSource", "file", file, false);
+        check("DatagenConnector", "schema.filename", file, false);
         check("org.apache.kafka.connect.file.FileStreamSourceConnector", "file", file, false);
     }
     for value in [
