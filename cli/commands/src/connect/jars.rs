@@ -28,19 +28,19 @@ pub struct Jars {
     pub agent: Option<PathBuf>,
 }
 
-struct Jar {
+pub struct Jar {
     path: &'static str,
     sha256: &'static str,
     size: u64,
 }
 
 impl Jar {
-    fn all() -> Vec<Jar> {
+    pub fn list(text: &'static str) -> Vec<Jar> {
         let jar = |line: &'static str| {
             let mut fields = line.split(' ');
             Some(Jar { path: fields.next()?, sha256: fields.next()?, size: fields.next()?.parse().ok()? })
         };
-        LIST.lines().filter_map(jar).collect()
+        text.lines().filter_map(jar).collect()
     }
 
     /// Moves the downloaded file into `folder` if it has the expected content.
@@ -52,7 +52,7 @@ impl Jar {
         Ok(std::fs::rename(file, folder.join(self.name()))?)
     }
 
-    fn name(&self) -> &'static str {
+    pub fn name(&self) -> &'static str {
         self.path.rsplit('/').next().unwrap_or(self.path)
     }
 }
@@ -61,20 +61,21 @@ impl Jar {
 pub async fn find(cache: &Path) -> anyhow::Result<Jars> {
     let folder = cache.join(format!("connect-{VERSION}"));
     let (agent, own): (Vec<Jar>, Vec<Jar>) =
-        Jar::all().into_iter().partition(|jar| jar.name().starts_with(AGENT));
+        Jar::list(LIST).into_iter().partition(|jar| jar.name().starts_with(AGENT));
+    let title = format!("Apache Kafka's Connect {VERSION}");
     let agent_file = agent.first().map(|jar| folder.join(jar.name()));
     let class_path = match installed() {
         Some(libraries) => libraries.join("*"),
         None => {
             let all = own.into_iter().chain(agent).collect();
-            download(all, &folder).await.context(
+            download(&title, all, &folder).await.context(
                 "cannot download Kafka's jars; install Maven, or set KAFKA_HOME to an installed Kafka, or KLAMM_MAVEN to the \
                  address of a Maven repository",
             )?;
             return Ok(Jars { class_path: folder.join("*").display().to_string(), agent: agent_file });
         }
     };
-    let downloaded = download(agent, &folder).await;
+    let downloaded = download(&title, agent, &folder).await;
     if let Err(error) = &downloaded {
         output::progress(format_args!("klamm connect status will not show speed, lag and errors: {error:#}"));
     }
@@ -85,7 +86,7 @@ pub async fn find(cache: &Path) -> anyhow::Result<Jars> {
 }
 
 /// Returns the jars of the Kafka in `KAFKA_HOME`, or of the one whose scripts are in the `PATH`.
-fn installed() -> Option<PathBuf> {
+pub fn installed() -> Option<PathBuf> {
     let home = std::env::var_os("KAFKA_HOME").map(PathBuf::from);
     let path = std::env::var_os("PATH").unwrap_or_default();
     let scripts = std::env::split_paths(&path)
@@ -102,13 +103,13 @@ fn has_connect(libraries: &Path) -> bool {
     })
 }
 
-async fn download(jars: Vec<Jar>, folder: &Path) -> anyhow::Result<()> {
+pub async fn download(title: &str, jars: Vec<Jar>, folder: &Path) -> anyhow::Result<()> {
     let missing: Vec<Jar> = jars.into_iter().filter(|jar| !folder.join(jar.name()).exists()).collect();
     if missing.is_empty() {
         return Ok(());
     }
     std::fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-    let progress = Progress::new(missing.iter().map(|jar| jar.size).sum());
+    let progress = Progress::new(title, missing.iter().map(|jar| jar.size).sum());
     // Another worker may download the same jars.
     let partial = folder.join(format!("partial-{}", std::process::id()));
     let fetched = match std::env::var("KLAMM_MAVEN") {
@@ -162,19 +163,18 @@ async fn fetch_with_maven(jars: &[Jar], folder: &Path, mut progress: Progress) -
 
 /// Progress of the download: a bar on a terminal, else one line.
 struct Progress {
+    title: String,
     done: u64,
     total: u64,
     is_terminal: bool,
 }
 
 impl Progress {
-    fn new(total: u64) -> Self {
-        let this = Self { done: 0, total, is_terminal: std::io::stderr().is_terminal() };
+    fn new(title: &str, total: u64) -> Self {
+        let this =
+            Self { title: title.to_owned(), done: 0, total, is_terminal: std::io::stderr().is_terminal() };
         if !this.is_terminal {
-            output::progress(format_args!(
-                "downloading Apache Kafka's Connect {VERSION}, {} MB",
-                total / 1_000_000
-            ));
+            output::progress(format_args!("downloading {title}, {} MB", total / 1_000_000));
         }
         this
     }
@@ -192,7 +192,7 @@ impl Progress {
         let full = self.done * WIDTH / self.total.max(1);
         let bar = "#".repeat(usize::try_from(full).unwrap_or_default());
         let (done, total) = (self.done / 1_000_000, self.total / 1_000_000);
-        format!("downloading Apache Kafka's Connect {VERSION} [{bar:<30}] {done} of {total} MB")
+        format!("downloading {} [{bar:<30}] {done} of {total} MB", self.title)
     }
 }
 
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn list_of_jars_is_complete() {
-        let jars = Jar::all();
+        let jars = Jar::list(LIST);
         assert_eq!(jars.len(), LIST.lines().count());
         assert!(jars.iter().all(|jar| jar.sha256.len() == 64 && jar.name().ends_with(".jar")));
         let has = |name: String| jars.iter().any(|jar| jar.name().starts_with(&name));
@@ -216,7 +216,7 @@ mod tests {
     #[test]
     fn bar_shows_the_share() {
         let check = |done: u64, expected: usize| {
-            let bar = Progress { done, total: 40_000_000, is_terminal: true }.bar();
+            let bar = Progress { title: String::new(), done, total: 40_000_000, is_terminal: true }.bar();
             assert_eq!(bar.matches('#').count(), expected, "{bar}");
         };
         check(0, 0);

@@ -2,6 +2,7 @@
 
 use super::{
     choice::{self, Choice, Kind},
+    debezium,
     jars::{self, Jars},
     java,
     settings::{self, Files},
@@ -49,6 +50,7 @@ pub async fn run(
     let name = if choice.kind == Kind::Native { "native" } else { "Java" };
     output::progress(format_args!("taking the {name} worker: {}", choice.reason));
     exposure.into_iter().for_each(output::progress);
+    let plugins = (choice.kind == Kind::Java).then(|| debezium::Missing::find(&mut files));
     let is_valid = report(&choice, &files, only_check);
     let java = (choice.kind == Kind::Java).then(java::find).transpose()?;
     if !only_check {
@@ -58,6 +60,9 @@ pub async fn run(
     if only_check {
         output::progress("the check has found no error");
         return Ok(());
+    }
+    if let Some(plugins) = plugins {
+        plugins.install(&mut files.worker, &cache()?).await?;
     }
     let stays_standalone = files.keep_standalone();
     if stays_standalone {

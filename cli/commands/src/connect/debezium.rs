@@ -1,0 +1,204 @@
+//! The plug-ins of Debezium's sources. Those in `debezium.txt` are downloaded once, unless the user has them.
+
+use super::{
+    jars::{self, Jar},
+    settings::Files,
+};
+use crate::output;
+use anyhow::{Context, ensure};
+use klamm_connect_core::{Problem, common, file::File, resolve_class};
+use std::{
+    fs,
+    io::{self, Read, Seek, SeekFrom},
+    path::{Path, PathBuf},
+};
+use tokio::process::Command;
+
+/// The archives, in the format of `jars.txt`.
+const LIST: &str = include_str!("debezium.txt");
+const PLUGIN_PATH: &str = "plugin.path";
+const FOLDER_DEPTH: usize = 8;
+
+/// Each class with the name of its artifact.
+const SOURCES: [(&str, &str); 5] = [
+    ("io.debezium.connector.mariadb.MariaDbConnector", "debezium-connector-mariadb"),
+    ("io.debezium.connector.mongodb.MongoDbConnector", "debezium-connector-mongodb"),
+    ("io.debezium.connector.mysql.MySqlConnector", "debezium-connector-mysql"),
+    ("io.debezium.connector.postgresql.PostgresConnector", "debezium-connector-postgres"),
+    ("io.debezium.connector.sqlserver.SqlServerConnector", "debezium-connector-sqlserver"),
+];
+
+/// Settings of earlier versions that these ignore without a word, each with its successor.
+const REMOVED: [(&str, &str); 6] = [
+    (".delete.handling.mode", "delete.tombstone.handling.mode"),
+    (".drop.tombstones", "delete.tombstone.handling.mode"),
+    (".add.source.fields", "add.fields"),
+    (".operation.header", "add.headers"),
+    (".whitelist", "the name with include.list"),
+    (".blacklist", "the name with exclude.list"),
+];
+
+/// The plug-ins that the connectors need and the worker lacks.
+pub struct Missing(Vec<&'static str>);
+
+impl Missing {
+    /// Also adds warnings to the files that were written for an earlier version.
+    pub fn find(files: &mut Files) -> Self {
+        let places = own_places(&files.worker);
+        let mut artifacts = Vec::new();
+
+        for file in &mut files.connectors {
+            let given = file.settings.text(&common::CLASS);
+            let source = SOURCES.iter().find(|(class, _)| resolve_class(given, &[class], "Connector"));
+            let Some((class, artifact)) = source else { continue };
+
+            let entry = class.replace('.', "/") + ".class";
+            if !places.iter().any(|place| may_have(place, &entry, FOLDER_DEPTH)) {
+                artifacts.push(*artifact);
+                warn_of_removed(file);
+            }
+        }
+        artifacts.sort_unstable();
+        artifacts.dedup();
+        Self(artifacts)
+    }
+
+    /// Adds the plug-ins to the settings of the worker.
+    pub async fn install(&self, worker: &mut File, cache: &Path) -> anyhow::Result<()> {
+        // These plug-ins and Kafka's own list their classes, which spares the worker a scan of all jars.
+        if !self.0.is_empty() && own_places(worker).is_empty() {
+            worker
+                .settings
+                .0
+                .entry("plugin.discovery".to_owned())
+                .or_insert_with(|| "service_load".to_owned());
+        }
+
+        for artifact in &self.0 {
+            let folder = unpack(artifact, &cache.join("debezium")).await.with_context(|| {
+                format!(
+                    "cannot get {artifact}; install Maven, or set KLAMM_MAVEN to the address of a Maven repository, \
+                     or unpack the plug-in in plugin.path"
+                )
+            })?;
+            output::progress(format_args!("taking the plug-in in {}", folder.display()));
+
+            let path = worker.settings.0.entry(PLUGIN_PATH.to_owned()).or_default();
+            let separator = if path.trim().is_empty() { "" } else { "," };
+            *path = format!("{path}{separator}{}", folder.display());
+        }
+        Ok(())
+    }
+}
+
+fn warn_of_removed(file: &mut File) {
+    for name in file.settings.0.keys() {
+        // ReplaceField had a whitelist too.
+        if name.starts_with("transforms.") && name.ends_with("list") {
+            continue;
+        }
+        if let Some((_, successor)) = REMOVED.iter().find(|(ending, _)| name.ends_with(ending)) {
+            file.problems
+                .push(Problem::warning(name, format!("has no effect in this Debezium; use {successor}")));
+        }
+    }
+}
+
+/// The files and folders in which the worker finds classes of the user.
+fn own_places(worker: &File) -> Vec<PathBuf> {
+    let plugins = worker.settings.0.get(PLUGIN_PATH).into_iter().flat_map(|list| list.split(','));
+    let class_path = std::env::var("CLASSPATH").unwrap_or_default();
+    let places = plugins.chain(class_path.split(':')).map(str::trim).filter(|place| !place.is_empty());
+
+    places.map(|place| Path::new(".").join(place.trim_end_matches('*'))).chain(jars::installed()).collect()
+}
+
+/// Of two versions of a plug-in the worker takes the newer, so a download must not join the user's own.
+fn may_have(place: &Path, entry: &str, depth: usize) -> bool {
+    // Only the worker can resolve a reference.
+    if place.to_string_lossy().contains("${") || place.ends_with(entry) {
+        return true;
+    }
+
+    match fs::read_dir(place) {
+        Ok(children) => {
+            depth > 0 && children.flatten().any(|child| may_have(&child.path(), entry, depth - 1))
+        }
+        Err(_) => {
+            let is_archive = place.extension().is_some_and(|ending| ending == "jar" || ending == "zip");
+            is_archive
+                && read_tail(place).is_ok_and(|tail| memchr::memmem::find(&tail, entry.as_bytes()).is_some())
+        }
+    }
+}
+
+/// A jar ends with the names of its entries, as plain text.
+fn read_tail(jar: &Path) -> io::Result<Vec<u8>> {
+    const BYTES: u64 = 32 << 20;
+
+    let mut file = fs::File::open(jar)?;
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(BYTES)))?;
+    let mut tail = Vec::new();
+    file.read_to_end(&mut tail)?;
+    Ok(tail)
+}
+
+/// Returns a folder for `plugin.path`.
+async fn unpack(artifact: &str, cache: &Path) -> anyhow::Result<PathBuf> {
+    let archive = Jar::list(LIST).into_iter().find(|archive| archive.name().starts_with(artifact));
+    let archive = archive.context("it has no pinned version")?;
+    let file = cache.join(archive.name());
+    let name = archive.name().trim_end_matches("-plugin.tar.gz");
+    let folder = cache.join(name);
+    if folder.exists() {
+        return Ok(folder);
+    }
+    jars::download(name, vec![archive], cache).await?;
+
+    // The folder appears only when it is complete. Another worker may do the same meanwhile.
+    let partial = cache.join(format!("{name}.{}", std::process::id()));
+    fs::create_dir_all(&partial)?;
+    let mut tar = Command::new("tar");
+    let status =
+        tar.arg("-xozf").arg(file).arg("-C").arg(&partial).status().await.context("cannot start tar")?;
+    if !status.success() || fs::rename(&partial, &folder).is_err() {
+        fs::remove_dir_all(partial)?;
+    }
+    ensure!(folder.exists(), "cannot unpack it into {}", folder.display());
+    Ok(folder)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_source_has_an_archive() {
+        let archives = Jar::list(LIST);
+        assert!(
+            SOURCES.iter().all(|(_, name)| archives.iter().any(|archive| archive.name().starts_with(name)))
+        );
+    }
+
+    #[test]
+    fn only_what_the_user_lacks_is_missing() {
+        let folder = std::env::temp_dir().join(format!("klamm-plugins-{}", std::process::id()));
+        fs::create_dir_all(folder.join("own/lib")).unwrap();
+        fs::write(folder.join("own/lib/all.jar"), "io/debezium/connector/mysql/MySqlConnector.class")
+            .unwrap();
+
+        let classes = ["MySqlConnector", "Postgres", "PostgresConnector", "FileStreamSource"];
+        let mut files = Files {
+            worker: File::read("w", format!("plugin.path=/absent, {}", folder.display()).as_bytes()),
+            connectors: classes
+                .map(|class| {
+                    File::read("c", format!("connector.class={class}\ncolumn.blacklist=a").as_bytes())
+                })
+                .into(),
+        };
+
+        assert_eq!(Missing::find(&mut files).0, ["debezium-connector-postgres"]);
+        assert_eq!(Vec::from_iter(files.connectors.iter().map(|file| file.problems.len())), [0, 1, 1, 0]);
+        fs::remove_dir_all(folder).unwrap();
+    }
+}
