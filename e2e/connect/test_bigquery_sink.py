@@ -11,6 +11,7 @@ import pytest
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
+from debezium.events import TYPED, typed_record
 from harness import Process, Worker, eventually, http, install, ports
 from harness.klamm import lines
 from sink_helpers import DEAD_LETTERS, PLAIN_JSON, Proxy, avro, avro_values, check, committed, follow_guide
@@ -99,6 +100,26 @@ def test_a_table_is_created_and_extended(tmp_path, cluster, bigquery, google):
     found = bigquery.query("shop", f"select {columns} from lake.shop_orders order by id")
     assert found == [(*same, "k1", None), (*same, "k2", "7")]
     assert not google.changes
+
+
+def test_debeziums_types_get_the_columns_of_java(tmp_path, cluster, bigquery, google):
+    kinds = []
+
+    def create(request, forward):
+        """The emulator cannot create a BIGNUMERIC."""
+        kinds.extend(column["type"] for column in json.loads(request.body)["schema"]["fields"])
+        return forward(request.body.replace(b"BIGNUMERIC", b"NUMERIC"))
+
+    google.changes.append(create)
+    cluster.create_topic("changes")
+    cluster.produce("changes", [typed_record(TYPED | {"nothing": ("Empty", "struct", {})})])
+    Worker(tmp_path, cluster, [sink(tmp_path, google, bigquery.grpc, "changes", {})]).start()
+    eventually("the record is committed", lambda: committed(cluster, "sink") == 1)
+
+    assert kinds == ["DATE", "TIME", "TIMESTAMP", "TIMESTAMP", "BIGNUMERIC"]
+    columns = "born, clock, unix_micros(made), made = seen, amount = -12.345"
+    found = bigquery.query("shop", f"select {columns} from lake.changes")
+    assert found == [("9999-12-31", "12:34:56.000007", "1700000000123456", "true", "true")]
 
 
 def test_structs_and_maps_are_nested_messages(tmp_path, cluster, bigquery, google):

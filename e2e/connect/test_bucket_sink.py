@@ -13,6 +13,7 @@ import duckdb
 import fastavro
 import pyarrow.parquet
 import pytest
+from debezium.events import typed_record
 from harness import Worker, eventually
 from sink_helpers import (
     DEAD_LETTERS,
@@ -67,6 +68,50 @@ ROWS = [
     | {"place": {"x": 0.5} if n else None}
     for n in range(3)
 ]
+
+
+def write_folder(folder, cluster, records, settings):
+    """Returns the objects in the order of their offsets."""
+    cluster.create_topic("events")
+    cluster.produce("events", records)
+    own = {"name": "lake", "connector.class": "klamm.BucketSink", "topics": "events", "bucket.url": folder / "lake"}
+    Worker(folder, cluster, [own | {"format.class": "JsonFormat", "flush.size": 1} | settings]).start()
+    eventually("all is committed", lambda: committed(cluster, "lake") == len(records))
+    return sorted(folder.glob("lake/topics/events/*/events+*"), key=lambda path: path.name)
+
+
+def test_folders_have_the_time_that_a_field_means(tmp_path, cluster):
+    cases = [
+        (("time.MicroTimestamp", "int64", 1700000000123456), "2023-11-15T06"),
+        (("time.NanoTimestamp", "int64", -1), "1970-01-01T07"),
+        (("time.Date", "int32", 2932896), "9999-12-31T08"),
+        (("plain", "string", "9999-12-31T00:00:00Z"), "9999-12-31T08"),
+        (("plain", "string", "1700000000123"), "2023-11-15T06"),
+    ]
+    own = {"partitioner.class": "TimeBasedPartitioner", "partition.duration.ms": 3600000, "timezone": "+08:00"}
+    own |= {"path.format": "YYYY-MM-dd'T'HH", "timestamp.extractor": "RecordField", "timestamp.field": "at"}
+    found = write_folder(tmp_path, cluster, [typed_record({"at": column}) for column, _ in cases], own)
+    assert [path.parent.name for path in found] == [name for _, name in cases]
+
+
+def test_another_unit_begins_another_object(tmp_path, cluster):
+    micros = typed_record({"at": ("time.MicroTimestamp", "int64", 1)}, version=2)
+    millis = typed_record({"at": ("time.Timestamp", "int64", 1)}, version=1)
+    own = {"schema.compatibility": "BACKWARD", "flush.size": 3}
+    found = write_folder(tmp_path, cluster, [micros, millis, millis, millis], own)
+    assert [len(path.read_text().splitlines()) for path in found] == [1, 3]
+
+
+@pytest.mark.parametrize("is_usual", [True, False])
+def test_avro_keeps_enums_and_metadata_by_default(tmp_path, cluster, is_usual):
+    fields = [{"name": "side", "type": {"type": "enum", "name": "Side", "symbols": ["SELL", "BUY"]}}]
+    own = avro(cluster) | {"format.class": "AvroFormat"}
+    own |= {} if is_usual else {"enhanced.avro.schema.support": False, "connect.meta.data": False}
+    [path] = write_folder(tmp_path, cluster, avro_values(cluster, "events", fields, [{"side": "BUY"}]), own)
+
+    reader = fastavro.reader(io.BytesIO(path.read_bytes()))
+    assert list(reader) == [{"side": "BUY"}]
+    assert [text in reader.metadata["avro.schema"] for text in ('["SELL","BUY"]', "connect.name")] == [is_usual] * 2
 
 
 def test_others_read_each_format(tmp_path, cluster, seaweed):

@@ -4,11 +4,14 @@ import base64
 import json
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Producer, TopicPartition
 from harness import Worker
 from jdbc import upgrade
 from jdbc.common import wait
+from jdbc.sink_cases import record
 from jdbc.upgrade import LATER, SOURCES, connector, insert, places, prepare, row_id, run
+from sink_helpers import committed, trace
+from test_jdbc import sink, wait_for_rows
 
 ZONES = [pytest.param("+02:00", marks=pytest.mark.long), "-05:00"]
 TEN = 1746439200000  # the clock time of the first row, taken as UTC
@@ -37,6 +40,47 @@ def test_sources_of_309b13e5_keep_their_places_keys_and_partitions(tmp_path, clu
         for records in topics.values():
             assert [row_id(record) for record in records] == list(range(1, row + 1))
             assert json.loads(records[-1].value())["at"] == TEN + (5 * 3600 + row) * 1000
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("zone", upgrade.ZONES)
+def test_a_source_without_evidence_asks_for_its_mapping(tmp_path, cluster, mysql, zone):
+    restore(tmp_path, cluster, mysql, zone)
+    admin = cluster.admin()
+    for deleted in admin.delete_records([TopicPartition("table", n, -1) for n in range(upgrade.PARTITIONS)]).values():
+        deleted.result()
+
+    worker = Worker(tmp_path, cluster, [connector(mysql, "table")]).start()
+    wait(lambda: "klamm.mapping=legacy" in trace(worker, "table"))
+    assert worker.stop() == 0 and not cluster.consume("table")
+    topics = run(tmp_path, cluster, [connector(mysql, "table") | {"klamm.mapping": "legacy"}], 5)
+    assert [row_id(one) for one in topics["table"]] == [2, 3, 4, 5]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("zone", upgrade.ZONES)
+def test_a_sink_that_has_run_stops_before_it_shifts_times(tmp_path, cluster, mysql, zone):
+    mysql.query(f"set global time_zone = '{zone}'")
+    cluster.create_topic("times")
+    legacy = {"klamm.mapping": "legacy"}
+    for name in ("earlier", "alike", "fresh"):
+        mysql.query(f"drop table if exists {name}")
+        mysql.query(f"create table {name} (c0 timestamp null)")
+
+    def write(sinks, count):
+        cluster.produce("times", [record([f"Timestamp = {TEN}"])])
+        connectors = [sink(mysql, name, topics="times", table_name_format=name) | more for name, more in sinks.items()]
+        worker = Worker(tmp_path, cluster, connectors).start()
+        wait(lambda: all(committed(cluster, name) == count or "klamm.mapping" in trace(worker, name) for name in sinks))
+        assert worker.stop() == 0
+        return [name for name in sinks if committed(cluster, name) < count]
+
+    # With the setting a sink stores no mark, like one of 309b13e5.
+    assert write({"earlier": legacy, "alike": legacy, "fresh": {}}, 1) == []
+    assert write({"earlier": {}, "alike": {"db.timezone": zone}, "fresh": {}}, 2) == ["earlier"]
+    assert write({"earlier": legacy}, 3) == []
+    for name, count in [("earlier", 3), ("alike", 2)]:
+        wait_for_rows(mysql, f"select unix_timestamp(c0) * 1000 from {name}", [(TEN,)] * count)
 
 
 @pytest.mark.long

@@ -9,10 +9,13 @@ import itertools
 import json
 import ssl
 import threading
+import time
 
+import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from debezium.events import TYPED, typed_record
 from harness import Worker, eventually, http
 from sink_helpers import DEAD_LETTERS, PLAIN_JSON, Proxy, avro, avro_values, check, committed, follow_guide, trace
 
@@ -74,6 +77,88 @@ def test_bad_documents_fail_the_task_or_are_skipped(tmp_path, cluster, opensearc
     assert "mapper_parsing_exception" in trace(worker, "bad") and committed(cluster, "bad") <= 1
     eventually("the other commits all", lambda: committed(cluster, "skipping") == 3)
     assert documents(opensearch, "bad") == {"a": {"n": 1}, "c": {"n": 3}}
+
+
+def put(opensearch, path, body):
+    status, answer = http("PUT", f"{opensearch.url}/{path}", body)
+    assert status in (200, 201), answer
+
+
+def deliver(folder, cluster, connectors, records):
+    """Writes the records to the topic of each connector, and waits until all are committed."""
+    topics = [topic for connector in connectors for topic in connector["topics"].split(",")]
+    for topic in topics:
+        cluster.create_topic(topic)
+        cluster.produce(topic, records)
+
+    worker = Worker(folder, cluster, connectors).start()
+    count = len(topics) * len(records)
+    eventually("all is committed", lambda: sum(committed(cluster, one["name"]) for one in connectors) == count)
+    assert worker.stop() == 0
+
+
+def test_debeziums_types_follow_the_mapping(tmp_path, cluster, opensearch):
+    put(opensearch, "plain", {"mappings": {"properties": {"made": {"type": "long"}}}})
+    keywords = {"dynamic_templates": [{"s": {"match_mapping_type": "string", "mapping": {"type": "keyword"}}}]}
+    put(opensearch, "_index_template/dynamic", {"index_patterns": ["dynamic"], "template": {"mappings": keywords}})
+    columns = TYPED | {
+        "until": ("time.MicroTimestamp", "int64", 9223372036825200000),
+        "e": ("data.Enum", "string", "a"),
+    }
+    connectors = [sink(opensearch.url, name, {"key.ignore": True}) for name in ("meant", "plain", "dynamic")]
+    deliver(tmp_path, cluster, connectors, [typed_record(columns)])
+
+    plain = {name: column[2] for name, column in columns.items()}
+    meant = {"born": "9999-12-31", "made": "2023-11-14T22:13:20.123456Z", "amount": -12.345, "until": "infinity"}
+    assert documents(opensearch, "plain") == {"plain+0+0": plain}
+    assert documents(opensearch, "meant") == {"meant+0+0": plain | meant}
+    for query in ("born:9999-12-31", "made:2023-11-14", "seen:2023-11-14"):
+        assert http("GET", f"{opensearch.url}/meant/_count?q={query}")[1]["count"] == 1
+    mapping = http("GET", f"{opensearch.url}/dynamic/_mapping")[1]["dynamic"]["mappings"]
+    assert mapping["properties"]["e"] == {"type": "keyword"}
+
+
+@pytest.mark.long
+def test_a_pipeline_refuses_one_document_and_numbers_keep_their_digits(tmp_path, cluster, opensearch):
+    put(opensearch, "_ingest/pipeline/strict", {"processors": [{"fail": {"if": "ctx.n == null", "message": "no n"}}]})
+    mappings = {"properties": {"n": {"type": "unsigned_long"}}}
+    put(opensearch, "piped", {"settings": {"default_pipeline": "strict"}, "mappings": mappings})
+    connector = sink(opensearch.url, "piped", PLAIN_JSON | DEAD_LETTERS)
+    deliver(tmp_path, cluster, [connector], keyed([("a", {}), ("b", {"n": 2**64 - 1})]))
+
+    assert documents(opensearch, "piped") == {"b": {"n": 2**64 - 1}}
+    assert [record.key() for record in cluster.consume("dead")] == [b"a"]
+
+
+@pytest.mark.long
+def test_ids_behind_a_router_find_their_documents(tmp_path, cluster, opensearch):
+    own = PLAIN_JSON | {"key.ignore": True, "transforms": "r", "transforms.r.type": "RegexRouter"}
+    own |= {"transforms.r.regex": r"(\D+)\d", "transforms.r.replacement": "$1"}
+    put(opensearch, "java/_doc/java%2B0%2B0?refresh", {})
+    put(opensearch, "native/_doc/native1%2B0%2B0?refresh", {})
+    connectors = [sink(opensearch.url, topics, own) for topics in ("java1", "native1", "new1", "both1,both2")]
+    deliver(tmp_path, cluster, connectors, ['{"n": 1}'])
+
+    names = ["java", "native1", "new", "both1", "both2"]
+    assert documents(opensearch, "java,native,new,both") == {f"{name}+0+0": {"n": 1} for name in names}
+
+
+@pytest.mark.long
+def test_the_records_of_a_new_topic_are_no_repetitions(tmp_path, cluster, opensearch):
+    stream = PLAIN_JSON | {"data.stream.type": "logs", "data.stream.dataset": "d"}
+    admin = cluster.admin()
+    now = int(time.time() * 1000)
+    # The second and the last round repeat the one before them.
+    for turn, numbers in enumerate([[1, 2], [1, 2], [3], [3]]):
+        connectors = [sink(opensearch.url, "again", stream | {"name": f"s{turn}"})]
+        connectors += [sink(opensearch.url, "versions", PLAIN_JSON | DEAD_LETTERS | {"name": f"v{turn}"})]
+        records = [{"key": "k", "value": json.dumps({"n": n}), "timestamp": now} for n in numbers]
+        deliver(tmp_path, cluster, connectors, records)
+        for deleted in admin.delete_topics(["again", "versions"]).values():
+            deleted.result()
+
+    assert sorted(document["n"] for document in documents(opensearch, "logs-d-again").values()) == [1, 2, 3]
+    assert [record.value() for record in cluster.consume("dead")] == [b'{"n": 3}'] * 2
 
 
 class Faults:
