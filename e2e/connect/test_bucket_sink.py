@@ -114,6 +114,14 @@ def test_avro_keeps_enums_and_metadata_by_default(tmp_path, cluster, is_usual):
     assert [text in reader.metadata["avro.schema"] for text in ('["SELL","BUY"]', "connect.name")] == [is_usual] * 2
 
 
+def test_avro_keeps_the_branch_of_a_union(tmp_path, cluster):
+    branches = [{"type": "record", "name": name, "fields": [{"name": "n", "type": "int"}]} for name in ("a.B", "a.C")]
+    row = {"change": ("a.C", {"n": 1})}
+    values = avro_values(cluster, "events", [{"name": "change", "type": branches}], [row])
+    [path] = write_folder(tmp_path, cluster, values, avro(cluster) | {"format.class": "AvroFormat"})
+    assert list(fastavro.reader(io.BytesIO(path.read_bytes()), return_record_name=True)) == [row]
+
+
 def test_others_read_each_format(tmp_path, cluster, seaweed):
     cluster.create_topic("events")
     values = avro_values(cluster, "events", FIELDS, ROWS)

@@ -9,10 +9,11 @@ import table_readers
 import test_bigquery_sink
 import test_jdbc
 import test_mirror
+import test_search_sink
 import test_worker
 from confluent_kafka import Producer
 from harness import Worker, eventually
-from sink_helpers import PLAIN_JSON, committed, trace
+from sink_helpers import PLAIN_JSON, Proxy, committed, trace
 from test_worker import STRINGS
 
 pytestmark = pytest.mark.long
@@ -109,12 +110,26 @@ def test_bucket_sink(tmp_path, cluster):
     check_sink(tmp_path, cluster, bucket_sink(tmp_path))
 
 
+def test_search_sink_with_an_outage(tmp_path, cluster):
+    outage = [(503, {})] * 6
+
+    def discard(request, _):
+        if request.command == "GET":
+            return 200, {"version": {"number": "8.0.0"}}
+        items = [{"index": {"status": 201}}] * (request.body.count(b"\n") // 2)
+        return outage.pop() if outage else (200, {"items": items})
+
+    with Proxy("", discard) as server:
+        more = AS_STRUCT | {"key.ignore": True, "schema.ignore": True}
+        check_sink(tmp_path, cluster, test_search_sink.sink(server.url, "orders", more))
+
+
 def test_bigquery_sink_with_an_outage(tmp_path, cluster, bigquery, google):
     _, storage = test_bigquery_sink.storage_proxy(tmp_path, bigquery, ["quota"] * 6 + ["discard"])
     check_sink(tmp_path, cluster, test_bigquery_sink.sink(tmp_path, google, storage, "orders", AS_STRUCT))
 
 
-@pytest.mark.parametrize("format", ["Iceberg"])
+@pytest.mark.parametrize("format", ["Iceberg", "Delta", "Hudi"])
 def test_table(tmp_path, cluster, format):
     connector = table_readers.sink("orders", tmp_path / "lake", format, table_commit_interval_ms=10_000)
     table_readers.wait_for(check_sink(tmp_path, cluster, connector), connector, rows=COUNT)
@@ -146,3 +161,8 @@ def test_shape_of_batches_with_90_mb(tmp_path, cluster):
 
 def test_shape_of_one_partition_that_fills_the_bucket_sink(tmp_path, cluster):
     check_sink(tmp_path, cluster, bucket_sink(tmp_path), fill(cluster, documents(4500), 1))
+
+
+def test_shape_of_equal_rows_that_a_table_merges(tmp_path, cluster):
+    connector = table_readers.sink("orders", tmp_path / "lake", table_commit_interval_ms=10_000)
+    check_sink(tmp_path, cluster, connector, fill(cluster, list(documents(1)) * 6000, 1))
