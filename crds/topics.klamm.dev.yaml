@@ -138,6 +138,10 @@ spec:
                     required:
                     - url
                     type: object
+                  deletionVectors:
+                    description: "Delta marks replaced rows instead of copying their files. Older readers then refuse the table. Default: false."
+                    nullable: true
+                    type: boolean
                   format:
                     description: Format of a table.
                     enum:
@@ -155,6 +159,19 @@ spec:
                     maxItems: 16
                     nullable: true
                     type: array
+                  replay:
+                    description: Each higher number tries the bad records again, once.
+                    format: int32
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  takeover:
+                    description: >-
+                      Takes the table from another writer. The error in the status has the value,
+                      which works once.
+                    maxLength: 64
+                    nullable: true
+                    type: string
                 type: object
                 x-kubernetes-map-type: atomic
               topicName:

@@ -16,6 +16,17 @@ pub struct Table {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 256)))]
     pub partition_by: Option<Vec<String>>,
+    /// Delta marks replaced rows instead of copying their files. Older readers then refuse the table. Default: false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deletion_vectors: Option<bool>,
+    /// Each higher number tries the bad records again, once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub replay: Option<i32>,
+    /// Takes the table from another writer. The error in the status has the value, which works once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub takeover: Option<String>,
     /// Iceberg REST catalog that chooses the location and takes the commits. Tenants cannot have one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub catalog: Option<TableCatalog>,

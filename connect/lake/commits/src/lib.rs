@@ -2,8 +2,12 @@
 //!
 //! This crate does no I/O and reads no clock.
 
+mod order;
+mod owner;
 mod progress;
 mod upkeep;
 
+pub use order::Stamp;
+pub use owner::{Admission, Applicant, Owner, Refusal};
 pub use progress::{Bounds, Progress, Verdict};
-pub use upkeep::{Candidate, FILE_BYTES, expired, merge};
+pub use upkeep::{Candidate, FILE_BYTES, Retention, expired, merge};

@@ -44,6 +44,21 @@ pub fn expired(times_ms: &[i64], now_ms: i64, retention_ms: i64) -> usize {
     old.min(times_ms.len().saturating_sub(NEWEST))
 }
 
+/// The history that somebody wants to keep.
+#[derive(Clone, Copy, Debug)]
+pub struct Retention {
+    pub age_ms: i64,
+    pub versions: usize,
+}
+
+impl Retention {
+    /// Like [`expired`].
+    #[must_use]
+    pub fn expired(self, times_ms: &[i64], now_ms: i64) -> usize {
+        expired(times_ms, now_ms, self.age_ms).min(times_ms.len().saturating_sub(self.versions))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -12,7 +12,7 @@ use crate::{
     rows::Dialect,
     store::Store,
     table::Table,
-    writer::Opener,
+    writer::{Opener, refuse_main_table},
 };
 use async_trait::async_trait;
 use klamm_bucket::Options;
@@ -61,6 +61,23 @@ const MODE: Key = Key::new(
     "auto",
     "`auto` gives a compacted topic one row for each key.",
 );
+const TAKEOVER: Key = Key::optional(
+    "table.takeover",
+    Type::String,
+    "Takes the table from another writer. The error of the task has the value, which works once.",
+);
+const REPLAY: Key = Key::new(
+    "table.replay",
+    Type::Long(0, i64::MAX),
+    "0",
+    "Each higher number tries the bad records again, once.",
+);
+const DELETION_VECTORS: Key = Key::new(
+    "table.deletion.vectors",
+    Type::Boolean,
+    "false",
+    "Delta marks replaced rows instead of copying their files. Older readers then refuse the table.",
+);
 const COMMIT_INTERVAL: Key = Key::new(
     "table.commit.interval.ms",
     Type::Long(0, DAY_MS),
@@ -104,6 +121,9 @@ pub const KEYS: &[Key] = &[
     NAMESPACE,
     PARTITION_BY,
     MODE,
+    TAKEOVER,
+    REPLAY,
+    DELETION_VECTORS,
     COMMIT_INTERVAL,
     RETENTION,
     MAINTENANCE,
@@ -136,6 +156,9 @@ pub struct Config {
     pub terms: Vec<Term>,
     /// `None` follows the topic.
     pub upserts: Option<bool>,
+    pub takeover: Option<String>,
+    pub replay: i64,
+    pub deletion_vectors: bool,
     pub commit_interval: Duration,
     /// `None` without maintenance.
     pub retention_ms: Option<i64>,
@@ -173,6 +196,11 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
         (catalog.is_some() && dialect != Dialect::Iceberg, CATALOG, "is only for Iceberg"),
         (catalog.is_some_and(|url| !is_http(&url)), CATALOG, "must begin with http:// or https://"),
         (dialect == Dialect::Hudi && settings.choice(&MODE) == "upsert", MODE, "cannot be upsert for Hudi"),
+        (
+            dialect != Dialect::Delta && settings.flag(&DELETION_VECTORS),
+            DELETION_VECTORS,
+            "is only for Delta",
+        ),
         (given(settings, &NAME).is_some_and(|name| !is_name(&name)), NAME, name_rule),
         (!is_name(settings.text(&NAMESPACE)), NAMESPACE, name_rule),
     ];
@@ -226,6 +254,9 @@ impl Config {
                 "auto" if dialect != Dialect::Hudi => None,
                 mode => Some(mode == "upsert"),
             },
+            takeover: given(settings, &TAKEOVER),
+            replay: settings.number(&REPLAY),
+            deletion_vectors: settings.flag(&DELETION_VECTORS),
             commit_interval: settings.millis(&COMMIT_INTERVAL),
             retention_ms: settings.flag(&MAINTENANCE).then(|| settings.number(&RETENTION)),
         })
@@ -265,7 +296,7 @@ impl Config {
     pub async fn format(&self, name: &str, creates: bool) -> Result<Option<Box<dyn Format>>> {
         let catalog: Box<dyn Catalog> = match (&self.home, self.store(name), self.dialect) {
             (_, Some(store), Dialect::Delta) => {
-                return Ok(Some(Box::new(Delta::new(store, self.retention_ms)?)));
+                return Ok(Some(Box::new(Delta::new(store, self.retention_ms, self.deletion_vectors)?)));
             }
             (_, Some(store), Dialect::Hudi) => return Ok(Some(Box::new(Hudi::new(store, name)?))),
             (_, Some(store), Dialect::Iceberg) => Box::new(Folder(store)),
@@ -321,6 +352,17 @@ impl Config {
 #[async_trait]
 impl Opener for Config {
     async fn errors(&self) -> Result<Table> {
-        self.table(&self.errors_name(), Vec::new()).await
+        let mut errors = self.table(&self.errors_name(), Vec::new()).await?;
+        refuse_main_table(&errors)?;
+
+        if errors.format.is_moved() {
+            errors.format.adopt_location().await?;
+        }
+        Ok(errors)
+    }
+
+    async fn has_errors(&self) -> Result<bool> {
+        let errors = crate::routes::read(self, &self.errors_name()).await?;
+        Ok(errors.is_some_and(|errors| errors.state().progress.topic_id.is_empty()))
     }
 }

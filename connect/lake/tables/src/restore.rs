@@ -2,6 +2,8 @@
 //!
 //! That table may be newer than the restore point. But the rows before the start of the restored topic are older than
 //! the point, and the topic provides all others.
+//!
+//! Offsets do not tell that in a table with rows of an earlier topic or of a cut log. Such a table is copied whole.
 
 use crate::{
     config::Config,
@@ -34,6 +36,7 @@ const BUFFER_BYTES: usize = 64 << 20;
 pub struct Restore {
     /// The first offset of each partition that the topic provides.
     starts: BTreeMap<i32, i64>,
+    is_whole: bool,
     schema: Option<SchemaRef>,
     /// By the name of the file in the source, and the number of its deleted rows.
     copies: HashMap<(String, u64), Vec<NewFile>>,
@@ -61,8 +64,7 @@ impl Restore {
     }
 
     async fn copy_tables(&mut self, config: &Config, table: &mut Table, topic_id: &str) -> Result<()> {
-        let Some(source) = config.in_source()?.filter(|_| self.starts.values().any(|start| *start > 0))
-        else {
+        let Some(source) = config.in_source()? else {
             return Ok(());
         };
         let Some(main) = open(&source, &source.name).await? else { return Ok(()) };
@@ -74,11 +76,12 @@ impl Restore {
             );
             return Ok(());
         }
-        if theirs.recreated > 0 {
-            tracing::warn!(
-                table = config.name,
-                "rows of earlier topics of this name are restored only in part"
-            );
+        if !self.is_whole && (theirs.recreated > 0 || theirs.rewound > 0) {
+            self.is_whole = true;
+            self.copies.clear();
+        }
+        if !self.is_whole && self.starts.values().all(|start| *start == 0) {
+            return Ok(());
         }
 
         // The main table comes last, because its commit ends the restore.
@@ -88,9 +91,22 @@ impl Restore {
                 self.copy(&*bad, &mut errors, Progress::default()).await?;
             }
         }
-        let mut progress = Progress { commit: 0, rejected: 0, ..theirs.clone() };
+        let mut progress = Progress {
+            commit: 0,
+            rejected: 0,
+            replayed: 0,
+            owner: None,
+            tombstones: Vec::new(),
+            ..theirs.clone()
+        };
         progress.offsets.retain(|partition, _| self.starts.contains_key(partition));
-        progress.offsets.iter_mut().for_each(|(partition, next)| *next = self.starts[partition].min(*next));
+        if !self.is_whole || progress.upserts {
+            progress.epochs.clear();
+            progress
+                .offsets
+                .iter_mut()
+                .for_each(|(partition, next)| *next = self.starts[partition].min(*next));
+        }
         self.copy(&*main, table, progress).await
     }
 
@@ -138,7 +154,9 @@ impl Restore {
             };
             let rows = self.are_lost(&batch)?.into_iter().zip(positions.by_ref());
             let kept: BooleanArray = rows
-                .map(|(is_lost, at)| Some(is_lost && deleted.is_none_or(|gone| !gone.contains(&at))))
+                .map(|(is_lost, at)| {
+                    Some((is_lost || self.is_whole) && deleted.is_none_or(|gone| !gone.contains(&at)))
+                })
                 .collect();
             buffer.extend(Some(filter_record_batch(&batch, &kept)?).filter(|rows| rows.num_rows() > 0));
         }

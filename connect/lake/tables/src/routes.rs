@@ -66,7 +66,7 @@ async fn status(connector: Option<&(Settings, Context)>) -> Result<Option<Value>
         "location": table.store().location(),
         "format": format!("{:?}", config.dialect),
         "rows": table.state().rows(),
-        "badRecords": errors.map_or(0, |errors| errors.state().rows()),
+        "badRecords": errors.map_or(0, |errors| errors.state().bad_records()),
         "lagSeconds": lag.and_then(|lag| lag.age()).map(|age| age.as_secs()),
         "notices": table.state().progress.notices(),
     })))

@@ -11,8 +11,9 @@ use crate::{
     formats::{Change, File, Format, NewFile, Partition, Positions, State},
     keys::{Digest, Keys},
     partitions::{self, Term},
+    records::Records,
     rows::{Dialect, Rows, Sealed},
-    store::{MARK, marked_uuid},
+    sweep::{self, Sweep},
 };
 use arrow_array::{BooleanArray, RecordBatch};
 use arrow_select::filter::filter_record_batch;
@@ -32,6 +33,8 @@ const HUDI_SMALL_BYTES: u64 = 8 << 20;
 pub struct Table {
     pub format: Box<dyn Format>,
     pub keys: Keys,
+    pub records: Records,
+    pub sweep: Sweep,
     terms: Vec<Term>,
     /// `None` leaves merges and deletions to others.
     sweep_interval_ms: Option<i64>,
@@ -62,6 +65,8 @@ impl Table {
         Ok(Self {
             format,
             keys: Keys::default(),
+            records: Records::default(),
+            sweep: Sweep::default(),
             terms,
             sweep_interval_ms,
             next_sweep_ms: 0,
@@ -78,8 +83,12 @@ impl Table {
     pub fn rows(&self) -> Result<Rows> {
         let (state, dialect) = (self.state(), self.format.dialect());
         let is_small = state.files.iter().map(|file| file.bytes).sum::<u64>() <= RETYPED_BYTES;
-        let mut rows =
-            Rows::new(&state.schema, state.last_column_id, dialect, is_small && state.is_rewritable)?;
+        let mut rows = Rows::new(
+            &state.schema,
+            state.last_column_id,
+            dialect,
+            is_small && state.is_rewritable && !state.is_append_only,
+        )?;
         for term in &self.terms {
             let kind = term.is_temporal().then_some(PrimitiveType::Timestamptz);
             rows.pin(&term.column, kind).map_err(Failure::Fatal)?;
@@ -88,6 +97,7 @@ impl Table {
             }
         }
         rows.keep_whole(&state.partition_fields.iter().map(|field| field.source_id).collect());
+        rows.keep_whole(&state.sort_sources);
         for field in &state.partition_fields {
             if state.schema.field_by_name_case_insensitive(&field.name).is_none() {
                 rows.reserve(&field.name, None).map_err(Failure::Fatal)?;
@@ -105,8 +115,9 @@ impl Table {
 
     /// Adds the rows, and deletes those that `replaced` keys have. `progress` succeeds that of [`Table::state`].
     pub async fn commit(&mut self, rows: Sealed, replaced: &[Digest], progress: Progress) -> Result<()> {
+        klamm_types::invariant("a commit continues its table", progress.continues(&self.state().progress));
         let is_due = self.sweep_interval_ms.is_some() && crate::now_ms() >= self.next_sweep_ms;
-        let listed = if is_due { Some(self.format.store().list("").await?) } else { None };
+        let listed = if is_due { Some(self.sweep.list(&*self.format).await?) } else { None };
         let Sealed { schema, batch, retyped } = rows;
         let work = Work { schema: &schema, retyped: &retyped };
         let spec = self.format.spec(&self.terms, &schema)?;
@@ -139,7 +150,7 @@ impl Table {
             self.format.offer(&change).await?;
         }
         match listed {
-            Some(listed) => self.sweep(listed.into_iter().map(|object| object.key).collect()).await,
+            Some(listed) => self.delete_unneeded(&listed).await,
             None => Ok(()),
         }
     }
@@ -181,7 +192,12 @@ impl Table {
 
     /// The file with the bad records of a commit.
     pub fn rejected_key(&self, commit: i64) -> String {
-        format!("{}{MARK}rejected-{commit}.parquet", self.format.folder())
+        format!("{}{}rejected-{commit}.parquet", self.format.folder(), self.format.mark())
+    }
+
+    /// The file with the deleted keys of a commit.
+    pub fn tombstones_key(&self, commit: i64) -> String {
+        format!("{}{}tombstones-{commit}.bin", self.format.folder(), self.format.mark())
     }
 
     fn base(&self) -> (i64, SchemaRef) {
@@ -227,9 +243,9 @@ impl Table {
             self.keys.follow(self.format.store(), self.format.state()).await?;
         }
         change.deleted = self.keys.find(replaced, self.state());
+        let deletes_positions = self.format.deletes_positions();
         for file in &self.state().files {
-            let must_copy =
-                self.format.dialect() != Dialect::Iceberg && change.deleted.contains_key(&file.name);
+            let must_copy = !deletes_positions && change.deleted.contains_key(&file.name);
             if (must_copy || !work.retyped.is_empty())
                 && !change.removed.iter().any(|gone| gone.name == file.name)
             {
@@ -269,7 +285,7 @@ impl Table {
         if let Some(rows) = rows {
             output.write(&fill(rows)?).await?;
         }
-        let key = format!("{}{}.parquet", self.format.folder(), marked_uuid());
+        let key = format!("{}{}.parquet", self.format.folder(), self.format.mark().new_uuid());
         let file = output.store(store, key, partition, DataContentType::Data).await?;
         Ok(file.map(|file| NewFile { replaces: sources.first().map(|source| source.name.clone()), ..file }))
     }
@@ -314,16 +330,15 @@ impl Table {
         Ok(())
     }
 
-    /// Deletes our files that no version needs. `listed` was read before the commit that has just succeeded. Whoever
-    /// wrote one of these files did so on top of an earlier commit and is fenced now, so no clock is needed.
-    async fn sweep(&mut self, listed: Vec<String>) -> Result<()> {
-        let mut needed = self.format.expire().await?;
-        needed.insert(self.rejected_key(self.state().progress.rejected));
-        for key in listed.iter().filter(|key| !needed.contains(*key)) {
-            if key.rsplit('/').next().is_some_and(|name| name.contains(MARK)) {
-                self.format.store().delete(key).await?;
-            }
+    async fn delete_unneeded(&mut self, listed: &[String]) -> Result<()> {
+        if self.format.collects_garbage() {
+            let mut needed = self.format.expire().await?;
+            let progress = &self.state().progress;
+            needed.insert(self.rejected_key(progress.rejected));
+            needed.extend(progress.tombstones.iter().map(|commit| self.tombstones_key(*commit)));
+            sweep::delete(&*self.format, listed, &needed).await?;
         }
+
         self.next_sweep_ms = crate::now_ms() + self.sweep_interval_ms.unwrap_or(0);
         Ok(())
     }

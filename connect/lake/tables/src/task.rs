@@ -2,30 +2,26 @@
 
 use crate::{
     config::Config,
+    history,
+    replay::{BadRecord, Replay},
     restore::Restore,
     rows::{Content, Envelope, Need},
-    topic::Source,
+    table::{Table, random},
+    topic::{Log, Pinned, Source},
     values::Values,
-    writer::Writer,
+    writer::{Opener, Writer},
 };
 use klamm_connect_api::{
-    Bookmark, Context, Error, Logs, Offsets, Rejected, Result, SinkRecord, SinkTask, Stored, TopicPartition,
-    async_trait,
+    Bookmark, Context, Error, LogId, Logs, Offsets, Origin, Rejected, Result, SinkRecord, SinkTask, Starts,
+    Stored, TopicPartition, async_trait,
 };
-use klamm_connect_core::{Data, Settings, Value};
-use klamm_sdk::Topic;
-use std::{
-    collections::BTreeMap,
-    ops::Range,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use klamm_connect_commits::{Admission, Applicant, Owner};
+use klamm_connect_core::{Data, Header, Record, Settings, Value};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 /// More rows are committed before their interval ends.
 const BUFFER_BYTES: usize = 32 << 20;
 const RECORDS_PER_MEASUREMENT: usize = 64;
-/// An idle task asks this often whether its topic was created again.
-const IDLE_CHECK: Duration = Duration::from_secs(10);
 
 pub struct TableTask {
     config: Arc<Config>,
@@ -35,11 +31,13 @@ pub struct TableTask {
     writer: Option<Writer>,
     /// The arrival of the oldest record that the table does not have.
     waiting_since: Option<Instant>,
-    checked: Instant,
+    connector: String,
+    /// The right by which the task makes its next commit.
+    admission: Admission,
     /// The records of a `put` that were taken before it had to be repeated.
     taken: usize,
-    /// For each partition the longest run of offsets without records since the last commit.
-    skipped: BTreeMap<i32, Range<i64>>,
+    /// The worker's positions. They also pass the markers of transactions, and filtered records.
+    consumed: Offsets,
     has_news: bool,
 }
 
@@ -63,9 +61,10 @@ impl TableTask {
             restore: Restore::default(),
             writer: None,
             waiting_since: None,
-            checked: Instant::now(),
+            connector: context.connector.clone(),
+            admission: Admission::Owner,
             taken: 0,
-            skipped: BTreeMap::new(),
+            consumed: Offsets::new(),
             has_news: false,
         })
     }
@@ -75,14 +74,20 @@ impl TableTask {
     }
 
     async fn take(&mut self, record: &SinkRecord) -> Result<()> {
-        let SinkRecord { record, origin } = record;
-        let (partition, offset) = (origin.partition.1, origin.offset);
+        let Origin { partition: (_, partition), offset, leader_epoch, .. } = record.origin;
         let next = self.writer()?.progress.offsets.get(&partition).copied().unwrap_or(offset);
         if offset < next {
             return Err(Error::Restart(format!(
                 "partition {partition} went back from offset {next} to {offset}"
             )));
         }
+
+        self.push(&record.record, partition, offset).await?;
+        self.writer()?.progress.set_epoch(partition, leader_epoch);
+        Ok(())
+    }
+
+    async fn push(&mut self, record: &Record, partition: i32, offset: i64) -> Result<()> {
         let decoded = match &record.value.value {
             Value::Bytes(bytes) => self.values.decode(&record.topic, bytes).await,
             _ => Ok(None),
@@ -109,38 +114,154 @@ impl TableTask {
                 Need::LargeColumns => self.writer()?.find_large_columns().await?,
             }
         }
-        if offset - next > self.skipped.get(&partition).map_or(0, |run| run.end - run.start) {
-            self.skipped.insert(partition, next..offset);
-        }
         self.waiting_since.get_or_insert_with(Instant::now);
         Ok(())
     }
 
-    /// Records carry no id of their topic. If the id is still the same, all that were read belong to it.
-    async fn check_topic(&mut self) -> Result<Topic> {
-        self.checked = Instant::now();
-        let topic = self.source.describe().await?;
-        if topic.id.to_string() != self.writer()?.progress.topic_id {
-            return Err(Error::Restart(format!("the topic {} was created again", topic.name)));
+    /// Each failure starts another task, because this one may hold rows that a second attempt would add again.
+    async fn replay(&mut self) -> Result<()> {
+        self.replay_once().await.map_err(|error| match error.during("the replay of bad records") {
+            Error::Retriable(cause) => Error::Restart(cause),
+            other => other,
+        })
+    }
+
+    async fn replay_once(&mut self) -> Result<()> {
+        if self.writer()?.progress.commit != 0 && self.config.has_errors().await? {
+            // The table must be ours before that of its bad records changes.
+            self.commit().await?;
+            let log = self.log().await?;
+            let mut replay = Replay::new(self.config.errors().await?);
+
+            self.writer()?.still_bad = Some(0);
+            while let Some(records) = replay.next(self.writer()?, &log).await? {
+                for bad in &records {
+                    self.push(&self.record_of(bad), bad.stamp.partition, bad.offset).await?;
+                }
+                if !records.is_empty() {
+                    self.commit().await?;
+                }
+            }
+            replay.finish(self.writer()?.still_bad.take().unwrap_or(0)).await?;
+            self.waiting_since = Some(Instant::now());
         }
-        Ok(topic)
+
+        self.writer()?.progress.replayed = self.config.replay;
+        Ok(())
+    }
+
+    fn record_of(&self, bad: &BadRecord) -> Record {
+        let data = |bytes: Option<&bytes::Bytes>| Data {
+            schema: None,
+            value: bytes.cloned().map_or(Value::Null, Value::Bytes),
+        };
+        let headers =
+            bad.headers.iter().map(|(name, value)| Header { name: name.clone(), data: data(value.as_ref()) });
+
+        Record {
+            topic: self.config.topic.as_str().into(),
+            partition: Some(bad.stamp.partition),
+            timestamp: Some(bad.stamp.time_ms).filter(|time| *time >= 0),
+            key: data(bad.key.as_ref()),
+            value: data(Some(&bad.value)),
+            headers: headers.collect(),
+        }
+    }
+
+    async fn log(&mut self) -> Result<Pinned> {
+        let topic_id = self.writer()?.progress.topic_id.clone();
+        self.source.pin(&topic_id).await
+    }
+
+    /// Opens the table, unless it belongs to another writer.
+    async fn open_writer(&mut self, id: &LogId, log: &Pinned) -> Result<Writer> {
+        let upserts = match self.config.upserts {
+            Some(upserts) => upserts,
+            None => self.source.is_compacted(&log.topic).await?,
+        };
+        let mut table = self.config.table(&self.config.name, self.config.terms.clone()).await?;
+        let applicant = self.applicant(&table, id, log).await?;
+        if table.state().progress.commit == 0 {
+            // A new topic must not wait for the source of a restore, which may be gone.
+            let bounds = log.bounds().await?;
+            if applicant.owner.may_be_restored() || bounds.values().any(|bounds| bounds.start > 0) {
+                self.restore.run(&self.config, &mut table, &id.topic, &bounds).await?;
+            }
+        }
+
+        // The first test keeps a stranger from moving the table. The second is for the version that the writer has.
+        let location = table.format.store().location();
+        let refused = |refusal| Error::Fatal(format!("{location} {refusal}"));
+        table.state().progress.clone().admit(&applicant, 0).map_err(refused)?;
+        let mut writer = Writer::open(table, self.config.clone()).await?;
+        self.admission = writer.progress.admit(&applicant, random()).map_err(refused)?;
+
+        if writer.progress.commit == 0 {
+            writer.progress.upserts = upserts;
+        } else if writer.progress.upserts != upserts {
+            tracing::warn!(topic = self.config.topic, "the table keeps the mode with which it began");
+        }
+        Ok(writer)
+    }
+
+    async fn applicant(&mut self, table: &Table, id: &LogId, log: &Pinned) -> Result<Applicant> {
+        let stored = &table.state().progress;
+        let is_unclear = stored.commit != 0 && stored.owner.is_none() && stored.topic_id != id.topic;
+
+        Ok(Applicant {
+            owner: Owner {
+                cluster: id.cluster.clone(),
+                topic: self.config.topic.clone(),
+                connector: self.connector.clone(),
+                epoch: log.leader_epoch(0).unwrap_or(0),
+            },
+            topic_id: id.topic.clone(),
+            takeover: self.config.takeover.clone(),
+            sees_stored_topic: is_unclear && self.source.exists(&stored.topic_id).await?,
+        })
+    }
+
+    async fn trim_tombstones(&mut self) -> Result<()> {
+        let log = self.log().await?;
+        if log.topic.partitions.iter().any(|partition| partition.leader.is_none()) {
+            return Ok(());
+        }
+        let ends =
+            log.bounds().await?.into_iter().map(|(partition, bounds)| (partition, bounds.end)).collect();
+
+        let mut read = self.writer()?.progress.offsets.clone();
+        for ((_, partition), consumed) in &self.consumed {
+            read.entry(*partition).and_modify(|offset| *offset = *consumed.max(offset));
+        }
+        self.writer()?.tombstones.trim(ends, &read);
+        Ok(())
     }
 
     async fn commit(&mut self) -> Result<()> {
-        let topic = self.check_topic().await?;
-        // Transactions and compaction leave out offsets too. Those before the start of the log are gone unread.
-        if !self.skipped.is_empty() {
-            let bounds = self.source.bounds(&topic).await?;
-            let start = |partition: i32| bounds.get(&partition).map_or(0, |bounds| bounds.start);
-            let runs = std::mem::take(&mut self.skipped).into_iter();
-            let missed = runs.map(|(partition, run)| (run.end.min(start(partition)) - run.start).max(0));
-            self.writer()?.progress.missed += missed.sum::<i64>();
+        if !self.writer()?.tombstones.is_empty()
+            && let Err(cause) = self.trim_tombstones().await
+        {
+            tracing::debug!(%cause, "the tombstones stay until a later commit");
         }
-        let before = self.writer()?.table.state().progress.notices();
+
+        let base = self.writer()?.table.state().progress.clone();
+        let before = base.notices();
         if let Err(failure) = self.writer()?.commit().await {
+            let stored = self.writer()?.table.state().progress.clone();
             self.writer = None;
+
+            if self.admission == Admission::Heir && stored.claim == base.claim && stored.commit > base.commit
+            {
+                return Err(Error::Fatal(
+                    "the source of this restored cluster still writes the table: stop it, or set another \
+                     table.name"
+                        .to_owned(),
+                ));
+            }
             return Err(failure.into());
         }
+        self.admission = Admission::Owner;
+
         for notice in self.writer()?.progress.notices().iter().filter(|notice| !before.contains(notice)) {
             tracing::warn!(table = self.config.name, "{notice}");
         }
@@ -152,40 +273,57 @@ impl TableTask {
 #[async_trait]
 impl SinkTask for TableTask {
     async fn open(&mut self, partitions: &Logs) -> Result<BTreeMap<TopicPartition, Stored>> {
-        let topic = self.source.describe().await?;
-        let bounds = self.source.bounds(&topic).await?;
-        let upserts = match self.config.upserts {
-            Some(upserts) => upserts,
-            None => self.source.is_compacted(&topic).await?,
+        let Some(id) = partitions.values().next() else { return Ok(BTreeMap::new()) };
+        let log = self.source.pin(&id.topic).await?;
+
+        // `close` has committed all rows. The cluster or the topic can be another one now, and so can the owner.
+        self.writer = None;
+        self.waiting_since = None;
+        self.consumed.clear();
+        self.writer = Some(self.open_writer(id, &log).await?);
+
+        let stored = &self.writer()?.table.state().progress;
+        let cluster = stored.owner.as_ref().map(|owner| owner.cluster.clone()).unwrap_or_default();
+        let log = Arc::new(LogId { cluster, topic: stored.topic_id.clone() });
+        let position = |partition: &TopicPartition| {
+            let offset = stored.offsets.get(&partition.1).copied().unwrap_or(0);
+            let leader_epoch = stored.epochs.get(&partition.1).copied();
+            (partition.clone(), Stored::Position(Bookmark { log: log.clone(), offset, leader_epoch }))
         };
-        if self.writer.is_some() {
-            self.check_topic().await?;
-        } else {
-            let mut table = self.config.table(&self.config.name, self.config.terms.clone()).await?;
-            self.restore.run(&self.config, &mut table, &topic.id.to_string(), &bounds).await?;
-            self.writer = Some(Writer::open(table, self.config.clone()).await?);
-        }
-        let progress = &mut self.writer()?.progress;
-        if progress.commit == 0 && progress.topic_id.is_empty() {
-            progress.upserts = upserts;
-        } else if progress.upserts != upserts {
-            tracing::warn!(topic = %topic.name, "the table keeps the mode with which it began");
-        }
-        let before = progress.notices();
-        *progress = progress.resume(&topic.id.to_string(), &bounds);
-        let offset = |partition: &TopicPartition| {
-            let bookmark = Bookmark { offset: *progress.offsets.get(&partition.1)?, ..Bookmark::default() };
-            Some((partition.clone(), Stored::Position(bookmark)))
-        };
-        let offsets: Option<_> = partitions.keys().map(offset).collect();
-        if progress.notices() != before {
+        Ok(partitions.keys().map(position).collect())
+    }
+
+    async fn resume(&mut self, starts: &Starts) -> Result<()> {
+        let Some(first) = starts.values().next() else { return Ok(()) };
+        let log = self.source.pin(&first.at.log.topic).await?;
+        let admission = self.admission;
+        let writer = self.writer()?;
+
+        let next = history::resume(&mut writer.table, &writer.progress, admission, starts, &log).await?;
+        let is_elsewhere =
+            starts.iter().any(|((_, partition), start)| next.offsets[partition] != start.at.offset);
+        let has_notice = next.notices() != writer.progress.notices();
+        writer.progress = next;
+        self.has_news = true;
+
+        // A restored cluster takes the table only with its first record, so a drill that only reads leaves it alone.
+        if is_elsewhere || admission == Admission::Takeover {
+            self.commit().await?;
+        } else if has_notice && admission == Admission::Owner {
             self.waiting_since.get_or_insert_with(Instant::now);
         }
-        self.has_news = true;
-        offsets.ok_or_else(|| Error::Retriable("the brokers do not know all partitions yet".to_owned()))
+
+        // Only `open` can give the worker a position.
+        if is_elsewhere {
+            return Err(Error::Restart("the table continues after the last record that it has".to_owned()));
+        }
+        Ok(())
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
+        if self.writer.as_ref().is_some_and(|writer| writer.progress.replayed < self.config.replay) {
+            self.replay().await?;
+        }
         while let Some(record) = records.get(self.taken) {
             if self.taken.is_multiple_of(RECORDS_PER_MEASUREMENT) && self.writer()?.bytes() >= BUFFER_BYTES {
                 self.commit().await?;
@@ -193,10 +331,8 @@ impl SinkTask for TableTask {
             self.take(record).await?;
             self.taken += 1;
         }
-        match self.waiting_since {
-            Some(since) if since.elapsed() >= self.config.commit_interval => self.commit().await?,
-            None if self.checked.elapsed() >= IDLE_CHECK => drop(self.check_topic().await?),
-            _ => {}
+        if self.waiting_since.is_some_and(|since| since.elapsed() >= self.config.commit_interval) {
+            self.commit().await?;
         }
         self.taken = 0;
         Ok(Vec::new())
@@ -205,6 +341,7 @@ impl SinkTask for TableTask {
     /// The group only shows the lag. A task never starts at its offsets.
     async fn committable(&mut self, consumed: &Offsets) -> Result<Offsets> {
         self.has_news = false;
+        self.consumed.clone_from(consumed);
         if self.waiting_since.is_none() {
             return Ok(consumed.clone());
         }

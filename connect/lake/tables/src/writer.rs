@@ -10,31 +10,38 @@ use crate::{
     keys::Digest,
     large::LargeColumns,
     rows::{self, Content, Envelope, Need, Rows, Sealed, Unfit},
+    store::MARK,
     table::{Table, random},
+    tombstones::Tombstones,
 };
 use arrow_array::BooleanArray;
 use async_trait::async_trait;
 use iceberg::spec::DataContentType;
-use klamm_connect_commits::Progress;
+use klamm_connect_commits::{Progress, Stamp};
 use std::{collections::HashMap, sync::Arc};
 
 /// The table of bad records is created with the first of them.
 #[async_trait]
 pub trait Opener: Send + Sync {
     async fn errors(&self) -> Result<Table>;
+
+    async fn has_errors(&self) -> Result<bool>;
 }
 
 pub struct Writer {
     pub table: Table,
     /// The state of the table after the next commit.
     pub progress: Progress,
+    pub tombstones: Tombstones,
+    /// During a replay, the number of records that are still bad. They are not stored again, and no offset moves.
+    pub still_bad: Option<i64>,
     opener: Arc<dyn Opener>,
     errors: Option<Table>,
     rows: Rows,
     rejected: Rows,
     large: LargeColumns,
     /// The last row of each key, or `None` after a tombstone.
-    latest: HashMap<Digest, Option<usize>>,
+    latest: HashMap<Digest, (Option<usize>, Stamp)>,
 }
 
 fn no_rejected(format: &dyn Format) -> Result<Rows> {
@@ -43,10 +50,20 @@ fn no_rejected(format: &dyn Format) -> Result<Rows> {
 }
 
 impl Writer {
-    pub async fn open(table: Table, opener: Arc<dyn Opener>) -> Result<Self> {
+    pub async fn open(mut table: Table, opener: Arc<dyn Opener>) -> Result<Self> {
+        if table.format.is_moved() {
+            // The table of bad records moves when it is opened. It comes first, because nothing would repeat this.
+            if opener.has_errors().await? {
+                opener.errors().await?;
+            }
+            table.format.adopt_location().await?;
+        }
+
         let (rows, rejected) = (table.rows()?, no_rejected(&*table.format)?);
         let progress = table.state().progress.clone();
         let mut writer = Self {
+            tombstones: Tombstones::read(&table).await?,
+            still_bad: None,
             table,
             progress,
             opener,
@@ -57,12 +74,20 @@ impl Writer {
             latest: HashMap::new(),
         };
         writer.deliver_rejected().await?;
+        writer.follow_keys().await?;
         writer.rows = writer.table.rows()?;
         Ok(writer)
     }
 
+    async fn follow_keys(&mut self) -> Result<()> {
+        if self.progress.upserts {
+            self.table.keys.follow(self.table.format.store(), self.table.format.state()).await?;
+        }
+        Ok(())
+    }
+
     pub fn bytes(&self) -> usize {
-        self.rows.bytes() + self.rejected.bytes() + 64 * self.latest.len()
+        self.rows.bytes() + self.rejected.bytes() + 96 * self.latest.len()
     }
 
     /// `raw` is the value as the topic has it. A record with a [`Need`] is not taken.
@@ -73,6 +98,14 @@ impl Writer {
         raw: Option<&[u8]>,
     ) -> Result<Option<Need>> {
         let mut outcome = content.map_err(Unfit::Bad).and_then(|content| self.push_row(envelope, content));
+        if let Some(still_bad) = &mut self.still_bad {
+            let Err(Unfit::Bad(reason)) = outcome else { return need(outcome) };
+            if *still_bad == 0 {
+                tracing::warn!(envelope.partition, envelope.offset, reason, "a record is still bad");
+            }
+            *still_bad += 1;
+            return Ok(None);
+        }
         if let Err(Unfit::Bad(reason)) = &outcome {
             let reason = &reason[..reason.floor_char_boundary(1000)];
             outcome = self.rejected.push(envelope, Content::Rejected { reason, value: raw });
@@ -99,13 +132,29 @@ impl Writer {
             Content::Tombstone => None,
             _ => self.rows.push(envelope, content).map(|()| Some(self.rows.len() - 1))?,
         };
-        self.latest.insert(self.table.keys.digest(key), row);
+        self.replace(self.table.keys.digest(key), row, Stamp::new(envelope.partition, envelope.timestamp_ms));
         Ok(())
+    }
+
+    /// Gives the key this row, unless it has a later record in another partition.
+    fn replace(&mut self, key: Digest, row: Option<usize>, stamp: Stamp) {
+        let waiting = self.latest.get(&key).map(|(_, stamp)| *stamp);
+        let current = waiting
+            .or_else(|| self.table.keys.stamp(&key, self.table.state()))
+            .or_else(|| self.tombstones.stored(&key));
+
+        if current.is_none_or(|current| stamp.replaces(current)) {
+            self.latest.insert(key, (row, stamp));
+            if row.is_none() {
+                self.tombstones.insert(key, stamp);
+            }
+        }
     }
 
     /// After a failure the writer must be dropped.
     pub async fn commit(&mut self) -> Result<()> {
         let mut progress = self.progress.successor(random());
+        progress.tombstones = self.tombstones.write(&self.table, progress.commit).await?;
         let rejected = std::mem::replace(&mut self.rejected, no_rejected(&*self.table.format)?);
         if rejected.len() > 0 {
             progress.rejected = progress.commit;
@@ -120,7 +169,7 @@ impl Writer {
         let latest = std::mem::take(&mut self.latest);
         if progress.upserts {
             let mut kept = vec![false; sealed.batch.num_rows()];
-            latest.values().flatten().for_each(|row| kept[*row] = true);
+            latest.values().filter_map(|(row, _)| *row).for_each(|row| kept[row] = true);
             sealed.batch =
                 arrow_select::filter::filter_record_batch(&sealed.batch, &BooleanArray::from(kept))?;
         }
@@ -130,21 +179,36 @@ impl Writer {
             self.deliver_rejected().await?;
         }
         self.table.merge().await?;
+        self.follow_keys().await?;
         self.progress = self.table.state().progress.clone();
         self.rows = self.table.rows()?;
         Ok(())
     }
 
+    /// Returns the key and the size of the file. Earlier versions named it without the mark of the table.
+    async fn find_rejected(&self, commit: i64) -> Result<Option<(String, u64)>> {
+        let format = &self.table.format;
+
+        for key in
+            [self.table.rejected_key(commit), format!("{}{MARK}rejected-{commit}.parquet", format.folder())]
+        {
+            if let Some(bytes) = format.store().find(&key, None).await? {
+                return Ok(Some((key, bytes.len() as u64)));
+            }
+        }
+        Ok(None)
+    }
+
     /// Each writer does this before its first commit, so at most one file waits.
     async fn deliver_rejected(&mut self) -> Result<()> {
         let commit = self.table.state().progress.rejected;
-        let (store, key) = (self.table.format.store(), self.table.rejected_key(commit));
-        let Some(bytes) = store.find(&key, None).await? else { return Ok(()) };
+        let Some((key, size)) = self.find_rejected(commit).await? else { return Ok(()) };
         let errors = match self.errors.take() {
             Some(errors) => self.errors.insert(errors),
             None => self.errors.insert(self.opener.errors().await?),
         };
         errors.format.refresh().await?;
+        refuse_main_table(errors)?;
         errors.format.settle().await?;
         // The table of bad records outlives a table that somebody drops or rolls back, whose commits then count anew.
         // So the test is for equality. A later file can be in that table only if this writer is fenced.
@@ -157,19 +221,31 @@ impl Writer {
             }
             let Sealed { schema, retyped, .. } = errors.seal(with_all_columns(errors.rows()?)?)?;
             let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&schema)?);
-            let mut input =
-                Input::open(self.table.format.store(), &key, bytes.len() as u64, |_| true).await?;
+            let mut input = Input::open(self.table.format.store(), &key, size, |_| true).await?;
             let mut batches = Vec::new();
             while let Some(batch) = input.next().await? {
                 batches.push(Matching::Names.conform(batch, &arrow)?);
             }
             let batch = arrow_select::concat::concat_batches(&arrow, &batches)?;
+            let batch = errors.records.without_known(&*errors.format, &batch).await?;
             let progress = Progress { rejected: commit, ..stored.successor(random()) };
             errors.commit(Sealed { schema, batch, retyped }, &[], progress).await?;
             errors.merge().await?;
         }
         self.table.format.store().delete(&key).await
     }
+}
+
+/// The topic `orders_errors` can have a table of its own.
+pub fn refuse_main_table(errors: &Table) -> Result<()> {
+    if errors.state().progress.topic_id.is_empty() {
+        return Ok(());
+    }
+
+    let location = errors.format.store().location();
+    Err(Failure::Fatal(format!(
+        "{location} is the table of a topic, and cannot take bad records: move it away, or set another table.name"
+    )))
 }
 
 /// A record that the table of bad records refuses too has no other place.

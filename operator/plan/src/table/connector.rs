@@ -57,6 +57,9 @@ pub fn settings(topic: &Topic, table: &Table) -> Settings {
         ("topics", Some(kafka_name(topic))),
         ("table.format", Some(format!("{:?}", table.format.unwrap_or_default()))),
         ("table.partition.by", table.partition_by.as_ref().map(|terms| terms.join(","))),
+        ("table.deletion.vectors", table.deletion_vectors.map(|flag| flag.to_string())),
+        ("table.replay", table.replay.map(|number| number.to_string())),
+        ("table.takeover", table.takeover.clone()),
         ("table.catalog.url", catalog.map(|catalog| catalog.url.clone())),
         ("table.catalog.warehouse", catalog.and_then(|catalog| catalog.warehouse.clone())),
     ];

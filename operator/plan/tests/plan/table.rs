@@ -75,6 +75,15 @@ pub fn derived() -> Connector {
 }
 
 #[test]
+fn the_remedies_of_a_table_reach_its_connector() {
+    let spec = json!(connector_of(json!({"takeover": "from-1", "replay": 2, "deletionVectors": true})).spec);
+
+    assert_eq!(spec["config"]["table.takeover"], "from-1");
+    assert_eq!(spec["config"]["table.replay"], "2");
+    assert_eq!(spec["config"]["table.deletion.vectors"], "true");
+}
+
+#[test]
 fn a_table_becomes_a_native_connector() {
     let spec =
         json!(connector_of(json!({"format": "Delta", "partitionBy": ["day(time)", "bucket(4, id)"]})).spec);

@@ -4,7 +4,7 @@ pub mod delta;
 pub mod hudi;
 pub mod iceberg;
 
-use crate::{error::Result, partitions::Term, rows::Dialect, store::Store};
+use crate::{error::Result, partitions::Term, rows::Dialect, store::Store, sweep::Mark};
 use ::iceberg::spec::{DataFile, PartitionField, PartitionSpec, SchemaRef, Struct};
 use async_trait::async_trait;
 use klamm_connect_commits::Progress;
@@ -53,11 +53,15 @@ pub struct State {
     pub last_column_id: i32,
     /// Only for Iceberg: those of all its specs. It refuses a schema that takes their names or drops their sources.
     pub partition_fields: Vec<PartitionField>,
+    /// Only for Iceberg: the columns of its sort orders, which must keep their ids.
+    pub sort_sources: HashSet<i32>,
     pub files: Vec<Arc<File>>,
     /// Rows that are still in their files.
     pub deleted: Positions,
     /// False if another program has deleted rows in a way that the engine does not read.
     pub is_rewritable: bool,
+    /// The table forbids to change or delete rows.
+    pub is_append_only: bool,
 }
 
 pub struct Change {
@@ -66,7 +70,7 @@ pub struct Change {
     pub spec: PartitionSpec,
     pub added: Vec<NewFile>,
     pub removed: Vec<Arc<File>>,
-    /// Only for Iceberg.
+    /// Only if [`Format::deletes_positions`].
     pub deleted: Positions,
     /// The rows of the table stay the same.
     pub is_merge: bool,
@@ -98,6 +102,36 @@ pub trait Format: Send + Sync {
 
     /// Deletes expired versions, and returns the keys of the files that the others need.
     async fn expire(&mut self) -> Result<HashSet<String>>;
+
+    /// False if the table forbids to delete files.
+    fn collects_garbage(&self) -> bool {
+        true
+    }
+
+    /// The default fits a format whose new files are in the folder of its log, which no other table can share.
+    fn mark(&self) -> Mark {
+        Mark::of("")
+    }
+
+    /// The keys of the table's files, beside those of [`State::files`] and those that have the same UUID.
+    async fn older_files(&self) -> Result<HashSet<String>> {
+        Ok(HashSet::new())
+    }
+
+    /// True if a commit can delete a row without a copy of its file.
+    fn deletes_positions(&self) -> bool {
+        false
+    }
+
+    /// True for a copy whose metadata still names the files of the original.
+    fn is_moved(&self) -> bool {
+        false
+    }
+
+    /// Makes such a copy name its own files. It does not touch the original.
+    async fn adopt_location(&mut self) -> Result<()> {
+        Ok(())
+    }
 }
 
 impl Default for Partition {
@@ -120,11 +154,18 @@ impl State {
             files: Vec::new(),
             deleted: Positions::new(),
             is_rewritable: true,
+            is_append_only: false,
+            sort_sources: HashSet::new(),
         })
     }
 
     pub fn deleted_rows(&self, file: &File) -> u64 {
         self.deleted.get(&file.name).map_or(0, |positions| positions.len() as u64)
+    }
+
+    /// The rows of a table of bad records that no replay has resolved.
+    pub fn bad_records(&self) -> u64 {
+        self.rows().saturating_sub(self.progress.mended.unsigned_abs())
     }
 
     pub fn rows(&self) -> u64 {

@@ -34,6 +34,7 @@ async fn run(format: &str, mode: &str, seed: u64, ignores_fence: bool) -> [(Vec<
     memory.inner().seed = seed;
     memory.inner().has_faults = true;
     let mut config = config(&memory, format, mode);
+    Arc::make_mut(&mut config).deletion_vectors = seed % 2 == 1;
     if ignores_fence {
         // The sweep relies on the fence too. Without it the fault shows as doubled rows, not as missing files.
         Arc::make_mut(&mut config).retention_ms = None;
@@ -79,10 +80,12 @@ async fn a_writer_that_ignores_the_fence_is_caught() {
 async fn old_files_go_and_those_of_others_stay() {
     for format in ["Iceberg", "Delta", "Hudi"] {
         let memory = Arc::new(Memory::default());
-        let (foreign, orphan) = ("tables/t/data/other.parquet", "tables/t/data/6b6c616d-0.parquet");
-        memory.inner().objects.extend([foreign, orphan].map(|key| (key.to_owned(), "".into())));
         let config = config(&memory, format, "append");
         let mut writer = open(&config).await.unwrap();
+        let foreign = "tables/t/data/other.parquet";
+        let table = &writer.table.format;
+        let orphan = &*format!("tables/t/{}{}.parquet", table.folder(), table.mark().new_uuid());
+        memory.inner().objects.extend([foreign, orphan].map(|key| (key.to_owned(), "".into())));
         for end in 31..=90 {
             commit_until(&mut writer, end).await.unwrap();
         }

@@ -26,8 +26,16 @@ async fn check(format: &str, mode: &str) {
         memory.inner().objects.insert(key.to_owned(), rest.split_to(size.parse().unwrap()));
     }
     assert_eq!(stored(&config).await, expected(&config, 17));
-    commit_until(&mut open(&config).await.unwrap(), 40).await.unwrap();
-    assert_eq!(stored(&config).await, expected(&config, 40));
+    let mut writer = open(&config).await.unwrap();
+    let old = writer.table.state().files.clone();
+    for end in (18..=60).step_by(3) {
+        commit_until(&mut writer, end).await.unwrap();
+    }
+    assert_eq!(stored(&config).await, expected(&config, 60));
+
+    // These files lack the mark of their table, and still go when they are replaced.
+    let is_gone = |key: &str| !memory.inner().objects.contains_key(&format!("tables/t/{key}"));
+    assert!(old.iter().any(|file| is_gone(&file.key)), "{format}");
 }
 
 #[tokio::test(start_paused = true)]

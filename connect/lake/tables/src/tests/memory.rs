@@ -17,6 +17,7 @@ pub struct Inner {
     pub objects: BTreeMap<String, Bytes>,
     pub seed: u64,
     pub has_faults: bool,
+    pub written_bytes: usize,
     late: Vec<(String, Bytes, When)>,
     /// The number of calls that fail next.
     outage: u64,
@@ -40,6 +41,7 @@ impl Inner {
         if when == When::Absent && self.objects.contains_key(&key) {
             return Err(ObjectError::Conflict);
         }
+        self.written_bytes += bytes.len();
         self.objects.insert(key, bytes);
         Ok(ObjectVersion::default())
     }

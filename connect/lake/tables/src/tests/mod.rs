@@ -3,10 +3,14 @@
 mod columns;
 mod faults;
 mod fixtures;
+mod history;
 mod limits;
 mod memory;
+mod order;
 mod restore;
 mod shapes;
+mod sizes;
+mod upkeep;
 
 use crate::{
     config::{Config, Home},
@@ -16,7 +20,6 @@ use crate::{
     writer::Writer,
 };
 use arrow_array::{cast::AsArray, types::Int64Type};
-use klamm_connect_commits::Bounds;
 use klamm_connect_core::Settings;
 use memory::Memory;
 use std::{collections::BTreeMap, sync::Arc};
@@ -53,7 +56,8 @@ fn value(offset: i64) -> Option<String> {
 
 async fn open(config: &Arc<Config>) -> Result<Writer> {
     let mut writer = Writer::open(config.table("t", config.terms.clone()).await?, config.clone()).await?;
-    writer.progress = writer.progress.resume("id", &[(0, Bounds { start: 0, end: i64::MAX })].into());
+    writer.progress.follow_topic("id");
+    writer.progress.offsets.entry(0).or_insert(0);
     writer.progress.upserts = config.upserts == Some(true);
     Ok(writer)
 }

@@ -49,3 +49,24 @@ async fn a_restored_table_has_the_rows_that_its_topic_has_lost() {
         std::fs::remove_dir_all(folder).unwrap();
     }
 }
+
+#[tokio::test]
+async fn the_rows_of_an_earlier_topic_are_restored_too() {
+    let folder = std::env::temp_dir().join(format!("klamm-tables-{}", uuid::Uuid::new_v4()));
+    let places = ["old", "new"].map(|name| folder.join(name).display().to_string());
+    let [old, new] = places.each_ref().map(|bucket| {
+        let settings = [("topics", "t"), ("table.bucket.url", bucket), ("table.restore.url", &places[0])];
+        Arc::new(Config::new(&Settings::from(settings)).unwrap())
+    });
+
+    let mut source = open(&old).await.unwrap();
+    source.progress.topic_id = "earlier".into();
+    commit_until(&mut source, 20).await.unwrap();
+    commit_until(&mut open(&old).await.unwrap(), 3).await.unwrap();
+
+    let mut table = new.table("t", Vec::new()).await.unwrap();
+    Restore::default().run(&new, &mut table, "id", &[(0, Bounds { start: 0, end: 3 })].into()).await.unwrap();
+    assert_eq!(table.state().progress.offsets[&0], 3);
+    assert_eq!(stored(&new).await, stored(&old).await);
+    std::fs::remove_dir_all(folder).unwrap();
+}

@@ -17,6 +17,17 @@ fn schema() -> Schema {
         Field::new_map(name, "key_value", text("key").with_nullable(false), text("value"), false, true)
     };
     let group = |name: &str, fields: Vec<Field>| Field::new_struct(name, fields, true);
+    let list = |name: &str| Field::new_list(name, text("element"), true);
+    let vector = group(
+        "deletionVector",
+        vec![
+            text("storageType"),
+            text("pathOrInlineDv"),
+            int("offset"),
+            int("sizeInBytes"),
+            long("cardinality"),
+        ],
+    );
     let add = vec![
         text("path"),
         map("partitionValues"),
@@ -25,6 +36,7 @@ fn schema() -> Schema {
         flag("dataChange"),
         text("stats"),
         map("tags"),
+        vector.clone(),
     ];
     let metadata = vec![
         text("id"),
@@ -32,16 +44,24 @@ fn schema() -> Schema {
         text("description"),
         group("format", vec![text("provider"), map("options")]),
         text("schemaString"),
-        Field::new_list("partitionColumns", text("element"), true),
+        list("partitionColumns"),
         map("configuration"),
         long("createdTime"),
     ];
     Schema::new(vec![
         group("txn", vec![text("appId"), long("version"), long("lastUpdated")]),
         group("add", add),
-        group("remove", vec![text("path"), long("deletionTimestamp"), flag("dataChange")]),
+        group("remove", vec![text("path"), long("deletionTimestamp"), flag("dataChange"), vector]),
         group("metaData", metadata),
-        group("protocol", vec![int("minReaderVersion"), int("minWriterVersion")]),
+        group(
+            "protocol",
+            vec![
+                int("minReaderVersion"),
+                int("minWriterVersion"),
+                list("readerFeatures"),
+                list("writerFeatures"),
+            ],
+        ),
     ])
 }
 
@@ -52,7 +72,7 @@ pub async fn write(store: &Store, log: &Log) -> Result<()> {
         log.transactions.iter().map(|(id, version)| json!({"txn": {"appId": id, "version": version}}));
     lines.extend(transactions.map(|action| action.to_string()));
     lines.extend(log.files.values().map(|(_, add)| format!(r#"{{"add":{add}}}"#)));
-    lines.extend(log.tombstones.values().map(|remove| format!(r#"{{"remove":{remove}}}"#)));
+    lines.extend(log.tombstones.values().map(|gone| format!(r#"{{"remove":{}}}"#, gone.action)));
     let schema = Arc::new(schema());
     let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
     let mut writer = ArrowWriter::try_new(Vec::new(), schema.clone(), Some(properties))?;

@@ -1,6 +1,6 @@
 //! Reads Delta's log.
 
-use super::{checkpoint, schema};
+use super::{checkpoint, schema, vectors::Vector};
 use crate::{
     error::{Failure, Result},
     formats::{File, Partition, State},
@@ -9,7 +9,10 @@ use crate::{
 use klamm_connect_commits::Progress;
 use klamm_world::ListedObject;
 use serde_json::Value;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 #[derive(Default)]
 pub struct Listing {
@@ -28,7 +31,21 @@ pub struct Log {
     pub transactions: BTreeMap<String, i64>,
     /// With the text of the action, for the next checkpoint.
     pub files: BTreeMap<String, (Arc<File>, String)>,
-    pub tombstones: BTreeMap<String, String>,
+    /// The deletion vectors of these files.
+    pub vectors: BTreeMap<String, Vector>,
+    /// A file with another deletion vector is another logical file.
+    pub tombstones: BTreeMap<(String, Option<Vector>), Tombstone>,
+    /// The last version that is known to be a commit of a worker.
+    pub own_version: i64,
+}
+
+pub struct Tombstone {
+    pub time_ms: i64,
+    pub action: String,
+}
+
+pub fn is_own(actions: &[Value]) -> bool {
+    actions.iter().any(|action| action["txn"]["appId"] == Progress::COMMIT)
 }
 
 pub fn commit_key(version: i64) -> String {
@@ -82,7 +99,9 @@ impl Default for Log {
             metadata: Value::Null,
             transactions: BTreeMap::new(),
             files: BTreeMap::new(),
+            vectors: BTreeMap::new(),
             tombstones: BTreeMap::new(),
+            own_version: State::ABSENT,
         }
     }
 }
@@ -95,20 +114,27 @@ impl Log {
             return Err(Failure::Restart(format!("the table at {} was dropped", store.location())));
         }
         if let Some((version, parts)) = listing.checkpoints.range(self.version + 1..).next_back() {
-            let mut actions = Vec::new();
-            for part in parts {
-                actions.extend(checkpoint::read(store, part).await?);
-            }
-            *self = Self::default();
-            self.apply(*version, actions)?;
+            *self = Self::at_checkpoint(store, *version, parts).await?;
         }
         for version in self.version + 1..=newest {
-            self.apply(version, read_commit(store, version).await?)?;
+            let actions = read_commit(store, version).await?;
+            if is_own(&actions) {
+                self.own_version = version;
+            }
+            self.apply(version, actions)?;
         }
         Ok(())
     }
 
-    fn apply(&mut self, version: i64, actions: Vec<Value>) -> Result<()> {
+    pub async fn at_checkpoint(store: &Store, version: i64, parts: &[ListedObject]) -> Result<Self> {
+        let mut log = Self::default();
+        for part in parts {
+            log.apply(version, checkpoint::read(store, part).await?)?;
+        }
+        Ok(log)
+    }
+
+    pub fn apply(&mut self, version: i64, actions: Vec<Value>) -> Result<()> {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         for action in actions
             .into_iter()
@@ -116,6 +142,7 @@ impl Log {
         {
             for (kind, body) in action.into_iter().filter(|(_, body)| !body.is_null()) {
                 let path = text(&body["path"]);
+                let vector = Vector::of(&body)?;
                 match kind.as_str() {
                     "protocol" => self.protocol = body,
                     "metaData" => self.metadata = body,
@@ -123,12 +150,19 @@ impl Log {
                         self.transactions.insert(text(&body["appId"]), body["version"].as_i64().unwrap_or(0)),
                     ),
                     "add" => {
-                        self.tombstones.remove(&path);
+                        self.tombstones.remove(&(path.clone(), vector.clone()));
+                        self.vectors.remove(&path);
+                        self.vectors.extend(vector.map(|vector| (path.clone(), vector)));
                         self.files.insert(path.clone(), (Arc::new(describe(path, &body)), body.to_string()));
                     }
                     "remove" => {
-                        self.files.remove(&path);
-                        self.tombstones.insert(path, body.to_string());
+                        if self.vectors.get(&path) == vector.as_ref() {
+                            self.files.remove(&path);
+                            self.vectors.remove(&path);
+                        }
+                        let time_ms = body["deletionTimestamp"].as_i64().unwrap_or(i64::MAX);
+                        self.tombstones
+                            .insert((path, vector), Tombstone { time_ms, action: body.to_string() });
                     }
                     _ => {}
                 }
@@ -136,6 +170,19 @@ impl Log {
         }
         self.version = version;
         Ok(())
+    }
+
+    pub fn add_action(&self, path: &str) -> Result<Value> {
+        let gone = || Failure::Restart(format!("another program has removed the file {path}"));
+        Ok(serde_json::from_str(&self.files.get(path).ok_or_else(gone)?.1)?)
+    }
+
+    /// The keys of the files of this version and of its tombstones.
+    pub fn keys(&self) -> HashSet<String> {
+        let paths = self.files.keys().chain(self.tombstones.keys().map(|(path, _)| path));
+        let vectors = self.vectors.values().chain(self.tombstones.keys().flat_map(|(_, vector)| vector));
+
+        paths.map(|path| file_key(path)).chain(vectors.filter_map(Vector::path)).collect()
     }
 
     pub fn partition_columns(&self) -> Vec<String> {
@@ -153,6 +200,7 @@ impl Log {
             last_column_id: schema.highest_field_id(),
             schema: Arc::new(schema),
             files: self.files.values().map(|(file, _)| file.clone()).collect(),
+            is_append_only: self.is_append_only(),
             ..State::absent()?
         })
     }

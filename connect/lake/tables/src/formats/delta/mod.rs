@@ -1,23 +1,27 @@
-//! Delta Lake, with reader version 1 and writer version 2.
+//! Delta Lake, with reader version 1 and writer version 2, or with deletion vectors.
 
 mod checkpoint;
 mod log;
+mod properties;
+mod rollback;
 mod schema;
+mod vectors;
 
 use super::{Change, Format, NewFile, State};
 use crate::{
     error::{Failure, Result},
     partitions::Term,
     rows::Dialect,
-    store::Store,
+    store::{MARK, Store},
+    sweep::Mark,
 };
 use async_trait::async_trait;
 use iceberg::spec::{PartitionSpec, SchemaRef};
+use klamm_connect_commits::Progress;
 use log::{Listing, Log};
 use serde_json::{Map, Value, json};
 use std::collections::HashSet;
-
-const CHECKPOINT_INTERVAL: i64 = 10;
+use vectors::Vectors;
 
 pub struct Delta {
     store: Store,
@@ -26,27 +30,35 @@ pub struct Delta {
     state: State,
     /// `None` if versions never expire.
     retention_ms: Option<i64>,
+    /// The id that the table gets if this writer creates it.
+    new_id: String,
+    vectors: Vectors,
+    /// The setting `table.deletion.vectors`.
+    wants_vectors: bool,
 }
 
 impl Delta {
-    pub fn new(store: Store, retention_ms: Option<i64>) -> Result<Self> {
+    pub fn new(store: Store, retention_ms: Option<i64>, wants_vectors: bool) -> Result<Self> {
         Ok(Self {
             store,
             log: Log::default(),
             listing: Listing::default(),
             state: State::absent()?,
             retention_ms,
+            new_id: uuid::Uuid::new_v4().to_string(),
+            vectors: Vectors::default(),
+            wants_vectors,
         })
     }
 
-    /// The first actions of a table, or a new schema.
+    /// The first actions of a table, or a new schema or protocol.
     fn describe(&self, change: &Change, now_ms: i64) -> Vec<Value> {
         let mut actions = Vec::new();
         let mut metadata = self.log.metadata.clone();
         if metadata.is_null() {
             actions.push(json!({"protocol": {"minReaderVersion": 1, "minWriterVersion": 2}}));
             metadata = json!({
-                "id": uuid::Uuid::new_v4().to_string(),
+                "id": self.new_id,
                 "format": {"provider": "parquet", "options": {}},
                 "partitionColumns": super::partition_columns(&change.spec),
                 "configuration": {},
@@ -56,9 +68,35 @@ impl Delta {
         let columns = schema::encode(&change.schema);
         if self.log.metadata.is_null() || columns != schema::encode(&self.state.schema) {
             metadata["schemaString"] = columns.to_string().into();
+        }
+        if !change.deleted.is_empty() && !self.log.writes_vectors() {
+            actions.push(json!({"protocol": self.log.protocol_with_vectors()}));
+            metadata["configuration"][properties::VECTORS] = "true".into();
+        }
+        if metadata != self.log.metadata {
             actions.push(json!({"metaData": metadata}));
         }
         actions
+    }
+
+    /// Without `lastUpdated` no program lets these expire.
+    fn transactions(&self, progress: &Progress) -> Vec<Value> {
+        let mut numbers = progress.encode();
+        for name in self.log.transactions.keys().filter(|name| name.starts_with(Progress::PREFIX)) {
+            numbers.entry(name.clone()).or_insert(Progress::UNSET);
+        }
+
+        numbers.retain(|name, number| self.log.transactions.get(name) != Some(number));
+        numbers.into_iter().map(|(id, version)| json!({"txn": {"appId": id, "version": version}})).collect()
+    }
+
+    /// The checkpoint from which all versions of this time can be read.
+    fn first_needed(&self, retention_ms: i64, now_ms: i64) -> i64 {
+        let (versions, times): (Vec<i64>, Vec<i64>) = self.listing.commits.iter().unzip();
+        let expired = klamm_connect_commits::expired(&times, now_ms, retention_ms);
+        let first_kept = versions.get(expired).copied().unwrap_or(0);
+
+        self.listing.checkpoints.range(..=first_kept).next_back().map_or(0, |(version, _)| *version)
     }
 }
 
@@ -74,6 +112,21 @@ fn add(new: &NewFile, change: &Change, now_ms: i64) -> Value {
         "dataChange": !change.is_merge,
         "stats": stats.to_string(),
     }})
+}
+
+fn remove(add: &Value, change: &Change, now_ms: i64) -> Value {
+    let mut remove = json!({
+        "path": add["path"],
+        "deletionTimestamp": now_ms,
+        "dataChange": !change.is_merge,
+        "extendedFileMetadata": true,
+        "partitionValues": add["partitionValues"],
+        "size": add["size"],
+    });
+    if !add[vectors::FIELD].is_null() {
+        remove[vectors::FIELD] = add[vectors::FIELD].clone();
+    }
+    json!({"remove": remove})
 }
 
 #[async_trait]
@@ -97,21 +150,27 @@ impl Format for Delta {
     async fn refresh(&mut self) -> Result<()> {
         self.listing = Listing::read(&self.store).await?;
         self.log.follow(&self.store, &self.listing).await?;
-        if self.log.protocol["minWriterVersion"].as_i64().is_some_and(|version| version > 2) {
+        if let Some(feature) = self.log.unsupported_feature() {
             let location = self.store.location();
             return Err(Failure::Fatal(format!(
-                "{location} has features that need a Delta writer above version 2"
+                "{location} needs {feature}, which Klamm's Delta writer lacks"
             )));
         }
+
         if self.log.version != self.state.version {
-            self.state = self.log.state()?;
+            let mut state = self.log.state()?;
+            state.deleted = self.vectors.follow(&self.store, &self.log).await?;
+            if let Some(restored) = rollback::progress(&self.store, &self.listing, &self.log).await? {
+                state.progress = restored;
+            }
+            self.state = state;
         }
         Ok(())
     }
 
     async fn settle(&mut self) -> Result<()> {
         let last = self.listing.checkpoints.keys().next_back().copied().unwrap_or(0);
-        if self.log.version >= last + CHECKPOINT_INTERVAL {
+        if self.log.version >= last + self.log.checkpoint_interval() {
             checkpoint::write(&self.store, &self.log).await?;
         }
         Ok(())
@@ -123,6 +182,14 @@ impl Format for Delta {
     }
 
     async fn offer(&mut self, change: &Change) -> Result<()> {
+        let changes_rows = !change.is_merge && (!change.removed.is_empty() || !change.deleted.is_empty());
+        if changes_rows && self.state.is_append_only {
+            return Err(Failure::Fatal(format!(
+                "{} has delta.appendOnly=true, and a record changes one of its rows: remove that property",
+                self.store.location()
+            )));
+        }
+
         let now_ms = crate::now_ms();
         let operation = if change.is_merge { "OPTIMIZE" } else { "STREAMING UPDATE" };
         let is_blind = change.removed.is_empty() && !change.progress.upserts;
@@ -135,42 +202,49 @@ impl Format for Delta {
         });
         let mut actions = vec![json!({"commitInfo": about})];
         actions.extend(self.describe(change, now_ms));
-        // Without `lastUpdated` no program lets these expire.
-        let changed = change
-            .progress
-            .encode()
-            .into_iter()
-            .filter(|(id, value)| self.log.transactions.get(id) != Some(value));
-        actions.extend(changed.map(|(id, version)| json!({"txn": {"appId": id, "version": version}})));
+        actions.extend(self.transactions(&change.progress));
         actions.extend(change.added.iter().map(|new| add(new, change, now_ms)));
-        actions.extend(change.removed.iter().map(|file| {
-            json!({"remove": {"path": file.name, "deletionTimestamp": now_ms, "dataChange": !change.is_merge}})
-        }));
+        actions.extend(
+            vectors::write(&self.store, &self.mark(), &self.log, &self.state, &change.deleted).await?,
+        );
+        for name in change.removed.iter().map(|file| &file.name).chain(change.deleted.keys()) {
+            actions.push(remove(&self.log.add_action(name)?, change, now_ms));
+        }
         let lines: String = actions.iter().map(|action| format!("{action}\n")).collect();
         self.store.offer(&log::commit_key(self.log.version + 1), lines).await
     }
 
-    /// The log is cut only at a checkpoint. A removed file stays as long as the log has a version with it.
+    /// The log is cut only at a checkpoint. The table's properties can keep the log and the files for longer.
     async fn expire(&mut self) -> Result<HashSet<String>> {
-        let (versions, times): (Vec<i64>, Vec<i64>) = self.listing.commits.iter().unzip();
-        let expired =
-            klamm_connect_commits::expired(&times, crate::now_ms(), self.retention_ms.unwrap_or(i64::MAX));
-        let first_kept = versions.get(expired).copied().unwrap_or(0);
-        let mut needed: HashSet<String> = self.state.files.iter().map(|file| file.key.clone()).collect();
-        let cut =
-            self.listing.checkpoints.range(..=first_kept).next_back().map_or(0, |(version, _)| *version);
+        let now_ms = crate::now_ms();
+        let files_ms = self.retention_ms.unwrap_or(i64::MAX).max(self.log.file_retention_ms());
+
+        let oldest = self.first_needed(files_ms, now_ms);
+        if self.listing.commits.contains_key(&oldest) {
+            let actions = log::read_commit(&self.store, oldest).await?;
+            let oldest_ms = actions.iter().find_map(|action| action["commitInfo"]["timestamp"].as_i64());
+            let cut_ms = oldest_ms.unwrap_or(0).min(now_ms - files_ms);
+            self.log.tombstones.retain(|(path, _), gone| gone.time_ms >= cut_ms || !path.contains(MARK));
+        }
+
+        let cut = self.first_needed(files_ms.max(self.log.log_retention_ms()), now_ms);
         for key in self.listing.keys_before(cut) {
             self.store.delete(key).await?;
         }
-        let mut removed = HashSet::new();
-        for version in versions.into_iter().filter(|version| *version >= cut) {
-            let actions = log::read_commit(&self.store, version).await?;
-            removed.extend(
-                actions.iter().filter_map(|action| action["remove"]["path"].as_str().map(str::to_owned)),
-            );
-        }
-        self.log.tombstones.retain(|path, _| removed.contains(path) || !path.contains(crate::store::MARK));
-        needed.extend(removed.iter().map(|path| log::file_key(path)));
-        Ok(needed)
+        Ok(self.log.keys())
+    }
+
+    fn mark(&self) -> Mark {
+        Mark::of(self.log.metadata["id"].as_str().unwrap_or(&self.new_id))
+    }
+
+    async fn older_files(&self) -> Result<HashSet<String>> {
+        Ok(self.log.keys())
+    }
+
+    /// A deletion vector needs the number of rows in its file, which another program may have left out.
+    fn deletes_positions(&self) -> bool {
+        let is_enabled = self.log.writes_vectors() || (self.wants_vectors && !self.log.forbids_vectors());
+        is_enabled && self.state.files.iter().all(|file| file.rows > 0)
     }
 }

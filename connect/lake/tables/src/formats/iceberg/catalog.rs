@@ -17,8 +17,8 @@ pub struct Loaded {
     /// Of the file with the metadata.
     pub location: String,
     pub metadata: Arc<TableMetadata>,
-    /// The snapshots that tags and branches name.
-    pub named: Vec<i64>,
+    /// The tags and branches, which the crate iceberg does not show.
+    pub references: Vec<Value>,
 }
 
 #[async_trait]
@@ -44,8 +44,8 @@ pub trait Catalog: Send + Sync {
 impl Loaded {
     pub fn new(version: i64, location: String, metadata: Value) -> Result<Self> {
         let references = metadata["refs"].as_object().into_iter().flat_map(|references| references.values());
-        let named = references.filter_map(|reference| reference["snapshot-id"].as_i64()).collect();
-        Ok(Self { version, location, metadata: Arc::new(serde_json::from_value(metadata)?), named })
+        let references = references.cloned().collect();
+        Ok(Self { version, location, metadata: Arc::new(serde_json::from_value(metadata)?), references })
     }
 }
 
@@ -98,8 +98,8 @@ impl Catalog for Folder {
     }
 
     async fn expire(&self, current: &Loaded) -> Result<()> {
-        for version in self.versions().await?.into_iter().filter(|old| old + KEPT_VERSIONS < current.version)
-        {
+        let kept = super::retention::metadata_files(&current.metadata).max(KEPT_VERSIONS);
+        for version in self.versions().await?.into_iter().filter(|old| current.version - old > kept) {
             self.0.delete(&key(version)).await?;
         }
         Ok(())

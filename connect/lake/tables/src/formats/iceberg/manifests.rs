@@ -4,15 +4,17 @@ use crate::{
     error::Result,
     files::{Input, Output},
     formats::{Change, File, NewFile, Partition, Positions, State},
-    store::{Store, marked_uuid},
+    store::Store,
+    sweep::Mark,
 };
 use arrow_array::{Int64Array, RecordBatch, StringArray, cast::AsArray, types::Int64Type};
+use bytes::Bytes;
 use iceberg::{
     io::FileIO,
     spec::{
-        DataContentType, DataFileFormat, FormatVersion, Manifest, ManifestContentType, ManifestEntry,
-        ManifestFile, ManifestList, ManifestListWriter, ManifestWriterBuilder, NestedField, PrimitiveType,
-        Schema, Snapshot, TableMetadata, Type,
+        DataContentType, DataFile, DataFileFormat, FormatVersion, Manifest, ManifestContentType,
+        ManifestEntry, ManifestFile, ManifestList, ManifestListWriter, ManifestWriterBuilder, NestedField,
+        PrimitiveType, Schema, Snapshot, TableMetadata, Type,
     },
 };
 use std::{
@@ -69,6 +71,7 @@ async fn read_deletes(store: &Store, file: &File) -> Result<Positions> {
 
 async fn write_deletes(
     store: &Store,
+    mark: &Mark,
     partition: &Partition,
     positions: &Positions,
 ) -> Result<Option<NewFile>> {
@@ -90,7 +93,7 @@ async fn write_deletes(
                 .await?;
         }
     }
-    let key = format!("data/{}-deletes.parquet", marked_uuid());
+    let key = format!("data/{}-deletes.parquet", mark.new_uuid());
     output.store(store, key, partition, DataContentType::PositionDeletes).await
 }
 
@@ -148,6 +151,16 @@ impl Manifests {
         Ok(())
     }
 
+    /// The descriptions of the current files, by their names.
+    pub async fn descriptions(&self, store: &Store) -> Result<HashMap<String, DataFile>> {
+        let mut all = HashMap::new();
+        for manifest in &self.current {
+            let entries = read_manifest(store, manifest).await?.into_iter();
+            all.extend(entries.map(|entry| (entry.file_path().to_owned(), entry.data_file)));
+        }
+        Ok(all)
+    }
+
     /// A file in another format than Parquet is treated like an equality delete: it stops merges.
     async fn describe(store: &Store, manifest: &ManifestFile) -> Result<Vec<(DataContentType, Arc<File>)>> {
         let describe = |entry: ManifestEntry| {
@@ -173,6 +186,7 @@ impl Manifests {
     async fn plan_deletes<'a>(
         &'a self,
         store: &Store,
+        mark: &Mark,
         state: &State,
         change: &Change,
         removed: &mut HashSet<&'a str>,
@@ -205,12 +219,12 @@ impl Manifests {
         }
         let mut written = Vec::new();
         for (partition, positions) in fresh {
-            written.extend(write_deletes(store, partition, &positions).await?);
+            written.extend(write_deletes(store, mark, partition, &positions).await?);
         }
         Ok(written)
     }
 
-    /// Writes the manifests of the next snapshot. Returns the path of their list, and the summary.
+    /// Writes the manifests of the next snapshot. Returns their list, and the summary.
     pub async fn write(
         &self,
         store: &Store,
@@ -218,9 +232,9 @@ impl Manifests {
         state: &State,
         change: &Change,
         snapshot_id: i64,
-    ) -> Result<(String, HashMap<String, String>)> {
+    ) -> Result<(Bytes, HashMap<String, String>)> {
         let mut removed: HashSet<&str> = change.removed.iter().map(|file| file.name.as_str()).collect();
-        let deletes = self.plan_deletes(store, state, change, &mut removed).await?;
+        let deletes = self.plan_deletes(store, &super::mark(metadata), state, change, &mut removed).await?;
         let mut drafts: BTreeMap<(bool, i32), Draft<'_>> = BTreeMap::new();
         for (is_delete, new) in
             change.added.iter().map(|new| (false, new)).chain(deletes.iter().map(|new| (true, new)))
@@ -243,15 +257,13 @@ impl Manifests {
         for (kind, draft) in drafts {
             list.push(write_manifest(store, metadata, snapshot_id, kind, draft, &removed).await?);
         }
-        let (key, memory) =
-            (format!("metadata/snap-{snapshot_id}-1-{}.avro", marked_uuid()), FileIO::new_with_memory());
+        let memory = FileIO::new_with_memory();
         let output = memory.new_output("memory:/list")?.writer().await?;
         let (parent, sequence) = (metadata.current_snapshot_id(), metadata.next_sequence_number());
         let mut writer = ManifestListWriter::v2(output, snapshot_id, parent, sequence);
         writer.add_manifests(list.into_iter())?;
         writer.close().await?;
-        store.put(&key, memory.new_input("memory:/list")?.read().await?).await?;
-        Ok((store.url(&key), self.summary(change, &deletes, &removed)))
+        Ok((memory.new_input("memory:/list")?.read().await?, self.summary(change, &deletes, &removed)))
     }
 
     fn summary(
@@ -279,7 +291,8 @@ impl Manifests {
             ("total-equality-deletes", of(EqualityDeletes).sum()),
             ("total-files-size", live.iter().map(|(_, file)| file.bytes).sum()),
         ];
-        figures.into_iter().map(|(name, figure)| (name.to_owned(), figure.to_string())).collect()
+        let shown = figures.into_iter().filter(|(name, figure)| *figure > 0 || name.starts_with("total-"));
+        shown.map(|(name, figure)| (name.to_owned(), figure.to_string())).collect()
     }
 }
 
@@ -319,7 +332,7 @@ async fn write_manifest(
         }
     }
     let manifest = writer.write_manifest_file().await?;
-    let key = format!("metadata/{}-m0.avro", marked_uuid());
+    let key = format!("metadata/{}-m0.avro", super::mark(metadata).new_uuid());
     store.put(&key, memory.new_input("memory:/manifest")?.read().await?).await?;
     Ok(ManifestFile { manifest_path: store.url(&key), ..manifest })
 }

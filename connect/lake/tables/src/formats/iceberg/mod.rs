@@ -2,32 +2,33 @@
 
 mod catalog;
 mod manifests;
+mod progress;
 mod promotion;
+mod relocation;
 mod rest;
+mod retention;
 
-use super::{Change, Format, Positions, State};
+use super::{Change, Format, State};
 use crate::{
     error::{Failure, Result},
     partitions::{self, Term},
     rows::Dialect,
     store::Store,
+    sweep::Mark,
 };
 use async_trait::async_trait;
 use iceberg::spec::{
     FormatVersion, MAIN_BRANCH, Operation, PartitionSpec, SchemaRef, Snapshot, Summary, TableMetadata,
+    TableMetadataBuilder,
 };
-use klamm_connect_commits::Progress;
 use manifests::Manifests;
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{HashMap, HashSet},
     sync::Arc,
 };
 
 pub use catalog::{Catalog, Folder, Loaded};
 pub use rest::{Rest, RestSettings};
-
-/// In the summary of our snapshots, and in the table's properties because others may expire those.
-const PROGRESS: &str = "klamm.progress";
 
 pub struct Iceberg {
     catalog: Box<dyn Catalog>,
@@ -56,42 +57,53 @@ impl Iceberg {
         })
     }
 
-    fn collects_garbage(&self) -> bool {
-        !self
-            .loaded
-            .metadata
-            .properties()
-            .get("gc.enabled")
-            .is_some_and(|value| value.eq_ignore_ascii_case("false"))
-    }
+    /// Makes the change the current snapshot of `builder`, whose metadata so far is `evolved`.
+    async fn add_snapshot(
+        &self,
+        builder: TableMetadataBuilder,
+        evolved: &TableMetadata,
+        (manifests, state): (&Manifests, &State),
+        change: &Change,
+    ) -> Result<TableMetadataBuilder> {
+        let base = &self.loaded.metadata;
+        let snapshot_id = (uuid::Uuid::new_v4().as_u64_pair().1 << 2 >> 1) as i64;
+        let (list, mut summary) = manifests.write(&self.store, evolved, state, change, snapshot_id).await?;
+        summary.insert(progress::NAME.to_owned(), change.progress.commit.to_string());
 
-    /// Only ancestors of the current snapshot expire, and none that a tag or a branch names.
-    fn expired(&self, now_ms: i64) -> Vec<i64> {
-        let Some(retention_ms) = self.retention_ms.filter(|_| self.collects_garbage()) else {
-            return Vec::new();
-        };
-        let mut line: Vec<&Snapshot> = ancestors(&self.loaded.metadata).collect();
-        line.reverse();
-        let times: Vec<i64> = line.iter().map(|snapshot| snapshot.timestamp_ms()).collect();
-        let old = &line[..klamm_connect_commits::expired(&times, now_ms, retention_ms)];
-        old.iter()
-            .map(|snapshot| snapshot.snapshot_id())
-            .filter(|id| !self.loaded.named.contains(id))
-            .collect()
+        let progress = serde_json::to_string(&change.progress.encode())?;
+        let key = format!("metadata/snap-{}.avro", self.mark().new_uuid());
+        self.store.put(&key, progress::add_to_list(&list, &progress)?).await?;
+
+        let snapshot = Snapshot::builder()
+            .with_snapshot_id(snapshot_id)
+            .with_parent_snapshot_id(base.current_snapshot_id())
+            .with_sequence_number(base.next_sequence_number())
+            .with_timestamp_ms(crate::now_ms().max(base.last_updated_ms() + 1))
+            .with_manifest_list(self.store.url(&key))
+            .with_summary(Summary { operation: operation(change), additional_properties: summary })
+            .with_schema_id(evolved.current_schema_id())
+            .build();
+        let properties = HashMap::from([(progress::NAME.to_owned(), progress)]);
+        Ok(builder.set_branch_snapshot(snapshot, MAIN_BRANCH)?.set_properties(properties)?)
     }
 }
 
-fn ancestors(metadata: &TableMetadata) -> impl Iterator<Item = &Snapshot> {
+fn mark(metadata: &TableMetadata) -> Mark {
+    Mark::of(&metadata.uuid().to_string())
+}
+
+/// A snapshot and those before it, newest first.
+fn ancestors(metadata: &TableMetadata, id: Option<i64>) -> impl Iterator<Item = &Snapshot> {
     let parent = |snapshot: &&Arc<Snapshot>| metadata.snapshot_by_id(snapshot.parent_snapshot_id()?);
-    std::iter::successors(metadata.current_snapshot(), parent).map(|snapshot| &**snapshot)
+    std::iter::successors(id.and_then(|id| metadata.snapshot_by_id(id)), parent).map(|snapshot| &**snapshot)
 }
 
-/// The snapshots come first, so that a table that was rolled back gets its records again.
-fn progress(metadata: &TableMetadata) -> Result<Progress> {
-    let in_snapshot =
-        ancestors(metadata).find_map(|snapshot| snapshot.summary().additional_properties.get(PROGRESS));
-    let text = in_snapshot.or(metadata.properties().get(PROGRESS));
-    Ok(Progress::decode(&text.map_or(Ok(BTreeMap::new()), |text| serde_json::from_str(text))?))
+/// Their statistics go with them.
+fn remove_snapshots(mut builder: TableMetadataBuilder, ids: &[i64]) -> TableMetadataBuilder {
+    for id in ids {
+        builder = builder.remove_statistics(*id).remove_partition_statistics(*id);
+    }
+    builder.remove_snapshots(ids)
 }
 
 fn operation(change: &Change) -> Operation {
@@ -134,9 +146,11 @@ impl Format for Iceberg {
         }
         if loaded.version != self.state.version {
             let metadata = &loaded.metadata;
-            self.state = State {
+            let store = relocation::store_of(&loaded, &self.store);
+            let sort_fields = metadata.sort_orders_iter().flat_map(|order| &order.fields);
+            let mut state = State {
                 version: loaded.version,
-                progress: progress(metadata)?,
+                progress: progress::read(&store, metadata).await?,
                 schema: metadata.current_schema().clone(),
                 last_column_id: metadata.last_column_id(),
                 partition_fields: metadata
@@ -144,11 +158,11 @@ impl Format for Iceberg {
                     .flat_map(|spec| spec.fields())
                     .cloned()
                     .collect(),
-                files: Vec::new(),
-                deleted: Positions::new(),
-                is_rewritable: true,
+                sort_sources: sort_fields.map(|field| field.source_id).collect(),
+                ..State::absent()?
             };
-            self.manifests.follow(&self.store, metadata, &mut self.state).await?;
+            self.manifests.follow(&store, metadata, &mut state).await?;
+            self.state = state;
         }
         self.loaded = loaded;
         Ok(())
@@ -175,6 +189,13 @@ impl Format for Iceberg {
     }
 
     async fn offer(&mut self, change: &Change) -> Result<()> {
+        if self.is_moved() {
+            return Err(Failure::Restart(format!(
+                "the table at {} was replaced by a copy",
+                self.store.location()
+            )));
+        }
+
         let base = &self.loaded.metadata;
         let mut builder = TableMetadata::clone(base).into_builder(Some(self.loaded.location.clone()));
         if change.schema.as_struct() != base.current_schema().as_struct() {
@@ -189,33 +210,40 @@ impl Format for Iceberg {
                 "another program has changed the partitions of the table".to_owned(),
             ));
         }
-        let snapshot_id = (uuid::Uuid::new_v4().as_u64_pair().1 << 2 >> 1) as i64;
-        let (list, mut summary) =
-            self.manifests.write(&self.store, &evolved, &self.state, change, snapshot_id).await?;
-        let progress = serde_json::to_string(&change.progress.encode())?;
-        summary.insert(PROGRESS.to_owned(), progress.clone());
-        let now_ms = crate::now_ms().max(base.last_updated_ms() + 1);
-        let snapshot = Snapshot::builder()
-            .with_snapshot_id(snapshot_id)
-            .with_parent_snapshot_id(base.current_snapshot_id())
-            .with_sequence_number(base.next_sequence_number())
-            .with_timestamp_ms(now_ms)
-            .with_manifest_list(list)
-            .with_summary(Summary { operation: operation(change), additional_properties: summary })
-            .with_schema_id(evolved.current_schema_id())
-            .build();
-        let next = builder
-            .set_branch_snapshot(snapshot, MAIN_BRANCH)?
-            .set_properties(HashMap::from([(PROGRESS.to_owned(), progress)]))?
-            .remove_snapshots(&self.expired(now_ms))
-            .build()?;
-        self.catalog.offer(&self.loaded, next).await
+
+        builder = self.add_snapshot(builder, &evolved, (&self.manifests, &self.state), change).await?;
+        if let Some(retention_ms) = self.retention_ms.filter(|_| self.collects_garbage()) {
+            let now_ms = crate::now_ms().max(base.last_updated_ms() + 1);
+            builder = remove_snapshots(builder, &retention::expired(&self.loaded, retention_ms, now_ms));
+        }
+        self.catalog.offer(&self.loaded, builder.build()?).await
+    }
+
+    fn collects_garbage(&self) -> bool {
+        !retention::is_off(&self.loaded.metadata, "gc.enabled")
+    }
+
+    fn mark(&self) -> Mark {
+        mark(&self.loaded.metadata)
+    }
+
+    async fn older_files(&self) -> Result<HashSet<String>> {
+        manifests::needed(&self.store, &self.loaded.metadata).await
+    }
+
+    fn deletes_positions(&self) -> bool {
+        true
+    }
+
+    fn is_moved(&self) -> bool {
+        relocation::is_moved(&self.loaded, &self.store)
+    }
+
+    async fn adopt_location(&mut self) -> Result<()> {
+        self.relocate().await
     }
 
     async fn expire(&mut self) -> Result<HashSet<String>> {
-        if !self.collects_garbage() {
-            return Ok(self.store.list("").await?.into_iter().map(|object| object.key).collect());
-        }
         self.catalog.expire(&self.loaded).await?;
         let mut needed = manifests::needed(&self.store, &self.loaded.metadata).await?;
         needed.extend(self.store.key(&self.loaded.location));

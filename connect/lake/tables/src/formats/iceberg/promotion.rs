@@ -21,9 +21,13 @@ pub fn promote(file: DataFile, spec_id: i32, types: &StructType) -> Result<DataF
     if partition == *file.partition() {
         return Ok(file);
     }
-    // The crate cannot change a description, so this copies each field of version 2.
+    Ok(copy(&file, spec_id).partition(partition).build()?)
+}
+
+/// The crate cannot change a description, so this copies each field of version 2.
+pub fn copy(file: &DataFile, spec_id: i32) -> DataFileBuilder {
     let mut copy = DataFileBuilder::default();
-    copy.partition(partition)
+    copy.partition(file.partition().clone())
         .partition_spec_id(spec_id)
         .content(file.content_type())
         .file_path(file.file_path().to_owned())
@@ -43,5 +47,5 @@ pub fn promote(file: DataFile, spec_id: i32, types: &StructType) -> Result<DataF
     if let Some(order) = file.sort_order_id() {
         copy.sort_order_id(order);
     }
-    Ok(copy.build()?)
+    copy
 }

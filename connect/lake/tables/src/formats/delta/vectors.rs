@@ -1,0 +1,163 @@
+//! Deletion vectors: for a file, the bitmap of its deleted rows.
+
+use super::log::{Log, file_key};
+use crate::{
+    error::{Failure, Result},
+    formats::{Positions, State},
+    store::Store,
+    sweep::Mark,
+};
+use bytes::BufMut;
+use roaring::RoaringTreemap;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::HashMap;
+use uuid::Uuid;
+
+pub const FIELD: &str = "deletionVector";
+const FILE_VERSION: u8 = 1;
+const MAGIC: [u8; 4] = 1_681_511_377_u32.to_le_bytes();
+const FOLDER: &str = "data";
+const Z85: &[u8; 85] =
+    b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#";
+const UUID_LETTERS: usize = 20;
+
+/// The descriptor in an action.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Vector {
+    /// `u` for a folder and a UUID, `p` for a URL, `i` for the bitmap itself.
+    storage_type: String,
+    path_or_inline_dv: String,
+    offset: Option<u32>,
+    size_in_bytes: u32,
+    cardinality: u64,
+}
+
+fn to_z85(bytes: &[u8]) -> String {
+    let letters = |word: &[u8; 4]| {
+        [4, 3, 2, 1, 0]
+            .map(|place| char::from(Z85[(u32::from_be_bytes(*word) / 85_u32.pow(place) % 85) as usize]))
+    };
+    bytes.as_chunks().0.iter().flat_map(letters).collect()
+}
+
+fn from_z85(text: &str) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    for letters in text.as_bytes().chunks(5) {
+        let mut word = 0_u64;
+        for letter in letters {
+            word = word * 85 + Z85.iter().position(|known| known == letter)? as u64;
+        }
+        bytes.put_u32(word.try_into().ok()?);
+    }
+    Some(bytes)
+}
+
+impl Vector {
+    pub fn of(action: &Value) -> Result<Option<Self>> {
+        // Some programs write a struct of empty fields into checkpoints, in place of a null.
+        let exists = action[FIELD]["storageType"].as_str().is_some_and(|kind| !kind.is_empty());
+        Ok(exists.then(|| Self::deserialize(&action[FIELD])).transpose()?)
+    }
+
+    /// The key or the URL of its file.
+    pub fn path(&self) -> Option<String> {
+        let text = &self.path_or_inline_dv;
+
+        match self.storage_type.as_str() {
+            "p" => Some(file_key(text)),
+            "u" => {
+                let (folder, uuid) = text.split_at_checked(text.len().checked_sub(UUID_LETTERS)?)?;
+                let uuid = Uuid::from_slice(&from_z85(uuid)?).ok()?;
+                Some(format!("{folder}/deletion_vector_{uuid}.bin").trim_start_matches('/').to_owned())
+            }
+            _ => None,
+        }
+    }
+
+    /// `None` if it is damaged.
+    async fn read(&self, store: &Store) -> Result<Option<RoaringTreemap>> {
+        let Some(path) = self.path() else {
+            return Ok(from_z85(&self.path_or_inline_dv).and_then(|bytes| self.parse(&bytes)));
+        };
+        let key = if self.storage_type == "p" { store.key(&path)? } else { path };
+
+        // The bitmap is between its length and its checksum.
+        let start = u64::from(self.offset.unwrap_or(1)) + 4;
+        let bytes = store.read(&key, Some(start..start + u64::from(self.size_in_bytes) + 4)).await?;
+        let checked =
+            bytes.split_last_chunk().filter(|(body, sum)| crc32fast::hash(body).to_be_bytes() == **sum);
+        Ok(checked.and_then(|(body, _)| self.parse(body)))
+    }
+
+    fn parse(&self, bytes: &[u8]) -> Option<RoaringTreemap> {
+        let rows = RoaringTreemap::deserialize_from(bytes.strip_prefix(&MAGIC)?).ok()?;
+        (rows.len() == self.cardinality).then_some(rows)
+    }
+}
+
+/// The vectors of the current version. They never change, so each is read once.
+#[derive(Default)]
+pub struct Vectors(HashMap<Vector, RoaringTreemap>);
+
+impl Vectors {
+    pub async fn follow(&mut self, store: &Store, log: &Log) -> Result<Positions> {
+        let mut known = std::mem::take(&mut self.0);
+        let mut positions = Positions::new();
+
+        for (path, vector) in &log.vectors {
+            let damaged =
+                || Failure::Unexpected(format!("the deletion vector of {} is damaged", store.url(path)));
+            let rows = match known.remove(vector) {
+                Some(rows) => rows,
+                None => vector.read(store).await?.ok_or_else(damaged)?,
+            };
+            positions.insert(path.clone(), rows.iter().collect());
+            self.0.insert(vector.clone(), rows);
+        }
+        Ok(positions)
+    }
+}
+
+/// Stores the new vectors in one file, and returns the actions that add the data files again with them.
+pub async fn write(
+    store: &Store,
+    mark: &Mark,
+    log: &Log,
+    state: &State,
+    deleted: &Positions,
+) -> Result<Vec<Value>> {
+    let uuid = Uuid::parse_str(&mark.new_uuid()).expect("a mark has hexadecimal digits");
+    let mut file = vec![FILE_VERSION];
+    let mut actions = Vec::new();
+
+    for (path, rows) in deleted {
+        let rows: RoaringTreemap = state.deleted.get(path).into_iter().flatten().chain(rows).collect();
+        let mut bitmap = MAGIC.to_vec();
+        rows.serialize_into(&mut bitmap).expect("a vector takes all bytes");
+
+        let mut add = log.add_action(path)?;
+        let mut stats: Value = serde_json::from_str(add["stats"].as_str().unwrap_or_default())?;
+        stats["tightBounds"] = false.into();
+        add["stats"] = stats.to_string().into();
+        add["dataChange"] = true.into();
+        add[FIELD] = serde_json::to_value(Vector {
+            storage_type: "u".to_owned(),
+            path_or_inline_dv: format!("{FOLDER}{}", to_z85(uuid.as_bytes())),
+            offset: Some(file.len() as u32),
+            size_in_bytes: bitmap.len() as u32,
+            cardinality: rows.len(),
+        })?;
+        actions.push(json!({"add": add}));
+
+        file.put_u32(bitmap.len() as u32);
+        file.put_slice(&bitmap);
+        file.put_u32(crc32fast::hash(&bitmap));
+    }
+
+    if !actions.is_empty() {
+        store.put(&format!("{FOLDER}/deletion_vector_{uuid}.bin"), file).await?;
+    }
+    Ok(actions)
+}

@@ -1,0 +1,90 @@
+//! Where an Iceberg table has its progress.
+//!
+//! A rollback needs the progress of each snapshot. But each commit writes all summaries again, so a summary has only
+//! the id of its commit, and the progress is in the header of the snapshot's manifest list. The latest one is also a
+//! property of the table, because another program may expire all our snapshots.
+
+use super::ancestors;
+use crate::{
+    error::{Failure, Result},
+    store::Store,
+};
+use iceberg::spec::TableMetadata;
+use klamm_connect_commits::Progress;
+
+/// The name in all three places. Earlier versions expect the whole progress in the summary. With another name they
+/// would continue at an older snapshot, and double its rows; so they stop.
+pub const NAME: &str = "klamm.progress";
+/// An Avro file begins with this. The number of entries in its header follows, and then their names and values.
+const MAGIC: &[u8] = b"Obj\x01";
+
+fn parse(text: &[u8]) -> Result<Progress> {
+    Ok(Progress::decode(&serde_json::from_slice(text)?))
+}
+
+/// The snapshots decide, so that a table that was rolled back gets its records again.
+pub async fn read(store: &Store, metadata: &TableMetadata) -> Result<Progress> {
+    // `CREATE TABLE LIKE` copies the properties into a table that never had a row.
+    let property = metadata.properties().get(NAME).filter(|_| metadata.last_sequence_number() > 0);
+    let latest = parse(property.map_or(b"{}", |text| text.as_bytes()))?;
+
+    let mut snapshots = ancestors(metadata, metadata.current_snapshot_id());
+    let own =
+        snapshots.find_map(|snapshot| Some((snapshot, snapshot.summary().additional_properties.get(NAME)?)));
+    let Some((snapshot, summary)) = own else { return Ok(latest) };
+
+    match summary.parse::<i64>() {
+        Ok(commit) if commit == latest.commit => Ok(latest),
+        Ok(_) => {
+            let url = snapshot.manifest_list();
+            let list = store.get(&store.key(url)?).await?;
+            let absent =
+                || Failure::Fatal(format!("{url} lacks the offsets of its snapshot: undo the rollback"));
+            parse(find_in_list(&list).ok_or_else(absent)?)
+        }
+        Err(_) => parse(summary.as_bytes()),
+    }
+}
+
+/// Makes the progress the first entry of the header. The crate iceberg takes no further entries.
+pub fn add_to_list(list: &[u8], progress: &str) -> Result<Vec<u8>> {
+    let mut rest = list.strip_prefix(MAGIC).unwrap_or_default();
+    let unknown = || Failure::Unexpected("a new manifest list has an unknown header".to_owned());
+    let entries = take_count(&mut rest).ok_or_else(unknown)?;
+
+    let mut bytes = MAGIC.to_vec();
+    put_count(&mut bytes, entries + 1);
+    for text in [NAME, progress] {
+        put_count(&mut bytes, text.len());
+        bytes.extend_from_slice(text.as_bytes());
+    }
+    bytes.extend_from_slice(rest);
+    Ok(bytes)
+}
+
+fn find_in_list(list: &[u8]) -> Option<&[u8]> {
+    let mut rest = list.strip_prefix(MAGIC)?;
+    take_count(&mut rest)?;
+
+    let length = take_count(&mut rest)?;
+    rest = rest.strip_prefix(NAME.as_bytes()).filter(|_| length == NAME.len())?;
+    let length = take_count(&mut rest)?;
+    rest.get(..length)
+}
+
+/// Avro's long has its sign in the lowest bit, and seven bits in each byte.
+fn put_count(bytes: &mut Vec<u8>, count: usize) {
+    let mut rest = count << 1;
+    while rest >= 0x80 {
+        bytes.push(rest as u8 | 0x80);
+        rest >>= 7;
+    }
+    bytes.push(rest as u8);
+}
+
+fn take_count(bytes: &mut &[u8]) -> Option<usize> {
+    let last = bytes.iter().take(4).position(|byte| *byte < 0x80)?;
+    let number = bytes.split_off(..=last)?.iter().rfold(0, |high, byte| high << 7 | usize::from(byte & 0x7f));
+
+    (number & 1 == 0).then_some(number >> 1)
+}

@@ -1,0 +1,216 @@
+//! Finds out which records a table has, from its columns of Kafka.
+
+use crate::{
+    error::Result,
+    files::Input,
+    formats::{File, Format},
+    keys::{Digest, digest},
+    partitions,
+    rows::{KEY, OFFSET, PARTITION, TIMESTAMP},
+};
+use arrow_array::{
+    Array, ArrayRef, BinaryArray, BooleanArray, Int32Array, Int64Array, RecordBatch, cast::AsArray,
+    new_null_array,
+};
+use arrow_schema::{DataType, TimeUnit};
+use klamm_connect_commits::Stamp;
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    ops::Range,
+};
+
+/// The column with the bytes of a bad record.
+const VALUE: &str = "value";
+
+/// Offsets, by their partition.
+pub type Spans = BTreeMap<i32, Range<i64>>;
+
+/// What tells a record from the one that another history of its partition has at the same offset.
+#[derive(Clone, Copy)]
+pub struct Identity<'a> {
+    pub stamp: Stamp,
+    pub offset: i64,
+    pub key: Option<&'a [u8]>,
+}
+
+impl Identity<'_> {
+    pub fn digest(&self) -> Digest {
+        let numbers = [self.stamp.partition.into(), self.stamp.time_ms.max(-1), self.offset];
+        digest(&[numbers.map(i64::to_be_bytes).as_flattened(), self.key.unwrap_or_default()])
+    }
+}
+
+pub fn is_of_identity(path: &[String]) -> bool {
+    [PARTITION, OFFSET, TIMESTAMP, KEY].contains(&path[0].as_str())
+}
+
+pub fn widen(spans: &mut Spans, record: &Identity<'_>) {
+    let span = spans.entry(record.stamp.partition).or_insert(record.offset..record.offset);
+    *span = span.start.min(record.offset)..span.end.max(record.offset.saturating_add(1));
+}
+
+/// The columns of Kafka in some rows. A column that was not read has nulls.
+pub struct KafkaColumns {
+    partitions: Int32Array,
+    offsets: Int64Array,
+    micros: Int64Array,
+    keys: BinaryArray,
+    values: BinaryArray,
+}
+
+fn column(batch: &RecordBatch, name: &str, kind: &DataType) -> Result<ArrayRef> {
+    Ok(match batch.column_by_name(name) {
+        Some(column) => arrow_cast::cast(column, kind)?,
+        None => new_null_array(kind, batch.num_rows()),
+    })
+}
+
+impl KafkaColumns {
+    pub fn new(batch: &RecordBatch) -> Result<Self> {
+        let times = column(batch, TIMESTAMP, &DataType::Timestamp(TimeUnit::Microsecond, None))?;
+
+        Ok(Self {
+            partitions: column(batch, PARTITION, &DataType::Int32)?.as_primitive().clone(),
+            offsets: column(batch, OFFSET, &DataType::Int64)?.as_primitive().clone(),
+            micros: arrow_cast::cast(&times, &DataType::Int64)?.as_primitive().clone(),
+            keys: column(batch, KEY, &DataType::Binary)?.as_binary().clone(),
+            values: column(batch, VALUE, &DataType::Binary)?.as_binary().clone(),
+        })
+    }
+
+    /// A file that another program has written into a Delta table lacks the columns of its partition.
+    pub fn of_file(batch: &RecordBatch, file: &File) -> Result<Self> {
+        let mut columns = Self::new(batch)?;
+        if batch.column_by_name(PARTITION).is_none() {
+            let nulls =
+                RecordBatch::try_from_iter([(PARTITION, column(batch, PARTITION, &DataType::Int32)?)])?;
+            columns.partitions = partitions::fill(nulls, &file.partition)?.column(0).as_primitive().clone();
+        }
+        Ok(columns)
+    }
+
+    pub fn key(&self, row: usize) -> Option<&[u8]> {
+        self.keys.is_valid(row).then(|| self.keys.value(row))
+    }
+
+    /// Only for bad records.
+    pub fn value(&self, row: usize) -> &[u8] {
+        self.values.value(row)
+    }
+
+    /// `None` for a row that another program has added.
+    pub fn identity(&self, row: usize) -> Option<Identity<'_>> {
+        let time_ms = self.micros.is_valid(row).then(|| self.micros.value(row).div_euclid(1000));
+
+        (self.partitions.is_valid(row) && self.offsets.is_valid(row)).then(|| Identity {
+            stamp: Stamp::new(self.partitions.value(row), time_ms),
+            offset: self.offsets.value(row),
+            key: self.key(row),
+        })
+    }
+}
+
+/// Reads only the files that can have the wanted offsets.
+#[derive(Default)]
+pub struct Records {
+    /// The offsets in each file, by its key. Files never change, so each is read once.
+    spans: HashMap<String, Spans>,
+}
+
+/// Deleted rows count too: the table has taken their records.
+async fn read(
+    format: &dyn Format,
+    file: &File,
+    wants: fn(&[String]) -> bool,
+    visit: &mut (impl FnMut(Identity<'_>, &[u8]) + Send),
+) -> Result<()> {
+    let mut input = Input::open(format.store(), &file.key, file.bytes, wants).await?;
+
+    while let Some(batch) = input.next().await? {
+        let columns = KafkaColumns::of_file(&batch, file)?;
+        for row in 0..batch.num_rows() {
+            if let Some(record) = columns.identity(row) {
+                visit(record, columns.value(row));
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Records {
+    async fn follow(&mut self, format: &dyn Format) -> Result<()> {
+        let files = &format.state().files;
+        let live: HashSet<&String> = files.iter().map(|file| &file.key).collect();
+        self.spans.retain(|key, _| live.contains(key));
+
+        for file in files {
+            if !self.spans.contains_key(&file.key) {
+                let mut spans = Spans::new();
+                let wants = |path: &[String]| path == [PARTITION] || path == [OFFSET];
+                read(format, file, wants, &mut |record, _| widen(&mut spans, &record)).await?;
+                self.spans.insert(file.key.clone(), spans);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the offset after the highest one in each partition.
+    pub async fn ends(&mut self, format: &dyn Format) -> Result<BTreeMap<i32, i64>> {
+        self.follow(format).await?;
+
+        let mut ends = BTreeMap::new();
+        for (partition, span) in self.spans.values().flatten() {
+            let end = ends.entry(*partition).or_insert(span.end);
+            *end = span.end.max(*end);
+        }
+        Ok(ends)
+    }
+
+    /// Visits at least the rows with these offsets. `visit` also gets the value of a bad record, if `wants` has it.
+    pub async fn scan(
+        &mut self,
+        format: &dyn Format,
+        wanted: &Spans,
+        wants: fn(&[String]) -> bool,
+        mut visit: impl FnMut(Identity<'_>, &[u8]) + Send,
+    ) -> Result<()> {
+        self.follow(format).await?;
+
+        for file in &format.state().files {
+            let overlaps = self.spans[&file.key].iter().any(|(partition, has)| {
+                wanted.get(partition).is_some_and(|span| span.start < has.end && has.start < span.end)
+            });
+            if overlaps {
+                read(format, file, wants, &mut visit).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Leaves out the bad records that `errors` has. They come a second time after a rollback of the main table.
+    pub async fn without_known(&mut self, errors: &dyn Format, batch: &RecordBatch) -> Result<RecordBatch> {
+        let columns = KafkaColumns::new(batch)?;
+        let mut spans = Spans::new();
+        let mut rows = HashMap::new();
+        for row in 0..batch.num_rows() {
+            if let Some(record) = columns.identity(row) {
+                widen(&mut spans, &record);
+                rows.insert(record.digest(), row);
+            }
+        }
+
+        let mut is_new = vec![true; batch.num_rows()];
+        self.scan(
+            errors,
+            &spans,
+            |path| is_of_identity(path) || path == [VALUE],
+            |record, value| {
+                if let Some(row) = rows.get(&record.digest()).filter(|row| columns.value(**row) == value) {
+                    is_new[*row] = false;
+                }
+            },
+        )
+        .await?;
+        Ok(arrow_select::filter::filter_record_batch(batch, &BooleanArray::from(is_new))?)
+    }
+}
