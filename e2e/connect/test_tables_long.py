@@ -121,10 +121,11 @@ def test_spark_reads_and_maintains_tables(tmp_path, cluster):
 
     cluster.create_topic("users", 1, {"cleanup.policy": "compact"})
     sinks = [sink("users", tmp_path / name, name, table_partition_by="bucket(2, id)") for name in ("Iceberg", "Delta")]
+    sinks.append(sink("users", tmp_path / "vectors", "Delta", name="vectors", table_deletion_vectors=True))
     worker = Worker(tmp_path / "worker", cluster, sinks).start()
     for step in range(12):
         produce(range(10 * step, 10 * step + 12), step)
-        iceberg, delta = (wait_for(worker, c, rows=10 * step + 12, lagSeconds=0)["location"] for c in sinks)
+        iceberg, delta, vectors = (wait_for(worker, c, rows=10 * step + 12, lagSeconds=0)["location"] for c in sinks)
     catalogs = {f"sql.catalog.{name}": "org.apache.iceberg.spark.SparkCatalog" for name in ("lake", "files")}
     catalogs |= {"sql.catalog.lake.type": "rest", "sql.catalog.lake.uri": f"{worker.url}/iceberg"}
     catalogs |= {"sql.catalog.files.type": "hadoop", "sql.catalog.files.warehouse": tmp_path / "Iceberg"}
@@ -136,11 +137,16 @@ def test_spark_reads_and_maintains_tables(tmp_path, cluster):
         "CALL files.system.rewrite_data_files(table => 'tables.users', options => map('rewrite-all', 'true'))",
         "CALL files.system.expire_snapshots('tables.users', TIMESTAMP '2999-01-01 00:00:00')",
         f"OPTIMIZE delta.`{local(delta)}`",
+        f"SELECT count(*), sum(id) FROM delta.`{local(vectors)}`",
+        f"DELETE FROM delta.`{local(vectors)}` WHERE id = 105",
     )
+    assert answers[-2] == answers[0]
     assert answers[:2] == [[[122, sum(range(122))]]] * 2
     produce(range(100, 130), 99)
     assert "other programs" in wait_for(worker, sinks[0], rows=130)["notices"][0]
     assert "other programs" in wait_for(worker, sinks[1], rows=130)["notices"][0]
+    wait_for(worker, sinks[2], rows=130)
+    assert columns(READERS["Delta"][0](vectors), "id") == [(n,) for n in range(130)]
     for format, location in [("Iceberg", iceberg), ("Delta", delta)]:
         for read in READERS[format]:
             assert columns(read(location), "id", "step") == [(n, n // 10 if n < 100 else 99) for n in range(130)]
