@@ -165,3 +165,25 @@ async fn no_row_of_an_append_only_table_changes() {
     let (rows, bad) = stored(&config).await;
     assert_eq!(rows.len() + bad.len(), 33);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_column_of_delta_keeps_the_metadata_of_the_others() {
+    let memory = Arc::new(Memory::default());
+    let config = config(&memory, "Delta", "append");
+    let key = |version: i64| format!("tables/t/_delta_log/{version:020}.json");
+    let commit = async |version, value| {
+        let mut writer = open(&config).await.unwrap();
+        add(&mut writer, value).await;
+        writer.commit().await.unwrap();
+        String::from_utf8(memory.inner().objects[&key(version)].to_vec()).unwrap()
+    };
+
+    let first = commit(0, r#"{"region":"north","items":[{"n":1}]}"#).await;
+    let noted = first.replace(r#"\"metadata\":{}"#, r#"\"metadata\":{\"steward\":1}"#);
+    let columns = noted.matches("steward").count();
+    memory.inner().objects.insert(key(0), noted.into());
+
+    let second = commit(1, r#"{"region":"north","items":[{"new":1}]}"#).await;
+    assert!(columns >= 7);
+    assert_eq!(second.matches("steward").count(), columns);
+}

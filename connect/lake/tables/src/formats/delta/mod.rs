@@ -65,8 +65,10 @@ impl Delta {
                 "createdTime": now_ms,
             });
         }
-        let columns = schema::encode(&change.schema);
+        let mut columns = schema::encode(&change.schema);
         if self.log.metadata.is_null() || columns != schema::encode(&self.state.schema) {
+            let stored = metadata["schemaString"].as_str().and_then(|text| serde_json::from_str(text).ok());
+            properties::keep_column_metadata(&stored.unwrap_or_default(), &mut columns);
             metadata["schemaString"] = columns.to_string().into();
         }
         if !change.deleted.is_empty() && !self.log.writes_vectors() {

@@ -99,6 +99,27 @@ fn parse_interval(text: &str) -> Option<i64> {
     sum
 }
 
+/// Gives the columns of a new schema the metadata that other programs have stored, at any depth.
+pub fn keep_column_metadata(stored: &Value, new: &mut Value) {
+    for part in ["elementType", "keyType", "valueType"] {
+        if let Some(new) = new.get_mut(part) {
+            keep_column_metadata(&stored[part], new);
+        }
+    }
+
+    for field in new.get_mut("fields").and_then(Value::as_array_mut).into_iter().flatten() {
+        let mut fields = stored["fields"].as_array().into_iter().flatten();
+        let Some(old) = fields.find(|old| old["name"] == field["name"]) else { continue };
+
+        for (name, value) in old["metadata"].as_object().into_iter().flatten() {
+            if field["metadata"].get(name).is_none() {
+                field["metadata"][name] = value.clone();
+            }
+        }
+        keep_column_metadata(&old["type"], &mut field["type"]);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
