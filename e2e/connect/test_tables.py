@@ -39,7 +39,7 @@ def test_json_becomes_a_table_that_evolves(tmp_path, cluster, format):
     wait_for(worker, connector, rows=20)
     worker.kill()
     more = {"price": 2.5, "items": [{"sku": "x"}], "customer": {"name": "Zoë"}}
-    bad = [{"value": "no JSON", "headers": {"trace": "7"}}, order(99, price="high")]
+    bad = [{"value": "no JSON", "headers": {"trace": "7"}}, order(99)[:-1]]
     cluster.produce("orders", [order(20, **more), *bad])
     state = wait_for(worker.start(), connector, rows=21, badRecords=2, lagSeconds=0, notices=[])
     assert state["location"] == f"file://{tmp_path}/lake/tables/orders"
@@ -51,7 +51,7 @@ def test_json_becomes_a_table_that_evolves(tmp_path, cluster, format):
         assert min(row["time"] for row in rows) == datetime.datetime(2026, 3, 1, 10, 0, 0, 123, datetime.UTC)
         first, second = columns(read(state["location"] + "_errors"), "value", "reason")
         assert first[0] == b"no JSON" and "not a JSON object" in first[1]
-        assert "the column `price`" in second[1]
+        assert "expected `,` or `}`" in second[1]
     if format != "Hudi":
         late = READERS[format][0](state["location"], "time >= '2026-03-02 10:00:00.000123+00' AND id > 16")
         assert columns(late, "id") == [(17,), (19,)]
@@ -91,9 +91,11 @@ def test_numbers_stay_exact_beside_faulty_records(tmp_path, cluster):
     sparse = {"items": [{}] * 100_000 + [{f"c{n}": n for n in range(900)}]}
     cluster.produce("events", map(json.dumps, [{"id": 0.5}, sparse]))
     for format, connector in zip(FORMATS, sinks, strict=True):
-        location = wait_for(worker, connector, rows=200, badRecords=2)["location"]
+        location = wait_for(worker, connector, rows=202, badRecords=0)["location"]
         for read in READERS[format]:
-            assert columns(read(location), "id", "share") == columns(rows, "id", "share")
+            found = sorted(read(location), key=lambda row: row["_kafka_offset"])
+            assert columns(found[:200], "id", "share") == columns(rows, "id", "share")
+            assert [json.loads(row["_kafka_rest"]) for row in found[200:]] == [{"id": 0.5}, sparse]
 
 
 def test_waiting_rows_are_committed_before_many_new_columns(tmp_path, cluster):
@@ -146,7 +148,7 @@ def test_odd_names_and_times_stop_no_table(tmp_path, cluster):
     worker = Worker(tmp_path / "worker", cluster, sinks).start()
     schema = {"type": "int32", "name": "org.apache.kafka.connect.data.Time"}
     times = [{"schema": schema, "payload": millis} for millis in (-1, 86_399_999, 86_400_000)]
-    add([*times, {"id": 0.5}, late], rows=4, badRecords=3)
+    add([*times, {"id": 0.5}, late], rows=7, badRecords=0)
 
 
 def test_the_sources_of_partitions_can_widen(tmp_path, cluster):

@@ -12,6 +12,9 @@ pub struct Table {
     /// Format of the table. An existing table keeps its format. Default: Iceberg.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<TableFormat>,
+    /// The records are Debezium's change events, and the table has the current rows. Default: false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changes: Option<bool>,
     /// Partitions of the table: columns, or functions of them such as day(time).
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 256)))]

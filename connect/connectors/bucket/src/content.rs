@@ -2,12 +2,11 @@
 //! take more memory than the records of many small ones.
 
 use apache_avro::Codec;
-use arrow_schema::DataType;
-use klamm_connect_columns::Rows;
+use klamm_connect_columns::{LogicalTypes, Rows};
 use klamm_connect_converters::{avro, json};
 use klamm_connect_core::{Data, DataError, Kind, Schema, SchemaRef, Value};
 use parquet::{arrow::ArrowWriter, basic::Compression, file::properties::WriterProperties};
-use std::{error::Error, io::Write, sync::Arc};
+use std::{error::Error, io::Write};
 
 /// Readers decompress a whole block of Avro at once.
 const AVRO_BLOCK_BYTES: usize = 256 * 1024;
@@ -17,7 +16,7 @@ pub enum Format {
     Json { numeric_decimals: bool, gzip: Option<flate2::Compression> },
     Bytes { separator: String, extension: String, gzip: Option<flate2::Compression> },
     Avro(Codec, avro::FileStyle),
-    Parquet(Compression),
+    Parquet(Compression, LogicalTypes),
 }
 
 impl Format {
@@ -28,10 +27,10 @@ impl Format {
             Self::Json { gzip, .. } => with(".json", gzip),
             Self::Bytes { extension, gzip, .. } => with(extension, gzip),
             Self::Avro(..) => ".avro".to_owned(),
-            Self::Parquet(Compression::SNAPPY) => ".snappy.parquet".to_owned(),
-            Self::Parquet(Compression::GZIP(_)) => ".gz.parquet".to_owned(),
-            Self::Parquet(Compression::ZSTD(_)) => ".zstd.parquet".to_owned(),
-            Self::Parquet(_) => ".parquet".to_owned(),
+            Self::Parquet(Compression::SNAPPY, _) => ".snappy.parquet".to_owned(),
+            Self::Parquet(Compression::GZIP(_), _) => ".gz.parquet".to_owned(),
+            Self::Parquet(Compression::ZSTD(_), _) => ".zstd.parquet".to_owned(),
+            Self::Parquet(..) => ".parquet".to_owned(),
         }
     }
 }
@@ -50,10 +49,7 @@ enum Body {
         ends: Vec<usize>,
         avro: Option<Box<avro::Writer>>,
     },
-    Rows {
-        rows: Rows,
-        is_struct: bool,
-    },
+    Rows(Box<Rows>),
 }
 
 impl Content {
@@ -72,12 +68,7 @@ impl Content {
                 let optional = schema.optional && !matches!(schema.kind, Kind::Struct(_));
                 bytes(Some(Box::new(avro::Writer::for_file(&schema.optional(optional), *style)?)))
             }
-            Format::Parquet(_) => {
-                let schema = required()?;
-                let is_struct = matches!(klamm_connect_columns::data_type(schema)?, DataType::Struct(_));
-                let columns = arrow_schema::Schema::new(klamm_connect_columns::fields(schema)?);
-                Body::Rows { rows: Rows::new(Arc::new(columns))?, is_struct }
-            }
+            Format::Parquet(_, types) => Body::Rows(Box::new(Rows::new(required()?, *types)?)),
         };
         Ok(Self { schema: schema.cloned(), format: format.clone(), body })
     }
@@ -85,8 +76,7 @@ impl Content {
     /// After an error the caller must truncate the content.
     pub fn push(&mut self, data: &Data) -> Result<(), DataError> {
         let (bytes, ends, writer) = match &mut self.body {
-            Body::Rows { rows, is_struct: true } => return rows.push(&data.value),
-            Body::Rows { rows, .. } => return rows.push_with(|_, _| Some(&data.value)),
+            Body::Rows(rows) => return rows.push(&data.value),
             Body::Bytes { bytes, ends, avro } => (bytes, ends, avro),
         };
         match (&self.format, writer, &data.value) {
@@ -115,7 +105,7 @@ impl Content {
 
     pub fn truncate(&mut self, records: usize) {
         match &mut self.body {
-            Body::Rows { rows, .. } => rows.truncate(records),
+            Body::Rows(rows) => rows.truncate(records),
             Body::Bytes { bytes, ends, .. } => {
                 ends.truncate(records);
                 bytes.truncate(ends.last().copied().unwrap_or(0));
@@ -125,16 +115,16 @@ impl Content {
 
     pub fn bytes(&self) -> usize {
         match &self.body {
-            Body::Rows { rows, .. } => rows.bytes(),
+            Body::Rows(rows) => rows.bytes(),
             Body::Bytes { bytes, ends, .. } => bytes.len() + size_of_val(ends.as_slice()),
         }
     }
 
     pub fn finish(self) -> Result<Vec<u8>, Box<dyn Error + Send + Sync>> {
         Ok(match (self.body, self.format) {
-            (Body::Rows { mut rows, .. }, format) => {
+            (Body::Rows(rows), format) => {
                 let codec =
-                    if let Format::Parquet(codec) = format { codec } else { Compression::UNCOMPRESSED };
+                    if let Format::Parquet(codec, _) = format { codec } else { Compression::UNCOMPRESSED };
                 let (batch, properties) =
                     (rows.finish()?, WriterProperties::builder().set_compression(codec).build());
                 let mut writer = ArrowWriter::try_new(Vec::new(), batch.schema(), Some(properties))?;

@@ -141,6 +141,12 @@ pub const PARQUET_CODEC: Key = Key::new(
     "snappy",
     "The compression of Parquet.",
 );
+pub const DEBEZIUM_TYPES: Key = Key::new(
+    "klamm.parquet.debezium.types",
+    Type::Boolean,
+    "false",
+    "Parquet has Debezium's dates, times and decimals as such, and not as plain numbers, strings and structs.",
+);
 pub const DECIMALS: Key = Key::new(
     "json.decimal.format",
     Type::Choice(&["BASE64", "NUMERIC"]),
@@ -224,7 +230,7 @@ pub const COMPRESSION: Key = compression("compression.type");
 macro_rules! with_common {
     ($($own:expr),* $(,)?) => {
         &[
-            $($own,)* FORMAT, FLUSH_SIZE, ROTATE, SCHEDULE, BUFFER, TOPICS_DIR, DIRECTORY_DELIMITER,
+            $($own,)* FORMAT, FLUSH_SIZE, ROTATE, SCHEDULE, BUFFER, DEBEZIUM_TYPES, TOPICS_DIR, DIRECTORY_DELIMITER,
             FILE_DELIMITER, PAD, PARTITIONER, PARTITION_FIELDS, DURATION, PATH_FORMAT, TIMEZONE, EXTRACTOR,
             TIMESTAMP_FIELD, COMPATIBILITY, NULLS, TOMBSTONE_FOLDER, STORE_KEYS, KEYS_FORMAT, STORE_HEADERS,
             HEADERS_FORMAT, AVRO_CODEC, PARQUET_CODEC, DECIMALS, BYTES_EXTENSION, BYTES_SEPARATOR,

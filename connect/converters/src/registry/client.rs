@@ -5,7 +5,6 @@ use super::{
     settings::{self, LOGIN, TOKEN, URL},
 };
 use crate::options::Options;
-use bytes::Bytes;
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Data, DataError, Problem, Settings};
 use klamm_registry_client::{self as client, Credentials, Decoder, Http, Registry};
@@ -39,9 +38,8 @@ pub(super) fn classify(error: client::Error) -> Error {
 }
 
 impl Registered {
-    /// Takes the legacy mapping, from which existing tables have their columns.
     pub fn new(settings: &Settings) -> Result<Self, Vec<Problem>> {
-        Self::with_options(settings, settings::options(settings).legacy())
+        Self::with_options(settings, settings::options(settings))
     }
 
     pub(super) fn with_options(settings: &Settings, options: Options) -> Result<Self, Vec<Problem>> {
@@ -56,8 +54,17 @@ impl Registered {
         Ok(Self { registry: Registry(http), options, codecs: Decoder::default() })
     }
 
-    pub async fn decode(&mut self, bytes: &Bytes) -> Result<Data> {
-        self.read("", Part::Value, None, bytes).await
+    /// Returns what `prepare` has made of a schema, for a sink that reads the records itself.
+    pub async fn find<'a, P>(
+        &mut self,
+        schemas: &'a mut Decoder<P>,
+        topic: &str,
+        part: Part,
+        id: SchemaId,
+        prepare: fn(&client::Definition, Result<klamm_registry_formats::Schema, client::Unreadable>) -> P,
+    ) -> Result<&'a mut P> {
+        let found = schemas.get(&mut self.registry, topic, part, id, prepare).await.map_err(classify)?;
+        found.ok_or_else(|| DataError(format!("the registry has no schema {id}")).into())
     }
 
     pub(super) async fn read(

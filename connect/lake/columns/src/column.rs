@@ -1,229 +1,261 @@
-//! A growing column. Arrow's own builders cannot take back the values of a row whose last field is bad.
+//! A growing column. Arrow's own builders can neither take back half a row nor change their type.
 
-use crate::scalar;
+use crate::{Datum, Fit, Primitive, scalar};
 use arrow_array::{
-    Array, ArrayRef, BinaryArray, BooleanArray, Decimal128Array, Float32Array, Float64Array, Int32Array,
-    Int64Array, ListArray, MapArray, StringArray, StructArray, cast::AsArray, make_array,
+    ArrayRef, BinaryArray, Decimal128Array, Float64Array, Int64Array, ListArray, MapArray, StructArray,
+    new_null_array,
 };
 use arrow_buffer::{NullBuffer, OffsetBuffer};
-use arrow_schema::{ArrowError, DataType, FieldRef, Fields};
-use klamm_connect_core::{DataError, Value};
-use std::{mem::take, sync::Arc};
+use arrow_cast::{CastOptions, cast_with_options};
+use arrow_schema::{ArrowError, DataType, Fields};
+use std::sync::Arc;
 
-pub(crate) struct Column {
-    pub(crate) field: FieldRef,
-    valid: Vec<bool>,
-    values: Values,
+pub struct Column<N> {
+    pub name: String,
+    pub valid: Vec<bool>,
+    pub cells: Cells<N>,
+    /// What the owner knows about the column.
+    pub notes: N,
 }
 
-/// `ends` has for each row the end of its bytes or elements.
-enum Values {
-    Boolean(Vec<bool>),
-    Int32(Vec<i32>),
-    Int64(Vec<i64>),
-    Float32(Vec<f32>),
-    Float64(Vec<f64>),
-    Decimal { digits: Vec<i128>, precision: u8, scale: i8 },
-    Bytes { ends: Vec<i32>, bytes: Vec<u8> },
-    List { ends: Vec<i32>, elements: Box<Column> },
-    Struct(Fields, Vec<Column>),
+/// Offsets begin with 0, and have one element more than the column has rows.
+pub enum Cells<N> {
+    /// Only nulls.
+    Untyped,
+    /// Also booleans, dates and times.
+    Whole(Primitive, Vec<i64>),
+    Fraction(Primitive, Vec<f64>),
+    Decimal(Primitive, Vec<i128>),
+    Bytes(Primitive, Vec<i32>, Vec<u8>),
+    Struct(Vec<Column<N>>),
+    List(Vec<i32>, Box<Column<N>>),
+    Map(Vec<i32>, Box<[Column<N>; 2]>),
 }
 
-impl Column {
-    pub(crate) fn new(field: &FieldRef) -> Result<Self, DataError> {
-        let values = match field.data_type() {
-            DataType::Boolean => Values::Boolean(Vec::new()),
-            DataType::Int32 | DataType::Date32 | DataType::Time32(_) => Values::Int32(Vec::new()),
-            DataType::Int64 | DataType::Time64(_) | DataType::Timestamp(..) => Values::Int64(Vec::new()),
-            DataType::Float32 => Values::Float32(Vec::new()),
-            DataType::Float64 => Values::Float64(Vec::new()),
-            &DataType::Decimal128(precision, scale) => {
-                Values::Decimal { digits: Vec::new(), precision, scale }
+impl<N> Cells<N> {
+    #[must_use]
+    pub fn of(kind: Primitive) -> Self {
+        use Primitive as P;
+        match kind {
+            P::Boolean | P::Int | P::Long | P::Date | P::Time | P::LocalTimestamp | P::Instant => {
+                Self::Whole(kind, Vec::new())
             }
-            DataType::Utf8 | DataType::Binary => Values::Bytes { ends: Vec::new(), bytes: Vec::new() },
-            DataType::List(element) | DataType::Map(element, _) => {
-                Values::List { ends: Vec::new(), elements: Box::new(Self::new(element)?) }
+            P::Float | P::Double => Self::Fraction(kind, Vec::new()),
+            P::Decimal { .. } => Self::Decimal(kind, Vec::new()),
+            P::String | P::Binary | P::Uuid | P::Fixed(_) => Self::Bytes(kind, vec![0], Vec::new()),
+        }
+    }
+
+    pub fn list(element: Column<N>) -> Self {
+        Self::List(vec![0], Box::new(element))
+    }
+
+    pub fn map(key: Column<N>, value: Column<N>) -> Self {
+        Self::Map(vec![0], Box::new([key, value]))
+    }
+
+    #[must_use]
+    pub fn primitive(&self) -> Option<Primitive> {
+        match self {
+            Self::Whole(kind, _)
+            | Self::Fraction(kind, _)
+            | Self::Decimal(kind, _)
+            | Self::Bytes(kind, ..) => Some(*kind),
+            _ => None,
+        }
+    }
+}
+
+impl<N> Column<N> {
+    pub fn new(name: &str, cells: Cells<N>, notes: N) -> Self {
+        Self { name: name.to_owned(), valid: Vec::new(), cells, notes }
+    }
+
+    pub fn rows(&self) -> usize {
+        self.valid.len()
+    }
+
+    pub fn children(&self) -> &[Self] {
+        match &self.cells {
+            Cells::Struct(children) => children,
+            Cells::List(_, element) => std::slice::from_ref(element),
+            Cells::Map(_, entry) => entry.as_slice(),
+            _ => &[],
+        }
+    }
+
+    pub fn children_mut(&mut self) -> &mut [Self] {
+        match &mut self.cells {
+            Cells::Struct(children) => children,
+            Cells::List(_, element) => std::slice::from_mut(element),
+            Cells::Map(_, entry) => entry.as_mut_slice(),
+            _ => &mut [],
+        }
+    }
+
+    /// Gives a type to a column of nulls.
+    pub fn assume(&mut self, cells: Cells<N>) {
+        self.cells = cells;
+        self.resize(self.rows());
+    }
+
+    /// Chooses the form of a logical value that belongs into this column.
+    pub fn form_of<'a, 'b>(&self, value: &'a Datum<'b>) -> &'a Datum<'b> {
+        let Datum::Logical { meant, plain } = value else { return value };
+        match (&self.cells, &**plain) {
+            (Cells::Whole(Primitive::Int | Primitive::Long, _) | Cells::Fraction(..), Datum::Long(_))
+            | (Cells::Bytes(..), Datum::Text(_))
+            | (Cells::Struct(_), Datum::Object(_)) => plain,
+            _ => meant,
+        }
+    }
+
+    /// Adds a row with a scalar, or returns `None` and adds nothing.
+    pub fn store(&mut self, value: &Datum<'_>) -> Option<Fit> {
+        let fit = match &mut self.cells {
+            Cells::Whole(kind, cells) => append(cells, scalar::whole(value, *kind)?),
+            Cells::Fraction(kind, cells) => append(cells, scalar::fraction(value, *kind)?),
+            Cells::Decimal(kind, cells) => append(cells, scalar::unscaled(value, *kind)?),
+            Cells::Bytes(kind, offsets, data) => {
+                let (bytes, fit) = scalar::bytes(value, *kind)?;
+                offsets.push((data.len() + bytes.len()).try_into().ok()?);
+                data.extend_from_slice(&bytes);
+                fit
             }
-            DataType::Struct(fields) => {
-                Values::Struct(fields.clone(), fields.iter().map(Self::new).collect::<Result<_, _>>()?)
-            }
-            other => return Err(DataError(format!("{}: the type {other} is not supported", field.name()))),
+            _ => return None,
         };
-        Ok(Self { field: field.clone(), valid: Vec::new(), values })
-    }
-
-    /// After an error the caller must truncate the column.
-    pub(crate) fn push(&mut self, value: Option<&Value>) -> Result<(), DataError> {
-        let result = match value.filter(|value| !value.is_null()) {
-            Some(value) => self.push_value(value),
-            None if self.field.is_nullable() => {
-                self.push_null();
-                Ok(())
-            }
-            None => Err(DataError("a value is required".to_owned())),
-        };
-        result.map_err(|error| DataError(format!("{}: {error}", self.field.name())))
-    }
-
-    fn push_value(&mut self, value: &Value) -> Result<(), DataError> {
-        let data_type = self.field.data_type();
-        let misfit = || DataError(format!("this {} does not fit the type {data_type}", scalar::kind(value)));
-        match (&mut self.values, value) {
-            (Values::Boolean(values), Value::Boolean(value)) => values.push(*value),
-            (Values::Int32(values), _) => {
-                values.push(
-                    scalar::whole(value, data_type).and_then(|n| n.try_into().ok()).ok_or_else(misfit)?,
-                );
-            }
-            (Values::Int64(values), _) => values.push(scalar::whole(value, data_type).ok_or_else(misfit)?),
-            (Values::Float32(values), _) => values.push(scalar::single(value).ok_or_else(misfit)?),
-            (Values::Float64(values), _) => values.push(scalar::double(value).ok_or_else(misfit)?),
-            (Values::Decimal { digits, precision, scale }, _) => {
-                digits.push(scalar::unscaled(value, *precision, *scale).ok_or_else(misfit)?);
-            }
-            (Values::Bytes { ends, bytes }, _) => {
-                match value {
-                    Value::String(text) => bytes.extend_from_slice(text.as_bytes()),
-                    Value::Bytes(more) if *data_type == DataType::Binary => bytes.extend_from_slice(more),
-                    _ => return Err(misfit()),
-                }
-                ends.push(end(bytes.len())?);
-            }
-            (Values::List { ends, elements }, _) => {
-                match (data_type, value) {
-                    (DataType::List(_), Value::Array(items)) => {
-                        items.iter().try_for_each(|item| elements.push(Some(item)))?;
-                    }
-                    (DataType::Map(..), Value::Map(entries)) => {
-                        entries.iter().try_for_each(|(key, value)| elements.push_entry([key, value]))?;
-                    }
-                    _ => return Err(misfit()),
-                }
-                ends.push(end(elements.valid.len())?);
-            }
-            (Values::Struct(_, columns), Value::Struct(_) | Value::Map(_)) => {
-                for (index, column) in columns.iter_mut().enumerate() {
-                    column.push(find(value, index, column.field.name()))?;
-                }
-            }
-            _ => return Err(misfit()),
-        }
         self.valid.push(true);
-        Ok(())
+        Some(fit)
     }
 
-    fn push_entry(&mut self, entry: [&Value; 2]) -> Result<(), DataError> {
-        if let Values::Struct(_, columns) = &mut self.values {
-            columns.iter_mut().zip(entry).try_for_each(|(column, value)| column.push(Some(value)))?;
-        }
+    /// Completes the row of a struct, list or map. Returns the number of nulls that it has added.
+    pub fn end(&mut self) -> usize {
         self.valid.push(true);
-        Ok(())
+        let rows = self.rows();
+
+        match &mut self.cells {
+            Cells::Struct(children) => {
+                return children.iter_mut().filter(|child| child.rows() < rows).map(Self::push_null).sum();
+            }
+            Cells::List(offsets, element) => offsets.push(element.rows() as i32),
+            Cells::Map(offsets, entry) => offsets.push(entry[0].rows() as i32),
+            _ => {}
+        }
+        0
     }
 
-    /// Arrow allows null in a required field if the struct around it is null.
-    fn push_null(&mut self) {
-        match &mut self.values {
-            Values::Boolean(values) => values.push(false),
-            Values::Int32(values) => values.push(0),
-            Values::Int64(values) => values.push(0),
-            Values::Float32(values) => values.push(0.0),
-            Values::Float64(values) => values.push(0.0),
-            Values::Decimal { digits, .. } => digits.push(0),
-            Values::Bytes { ends, .. } | Values::List { ends, .. } => ends.push(last(ends)),
-            Values::Struct(_, columns) => columns.iter_mut().for_each(Self::push_null),
-        }
+    /// Returns the number of nulls, with those of its fields.
+    pub fn push_null(&mut self) -> usize {
         self.valid.push(false);
+        match &mut self.cells {
+            Cells::Untyped => {}
+            Cells::Whole(_, cells) => cells.push(0),
+            Cells::Fraction(_, cells) => cells.push(0.0),
+            Cells::Decimal(_, cells) => cells.push(0),
+            Cells::Bytes(_, offsets, _) | Cells::List(offsets, _) | Cells::Map(offsets, _) => {
+                offsets.push(offsets[offsets.len() - 1]);
+            }
+            Cells::Struct(children) => return 1 + children.iter_mut().map(Self::push_null).sum::<usize>(),
+        }
+        1
     }
 
-    pub(crate) fn truncate(&mut self, rows: usize) {
-        self.valid.truncate(rows);
-        match &mut self.values {
-            Values::Boolean(values) => values.truncate(rows),
-            Values::Int32(values) => values.truncate(rows),
-            Values::Int64(values) => values.truncate(rows),
-            Values::Float32(values) => values.truncate(rows),
-            Values::Float64(values) => values.truncate(rows),
-            Values::Decimal { digits, .. } => digits.truncate(rows),
-            Values::Bytes { ends, bytes } => {
-                ends.truncate(rows);
-                bytes.truncate(last(ends) as usize);
+    /// Fills with nulls, or cuts rows off, also half a row.
+    pub fn resize(&mut self, rows: usize) {
+        self.valid.resize(rows, false);
+        match &mut self.cells {
+            Cells::Untyped => {}
+            Cells::Whole(_, cells) => cells.resize(rows, 0),
+            Cells::Fraction(_, cells) => cells.resize(rows, 0.0),
+            Cells::Decimal(_, cells) => cells.resize(rows, 0),
+            Cells::Bytes(_, offsets, data) => data.truncate(resize_offsets(offsets, rows)),
+            Cells::Struct(children) => children.iter_mut().for_each(|child| child.resize(rows)),
+            Cells::List(offsets, element) => element.resize(resize_offsets(offsets, rows)),
+            Cells::Map(offsets, entry) => {
+                entry.iter_mut().for_each(|half| half.resize(resize_offsets(offsets, rows)))
             }
-            Values::List { ends, elements } => {
-                ends.truncate(rows);
-                elements.truncate(last(ends) as usize);
-            }
-            Values::Struct(_, columns) => columns.iter_mut().for_each(|column| column.truncate(rows)),
         }
     }
 
-    pub(crate) fn bytes(&self) -> usize {
-        let (width, rest) = match &self.values {
-            Values::Boolean(_) => (1, 0),
-            Values::Int32(_) | Values::Float32(_) => (4, 0),
-            Values::Int64(_) | Values::Float64(_) => (8, 0),
-            Values::Decimal { .. } => (16, 0),
-            Values::Bytes { bytes, .. } => (4, bytes.len()),
-            Values::List { elements, .. } => (4, elements.bytes()),
-            Values::Struct(_, columns) => (0, columns.iter().map(Self::bytes).sum()),
+    /// The memory that the values take.
+    pub fn bytes(&self) -> usize {
+        let cells = match &self.cells {
+            Cells::Untyped | Cells::Struct(_) => 0,
+            Cells::Whole(..) | Cells::Fraction(..) | Cells::List(..) | Cells::Map(..) => 8 * self.rows(),
+            Cells::Decimal(..) => 16 * self.rows(),
+            Cells::Bytes(_, _, data) => 8 * self.rows() + data.len(),
         };
-        self.valid.len() * (width + 1) + rest
+        self.rows() + cells + self.children().iter().map(Self::bytes).sum::<usize>()
     }
 
-    pub(crate) fn finish(&mut self) -> Result<ArrayRef, ArrowError> {
-        let valid = take(&mut self.valid);
-        let nulls = valid.contains(&false).then(|| NullBuffer::from(valid.as_slice()));
-        let data_type = self.field.data_type();
-        let retyped = |array: &dyn Array| -> Result<ArrayRef, ArrowError> {
-            Ok(make_array(array.to_data().into_builder().data_type(data_type.clone()).build()?))
-        };
-        Ok(match &mut self.values {
-            Values::Boolean(values) => Arc::new(BooleanArray::new(take(values).into(), nulls)),
-            Values::Int32(values) => retyped(&Int32Array::new(take(values).into(), nulls))?,
-            Values::Int64(values) => retyped(&Int64Array::new(take(values).into(), nulls))?,
-            Values::Float32(values) => Arc::new(Float32Array::new(take(values).into(), nulls)),
-            Values::Float64(values) => Arc::new(Float64Array::new(take(values).into(), nulls)),
-            Values::Decimal { digits, .. } => retyped(&Decimal128Array::new(take(digits).into(), nulls))?,
-            Values::Bytes { ends, bytes } if *data_type == DataType::Utf8 => {
-                Arc::new(StringArray::try_new(offsets(ends), take(bytes).into(), nulls)?)
+    /// Leaves out the fields that `kind` does not have.
+    pub fn into_array(self, kind: &DataType) -> Result<ArrayRef, ArrowError> {
+        let rows = self.rows();
+        let nulls = Some(NullBuffer::from(self.valid)).filter(|nulls| nulls.null_count() > 0);
+        let strict = CastOptions { safe: false, ..CastOptions::default() };
+
+        Ok(match (self.cells, kind) {
+            (Cells::Whole(_, cells), _) => {
+                cast_with_options(&Int64Array::new(cells.into(), nulls), kind, &strict)?
             }
-            Values::Bytes { ends, bytes } => {
-                Arc::new(BinaryArray::try_new(offsets(ends), take(bytes).into(), nulls)?)
+            (Cells::Fraction(_, cells), _) => {
+                cast_with_options(&Float64Array::new(cells.into(), nulls), kind, &strict)?
             }
-            Values::List { ends, elements } => {
-                let (field, offsets, elements) = (elements.field.clone(), offsets(ends), elements.finish()?);
-                match (data_type, elements.as_struct_opt()) {
-                    (DataType::Map(_, sorted), Some(entries)) => {
-                        Arc::new(MapArray::try_new(field, offsets, entries.clone(), nulls, *sorted)?)
-                    }
-                    _ => Arc::new(ListArray::try_new(field, offsets, elements, nulls)?),
-                }
+            (Cells::Decimal(_, cells), _) => {
+                Arc::new(Decimal128Array::new(cells.into(), nulls).with_data_type(kind.clone()))
             }
-            Values::Struct(fields, columns) => {
-                let arrays = columns.iter_mut().map(Self::finish).collect::<Result<_, _>>()?;
-                Arc::new(StructArray::try_new_with_length(fields.clone(), arrays, nulls, valid.len())?)
+            (Cells::Bytes(_, offsets, data), _) => {
+                let bytes = BinaryArray::try_new(OffsetBuffer::new(offsets.into()), data.into(), nulls)?;
+                cast_with_options(&bytes, kind, &strict)?
             }
+            (Cells::Struct(children), DataType::Struct(fields)) => Arc::new(join(children, fields, nulls)?),
+            (Cells::List(offsets, element), DataType::List(field)) => {
+                let elements = element.into_array(field.data_type())?;
+                Arc::new(ListArray::try_new(
+                    field.clone(),
+                    OffsetBuffer::new(offsets.into()),
+                    elements,
+                    nulls,
+                )?)
+            }
+            (Cells::Map(offsets, entry), DataType::Map(field, is_sorted))
+                if let DataType::Struct(halves) = field.data_type() =>
+            {
+                let entries = join(Vec::from(*entry), halves, None)?;
+                Arc::new(MapArray::try_new(
+                    field.clone(),
+                    OffsetBuffer::new(offsets.into()),
+                    entries,
+                    nulls,
+                    *is_sorted,
+                )?)
+            }
+            _ => new_null_array(kind, rows),
         })
     }
 }
 
-/// The field of a row. It is usually at the position of its column, which saves the search.
-pub(crate) fn find<'a>(row: &'a Value, index: usize, name: &str) -> Option<&'a Value> {
-    match row {
-        Value::Struct(row) if row.schema.fields().get(index).is_some_and(|field| field.name == name) => {
-            row.values.get(index)
+fn append<T>(cells: &mut Vec<T>, (cell, fit): (T, Fit)) -> Fit {
+    cells.push(cell);
+    fit
+}
+
+/// Returns the end of the last row.
+fn resize_offsets(offsets: &mut Vec<i32>, rows: usize) -> usize {
+    offsets.resize(rows + 1, offsets.last().copied().unwrap_or(0));
+    offsets[rows] as usize
+}
+
+fn join<N>(
+    children: Vec<Column<N>>,
+    fields: &Fields,
+    nulls: Option<NullBuffer>,
+) -> Result<StructArray, ArrowError> {
+    let mut arrays = Vec::new();
+    for child in children {
+        if let Some(field) = fields.get(arrays.len()).filter(|field| *field.name() == child.name) {
+            arrays.push(child.into_array(field.data_type())?);
         }
-        _ => row.field(name),
     }
-}
-
-fn last(ends: &[i32]) -> i32 {
-    ends.last().copied().unwrap_or(0)
-}
-
-fn end(length: usize) -> Result<i32, DataError> {
-    length.try_into().map_err(|_| DataError("the column of one batch exceeds 2 GiB".to_owned()))
-}
-
-fn offsets(ends: &mut Vec<i32>) -> OffsetBuffer<i32> {
-    OffsetBuffer::new(std::iter::once(0).chain(take(ends)).collect())
+    StructArray::try_new(fields.clone(), arrays, nulls)
 }

@@ -1,78 +1,108 @@
-//! Collects rows into a record batch.
+//! Collects the values of one schema into a record batch.
 
-use crate::{
-    column::{Column, find},
-    scalar,
-};
-use arrow_array::{RecordBatch, RecordBatchOptions};
-use arrow_schema::SchemaRef;
-use klamm_connect_core::{DataError, Value};
+use crate::{Cells, Column, Datum, Fit, LogicalTypes, Shape, types};
+use arrow_array::{RecordBatch, cast::AsArray};
+use arrow_schema::{ArrowError, Field};
+use klamm_connect_core::{DataError, Schema, Value};
+use std::sync::Arc;
 
 /// A row that does not fit is refused alone, and leaves nothing behind.
 pub struct Rows {
-    schema: SchemaRef,
-    columns: Vec<Column>,
-    len: usize,
+    root: Column<Field>,
+    shape: Shape,
 }
 
 impl Rows {
-    pub fn new(schema: SchemaRef) -> Result<Self, DataError> {
-        let columns = schema.fields().iter().map(Column::new).collect::<Result<_, _>>()?;
-        Ok(Self { schema, columns, len: 0 })
+    /// A struct gives a column for each field, and any other schema the one column `value`.
+    pub fn new(schema: &Schema, types: LogicalTypes) -> Result<Self, DataError> {
+        let mut root = types::column("value", schema, types)?;
+        if matches!(root.cells, Cells::Struct(_)) {
+            root.notes.set_nullable(false);
+        }
+
+        let shape = if types == LogicalTypes::Debezium { Shape::of(schema) } else { Shape::Any };
+        Ok(Self { root, shape })
     }
 
-    /// Takes a struct, or a map with string keys. Fields are matched by name: a missing one is null, and one without a
-    /// column is left out.
+    /// Fields are matched by name: a missing one is null, and one without a column is left out.
     pub fn push(&mut self, row: &Value) -> Result<(), DataError> {
-        match row {
-            Value::Struct(_) | Value::Map(_) => self.push_with(|index, name| find(row, index, name)),
-            other => Err(DataError(format!("a row needs fields, and this {} has none", scalar::kind(other)))),
-        }
+        let mut row = Datum::of(row);
+        self.shape.apply(&mut row);
+
+        let rows = self.root.rows();
+        push(&mut self.root, &row).inspect_err(|_| self.root.resize(rows))
     }
 
-    /// `value` gets the position and the name of each column.
-    pub fn push_with<'a>(
-        &mut self,
-        value: impl Fn(usize, &str) -> Option<&'a Value>,
-    ) -> Result<(), DataError> {
-        let push = |(index, column): (usize, &mut Column)| column.push(value(index, column.field.name()));
-        let result = self.columns.iter_mut().enumerate().try_for_each(push);
-        match result {
-            Ok(()) => self.len += 1,
-            Err(_) => self.truncate(self.len),
-        }
-        result
-    }
-
-    /// Keeps the first `len` rows.
-    pub fn truncate(&mut self, len: usize) {
-        self.len = self.len.min(len);
-        self.columns.iter_mut().for_each(|column| column.truncate(len));
-    }
-
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.len
-    }
-
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.len == 0
+    /// Keeps the first `rows` rows.
+    pub fn truncate(&mut self, rows: usize) {
+        self.root.resize(rows.min(self.root.rows()));
     }
 
     /// The memory that the values take.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.columns.iter().map(Column::bytes).sum()
+        self.root.bytes()
     }
 
-    /// Returns the rows, and starts empty again.
-    pub fn finish(&mut self) -> Result<RecordBatch, DataError> {
-        let options = RecordBatchOptions::new().with_row_count(Some(std::mem::take(&mut self.len)));
-        let arrays: Result<_, _> = self.columns.iter_mut().map(Column::finish).collect();
-        arrays
-            .and_then(|arrays| RecordBatch::try_new_with_options(self.schema.clone(), arrays, &options))
-            .map_err(|error| DataError(error.to_string()))
+    pub fn finish(self) -> Result<RecordBatch, ArrowError> {
+        let field = self.root.notes.clone();
+        let array = self.root.into_array(field.data_type())?;
+
+        match array.as_struct_opt() {
+            Some(fields) => Ok(fields.into()),
+            None => RecordBatch::try_new(Arc::new(arrow_schema::Schema::new(vec![field])), vec![array]),
+        }
+    }
+}
+
+fn push(column: &mut Column<Field>, value: &Datum<'_>) -> Result<(), DataError> {
+    let value = column.form_of(value);
+    match (&mut column.cells, value) {
+        (_, Datum::Null) if column.notes.is_nullable() => {
+            column.push_null();
+            return Ok(());
+        }
+        (_, Datum::Null) => return Err(DataError("a value is required".to_owned())),
+        (Cells::Struct(children), Datum::Object(members)) => {
+            for (at, child) in children.iter_mut().enumerate() {
+                let in_order =
+                    members.get(at).filter(|member| member.0 == child.name).map(|member| &member.1);
+                let member = in_order.or_else(|| value.get(&child.name));
+                push_child(child, member.unwrap_or(&Datum::Null))?;
+            }
+        }
+        (Cells::List(_, element), Datum::List(items)) => {
+            items.iter().try_for_each(|item| push_child(element, item))?
+        }
+        (Cells::Map(_, entry), Datum::Object(members)) => {
+            for (name, value) in members {
+                push_child(&mut entry[0], &Datum::Text(name.clone()))?;
+                push_child(&mut entry[1], value)?;
+            }
+        }
+        (Cells::Map(_, entry), Datum::Map(entries)) => {
+            for (key, value) in entries {
+                push_child(&mut entry[0], key)?;
+                push_child(&mut entry[1], value)?;
+            }
+        }
+        _ => return push_scalar(column, value),
+    }
+    column.end();
+    Ok(())
+}
+
+fn push_child(column: &mut Column<Field>, value: &Datum<'_>) -> Result<(), DataError> {
+    push(column, value).map_err(|error| DataError(format!("{}: {error}", column.name)))
+}
+
+fn push_scalar(column: &mut Column<Field>, value: &Datum<'_>) -> Result<(), DataError> {
+    match (column.store(value), &column.cells, value) {
+        // Schemas may promote an integer to a float, and text to bytes.
+        (Some(Fit::Exact), ..)
+        | (Some(Fit::Near), Cells::Fraction(..), Datum::Long(_))
+        | (Some(Fit::Near), Cells::Bytes(..), Datum::Text(_)) => Ok(()),
+        _ => Err(DataError(format!("the value does not fit the type {}", column.notes.data_type()))),
     }
 }
 
@@ -85,7 +115,6 @@ mod tests {
         types::{Decimal128Type, Int32Type, TimestampMicrosecondType},
     };
     use klamm_connect_core::{Field, Kind, Logical, Schema};
-    use std::sync::Arc;
 
     fn structure(fields: Vec<(&str, Schema)>) -> Schema {
         let field = |(name, schema): (&str, Schema)| Field { name: name.to_owned(), schema: schema.shared() };
@@ -93,7 +122,7 @@ mod tests {
     }
 
     fn rows(fields: Vec<(&str, Schema)>) -> Rows {
-        Rows::new(Arc::new(arrow_schema::Schema::new(crate::fields(&structure(fields)).unwrap()))).unwrap()
+        Rows::new(&structure(fields), LogicalTypes::Connect).unwrap()
     }
 
     fn map(entries: Vec<(&str, Value)>) -> Value {
@@ -118,7 +147,7 @@ mod tests {
         };
         rows.push(&row("a", 1, Value::Null)).unwrap();
         let error = rows.push(&row("b", 1 << 40, Value::Null)).unwrap_err();
-        assert_eq!(error.0, "counts: value: this integer does not fit the type Int32");
+        assert_eq!(error.0, "counts: value: the value does not fit the type Int32");
         assert_eq!(rows.push(&row("c", 3, map(vec![]))).unwrap_err().0, "inner: id: a value is required");
         rows.push(&row("d", 4, map(vec![("id", Value::Int16(7))]))).unwrap();
 
@@ -128,7 +157,6 @@ mod tests {
         assert_eq!(batch.column(1).as_map().values().as_primitive::<Int32Type>().values(), &[0, 1, 0, 4]);
         assert!(batch.column(2).is_null(0));
         assert_eq!(batch.column(2).as_struct().column(0).as_primitive::<Int32Type>().value(1), 7);
-        assert_eq!(rows.finish().unwrap().num_rows(), 0);
     }
 
     #[test]
@@ -151,5 +179,33 @@ mod tests {
         let batch = rows.finish().unwrap();
         assert_eq!(batch.column(0).as_primitive::<Decimal128Type>().values(), &[-9999, 150]);
         assert_eq!(batch.column(1).as_primitive::<TimestampMicrosecondType>().values(), &[-1000, 2000]);
+    }
+
+    #[test]
+    fn the_types_of_debezium_get_their_meaning_on_request() {
+        let schema = structure(vec![
+            ("made", Schema::of(Kind::Int64).named("io.debezium.time.MicroTimestamp")),
+            ("born", Schema::of(Kind::Int32).named("io.debezium.time.Date")),
+            ("fine", Schema::of(Kind::Int64).named("io.debezium.time.NanoTimestamp")),
+        ]);
+        let row = map(vec![
+            ("made", Value::Int64(7)),
+            ("born", Value::Int32(2_932_896)),
+            ("fine", Value::Int64(1)),
+        ]);
+
+        for (types, wanted) in [
+            (LogicalTypes::Connect, ["7", "2932896", "1"]),
+            (LogicalTypes::Debezium, ["1970-01-01T00:00:00.000007", "9999-12-31", "1"]),
+        ] {
+            let mut rows = Rows::new(&schema, types).unwrap();
+            rows.push(&row).unwrap();
+            let batch = rows.finish().unwrap();
+            let cells = batch
+                .columns()
+                .iter()
+                .map(|cells| arrow_cast::display::array_value_to_string(cells, 0).unwrap());
+            assert_eq!(cells.collect::<Vec<_>>(), wanted);
+        }
     }
 }

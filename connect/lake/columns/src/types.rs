@@ -1,64 +1,105 @@
-//! The Arrow type of a schema. Only types that Parquet, Iceberg, Delta and Hudi all have occur, except `Time64`.
+//! The columns of a Parquet file for a schema of Connect.
 
-use arrow_schema::{DECIMAL128_MAX_PRECISION, DataType, Field, Fields, TimeUnit};
-use klamm_connect_core::{DataError, Kind, Logical, Schema};
+use crate::{Cells, Column, Primitive, Shape};
+use arrow_schema::{DataType, Field, TimeUnit};
+use klamm_connect_core::{
+    DataError, Kind, Logical, Schema,
+    logical::{Meaning, Unit},
+};
 use std::sync::Arc;
 
-/// The fields of a struct. Any other schema gives the one field `value`.
-pub fn fields(schema: &Schema) -> Result<Fields, DataError> {
-    match data_type(schema)? {
-        DataType::Struct(fields) => Ok(fields),
-        other => Ok(vec![Field::new("value", other, schema.optional)].into()),
-    }
+const MOST_DIGITS: i32 = 38;
+
+/// The logical types that get columns of their meaning. Others keep their plain numbers and strings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogicalTypes {
+    Connect,
+    /// In addition to Connect's.
+    Debezium,
 }
 
-pub fn data_type(schema: &Schema) -> Result<DataType, DataError> {
-    if let Some(logical) = schema.logical() {
-        return logical_type(logical, schema);
-    }
-    Ok(match &schema.kind {
-        Kind::Boolean => DataType::Boolean,
-        Kind::Int8 | Kind::Int16 | Kind::Int32 => DataType::Int32,
-        Kind::Int64 => DataType::Int64,
-        Kind::Float32 => DataType::Float32,
-        Kind::Float64 => DataType::Float64,
-        Kind::String => DataType::Utf8,
-        Kind::Bytes => DataType::Binary,
-        Kind::Array(element) => DataType::List(Arc::new(field("element", element)?)),
-        Kind::Map(key, value) => {
-            let entry = vec![field("key", key)?.with_nullable(false), field("value", value)?];
-            DataType::Map(Arc::new(Field::new_struct("key_value", entry, false)), false)
+pub(crate) fn column(name: &str, schema: &Schema, types: LogicalTypes) -> Result<Column<Field>, DataError> {
+    let child = |name: &str, schema: &Schema| {
+        column(name, schema, types).map_err(|error| DataError(format!("{name}: {error}")))
+    };
+
+    let (cells, data_type) = match (primitive(schema, types)?, &schema.kind) {
+        (Some(kind), _) => (Cells::of(kind), data_type(kind)),
+        (_, Kind::Array(element)) => {
+            let element = child("element", element)?;
+            let data_type = DataType::List(Arc::new(element.notes.clone()));
+            (Cells::list(element), data_type)
         }
-        Kind::Struct(fields) if fields.is_empty() => {
+        (_, Kind::Map(key, value)) => {
+            let key = child("key", &Schema::clone(key).optional(false))?;
+            let value = child("value", value)?;
+            let entry = Field::new_struct("key_value", vec![key.notes.clone(), value.notes.clone()], false);
+            (Cells::map(key, value), DataType::Map(Arc::new(entry), false))
+        }
+        _ if schema.fields().is_empty() => {
             return Err(DataError("a struct without fields cannot be stored in columns".to_owned()));
         }
-        Kind::Struct(fields) => {
-            DataType::Struct(fields.iter().map(|f| field(&f.name, &f.schema)).collect::<Result<_, _>>()?)
+        _ => {
+            let children = schema.fields().iter().map(|field| child(&field.name, &field.schema));
+            let children = children.collect::<Result<Vec<_>, _>>()?;
+            let data_type = DataType::Struct(children.iter().map(|child| child.notes.clone()).collect());
+            (Cells::Struct(children), data_type)
         }
+    };
+    Ok(Column::new(name, cells, Field::new(name, data_type, schema.optional)))
+}
+
+fn primitive(schema: &Schema, types: LogicalTypes) -> Result<Option<Primitive>, DataError> {
+    if let Some(Logical::Decimal { scale }) = schema.logical() {
+        return decimal(schema, scale).map(Some);
+    }
+
+    // A file has no second place for the nanoseconds that a column of times would drop.
+    let meaning = Meaning::of(schema);
+    let has_nanos =
+        matches!(meaning, Some(Meaning::Time(Unit::Nanos) | Meaning::LocalTimestamp(Unit::Nanos)))
+            && schema.kind == Kind::Int64;
+    let is_meant = schema.logical().is_some() || (types == LogicalTypes::Debezium && !has_nanos);
+
+    let shape = match (meaning.filter(|_| is_meant).and_then(Shape::of_meaning), &schema.kind) {
+        (Some(shape), _) => shape,
+        (None, Kind::Array(_) | Kind::Map(..) | Kind::Struct(_)) => return Ok(None),
+        (None, kind) => Shape::of(&Schema::of(kind.clone())),
+    };
+    Ok(match shape {
+        Shape::Plain(kind) | Shape::Temporal(_, kind) => Some(kind),
+        Shape::VariableDecimal => Some(Primitive::ANY_DECIMAL),
+        _ => None,
     })
 }
 
-fn field(name: &str, schema: &Schema) -> Result<Field, DataError> {
-    let data_type = data_type(schema).map_err(|error| DataError(format!("{name}: {error}")))?;
-    Ok(Field::new(name, data_type, schema.optional))
+fn decimal(schema: &Schema, scale: i32) -> Result<Primitive, DataError> {
+    if scale > MOST_DIGITS {
+        return Err(DataError(format!(
+            "a decimal column has at most {MOST_DIGITS} digits, and the scale is {scale}"
+        )));
+    }
+
+    // Parquet has no negative scale. Such numbers are integers with more digits than their precision.
+    let given = schema.parameters.get(Schema::PRECISION).and_then(|text| text.parse().ok());
+    let precision =
+        given.filter(|digits| (1..=MOST_DIGITS).contains(digits) && (0..=*digits).contains(&scale));
+    Ok(Primitive::Decimal { precision: precision.unwrap_or(MOST_DIGITS) as u32, scale: scale.max(0) as u32 })
 }
 
-fn logical_type(logical: Logical, schema: &Schema) -> Result<DataType, DataError> {
-    const MOST: u8 = DECIMAL128_MAX_PRECISION;
-    Ok(match logical {
-        Logical::Date => DataType::Date32,
-        Logical::Time => DataType::Time64(TimeUnit::Microsecond),
-        Logical::Timestamp => DataType::Timestamp(TimeUnit::Microsecond, Some("+00:00".into())),
-        Logical::Decimal { scale } if scale > MOST.into() => {
-            return Err(DataError(format!(
-                "a decimal column has at most {MOST} digits, and the scale is {scale}"
-            )));
-        }
-        Logical::Decimal { scale } => {
-            // Parquet has no negative scale. Such numbers are integers with more digits than their precision.
-            let given = schema.parameters.get(Schema::PRECISION).and_then(|text| text.parse::<u8>().ok());
-            let precision = given.filter(|&p| (1..=MOST).contains(&p) && (0..=p.into()).contains(&scale));
-            DataType::Decimal128(precision.unwrap_or(MOST), scale.max(0) as i8)
-        }
-    })
+fn data_type(kind: Primitive) -> DataType {
+    match kind {
+        Primitive::Boolean => DataType::Boolean,
+        Primitive::Int => DataType::Int32,
+        Primitive::Long => DataType::Int64,
+        Primitive::Float => DataType::Float32,
+        Primitive::Double => DataType::Float64,
+        Primitive::Decimal { precision, scale } => DataType::Decimal128(precision as u8, scale as i8),
+        Primitive::Date => DataType::Date32,
+        Primitive::Time => DataType::Time64(TimeUnit::Microsecond),
+        Primitive::LocalTimestamp => DataType::Timestamp(TimeUnit::Microsecond, None),
+        Primitive::Instant => DataType::Timestamp(TimeUnit::Microsecond, Some("+00:00".into())),
+        Primitive::String => DataType::Utf8,
+        Primitive::Binary | Primitive::Uuid | Primitive::Fixed(_) => DataType::Binary,
+    }
 }

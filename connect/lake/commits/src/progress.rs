@@ -27,6 +27,8 @@ pub struct Progress {
     /// The last commit that had bad records.
     pub rejected: i64,
     pub upserts: bool,
+    /// In a table of changes, the time and the log sequence number of the database's last `TRUNCATE`.
+    pub truncated: [i64; 2],
     /// Offsets that retention deleted before the table had them.
     pub missed: i64,
     /// Offsets that the table has and the topic has lost.
@@ -137,6 +139,8 @@ impl Progress {
             ("commit", self.commit),
             ("rejected", self.rejected),
             ("upserts", self.upserts.into()),
+            ("truncated.ms", self.truncated[0]),
+            ("truncated.lsn", self.truncated[1]),
             ("missed", self.missed),
             ("rewound", self.rewound),
             ("foreign", self.foreign),
@@ -190,6 +194,7 @@ impl Progress {
             mended: counter("mended"),
             rejected: counter("rejected"),
             upserts: counter("upserts") != 0,
+            truncated: ["truncated.ms", "truncated.lsn"].map(counter),
             missed: counter("missed"),
             rewound: counter("rewound"),
             recreated,

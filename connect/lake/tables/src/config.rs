@@ -57,9 +57,9 @@ const PARTITION_BY: Key =
     Key::optional("table.partition.by", Type::String, "The partitions, such as `day(time),region`.");
 const MODE: Key = Key::new(
     "table.mode",
-    Type::Choice(&["auto", "append", "upsert"]),
+    Type::Choice(&["auto", "append", "upsert", "changes"]),
     "auto",
-    "`auto` gives a compacted topic one row for each key.",
+    "`auto` gives a compacted topic one row for each key. `changes` keeps the current rows of Debezium's events.",
 );
 const TAKEOVER: Key = Key::optional(
     "table.takeover",
@@ -154,6 +154,8 @@ pub struct Config {
     /// The tables may have been written at another URL.
     may_be_moved: bool,
     pub terms: Vec<Term>,
+    /// The records are Debezium's change events.
+    pub has_changes: bool,
     /// `None` follows the topic.
     pub upserts: Option<bool>,
     pub takeover: Option<String>,
@@ -193,6 +195,7 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
             BUCKET,
             "is missing. A table needs a bucket, a folder or a catalog.",
         ),
+        (dialect == Dialect::Hudi && settings.choice(&MODE) == "changes", MODE, "cannot be changes for Hudi"),
         (catalog.is_some() && dialect != Dialect::Iceberg, CATALOG, "is only for Iceberg"),
         (catalog.is_some_and(|url| !is_http(&url)), CATALOG, "must begin with http:// or https://"),
         (dialect == Dialect::Hudi && settings.choice(&MODE) == "upsert", MODE, "cannot be upsert for Hudi"),
@@ -250,9 +253,10 @@ impl Config {
             source: given(settings, &SOURCE).map(|url| (url, given(settings, &SOURCE_CREDENTIALS))),
             may_be_moved: false,
             terms: terms.map_err(|message| Problem::error(PARTITION_BY.name, message))?,
+            has_changes: settings.choice(&MODE) == "changes",
             upserts: match settings.choice(&MODE) {
                 "auto" if dialect != Dialect::Hudi => None,
-                mode => Some(mode == "upsert"),
+                mode => Some(matches!(mode, "upsert" | "changes")),
             },
             takeover: given(settings, &TAKEOVER),
             replay: settings.number(&REPLAY),

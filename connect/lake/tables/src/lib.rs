@@ -1,5 +1,6 @@
 //! Topics as Iceberg, Delta and Hudi tables. docs/internals/tables.md explains the protocol.
 
+mod changes;
 mod config;
 mod error;
 mod files;

@@ -3,7 +3,7 @@
 use crate::{
     error::{Failure, Result},
     formats::Partition,
-    rows::Dialect,
+    rows::{Dialect, OWN, REST},
 };
 use arrow_array::{RecordBatch, StringArray};
 use iceberg::{
@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Term {
+    /// The field as the setting spells it. Dots select nested fields.
+    pub path: String,
     pub column: String,
     pub transform: Transform,
 }
@@ -29,9 +31,41 @@ pub fn parse(text: &str, dialect: Dialect) -> Result<Vec<Term>, String> {
         let (transform, column) = parse_term(text).ok_or_else(|| {
             format!("`{text}` must be a column c, year(c), month(c), day(c), hour(c), bucket(N, c) or truncate(N, c)")
         })?;
-        Ok(Term { column: dialect.column_name(column), transform })
+        Ok(Term { path: column.to_owned(), column: dialect.column_name(column), transform })
     };
-    text.split(ends_term).map(str::trim).filter(|text| !text.is_empty()).map(term).collect()
+    let terms = text.split(ends_term).map(str::trim).filter(|text| !text.is_empty()).map(term);
+    let terms = terms.collect::<Result<Vec<_>, String>>()?;
+
+    check(&terms, dialect).map_err(|failure| failure.to_string())?;
+    Ok(terms)
+}
+
+/// Refuses what no record can make possible.
+fn check(terms: &[Term], dialect: Dialect) -> Result<()> {
+    let own = Arc::new(crate::rows::first_schema()?);
+
+    for (at, term) in terms.iter().enumerate() {
+        let column = term.column.to_lowercase();
+        let mut earlier = terms[..at].iter().filter(|other| other.column.to_lowercase() == column);
+        if earlier.any(|other| other.transform.dedup_name() == term.transform.dedup_name()) {
+            let hint = if term.is_temporal() {
+                ": keep the finest, as a day includes its month and year"
+            } else {
+                ""
+            };
+            return Err(Failure::Fatal(format!(
+                "has two partitions of the same kind for `{}`{hint}",
+                term.path
+            )));
+        }
+
+        if own.field_by_name(&column).is_some() {
+            bind(std::slice::from_ref(term), &own, dialect)?;
+        } else if column == REST || OWN.contains(&column.as_str()) {
+            return Err(Failure::Fatal(format!("cannot use `{}`", term.path)));
+        }
+    }
+    Ok(())
 }
 
 fn parse_term(text: &str) -> Option<(Transform, &str)> {
@@ -55,6 +89,22 @@ fn parse_term(text: &str) -> Option<(Transform, &str)> {
 impl Term {
     pub fn is_temporal(&self) -> bool {
         matches!(self.transform, Transform::Year | Transform::Month | Transform::Day | Transform::Hour)
+    }
+
+    /// The name of the column that the partitions use. A column that was text or numbers before a function of time
+    /// named it keeps its type, and gets a copy with timestamps.
+    pub fn source(&self, schema: &Schema) -> String {
+        use PrimitiveType::{Double, Long, String};
+        let field = schema
+            .field_by_name_case_insensitive(&self.column)
+            .filter(|field| !OWN.contains(&field.name.as_str()));
+
+        match field.and_then(|field| field.field_type.as_primitive_type()) {
+            Some(Double | Long | String | PrimitiveType::Int) if self.is_temporal() => {
+                format!("{}_timestamp", self.column)
+            }
+            _ => self.column.clone(),
+        }
     }
 
     /// The name of the partition field. Delta and Hudi have no transforms, and get a column with this name.
@@ -82,8 +132,12 @@ pub fn bind(terms: &[Term], schema: &SchemaRef, dialect: Dialect) -> Result<Unbo
     for term in terms {
         let unfit =
             || Failure::Fatal(format!("the type of `{}` does not fit table.partition.by", term.column));
-        let field = schema.field_by_name_case_insensitive(&term.column).ok_or_else(unfit)?;
+        let field = schema.field_by_name_case_insensitive(&term.source(schema)).ok_or_else(unfit)?;
         let kind = term.transform.result_type(&field.field_type).map_err(|_| unfit())?;
+        // The crate iceberg cannot truncate the arrays in which it has bytes.
+        if matches!(kind, Type::Primitive(PrimitiveType::Binary)) && term.transform != Transform::Identity {
+            return Err(unfit());
+        }
         use PrimitiveType::{Boolean, Date, Int, Long, String};
         if dialect != Dialect::Iceberg
             && !matches!(kind, Type::Primitive(Boolean | Date | Int | Long | String))

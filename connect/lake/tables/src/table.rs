@@ -17,7 +17,7 @@ use crate::{
 };
 use arrow_array::{BooleanArray, RecordBatch};
 use arrow_select::filter::filter_record_batch;
-use iceberg::spec::{DataContentType, PrimitiveType, SchemaRef};
+use iceberg::spec::{DataContentType, SchemaRef};
 use klamm_connect_commits::{Candidate, Progress, Verdict};
 use std::{
     collections::{BTreeMap, HashMap},
@@ -90,27 +90,19 @@ impl Table {
             is_small && state.is_rewritable && !state.is_append_only,
         )?;
         for term in &self.terms {
-            let kind = term.is_temporal().then_some(PrimitiveType::Timestamptz);
-            rows.pin(&term.column, kind).map_err(Failure::Fatal)?;
+            rows.partition_by(term, &state.schema);
             if dialect != Dialect::Iceberg && term.derived_type().is_some() {
-                rows.reserve(&term.name(), term.derived_type()).map_err(Failure::Fatal)?;
+                rows.reserve(&term.name(), term.derived_type());
             }
         }
         rows.keep_whole(&state.partition_fields.iter().map(|field| field.source_id).collect());
         rows.keep_whole(&state.sort_sources);
         for field in &state.partition_fields {
             if state.schema.field_by_name_case_insensitive(&field.name).is_none() {
-                rows.reserve(&field.name, None).map_err(Failure::Fatal)?;
+                rows.reserve(&field.name, None);
             }
         }
         Ok(rows)
-    }
-
-    pub fn seal(&self, mut rows: Rows) -> Result<Sealed> {
-        for term in &self.terms {
-            rows.pin(&term.column, Some(PrimitiveType::String)).map_err(Failure::Fatal)?;
-        }
-        rows.seal()
     }
 
     /// Adds the rows, and deletes those that `replaced` keys have. `progress` succeeds that of [`Table::state`].

@@ -1,6 +1,7 @@
 //! The task: from the partitions of a topic to the commits of its table.
 
 use crate::{
+    changes::{Change, Changes},
     config::Config,
     history,
     replay::{BadRecord, Replay},
@@ -17,6 +18,7 @@ use klamm_connect_api::{
 };
 use klamm_connect_commits::{Admission, Applicant, Owner};
 use klamm_connect_core::{Data, Header, Record, Settings, Value};
+use klamm_registry_formats::framing::Part;
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 /// More rows are committed before their interval ends.
@@ -88,19 +90,6 @@ impl TableTask {
     }
 
     async fn push(&mut self, record: &Record, partition: i32, offset: i64) -> Result<()> {
-        let decoded = match &record.value.value {
-            Value::Bytes(bytes) => self.values.decode(&record.topic, bytes).await,
-            _ => Ok(None),
-        };
-        let content = match (&decoded, bytes(&record.value)) {
-            (Err(Error::Data(reason)), _) => Err(reason.to_string()),
-            (Err(error), _) => return Err(error.clone()),
-            (Ok(Some(data)), _) if data.value.is_null() => Ok(Content::Tombstone),
-            (Ok(Some(data)), _) => Ok(Content::Data(data)),
-            (Ok(None), Some(bytes)) => Ok(Content::Json(bytes)),
-            (Ok(None), None) if record.value.value.is_null() => Ok(Content::Tombstone),
-            (Ok(None), None) => Ok(Content::Data(&record.value)),
-        };
         let key = bytes(&record.key);
         if key.is_none() && !record.key.value.is_null() {
             return Err(Error::Fatal("a table needs the bytes of keys: remove key.converter".to_owned()));
@@ -108,6 +97,21 @@ impl TableTask {
         let headers =
             record.headers.iter().map(|header| (header.name.as_str(), bytes(&header.data))).collect();
         let envelope = Envelope { partition, offset, timestamp_ms: record.timestamp, key, headers };
+
+        let decoded = self.values.decode(&record.topic, Part::Value, &record.value, &envelope.headers).await;
+        let mut content = decoded.as_ref().map(|typed| Content::of(typed.as_ref(), bytes(&record.value)));
+        let change;
+        if let (Ok(value), true) = (content, self.writer()?.changes.is_some()) {
+            let typed = self.values.decode(&record.topic, Part::Key, &record.key, &envelope.headers).await;
+            change = typed.and_then(|typed| Ok(Change::read(Content::of(typed.as_ref(), key), value)?));
+            content = change.as_ref().map(Content::Change);
+        }
+        let content = match content {
+            Ok(content) => Ok(content),
+            Err(Error::Data(reason)) => Err(reason.to_string()),
+            Err(error) => return Err(error.clone()),
+        };
+
         while let Some(need) = self.writer()?.push(&envelope, content.clone(), bytes(&record.value))? {
             match need {
                 Need::Commit => self.commit().await?,
@@ -195,6 +199,7 @@ impl TableTask {
         table.state().progress.clone().admit(&applicant, 0).map_err(refused)?;
         let mut writer = Writer::open(table, self.config.clone()).await?;
         self.admission = writer.progress.admit(&applicant, random()).map_err(refused)?;
+        writer.changes = Changes::open(&writer.table, self.config.has_changes).await?;
 
         if writer.progress.commit == 0 {
             writer.progress.upserts = upserts;

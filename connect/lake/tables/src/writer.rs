@@ -4,6 +4,7 @@
 //! it. Whoever finds that name copies the file into the second table, whose own progress says whether it has it.
 
 use crate::{
+    changes::Changes,
     error::{Failure, Result},
     files::{Input, Matching, Output},
     formats::{Format, Partition},
@@ -30,6 +31,8 @@ pub trait Opener: Send + Sync {
 
 pub struct Writer {
     pub table: Table,
+    /// Only for a table of changes, in which it decides about the rows of keys.
+    pub changes: Option<Changes>,
     /// The state of the table after the next commit.
     pub progress: Progress,
     pub tombstones: Tombstones,
@@ -67,6 +70,7 @@ impl Writer {
             table,
             progress,
             opener,
+            changes: None,
             errors: None,
             rows,
             rejected,
@@ -87,7 +91,10 @@ impl Writer {
     }
 
     pub fn bytes(&self) -> usize {
-        self.rows.bytes() + self.rejected.bytes() + 96 * self.latest.len()
+        self.rows.bytes()
+            + self.rejected.bytes()
+            + 96 * self.latest.len()
+            + self.changes.as_ref().map_or(0, Changes::bytes)
     }
 
     /// `raw` is the value as the topic has it. A record with a [`Need`] is not taken.
@@ -122,6 +129,9 @@ impl Writer {
     }
 
     fn push_row(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Unfit> {
+        if let (Some(changes), Content::Change(change)) = (&mut self.changes, content) {
+            return changes.push(&self.table, &mut self.rows, &mut self.progress, envelope, change);
+        }
         if !self.progress.upserts {
             return self.rows.push(envelope, content);
         }
@@ -165,16 +175,19 @@ impl Writer {
             output.store(store, key, &Partition::default(), DataContentType::Data).await?;
         }
         let empty = self.table.rows()?;
-        let mut sealed = self.table.seal(std::mem::replace(&mut self.rows, empty))?;
+        let mut sealed = std::mem::replace(&mut self.rows, empty).seal()?;
         let latest = std::mem::take(&mut self.latest);
-        if progress.upserts {
+        let mut replaced: Vec<Digest> = latest.keys().copied().collect();
+        if let Some(changes) = &mut self.changes {
+            replaced = changes.seal(&mut self.table, &mut sealed).await?;
+        } else if progress.upserts {
             let mut kept = vec![false; sealed.batch.num_rows()];
             latest.values().filter_map(|(row, _)| *row).for_each(|row| kept[row] = true);
             sealed.batch =
                 arrow_select::filter::filter_record_batch(&sealed.batch, &BooleanArray::from(kept))?;
         }
         let has_rejected = progress.rejected == progress.commit;
-        self.table.commit(sealed, &latest.into_keys().collect::<Vec<_>>(), progress).await?;
+        self.table.commit(sealed, &replaced, progress).await?;
         if has_rejected {
             self.deliver_rejected().await?;
         }
@@ -219,7 +232,7 @@ impl Writer {
             if self.table.state().progress.commit != own {
                 return Err(Failure::Restart("another worker has written the table".to_owned()));
             }
-            let Sealed { schema, retyped, .. } = errors.seal(with_all_columns(errors.rows()?)?)?;
+            let Sealed { schema, retyped, .. } = with_all_columns(errors.rows()?)?.seal()?;
             let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&schema)?);
             let mut input = Input::open(self.table.format.store(), &key, size, |_| true).await?;
             let mut batches = Vec::new();

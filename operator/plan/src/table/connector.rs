@@ -55,6 +55,7 @@ pub fn settings(topic: &Topic, table: &Table) -> Settings {
     let catalog = table.catalog.as_ref();
     let all = [
         ("topics", Some(kafka_name(topic))),
+        ("table.mode", (table.changes == Some(true)).then(|| "changes".to_owned())),
         ("table.format", Some(format!("{:?}", table.format.unwrap_or_default()))),
         ("table.partition.by", table.partition_by.as_ref().map(|terms| terms.join(","))),
         ("table.deletion.vectors", table.deletion_vectors.map(|flag| flag.to_string())),

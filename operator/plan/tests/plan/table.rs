@@ -236,3 +236,8 @@ fn connectors_of_users_and_of_paused_topics_stay() {
     converge(&mut observed);
     assert_eq!(names(&observed), [NAME]);
 }
+
+#[test]
+fn a_table_of_changes_sets_the_mode() {
+    assert_eq!(json!(connector_of(json!({"changes": true})).spec)["config"]["table.mode"], "changes");
+}

@@ -1,35 +1,44 @@
 //! The rows of the next commit, in columns that grow with the records.
 
-mod arrow;
 mod column;
-mod data;
-mod json;
-mod rules;
-mod scalar;
+mod dialect;
+mod fill;
+mod growth;
+mod sources;
 
-use crate::error::Result;
+use crate::{
+    changes::Change,
+    error::{Failure, Result},
+    values::parse_json,
+};
 use arrow_array::{RecordBatch, cast::AsArray};
-use column::{Cells, Column};
+use column::Column;
+use growth::Growth;
 use iceberg::spec::{PrimitiveType, Schema, SchemaRef, Type};
-use klamm_connect_core::Data;
-use rules::{MOST_NULLS, Refusal, Rules};
-use scalar::Scalar;
+use klamm_connect_columns::{Cells, Datum, Primitive, Shape, Slot};
 use std::{
-    cell::Cell,
     collections::{BTreeMap, HashSet},
     sync::Arc,
 };
 
-pub use rules::Dialect;
+pub use dialect::Dialect;
+pub use fill::{NAMES, escape};
 
 pub const PARTITION: &str = "_kafka_partition";
 pub const OFFSET: &str = "_kafka_offset";
 pub const TIMESTAMP: &str = "_kafka_timestamp";
 pub const KEY: &str = "_kafka_key";
 const HEADERS: &str = "_kafka_headers";
-const MOST_COLUMNS: usize = 1000;
+/// Has as JSON what the other columns do not hold.
+pub const REST: &str = "_kafka_rest";
+/// The position of a change in its database. Only a table of changes has these two.
+pub const SOURCE_TIME: &str = "_kafka_source_ms";
+pub const SOURCE_LSN: &str = "_kafka_source_lsn";
+/// The columns of Kafka, in the order in which a row fills them.
+pub const OWN: [&str; 7] = [PARTITION, OFFSET, TIMESTAMP, KEY, HEADERS, SOURCE_TIME, SOURCE_LSN];
+const KEPT_SCHEMAS: usize = 32;
 /// The years 1 to 9999, which all readers have.
-const MILLIS: std::ops::Range<i64> = -62_135_596_800_000..253_402_300_800_000;
+pub const MILLIS: std::ops::Range<i64> = -62_135_596_800_000..253_402_300_800_000;
 
 /// The parts of a record beside its value.
 #[derive(Clone, Default)]
@@ -41,12 +50,23 @@ pub struct Envelope<'a> {
     pub headers: Vec<(&'a str, Option<&'a [u8]>)>,
 }
 
+/// A value with the types of its schema.
+pub struct Typed<'a> {
+    pub shape: Shape,
+    pub value: Datum<'a>,
+}
+
 #[derive(Clone, Copy)]
 pub enum Content<'a> {
     Tombstone,
     Json(&'a [u8]),
-    Data(&'a Data),
-    Rejected { reason: &'a str, value: Option<&'a [u8]> },
+    Typed(&'a Typed<'a>),
+    /// Only for [`crate::changes::Changes`].
+    Change(&'a Change<'a>),
+    Rejected {
+        reason: &'a str,
+        value: Option<&'a [u8]>,
+    },
 }
 
 /// The reason why a record was not added.
@@ -67,18 +87,22 @@ pub enum Need {
 
 pub struct Rows {
     root: Column,
-    dialect: Dialect,
-    may_retype: bool,
-    knows_large: bool,
-    /// Only those that [`MOST_NULLS`] limits.
-    nulls: usize,
+    growth: Growth,
+    /// The positions of the columns in [`OWN`].
+    own: [usize; OWN.len()],
+    rest: usize,
+    sources: Vec<sources::Source>,
+    /// Recent schemas, whose columns exist.
+    declared: Vec<Arc<[Slot]>>,
+    /// Not all rows are tombstones.
+    has_values: bool,
     last_id: i32,
 }
 
 pub struct Sealed {
     pub schema: SchemaRef,
     pub batch: RecordBatch,
-    /// For each column that went from whole numbers to fractions, its new id and its former one.
+    /// For each column that went from whole numbers to another type, its new id and its former one.
     pub retyped: BTreeMap<i32, i32>,
 }
 
@@ -100,120 +124,181 @@ pub fn first_schema() -> Result<Schema> {
     Ok(Schema::builder().with_fields((1..).zip(columns).map(field)).build()?)
 }
 
-impl From<Refusal> for Unfit {
-    fn from(refusal: Refusal) -> Self {
-        Self::Bad(refusal.to_string())
+impl<'a> Content<'a> {
+    /// `typed` is what [`crate::values::Values::decode`] has made of `raw`.
+    pub fn of(typed: Option<&'a Typed<'a>>, raw: Option<&'a [u8]>) -> Self {
+        match typed {
+            Some(typed) if typed.value.is_null() => Self::Tombstone,
+            Some(typed) => Self::Typed(typed),
+            None => raw.map_or(Self::Tombstone, Self::Json),
+        }
     }
 }
 
 impl Rows {
     pub fn new(schema: &Schema, last_id: i32, dialect: Dialect, may_retype: bool) -> Result<Self> {
-        let mut root = Column::stored("", None, &Type::Struct(schema.as_struct().clone()))?;
-        if let Cells::Struct(columns) = &mut root.cells {
-            for field in first_schema()?.as_struct().fields() {
-                if schema.field_by_name(&field.name).is_none() {
-                    columns.push(Column::stored(&field.name, None, &field.field_type)?);
-                }
-            }
+        let root = column::of_type("", &Type::Struct(schema.as_struct().clone()))?;
+        let columns = column::count_below(&root);
+        let mut rows = Self {
+            root,
+            growth: Growth { dialect, may_retype, knows_large: false, columns, nulls: 0, has_rows: false },
+            own: Default::default(),
+            rest: 0,
+            sources: Vec::new(),
+            declared: Vec::new(),
+            has_values: false,
+            last_id,
+        };
+
+        let first = first_schema()?;
+        rows.own = OWN.map(|name| {
+            rows.reserve(
+                name,
+                first.field_by_name(name).and_then(|field| field.field_type.as_primitive_type().cloned()),
+            )
+        });
+        rows.rest = rows.reserve(REST, None);
+
+        let rest = &rows.root.children()[rows.rest];
+        if !column::is_untyped(rest) && rest.cells.primitive() != Some(Primitive::String) {
+            return Err(Failure::Fatal(format!("the column `{REST}` must be a string")));
         }
-        Ok(Self { root, dialect, may_retype, knows_large: false, nulls: 0, last_id })
+        Ok(rows)
     }
 
-    fn rules<'a>(&self, nulls_left: &'a Cell<usize>) -> Rules<'a> {
-        Rules { dialect: self.dialect, may_retype: self.may_retype, evolves: true, depth: 0, nulls_left }
-    }
-
-    /// The columns with these ids never become doubles.
+    /// The columns with these ids get no type that needs a new id.
     pub fn keep_whole(&mut self, ids: &HashSet<i32>) {
-        self.root.keep_whole(ids);
+        column::mark(&mut self.root, ids, |notes| notes.keeps_id = true);
     }
 
     /// Takes the ids of the columns whose stored numbers a double may round.
     pub fn mark_large(&mut self, ids: &HashSet<i32>) {
-        self.keep_whole(ids);
-        self.knows_large = true;
+        column::mark(&mut self.root, ids, |notes| notes.is_large = true);
+        self.growth.knows_large = true;
     }
 
     pub fn len(&self) -> usize {
-        self.root.valid.len()
+        self.root.rows()
     }
 
     pub fn bytes(&self) -> usize {
         self.root.bytes()
     }
 
-    /// Marks a column as the source of a partition, whose type must stay. It gets `kind` if it has no type yet.
-    pub fn pin(&mut self, name: &str, kind: Option<PrimitiveType>) -> Result<(), String> {
-        self.pinned(name, kind).map(drop)
-    }
-
-    /// Keeps the name of a partition field from the records. Without `kind`, the table gets no such column.
-    pub fn reserve(&mut self, name: &str, kind: Option<PrimitiveType>) -> Result<(), String> {
-        self.pinned(name, kind).map(|column| column.is_reserved = true)
-    }
-
-    fn pinned(&mut self, name: &str, kind: Option<PrimitiveType>) -> Result<&mut Column, String> {
-        let unlimited = Cell::new(usize::MAX);
-        let rules = self.rules(&unlimited);
-        let column = self.root.child(name, &mut 0, rules).map_err(|refusal| refusal.to_string())?;
-        column.is_pinned = true;
-        if let (Cells::Unknown, Some(kind)) = (&column.cells, kind) {
-            column.assume(Cells::of(kind));
-        }
-        Ok(column)
-    }
-
-    /// Adds a row, or changes nothing and returns the reason.
-    ///
-    /// Nearly all records fit the columns, and are parsed once. Another is first tried on an empty copy of the
-    /// columns, so that a bad record leaves no column behind.
+    /// Adds a row, unless the value cannot be read or the caller must do something first.
     pub fn push(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Unfit> {
-        if self.nulls > MOST_NULLS {
-            return Err(Unfit::Needs(Need::Commit));
+        let value = match content {
+            Content::Tombstone => Datum::Object(Vec::new()),
+            Content::Json(bytes) => parse_json(bytes).map_err(|reason| Unfit::Bad(reason.0))?,
+            Content::Typed(typed) => return self.append(envelope, typed, None),
+            Content::Change(_) => return Err(Unfit::Bad("the table takes no change events".to_owned())),
+            Content::Rejected { reason, value } => Datum::Object(vec![
+                ("reason".into(), Datum::Text(reason.into())),
+                ("value".into(), Datum::Bytes(value.unwrap_or_default().into())),
+            ]),
+        };
+        self.append(envelope, &Typed { shape: Shape::Any, value }, None)
+    }
+
+    /// `position` has the values of [`SOURCE_TIME`] and [`SOURCE_LSN`].
+    pub fn push_change(
+        &mut self,
+        envelope: &Envelope<'_>,
+        row: &Typed<'_>,
+        position: [i64; 2],
+    ) -> Result<(), Unfit> {
+        // The commit may have to note a value that it does not find.
+        if self.len() == 0 {
+            self.reserve(REST, Some(PrimitiveType::String));
         }
-        match self.append(envelope, content, false) {
-            Err(Refusal::Evolves) => self.try_on_copy(envelope, content)?,
-            outcome => return Ok(outcome?),
-        }
-        Ok(self.append(envelope, content, true)?)
+        self.append(envelope, row, Some(position))
     }
 
     fn append(
         &mut self,
         envelope: &Envelope<'_>,
-        content: Content<'_>,
-        evolves: bool,
-    ) -> Result<(), Refusal> {
-        // A record that changes the columns has passed the limits on the copy.
-        let most = if evolves { usize::MAX } else { MOST_NULLS };
-        let (rows, left) = (self.len(), Cell::new(most));
-        let rules = Rules { evolves, ..self.rules(&left) };
-        push_row(&mut self.root, envelope, content, rules).inspect_err(|_| self.root.resize(rows))?;
-        self.nulls += most - left.get();
+        row: &Typed<'_>,
+        position: Option<[i64; 2]>,
+    ) -> Result<(), Unfit> {
+        let rows = self.len();
+        self.growth.has_rows = rows > 0;
+
+        self.fill(envelope, row, position).inspect_err(|_| self.root.resize(rows)).map_err(Unfit::Needs)
+    }
+
+    fn fill(
+        &mut self,
+        envelope: &Envelope<'_>,
+        row: &Typed<'_>,
+        position: Option<[i64; 2]>,
+    ) -> Result<(), Need> {
+        self.growth.has_memory()?;
+        self.declare(&row.shape)?;
+        let mut rest = self.growth.push_members(&mut self.root, row.value.members(), 0)?;
+        self.fill_sources(&row.value)?;
+
+        // The limit of columns is only for the fields of records.
+        let columns = std::mem::take(&mut self.growth.columns);
+        let filled = self.fill_own(envelope, position, &mut rest);
+        self.growth.columns += columns;
+        filled?;
+
+        if !matches!(row.value, Datum::Object(_)) {
+            rest.add("$value", &row.value.to_string());
+        }
+        if let Some(json) = rest.finish() {
+            self.growth.push(&mut self.root.children_mut()[self.rest], &Datum::Text(json.into()), 1)?;
+        }
+        self.root.end();
+        self.has_values |= !row.value.members().is_empty();
         Ok(())
     }
 
-    fn try_on_copy(&self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Unfit> {
-        let mut copy = self.root.empty_copy();
-        push_row(&mut copy, envelope, content, self.rules(&Cell::new(MOST_NULLS)))?;
-        let (before, after) = (self.root.count(), copy.count());
-        if after > MOST_COLUMNS.max(before) {
-            Err(Unfit::Bad(format!("the table would have more than {MOST_COLUMNS} columns")))
-        } else if (after - before) * self.root.longest() > MOST_NULLS {
-            Err(Unfit::Needs(Need::Commit))
-        } else if copy.has_retyped() && !self.knows_large {
-            Err(Unfit::Needs(Need::LargeColumns))
-        } else {
-            Ok(())
+    fn declare(&mut self, shape: &Shape) -> Result<(), Need> {
+        let Shape::Struct(slots) = shape else { return Ok(()) };
+        if !self.declared.iter().any(|known| Arc::ptr_eq(known, slots)) {
+            self.growth.declare(&mut self.root, shape, 0)?;
+            self.declare_sources(shape)?;
+            self.declared.insert(0, slots.clone());
+            self.declared.truncate(KEPT_SCHEMAS);
         }
+        Ok(())
+    }
+
+    fn fill_own(
+        &mut self,
+        envelope: &Envelope<'_>,
+        position: Option<[i64; 2]>,
+        rest: &mut fill::Members,
+    ) -> Result<(), Need> {
+        let values = [
+            Some(Datum::Long(envelope.partition.into())),
+            Some(Datum::Long(envelope.offset)),
+            envelope.timestamp_ms.map(|millis| Datum::Timestamp(i128::from(millis) * 1_000_000)),
+            envelope.key.map(|key| Datum::Bytes(key.into())),
+            (!envelope.headers.is_empty())
+                .then(|| Datum::List(envelope.headers.iter().map(header).collect())),
+            position.map(|[time_ms, _]| Datum::Long(time_ms)),
+            position.map(|[_, lsn]| Datum::Long(lsn)),
+        ];
+
+        for (at, value) in values.iter().enumerate() {
+            if let Some(value) = value
+                && let Some(json) = self.growth.push(&mut self.root.children_mut()[self.own[at]], value, 1)?
+            {
+                rest.add(&OWN[at].replace("_kafka_", "$"), &json);
+            }
+        }
+        Ok(())
     }
 
     pub fn seal(mut self) -> Result<Sealed> {
+        self.complete_sources()?;
         if let Cells::Struct(columns) = &mut self.root.cells {
             columns.sort_by_key(|column| column.name.starts_with("_kafka_"));
         }
         let mut retyped = BTreeMap::new();
-        let fields = self.root.fields(&mut self.last_id, &mut retyped);
+        let fields = column::fields(&self.root, &mut self.last_id, &mut retyped);
         let schema = Schema::builder().with_fields(fields).build()?;
         let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&schema)?);
         let array = self.root.into_array(&arrow_schema::DataType::Struct(arrow.fields().clone()))?;
@@ -222,43 +307,7 @@ impl Rows {
     }
 }
 
-fn push_row(
-    root: &mut Column,
-    envelope: &Envelope<'_>,
-    content: Content<'_>,
-    rules: Rules<'_>,
-) -> Result<(), Refusal> {
-    let mut hint = 0;
-    let mut set = |root: &mut Column, name: &str, value: Option<Scalar<'_>>| match value {
-        Some(value) => root.child(name, &mut hint, rules)?.push(value, rules),
-        None => Ok(()),
-    };
-    match content {
-        Content::Tombstone => {}
-        Content::Json(bytes) => json::push_fields(root, bytes, rules)?,
-        Content::Data(data) => data::push_fields(root, data, rules)?,
-        Content::Rejected { reason, value } => {
-            set(root, "reason", Some(Scalar::Text(reason)))?;
-            set(root, "value", Some(Scalar::Bytes(value.unwrap_or_default())))?;
-        }
-    }
-    set(root, PARTITION, Some(Scalar::Int(envelope.partition)))?;
-    set(root, OFFSET, Some(Scalar::Long(envelope.offset)))?;
-    set(root, TIMESTAMP, envelope.timestamp_ms.filter(|time| MILLIS.contains(time)).map(Scalar::Millis))?;
-    set(root, KEY, envelope.key.map(Scalar::Bytes))?;
-    if !envelope.headers.is_empty() {
-        let list = root.child(HEADERS, &mut 0, rules)?;
-        let header = list.element(rules)?;
-        for (name, value) in &envelope.headers {
-            header.begin_struct(rules)?;
-            header.child("key", &mut 0, rules)?.push(Scalar::Text(name), rules)?;
-            if let Some(value) = value {
-                header.child("value", &mut 1, rules)?.push(Scalar::Bytes(value), rules)?;
-            }
-            header.end();
-        }
-        list.end();
-    }
-    root.end();
-    Ok(())
+fn header<'a>(&(name, value): &(&'a str, Option<&'a [u8]>)) -> Datum<'a> {
+    let value = value.map_or(Datum::Null, |value| Datum::Bytes(value.into()));
+    Datum::Object(vec![("key".into(), Datum::Text(name.into())), ("value".into(), value)])
 }

@@ -1,10 +1,11 @@
 //! Records that would damage other rows, or need far more memory than their size.
 
-use super::{add, config, memory::Memory, open, stored};
+use super::{add, config, memory::Memory, open, stored_offsets};
 use crate::{
     files::Input,
     rows::{Content, Dialect, Envelope, Need, Rows, Unfit, first_schema},
 };
+use arrow_array::cast::AsArray;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -29,7 +30,12 @@ async fn a_fraction_rounds_no_large_number_of_other_rows() {
             add(&mut writer, value).await;
             writer.commit().await.unwrap();
         }
-        assert_eq!(stored(&config).await, (vec![0, 2, 5], vec![1, 3, 4, 6]), "{format}");
+        assert_eq!(stored_offsets(&config, "t").await, Vec::from_iter(0..7), "{format}");
+
+        let schema = &writer.table.state().schema;
+        let types = ["id", "list.element.at.element", "small", "list.element.id"]
+            .map(|name| schema.field_by_name(name).unwrap().field_type.to_string());
+        assert_eq!(types, ["long", "long", "double", "double"], "{format}");
     }
 }
 
@@ -45,15 +51,19 @@ fn first_unfit(values: &[Value]) -> Option<(usize, Unfit)> {
 fn absent_fields_take_limited_memory() {
     let wide = || vec![Value::from_iter((0..500).map(|n| (format!("c{n}"), n)))];
     let (empty, list) = (|count| vec![json!({}); count], |items: Vec<Value>| json!({"l": items}));
-    let bad = || Unfit::Bad("the record has more than 4000000 null or absent fields".to_owned());
     let commit = || Unfit::Needs(Need::Commit);
     assert_eq!(first_unfit(&[list([empty(8000), wide()].concat())]), None);
-    assert_eq!(first_unfit(&[list([empty(8001), wide()].concat())]), Some((0, bad())));
-    assert_eq!(first_unfit(&[list(wide()), list(empty(8001))]), Some((1, bad())));
-    assert_eq!(first_unfit(&[list(wide()), list(vec![Value::Null; 8001])]), Some((1, bad())));
+    assert_eq!(first_unfit(&[list(wide()), list(empty(8001))]), Some((1, commit())));
+    assert_eq!(first_unfit(&[list(wide()), list(vec![Value::Null; 8001])]), Some((1, commit())));
     assert_eq!(first_unfit(&[empty(8001), wide()].concat()), Some((8001, commit())));
-    assert_eq!(first_unfit(&[list(empty(8001)), list(wide())]), Some((1, commit())));
-    assert_eq!(first_unfit(&[wide(), empty(5000), empty(5000), empty(1)].map(list)), Some((3, commit())));
+    assert_eq!(first_unfit(&[list(vec![json!({"a": 1}); 8001]), list(wide())]), Some((1, commit())));
+    assert_eq!(first_unfit(&[wide(), empty(5000), empty(5000), empty(1)].map(list)), Some((2, commit())));
+
+    let sparse = list([empty(8001), wide()].concat()).to_string();
+    let mut rows = Rows::new(&first_schema().unwrap(), 4, Dialect::Iceberg, true).unwrap();
+    rows.push(&Envelope::default(), Content::Json(sparse.as_bytes())).unwrap();
+    assert!(rows.bytes() < 2 * sparse.len());
+    assert_eq!(rows.seal().unwrap().batch["_kafka_rest"].as_string::<i32>().value(0), sparse);
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! The engine on a store in memory. e2e/connect/test_tables.py has the readers of others.
 
+mod changes;
 mod columns;
 mod faults;
 mod fixtures;

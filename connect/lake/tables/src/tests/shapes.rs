@@ -1,9 +1,9 @@
-//! Records of any shape end in the table or among its bad records, and no commit fails.
+//! Records of any shape end in the table, and no commit fails.
 
 use super::{
     add, config,
     memory::{Inner, Memory},
-    open, stored,
+    open, stored_offsets,
 };
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -39,9 +39,7 @@ async fn no_record_stops_a_table() {
                 writer.commit().await.unwrap_or_else(|failure| panic!("seed {seed}: {failure}"));
             }
         }
-        let (mut offsets, bad) = stored(&config).await;
-        offsets.extend(bad);
-        offsets.sort_unstable();
+        let offsets = stored_offsets(&config, "t").await;
         assert_eq!(offsets, Vec::from_iter(0..=300), "seed {seed}");
     }
 }

@@ -5,6 +5,7 @@ use iceberg::spec::{
     DataFile, Datum, ListType, MapType, NestedField, NestedFieldRef, PrimitiveLiteral as L,
     PrimitiveType as P, Schema, StructType, Type,
 };
+use klamm_connect_core::logical::iso;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -115,10 +116,12 @@ pub fn statistics(file: &DataFile, schema: &Schema, partition: &Map<String, Valu
 /// Delta's bounds have milliseconds, so `round_up` microseconds are added to a time first.
 fn bound(datum: &Datum, round_up: i64) -> Option<Value> {
     match (datum.data_type(), datum.literal()) {
-        (P::Timestamptz, L::Long(micros)) => Some(
-            format!("{:.3}", jiff::Timestamp::from_millisecond((micros + round_up).div_euclid(1000)).ok()?)
-                .into(),
-        ),
+        (P::Timestamptz, L::Long(micros)) => {
+            // Readers cannot parse the year 10000. The protocol lets a bound be cut off at the millisecond.
+            let millis = (i128::from(*micros) + i128::from(round_up)).div_euclid(1000);
+            let millis = millis - i128::from(millis == i128::from(crate::rows::MILLIS.end));
+            Some(format!("{}Z", iso::format_timestamp(millis * 1_000_000, 'T')).into())
+        }
         (P::Date, _) => Some(datum.to_human_string().into()),
         (_, L::Int(value)) => Some(json!(value)),
         (_, L::Long(value)) => Some(json!(value)),

@@ -1,0 +1,117 @@
+//! Change events, with a commit or a new writer at each place between them.
+
+use super::{config, memory::Memory};
+use crate::{
+    changes::{Change, Changes},
+    config::Config,
+    files::Input,
+    rows::{Content, Envelope},
+    writer::Writer,
+};
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The partition, the operation, the position, the key and the body. `m` is the deletion of a key that has changed, and
+/// `-` a tombstone. An empty body is unchanged.
+type Step = (i32, &'static str, i64, i64, &'static str);
+
+async fn open(config: &Arc<Config>) -> Writer {
+    let mut writer = super::open(config).await.unwrap();
+    writer.progress.offsets.entry(1).or_insert(0);
+    writer.changes = Changes::open(&writer.table, true).await.unwrap();
+    writer
+}
+
+fn push(writer: &mut Writer, (partition, op, position, id, body): Step) {
+    let body = if body.is_empty() { "__debezium_unavailable_value" } else { body };
+    let source = json!({"ts_ms": position, "lsn": position % 100});
+    let after = json!({"id": id, "region": "north", "the body": body});
+    let value = json!({"op": op.replace('m', "d"), "source": source, "after": after}).to_string();
+    let value = if op == "-" { Content::Tombstone } else { Content::Json(value.as_bytes()) };
+    let change = Change::read(Content::Json(id.to_string().as_bytes()), value).unwrap();
+
+    let headers = Vec::from_iter((op == "m").then_some(("__debezium.newkey", None)));
+    let envelope =
+        Envelope { partition, offset: writer.progress.offsets[&partition], headers, ..Envelope::default() };
+    assert_eq!(writer.push(&envelope, Ok(Content::Change(&change)), None).unwrap(), None);
+}
+
+async fn bodies(writer: &Writer) -> Value {
+    let state = writer.table.state();
+    let mut found = json!({});
+    for file in &state.files {
+        let wanted = |path: &[String]| path[0] != "_kafka_timestamp";
+        let mut input =
+            Input::open(writer.table.format.store(), &file.key, file.bytes, wanted).await.unwrap();
+        let mut text = arrow_json::ArrayWriter::new(Vec::new());
+        text.write(&input.next().await.unwrap().unwrap()).unwrap();
+        text.finish().unwrap();
+
+        for (at, row) in (0..).zip(serde_json::from_slice::<Vec<Value>>(&text.into_inner()).unwrap()) {
+            if state.deleted.get(&file.name).is_none_or(|gone| !gone.contains(&at)) {
+                let body = ["the body", "the_body", "_kafka_rest"].iter().find_map(|name| row.get(name));
+                assert_eq!(std::mem::replace(&mut found[row["id"].to_string()], json!(body)), Value::Null);
+            }
+        }
+    }
+    found
+}
+
+/// The events of one group are in one commit.
+async fn check(groups: &[&[Step]], restarts: bool, wanted: Value) {
+    for (cut, format) in (0..groups.len()).zip(["Delta", "Iceberg"].into_iter().cycle()) {
+        let config = config(&Arc::new(Memory::default()), format, "changes");
+        let mut writer = open(&config).await;
+        for (at, group) in groups.iter().enumerate() {
+            group.iter().for_each(|step| push(&mut writer, *step));
+            if at == cut || at + 1 == groups.len() {
+                writer.commit().await.unwrap();
+                if restarts {
+                    writer = open(&config).await;
+                }
+            }
+        }
+        assert_eq!(bodies(&writer).await, wanted, "{format}, commit after group {cut}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unchanged_values_come_from_the_earlier_row() {
+    let steps =
+        [(0, "r", 9, 1, "a"), (0, "u", 2, 1, ""), (0, "m", 3, 1, ""), (0, "-", 0, 1, ""), (1, "c", 3, 2, "")];
+    check(&Vec::from_iter(steps.chunks(1)), false, json!({"2": "a"})).await;
+    check(&[&steps[..2], &[steps[4], (1, "u", 4, 2, ""), steps[2]]], true, json!({"2": "a"})).await;
+
+    let unknown = json!({"1": r#"{"$unavailable":{"the body":true}}"#});
+    check(&[&[(0, "u", 1, 1, "")], &[(0, "u", 2, 1, "")]], true, unknown).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_events_take_no_row_back() {
+    let first = [(0, "c", 1, 1, "a")];
+    let moved = [(0, "m", 2, 1, ""), (0, "-", 0, 1, ""), (0, "c", 2, 2, "")];
+    check(&[&first, &moved, &[(0, "c", 3, 1, "b")], &first, &moved], true, json!({"1": "b", "2": "a"})).await;
+
+    // The log of a restored database has lower numbers at a later time.
+    check(&[&[(0, "c", 50, 1, "a")], &[(0, "u", 101, 1, "b")]], true, json!({"1": "b"})).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_truncate_deletes_the_earlier_rows_of_all_partitions() {
+    let truncate = (0, "t", 5, 0, "");
+    let late = [
+        (0, "r", 1, 1, "a"),
+        truncate,
+        (1, "r", 1, 2, "b"),
+        (1, "c", 3, 3, "c"),
+        (1, "c", 6, 4, "d"),
+        truncate,
+    ];
+    check(&Vec::from_iter(late.chunks(1)), true, json!({"4": "d"})).await;
+    check(&[&late[2..5], &late[..2]], true, json!({"4": "d"})).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tombstone_deletes_after_compaction() {
+    check(&[&[(0, "c", 1, 1, "a")], &[(0, "-", 0, 1, "")]], true, json!({})).await;
+}

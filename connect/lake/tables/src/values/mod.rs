@@ -1,0 +1,225 @@
+//! Finds out what the key or value of a record is, and reads it with the types of its schema.
+
+mod avro;
+mod json;
+mod protobuf;
+
+use crate::{config::REGISTRY, rows::Typed};
+use klamm_connect_api::Result;
+use klamm_connect_columns::{Datum, Shape, Slot, json::parse};
+use klamm_connect_converters::Registered;
+use klamm_connect_core::{Data, DataError, Kind, Problem, Schema, SchemaRef, Settings, Value};
+use klamm_registry_client::{Decoder, Definition, Unreadable};
+use klamm_registry_formats::{
+    self as formats, BadRecord, Format, Reader,
+    framing::{self, Framed, Part},
+};
+use prost_reflect::ReflectMessage;
+use std::{collections::HashMap, sync::Arc};
+
+const MOST_TYPES: usize = 20_000;
+const MOST_LEVELS: usize = 60;
+const KEPT_ENVELOPES: usize = 8;
+
+pub struct Values {
+    registry: Option<Registered>,
+    schemas: Decoder<Result<Prepared, Unreadable>>,
+    /// The text before the payload in recent envelopes. It is most of a record, and seldom changes.
+    envelopes: Vec<(String, Shape)>,
+    /// The last schema that came from a converter or a transformation.
+    converted: Option<(SchemaRef, Shape)>,
+}
+
+struct Prepared {
+    /// JSON can be read without its schema, which may refer to a URL.
+    schema: Option<formats::Schema>,
+    /// By the name of the Protobuf message, which is empty for other formats.
+    shapes: HashMap<String, Shape>,
+}
+
+impl Values {
+    pub fn new(settings: &Settings) -> Result<Self, Vec<Problem>> {
+        let has_registry = !settings.text(&REGISTRY).is_empty();
+        Ok(Self {
+            registry: has_registry.then(|| Registered::new(settings)).transpose()?,
+            schemas: Decoder::default(),
+            envelopes: Vec::new(),
+            converted: None,
+        })
+    }
+
+    /// Returns `None` for null, and for bytes or text without a schema.
+    pub async fn decode<'a>(
+        &mut self,
+        topic: &str,
+        part: Part,
+        data: &'a Data,
+        headers: &[(&str, Option<&[u8]>)],
+    ) -> Result<Option<Typed<'a>>> {
+        let bytes = match &data.value {
+            Value::Bytes(bytes) => bytes,
+            Value::Null | Value::String(_) => return Ok(None),
+            _ => return Ok(Some(self.read_converted(data))),
+        };
+
+        let header = headers.iter().rfind(|header| header.0 == part.header()).and_then(|header| header.1);
+        let header = header.filter(|_| self.registry.is_some());
+        if header.is_none() && !matches!(bytes.first(), Some(0 | 1)) {
+            return Ok(self.read_envelope(bytes));
+        }
+
+        let framed = framing::read(header, bytes).map_err(unreadable)?;
+        let Some(registry) = &mut self.registry else {
+            let reason =
+                format!("the {} has the id of a schema, and {} is not set", part.name(), REGISTRY.name);
+            return Err(DataError(reason).into());
+        };
+        match registry.find(&mut self.schemas, topic, part, framed.id, Prepared::new).await? {
+            Ok(prepared) => Ok(Some(prepared.read(framed, bytes)?)),
+            Err(error) => Err(DataError(format!("the schema {} is not valid: {error}", framed.id)).into()),
+        }
+    }
+
+    fn read_converted<'a>(&mut self, data: &'a Data) -> Typed<'a> {
+        let value = Datum::of(&data.value);
+        let Some(schema) = &data.schema else { return typed(&Shape::Any, value) };
+
+        self.converted.take_if(|(known, _)| !Arc::ptr_eq(known, schema));
+        typed(&self.converted.get_or_insert_with(|| (schema.clone(), Shape::of(schema))).1, value)
+    }
+
+    fn read_envelope<'a>(&mut self, bytes: &'a [u8]) -> Option<Typed<'a>> {
+        if !may_be_envelope(bytes) {
+            return None;
+        }
+        for (beginning, shape) in &self.envelopes {
+            let payload = bytes.strip_prefix(beginning.as_bytes()).and_then(|rest| rest.strip_suffix(b"}"));
+            if let Some(Ok(value)) = payload.map(parse) {
+                return Some(typed(shape, value));
+            }
+        }
+
+        let mut envelope = parse(bytes).ok().filter(|envelope| envelope.members().len() == 2)?;
+        let payload = envelope.take("payload")?;
+        let schema = envelope.get("schema")?;
+        let beginning = format!("{{\"schema\":{schema},\"payload\":");
+        if let Some((_, shape)) = self.envelopes.iter().find(|known| known.0 == beginning) {
+            return Some(typed(shape, payload));
+        }
+
+        let shape = if schema.is_null() { Shape::Any } else { json::enveloped_shape(schema)? };
+        self.envelopes.insert(0, (beginning, shape.clone()));
+        self.envelopes.truncate(KEPT_ENVELOPES);
+        Some(typed(&shape, payload))
+    }
+}
+
+impl Prepared {
+    fn new(definition: &Definition, parsed: Result<formats::Schema, Unreadable>) -> Result<Self, Unreadable> {
+        let schema = if definition.format() == Format::Json.name() { parsed.ok() } else { Some(parsed?) };
+        Ok(Self { schema, shapes: HashMap::new() })
+    }
+
+    fn read<'a>(&mut self, framed: Framed<'_>, bytes: &'a [u8]) -> Result<Typed<'a>, DataError> {
+        let payload = framed.payload();
+        // JSON has no message indexes, so its payload is the end of the record.
+        let text = &bytes[bytes.len().saturating_sub(payload.len())..];
+
+        Ok(match self.schema.as_ref().map(formats::Schema::reader) {
+            Some(Reader::Avro(model)) => {
+                let shape = self.shapes.entry(String::new()).or_insert_with(|| avro::shape(model));
+                typed(shape, avro::read(model, &payload).map_err(unreadable)?)
+            }
+            Some(Reader::Protobuf(messages)) => {
+                let message = messages.read(&payload).map_err(unreadable)?;
+                let descriptor = message.descriptor();
+                let shape = self.shapes.entry(descriptor.full_name().to_owned());
+                typed(
+                    shape.or_insert_with(|| protobuf::shape(&descriptor, &mut Budget::default())),
+                    protobuf::read(&message),
+                )
+            }
+            Some(Reader::Json(root)) => {
+                let shape = self.shapes.entry(String::new());
+                typed(shape.or_insert_with(|| json::shape(root, &mut Budget::default())), parse_json(text)?)
+            }
+            None => typed(&Shape::Any, parse_json(text)?),
+        })
+    }
+}
+
+pub fn parse_json(bytes: &[u8]) -> Result<Datum<'_>, DataError> {
+    parse(bytes).map_err(|cause| DataError(format!("the value is not a JSON object: {cause}")))
+}
+
+fn unreadable(error: BadRecord) -> DataError {
+    DataError(error.to_string())
+}
+
+/// A value that has no fields goes into the column `value`.
+fn typed<'a>(shape: &Shape, mut value: Datum<'a>) -> Typed<'a> {
+    shape.apply(&mut value);
+    match (shape, value) {
+        (_, Datum::Branch(branch)) => Typed { shape: shape.clone(), value: Datum::Object(vec![*branch]) },
+        (Shape::Struct(_), value) | (Shape::Any, value @ Datum::Object(_)) | (_, value @ Datum::Null) => {
+            Typed { shape: shape.clone(), value }
+        }
+        (Shape::Map(entry), value) if entry[1] == Shape::Any => Typed { shape: Shape::Any, value },
+        (_, value) => Typed {
+            shape: Shape::Struct([Slot::new("value", shape.clone())].into()),
+            value: Datum::Object(vec![("value".into(), value)]),
+        },
+    }
+}
+
+/// True if the first member is one of the two of `JsonConverter`. Other values are then parsed only once.
+fn may_be_envelope(bytes: &[u8]) -> bool {
+    let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).trim_ascii_start();
+    let first = text.strip_prefix(b"{").unwrap_or_default().trim_ascii_start();
+    first.starts_with(br#""schema""#) || first.starts_with(br#""payload""#)
+}
+
+/// Converters put the names of Connect's and Debezium's logical types into the schemas that they write.
+fn named(kind: Kind, name: Option<&str>, scale: Option<&str>) -> Shape {
+    let mut schema = Schema { name: name.map(str::to_owned), ..Schema::of(kind) };
+    schema.parameters.extend(scale.map(|scale| ("scale".to_owned(), scale.to_owned())));
+    Shape::of(&schema)
+}
+
+fn structure(name: Option<&str>, slots: Vec<Slot>) -> Shape {
+    match named(Kind::Struct(Vec::new()), name, None) {
+        Shape::Struct(_) => Shape::Struct(slots.into()),
+        logical => logical,
+    }
+}
+
+/// Limits the expansion of a schema. Each use of a named type is a copy, so a short text can have billions.
+struct Budget<T> {
+    open: Vec<T>,
+    types: usize,
+}
+
+impl<T> Default for Budget<T> {
+    fn default() -> Self {
+        Self { open: Vec::new(), types: 0 }
+    }
+}
+
+impl<T: PartialEq> Budget<T> {
+    fn spend(&mut self, types: usize) {
+        self.types += types;
+    }
+
+    /// Returns `None` for a type inside itself, and beyond the limits.
+    fn within<R>(&mut self, one: T, expand: impl FnOnce(&mut Self) -> R) -> Option<R> {
+        self.spend(1);
+        if self.types > MOST_TYPES || self.open.len() >= MOST_LEVELS || self.open.contains(&one) {
+            return None;
+        }
+
+        self.open.push(one);
+        let result = expand(self);
+        self.open.pop();
+        Some(result)
+    }
+}
