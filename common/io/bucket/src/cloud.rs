@@ -1,6 +1,6 @@
 //! S3, Google Cloud Storage and Azure Blob Storage.
 
-use crate::{Options, check_folder, check_key, errors, profile, spacing::Spacing};
+use crate::{Options, azure::SignedDeleter, check_folder, check_key, errors, profile, spacing::Spacing};
 use bytes::Bytes;
 use futures::TryStreamExt;
 use klamm_http::{
@@ -35,10 +35,17 @@ pub struct Cloud {
     url: String,
     options: Options,
     spacing: Spacing,
+    deleter: Option<SignedDeleter>,
 }
 
 #[derive(Debug)]
-struct Connector(HttpClient);
+pub struct Connector(HttpClient);
+
+impl Connector {
+    pub fn new(client: Client) -> Self {
+        Self(HttpClient::new(client.into_reqwest()))
+    }
+}
 
 impl HttpConnector for Connector {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
@@ -66,9 +73,24 @@ impl Cloud {
             Service::S3 => profile::complete(options.clone()).map_err(|error| error.to_string())?,
             Service::Google | Service::Azure => options.clone(),
         };
-        let (scheme, store) = build(service, bucket, &options)?;
+        let client = client(service, &options)?;
+        let deleter =
+            SignedDeleter::new(&client, bucket, &options).filter(|_| matches!(service, Service::Azure));
+        let (scheme, store) = build(service, bucket, &options, Connector::new(client))?;
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
-        Ok(Self { store, prefix, url: format!("{scheme}://{place}"), options, spacing: Spacing::default() })
+        Ok(Self {
+            store,
+            prefix,
+            url: format!("{scheme}://{place}"),
+            options,
+            spacing: Spacing::default(),
+            deleter,
+        })
+    }
+
+    /// Keeps a URL that says more than the usual one.
+    pub fn spelled(self, url: &str) -> Self {
+        Self { url: url.trim_end_matches('/').to_owned(), ..self }
     }
 
     fn path(&self, key: &str) -> Result<Path, ObjectError> {
@@ -109,11 +131,18 @@ impl Cloud {
     }
 }
 
-fn build(
-    service: Service,
-    bucket: &str,
-    options: &Options,
-) -> Result<(&'static str, Box<dyn ObjectStore>), String> {
+/// Checks the options on which object_store would panic, and makes the client for them.
+pub fn client(service: Service, options: &Options) -> Result<Client, String> {
+    let in_headers: &[&str] = match service {
+        Service::S3 => &["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN", "AWS_REGION"],
+        Service::Google => &["GOOGLE_BEARER_TOKEN"],
+        Service::Azure => &["AZURE_STORAGE_TOKEN"],
+    };
+    for name in in_headers {
+        if options.get(name).is_some_and(|text| text.contains(char::is_control)) {
+            return Err(format!("{name} has a control character"));
+        }
+    }
     for name in ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT", "AZURE_STORAGE_ENDPOINT"] {
         let is_valid = |text| Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
         if options.get(name).is_some_and(|text| !is_valid(text) || text.contains(char::is_whitespace)) {
@@ -135,8 +164,15 @@ fn build(
         }
         own.extend(bundle);
     }
-    let client = Client::new(Rules { idle_max: Some(SILENCE_MAX), ..Rules::for_cloud(own) });
-    let http = Connector(HttpClient::new(client.into_reqwest()));
+    Ok(Client::new(Rules { idle_max: Some(SILENCE_MAX), ..Rules::for_cloud(own) }))
+}
+
+fn build(
+    service: Service,
+    bucket: &str,
+    options: &Options,
+    http: Connector,
+) -> Result<(&'static str, Box<dyn ObjectStore>), String> {
     // A repeated conditional write would conflict with its own first attempt.
     let once = RetryConfig { max_retries: 0, ..RetryConfig::default() };
     let failed =
@@ -221,6 +257,9 @@ impl Objects for Cloud {
 
     fn delete<'a>(&'a self, key: &'a str) -> ObjectFuture<'a, ()> {
         Box::pin(async move {
+            if let Some(deleter) = &self.deleter {
+                return deleter.delete(&self.url, self.object(key)?.as_ref()).await;
+            }
             match self.store.delete(&self.object(key)?).await.map_err(|error| self.failed(&error)) {
                 Err(ObjectError::NotFound) => Ok(()),
                 outcome => outcome,

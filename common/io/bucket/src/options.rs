@@ -65,7 +65,20 @@ impl Options {
         self.0.get(name).map(String::as_str)
     }
 
-    pub(crate) fn has_any(&self, names: &[&str]) -> bool {
+    #[must_use]
+    pub fn without(mut self, names: &[&str]) -> Self {
+        self.0.retain(|name, _| !names.contains(&name.as_str()));
+        self
+    }
+
+    /// Returns true if the files of Amazon's tools may add keys and an address.
+    #[must_use]
+    pub fn has_profile(&self) -> bool {
+        self.has_any(&crate::profile::VARIABLES)
+    }
+
+    #[must_use]
+    pub fn has_any(&self, names: &[&str]) -> bool {
         names.iter().any(|name| self.0.contains_key(*name))
     }
 

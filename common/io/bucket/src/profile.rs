@@ -12,6 +12,7 @@ use std::{collections::BTreeMap, env, fs, io, path::PathBuf};
 const PROFILE: &str = "AWS_PROFILE";
 const CONFIG_FILE: &str = "AWS_CONFIG_FILE";
 const CREDENTIALS_FILE: &str = "AWS_SHARED_CREDENTIALS_FILE";
+pub const VARIABLES: [&str; 3] = [PROFILE, CONFIG_FILE, CREDENTIALS_FILE];
 
 /// Entries that give a profile another identity or address than its plain ones.
 const UNSUPPORTED: [&str; 6] =
@@ -34,7 +35,7 @@ pub enum ProfileError {
 
 /// Adds the values of the profile that the variables lack.
 pub fn complete(mut options: Options) -> Result<Options, ProfileError> {
-    if !options.has_any(&[PROFILE, CONFIG_FILE, CREDENTIALS_FILE]) {
+    if !options.has_profile() {
         return Ok(options);
     }
     let name = options.get(PROFILE).unwrap_or("default").to_owned();
