@@ -1,6 +1,6 @@
 //! The table of a Topic.
 
-use crate::{Condition, SecretRef};
+use crate::{Condition, Config, SecretRef};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -58,7 +58,19 @@ pub struct TableCatalog {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub warehouse: Option<String>,
-    /// Secret with the key token for a bearer token, or the key credential with id:secret for OAuth.
+    /// Namespace in the catalog. Default: klamm.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255))]
+    pub namespace: Option<String>,
+    /// Name of the table in the catalog. Default: that of the topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255))]
+    pub table_name: Option<String>,
+    /// Properties of Iceberg's clients, such as scope or rest.signing-name. Each becomes table.catalog.NAME.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub properties: Option<Config>,
+    /// Secret with the key token for a bearer token, the key credential with id:secret for OAuth, or properties that
+    /// begin with rest., s3., adls., gcs. or header., such as rest.secret-access-key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretRef>,
 }

@@ -21,8 +21,11 @@ pub const CLASS: &str = "klamm.TableSink";
 
 const COMPONENT: &str = "table";
 
-/// The keys that the Secret of a catalog can have. Each is the end of a setting's name.
+/// The logins that the Secret of a catalog can have. Each is the end of a setting's name.
 const CATALOG_KEYS: [&str; 2] = ["credential", "token"];
+
+/// Its keys with these prefixes are settings too. It may have others for other programs.
+const CATALOG_PREFIXES: [&str; 5] = ["rest.", "s3.", "adls.", "gcs.", "header."];
 
 /// Returns true for the class of tables, or its short name.
 #[must_use]
@@ -63,8 +66,16 @@ pub fn settings(topic: &Topic, table: &Table) -> Settings {
         ("table.takeover", table.takeover.clone()),
         ("table.catalog.url", catalog.map(|catalog| catalog.url.clone())),
         ("table.catalog.warehouse", catalog.and_then(|catalog| catalog.warehouse.clone())),
+        ("table.namespace", catalog.and_then(|catalog| catalog.namespace.clone())),
+        ("table.name", catalog.and_then(|catalog| catalog.table_name.clone())),
     ];
-    all.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+
+    let properties =
+        catalog.and_then(|catalog| catalog.properties.as_ref()).into_iter().flat_map(|all| &all.0);
+    let properties = properties.map(|(name, value)| {
+        (format!("table.catalog.{name}"), value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+    });
+    properties.chain(all.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)))).collect()
 }
 
 fn catalog_secret(topic: &Topic) -> Option<&String> {
@@ -139,8 +150,18 @@ fn keys<'a>(observed: &'a Observed, field: &str, secret: &str) -> Result<&'a BTr
 fn catalog_login(observed: &Observed, secret: &str) -> Result<Value, Refusal> {
     let field = "spec.table.catalog.secretRef";
     let found = keys(observed, field, secret)?;
-    let key = CATALOG_KEYS.into_iter().find(|key| found.contains(*key));
-    let key =
-        key.ok_or_else(|| unusable(field, secret, "has neither the key token nor the key credential"))?;
-    Ok(json!([{ "key": format!("table.catalog.{key}"), "secretKeyRef": { "name": secret, "key": key } }]))
+    let login = CATALOG_KEYS.into_iter().find(|key| found.contains(*key));
+    let properties = found.iter().filter(|key| CATALOG_PREFIXES.iter().any(|prefix| key.starts_with(prefix)));
+
+    let settings: Vec<Value> = login
+        .into_iter()
+        .chain(properties.map(String::as_str))
+        .map(|key| json!({ "key": format!("table.catalog.{key}"), "secretKeyRef": { "name": secret, "key": key } }))
+        .collect();
+    if settings.is_empty() {
+        let problem =
+            "has neither the key token nor the key credential, nor a property such as rest.access-key-id";
+        return Err(unusable(field, secret, problem));
+    }
+    Ok(settings.into())
 }

@@ -113,6 +113,31 @@ fn a_table_becomes_a_native_connector() {
 }
 
 #[test]
+fn the_properties_of_a_catalog_become_settings() {
+    let catalog = json!({
+        "url": "https://c", "namespace": "shop", "tableName": "all_sales", "secretRef": {"name": "aws"},
+        "properties": {"rest.sigv4-enabled": true, "rest.signing-name": "glue", "url": "https://other"},
+    });
+    let mut observed = observed(vec![topic("shop", "sales", json!({"catalog": catalog}))]);
+    let keys = ["README", "rest.access-key-id", "rest.secret-access-key"];
+    observed.secrets.insert("aws".into(), Ok(keys.map(String::from).into()));
+    converge(&mut observed);
+
+    let spec = json!(observed.connectors.unwrap()[NAME].spec);
+    for (name, value) in [
+        ("table.catalog.url", "https://c"),
+        ("table.catalog.rest.sigv4-enabled", "true"),
+        ("table.catalog.rest.signing-name", "glue"),
+        ("table.namespace", "shop"),
+        ("table.name", "all_sales"),
+    ] {
+        assert_eq!(spec["config"][name], value);
+    }
+    let secrets: Vec<_> = spec["secretConfig"].as_array().unwrap().iter().map(|one| &one["key"]).collect();
+    assert_eq!(secrets, ["table.catalog.rest.access-key-id", "table.catalog.rest.secret-access-key"]);
+}
+
+#[test]
 fn each_topic_has_its_own_valid_name() {
     let long = "a".repeat(249);
     let names =
