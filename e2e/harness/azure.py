@@ -21,9 +21,9 @@ def install_package(folder: Path) -> None:
     install.fetch("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefix", folder)
 
 
-def signature() -> str:
+def signature(rights: str = "rwlc") -> str:
     """The query of a shared access signature for the whole account."""
-    fields = {"sp": "rwlc", "ss": "b", "srt": "sco", "st": "", "se": "2999-01-01T00:00:00Z", "sip": "", "spr": ""}
+    fields = {"sp": rights, "ss": "b", "srt": "sco", "st": "", "se": "2999-01-01T00:00:00Z", "sip": "", "spr": ""}
     fields["sv"] = "2019-12-12"
     signed = "\n".join([ACCOUNT, *fields.values(), ""])
     fields["sig"] = base64.b64encode(hmac.digest(KEY, signed.encode(), "sha256")).decode()

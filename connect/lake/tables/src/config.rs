@@ -1,6 +1,7 @@
 //! The settings of the connector, and the tables that they name.
 
 use crate::{
+    catalog::settings::{self as catalog, has_catalog},
     error::{Failure, Result},
     formats::{
         Format,
@@ -10,6 +11,7 @@ use crate::{
     },
     partitions::{self, Term},
     rows::Dialect,
+    storage::{Grant, Own, Storage},
     store::Store,
     table::Table,
     writer::{Opener, refuse_main_table},
@@ -96,22 +98,23 @@ const MAINTENANCE: Key = Key::new(
     "true",
     "Merges small files, and deletes old versions.",
 );
-pub const CATALOG: Key = Key::optional("table.catalog.url", Type::String, "An Iceberg REST catalog.");
-const WAREHOUSE: Key =
-    Key::optional("table.catalog.warehouse", Type::String, "The warehouse in the catalog.");
-const TOKEN: Key = Key::optional("table.catalog.token", Type::Password, "A bearer token for the catalog.");
-const CREDENTIAL: Key =
-    Key::optional("table.catalog.credential", Type::Password, "`id:secret` for the catalog's OAuth.");
-const SCOPE: Key = Key::new("table.catalog.scope", Type::String, "catalog", "The scope for OAuth.");
-const TOKEN_URL: Key =
-    Key::optional("table.catalog.token.url", Type::String, "The OAuth server, if not the catalog.");
+pub const CATALOG: Key = catalog::URL;
 pub const REGISTRY: Key = Key::optional(
     "schema.registry.url",
     Type::String,
     "The registry of the records that have the id of a schema.",
 );
 
-pub const KEYS: &[Key] = &[
+/// Those of the table, and then those of its catalog.
+pub const KEYS: &[Key] = &{
+    let mut keys = [BUCKET; TABLE_KEYS.len() + catalog::KEYS.len()];
+    let (of_table, of_catalog) = keys.split_at_mut(TABLE_KEYS.len());
+    of_table.copy_from_slice(TABLE_KEYS);
+    of_catalog.copy_from_slice(catalog::KEYS);
+    keys
+};
+
+const TABLE_KEYS: &[Key] = &[
     BUCKET,
     BUCKET_CREDENTIALS,
     SOURCE,
@@ -127,19 +130,13 @@ pub const KEYS: &[Key] = &[
     COMMIT_INTERVAL,
     RETENTION,
     MAINTENANCE,
-    CATALOG,
-    WAREHOUSE,
-    TOKEN,
-    CREDENTIAL,
-    SCOPE,
-    TOKEN_URL,
     REGISTRY,
 ];
 
 #[derive(Clone)]
 pub enum Home {
     Bucket(Arc<dyn Objects>),
-    Catalog(Box<RestSettings>, Options),
+    Catalog(Box<RestSettings>),
 }
 
 #[derive(Clone)]
@@ -149,6 +146,8 @@ pub struct Config {
     pub namespace: String,
     pub dialect: Dialect,
     pub home: Home,
+    /// Opens the files that a table in a bucket has outside of its folder.
+    storage: Option<Arc<Storage>>,
     /// The URL of the source of a restore, and the folder with its keys.
     source: Option<(String, Option<String>)>,
     /// The tables may have been written at another URL.
@@ -180,24 +179,21 @@ fn dialect(settings: &Settings) -> Dialect {
 
 /// Reports what the settings alone show.
 pub fn check(settings: &Settings) -> Vec<Problem> {
-    let (dialect, catalog) = (dialect(settings), given(settings, &CATALOG));
+    let (dialect, catalog) = (dialect(settings), has_catalog(settings));
     let is_name = |name: &str| {
         name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
             && !name.chars().all(|c| c == '.')
     };
-    let is_http =
-        |url: &str| klamm_http::client::Url::parse(url).is_ok_and(|url| url.scheme().starts_with("http"));
     let name_rule = "may have only letters, digits, `.`, `_` and `-`";
     let rules = [
         (settings.list(&TOPICS).len() != 1, TOPICS, "must name one topic: each table has its own connector"),
         (
-            catalog.is_none() && given(settings, &BUCKET).is_none(),
+            !catalog && given(settings, &BUCKET).is_none(),
             BUCKET,
             "is missing. A table needs a bucket, a folder or a catalog.",
         ),
         (dialect == Dialect::Hudi && settings.choice(&MODE) == "changes", MODE, "cannot be changes for Hudi"),
-        (catalog.is_some() && dialect != Dialect::Iceberg, CATALOG, "is only for Iceberg"),
-        (catalog.is_some_and(|url| !is_http(&url)), CATALOG, "must begin with http:// or https://"),
+        (catalog && dialect != Dialect::Iceberg, CATALOG, "is only for Iceberg"),
         (dialect == Dialect::Hudi && settings.choice(&MODE) == "upsert", MODE, "cannot be upsert for Hudi"),
         (
             dialect != Dialect::Delta && settings.flag(&DELETION_VECTORS),
@@ -209,36 +205,39 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
     ];
     let broken =
         rules.into_iter().filter(|rule| rule.0).map(|(_, key, message)| Problem::error(key.name, message));
+    let broken = broken.chain(RestSettings::new(settings, Options::default()).err());
     let terms = partitions::parse(settings.text(&PARTITION_BY), dialect);
     broken.chain(terms.err().map(|message| Problem::error(PARTITION_BY.name, message))).collect()
 }
 
-fn home(settings: &Settings) -> Result<Home, Problem> {
+fn variables(settings: &Settings) -> Result<Options, Problem> {
     let mut options = Options::from_environment();
     if let Some(folder) = given(settings, &BUCKET_CREDENTIALS) {
         options = options
             .with_folder(Path::new(&folder))
             .map_err(|cause| Problem::error(BUCKET_CREDENTIALS.name, cause))?;
     }
-    let Some(url) = given(settings, &CATALOG) else {
-        let opened = klamm_bucket::open(settings.text(&BUCKET), &options);
-        return opened.map(Home::Bucket).map_err(|cause| Problem::error(BUCKET.name, cause));
-    };
-    let rest = RestSettings {
-        url: url.parse().map_err(|_| Problem::error(CATALOG.name, "is not a URL"))?,
-        warehouse: given(settings, &WAREHOUSE),
-        token: given(settings, &TOKEN),
-        credential: given(settings, &CREDENTIAL),
-        scope: settings.text(&SCOPE).to_owned(),
-        token_url: given(settings, &TOKEN_URL),
-    };
-    Ok(Home::Catalog(Box::new(rest), options))
+    Ok(options)
+}
+
+fn home(settings: &Settings, variables: &Options) -> Result<Home, Problem> {
+    if let Some(rest) = RestSettings::new(settings, variables.clone())? {
+        return Ok(Home::Catalog(Box::new(rest)));
+    }
+    let opened = klamm_bucket::open(settings.text(&BUCKET), variables);
+    opened.map(Home::Bucket).map_err(|cause| Problem::error(BUCKET.name, cause))
+}
+
+fn storage(variables: Options) -> Option<Arc<Storage>> {
+    Some(Arc::new(Storage::new(Own { variables, ..Own::default() }, Grant::default())))
 }
 
 impl Config {
     pub fn new(settings: &Settings) -> Result<Self, Problem> {
         check(settings).into_iter().next().map_or(Ok(()), Err)?;
-        Self::at(settings, home(settings)?)
+        let variables = variables(settings)?;
+        let config = Self::at(settings, home(settings, &variables)?)?;
+        Ok(Self { storage: storage(variables), ..config })
     }
 
     pub fn at(settings: &Settings, home: Home) -> Result<Self, Problem> {
@@ -250,6 +249,7 @@ impl Config {
             namespace: settings.text(&NAMESPACE).to_owned(),
             dialect,
             home,
+            storage: None,
             source: given(settings, &SOURCE).map(|url| (url, given(settings, &SOURCE_CREDENTIALS))),
             may_be_moved: false,
             terms: terms.map_err(|message| Problem::error(PARTITION_BY.name, message))?,
@@ -283,7 +283,7 @@ impl Config {
             options = options.with_folder(Path::new(folder)).map_err(Failure::Restart)?;
         }
         let home = Home::Bucket(klamm_bucket::open(url, &options).map_err(Failure::Fatal)?);
-        Ok(Some(Self { home, source: None, may_be_moved: true, ..self.clone() }))
+        Ok(Some(Self { home, storage: storage(options), source: None, may_be_moved: true, ..self.clone() }))
     }
 
     pub fn errors_name(&self) -> String {
@@ -293,7 +293,11 @@ impl Config {
     /// `None` if the table is in a catalog.
     pub fn store(&self, name: &str) -> Option<Store> {
         let Home::Bucket(objects) = &self.home else { return None };
-        Some(Store::new(objects.clone(), &format!("tables/{name}/")).moved(self.may_be_moved))
+        Some(
+            Store::new(objects.clone(), &format!("tables/{name}/"))
+                .moved(self.may_be_moved)
+                .with_storage(self.storage.clone()),
+        )
     }
 
     /// Returns `None` for an Iceberg table that does not exist, unless `creates` is true.
@@ -304,7 +308,7 @@ impl Config {
             }
             (_, Some(store), Dialect::Hudi) => return Ok(Some(Box::new(Hudi::new(store, name)?))),
             (_, Some(store), Dialect::Iceberg) => Box::new(Folder(store)),
-            (Home::Catalog(rest, _), ..) => Box::new(Rest::connect(rest, &self.namespace, name).await?),
+            (Home::Catalog(rest), ..) => Box::new(Rest::connect(rest, &self.namespace, name).await?),
             (Home::Bucket(_), None, _) => return Ok(None),
         };
         let mut loaded = catalog.load(None).await?;
@@ -313,16 +317,8 @@ impl Config {
             loaded = catalog.load(None).await?;
         }
         let Some(loaded) = loaded else { return Ok(None) };
-        let store = match &self.home {
-            Home::Bucket(_) => self.store(name),
-            Home::Catalog(_, options) => Some(Store::new(
-                klamm_bucket::open(loaded.metadata.location(), options).map_err(Failure::Fatal)?,
-                "",
-            )),
-        };
-        let open =
-            |store| Ok(Box::new(Iceberg::new(catalog, loaded, store, self.retention_ms)?) as Box<dyn Format>);
-        store.map(open).transpose()
+        let store = catalog.store(&loaded).await?;
+        Ok(Some(Box::new(Iceberg::new(catalog, loaded, store, self.retention_ms)?)))
     }
 
     /// Two formats in one folder would delete each other's files.

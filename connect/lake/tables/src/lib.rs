@@ -1,5 +1,6 @@
 //! Topics as Iceberg, Delta and Hudi tables. docs/internals/tables.md explains the protocol.
 
+mod catalog;
 mod changes;
 mod config;
 mod error;
@@ -15,6 +16,7 @@ mod replay;
 mod restore;
 mod routes;
 mod rows;
+mod storage;
 mod store;
 mod sweep;
 mod table;

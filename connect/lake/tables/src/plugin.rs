@@ -12,7 +12,15 @@ pub const ABOUT: About = About {
     classes: &["klamm.TableSink"],
     direction: Direction::Sink,
     keys: config::KEYS,
-    prefixes: &["schema.registry.", "basic.auth.", "bearer.auth."],
+    prefixes: &[
+        "schema.registry.",
+        "basic.auth.",
+        "bearer.auth.",
+        "table.catalog.header.",
+        "table.catalog.table-default.",
+        "table.catalog.adls.sas-token.",
+        "table.catalog.adls.connection-string.",
+    ],
     takes_bytes: true,
     reads_committed: true,
 };

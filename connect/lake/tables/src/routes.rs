@@ -23,7 +23,9 @@ const ENDPOINTS: [&str; 6] = [
     "HEAD /v1/{prefix}/namespaces/{namespace}/tables/{table}",
 ];
 
+/// The segments after the last `?` are the parameters of the query.
 pub async fn get(path: &[&str], connectors: &[(Settings, Context)]) -> Option<Reply> {
+    let (path, query) = path.split_at(path.iter().rposition(|segment| *segment == "?").unwrap_or(path.len()));
     Some(match path {
         ["tables", connector] => {
             let error = |status: u16, message: String| Reply {
@@ -41,7 +43,7 @@ pub async fn get(path: &[&str], connectors: &[(Settings, Context)]) -> Option<Re
             let configs: Vec<Config> = configs.filter(|config| config.dialect == Dialect::Iceberg).collect();
             let unavailable =
                 |failure: Failure| refusal(503, "ServiceUnavailableException", &failure.to_string());
-            catalog(path, &configs).await.unwrap_or_else(unavailable)
+            catalog(path, query, &configs).await.unwrap_or_else(unavailable)
         }
         _ => return None,
     })
@@ -89,12 +91,17 @@ async fn tables(configs: &[Config], namespace: &str, wanted: Option<&str>) -> Re
     Ok(tables)
 }
 
-async fn catalog(path: &[&str], configs: &[Config]) -> Result<Reply> {
+async fn catalog(path: &[&str], query: &[&str], configs: &[Config]) -> Result<Reply> {
     let served = configs.iter().filter(|config| config.store(&config.name).is_some());
     let namespaces: BTreeSet<&str> = served.map(|config| config.namespace.as_str()).collect();
+    let parent = query.iter().find_map(|parameter| parameter.strip_prefix("parent=")).unwrap_or_default();
     let body = match *path {
         ["config"] => json!({"defaults": {}, "overrides": {}, "endpoints": ENDPOINTS}),
-        ["namespaces"] => json!({"namespaces": namespaces.iter().map(|name| [name]).collect::<Vec<_>>()}),
+        // Each namespace has one level, also if its name has a dot.
+        ["namespaces"] if namespaces.contains(parent) => json!({"namespaces": []}),
+        ["namespaces"] if parent.is_empty() => {
+            json!({"namespaces": namespaces.iter().map(|name| [name]).collect::<Vec<_>>()})
+        }
         ["namespaces", namespace, "tables", table] => {
             match tables(configs, namespace, Some(table)).await?.pop() {
                 Some((_, loaded)) => {

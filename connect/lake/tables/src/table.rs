@@ -277,7 +277,7 @@ impl Table {
         if let Some(rows) = rows {
             output.write(&fill(rows)?).await?;
         }
-        let key = format!("{}{}.parquet", self.format.folder(), self.format.mark().new_uuid());
+        let key = store.place(format!("{}{}.parquet", self.format.folder(), self.format.mark().new_uuid()));
         let file = output.store(store, key, partition, DataContentType::Data).await?;
         Ok(file.map(|file| NewFile { replaces: sources.first().map(|source| source.name.clone()), ..file }))
     }
@@ -290,7 +290,9 @@ impl Table {
             return Ok(());
         }
         let mut partitions: HashMap<&Partition, Vec<&Arc<File>>> = HashMap::new();
-        state.files.iter().for_each(|file| partitions.entry(&file.partition).or_default().push(file));
+        for file in state.files.iter().filter(|file| self.format.store().has(&file.key)) {
+            partitions.entry(&file.partition).or_default().push(file);
+        }
         let work = Work { schema: &state.schema, retyped: &BTreeMap::new() };
         let (mut added, mut removed) = (Vec::new(), Vec::new());
         for (partition, files) in partitions {

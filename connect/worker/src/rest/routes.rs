@@ -77,7 +77,11 @@ fn task_status(worker: &Worker, request: &Request) -> Answer {
     reply(200, to::job_status(worker, &to::task(worker, &request.name, &request.task)?))
 }
 
+/// The query follows the path, as the segment `?` and one segment `name=value` for each parameter.
 async fn ask_plugins(worker: &Worker, request: &Request) -> Answer {
-    let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
+    let query: Vec<String> = request.query.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let mut path: Vec<&str> = request.path.iter().map(String::as_str).collect();
+    path.push("?");
+    path.extend(query.iter().map(String::as_str));
     plugins::get(worker, &path).await.ok_or_else(no_route)
 }

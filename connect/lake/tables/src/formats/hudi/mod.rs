@@ -33,6 +33,7 @@ pub struct Hudi {
     entry: Option<Entry>,
     /// The keys in `.hoodie`.
     listed: BTreeSet<String>,
+    has_checked_properties: bool,
     state: State,
 }
 
@@ -54,6 +55,9 @@ struct Slice {
     group: String,
     instant: String,
     partition: Vec<(String, Option<String>)>,
+    /// Hudi reads each `%XX` in a folder as one character. Groups of earlier versions also escape the bytes of UTF-8.
+    #[serde(default)]
+    escapes_only_ascii: bool,
     bytes: u64,
     rows: u64,
     /// Only in the commit that has written it.
@@ -79,6 +83,7 @@ impl Hudi {
             name: name.to_owned(),
             entry: None,
             listed: BTreeSet::new(),
+            has_checked_properties: false,
             state: State::absent()?,
         })
     }
@@ -146,6 +151,12 @@ impl Format for Hudi {
     }
 
     async fn settle(&mut self) -> Result<()> {
+        if self.entry.is_some() && !self.has_checked_properties && self.listed.contains(timeline::PROPERTIES)
+        {
+            timeline::complete_properties(&self.store).await?;
+            self.has_checked_properties = true;
+        }
+
         let own = self
             .entry
             .as_ref()
@@ -195,6 +206,7 @@ impl Format for Hudi {
                 group: new.replaces.clone().unwrap_or_else(|| format!("{}-0", marked_uuid())),
                 instant: timeline::instant(time_ms)?,
                 partition: new.file.partition.texts.clone(),
+                escapes_only_ascii: previous.as_ref().is_none_or(|slice| slice.escapes_only_ascii),
                 bytes: new.file.bytes,
                 rows: new.file.rows,
                 staged: Some(Staged {

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const STEPS: [&str; 3] = ["commit.requested", "inflight", "commit"];
-const PROPERTIES: &str = ".hoodie/hoodie.properties";
+pub const PROPERTIES: &str = ".hoodie/hoodie.properties";
+const CHECKSUM: &str = "hoodie.table.checksum";
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 /// File systems allow 255 bytes in the name of a folder. The files have the whole value.
 const LONGEST_FOLDER: usize = 250;
@@ -24,9 +25,7 @@ impl Slice {
             let text =
                 text.as_deref().filter(|text| !text.is_empty()).unwrap_or("__HIVE_DEFAULT_PARTITION__");
             let mut folder = format!("{name}=");
-            for escaped in
-                text.chars().map(|c| utf8_percent_encode(c.encode_utf8(&mut [0; 4]), ESCAPED).to_string())
-            {
+            for escaped in text.chars().map(|c| self.escape(c)) {
                 if folder.len() + escaped.len() > LONGEST_FOLDER {
                     break;
                 }
@@ -35,6 +34,13 @@ impl Slice {
             folder + "/"
         };
         self.partition.iter().map(part).collect()
+    }
+
+    fn escape(&self, c: char) -> String {
+        if self.escapes_only_ascii && !c.is_ascii() {
+            return c.to_string();
+        }
+        utf8_percent_encode(c.encode_utf8(&mut [0; 4]), ESCAPED).to_string()
     }
 
     pub fn key(&self) -> String {
@@ -88,12 +94,33 @@ pub async fn publish(store: &Store, name: &str, entry: &Entry, listed: &BTreeSet
     Ok(())
 }
 
+/// Adds the checksum that earlier versions left out. Hudi's own programs write it with each change of the file.
+pub async fn complete_properties(store: &Store) -> Result<()> {
+    let bytes = store.get(PROPERTIES).await?;
+    let text = String::from_utf8_lossy(&bytes);
+    if value(&text, CHECKSUM).is_some() {
+        return Ok(());
+    }
+    store.put(PROPERTIES, [bytes.trim_ascii_end(), b"\n", checksum(&text).as_bytes()].concat()).await
+}
+
+fn value<'a>(properties: &'a str, name: &str) -> Option<&'a str> {
+    properties.lines().find_map(|line| Some(line.strip_prefix(name)?.trim().strip_prefix('=')?.trim()))
+}
+
+/// The last line of the properties, by which Hudi knows that they are whole: the CRC-32 of `DATABASE.TABLE`.
+fn checksum(properties: &str) -> String {
+    let names =
+        ["hoodie.database.name", "hoodie.table.name"].map(|name| value(properties, name).unwrap_or_default());
+    format!("{CHECKSUM}={}\n", crc32fast::hash(names.join(".").as_bytes()))
+}
+
 fn properties(name: &str, partition_columns: &[String]) -> String {
     let (generator, partitions) = match partition_columns {
         [] => ("NonpartitionedKeyGenerator", String::new()),
         columns => ("ComplexKeyGenerator", format!("hoodie.table.partition.fields={}\n", columns.join(","))),
     };
-    format!(
+    let text = format!(
         "hoodie.table.name={name}\n\
          hoodie.table.type=COPY_ON_WRITE\n\
          hoodie.table.version=6\n\
@@ -107,7 +134,8 @@ fn properties(name: &str, partition_columns: &[String]) -> String {
          hoodie.datasource.write.partitionpath.urlencode=true\n\
          hoodie.table.keygenerator.class=org.apache.hudi.keygen.{generator}\n\
          {partitions}"
-    )
+    );
+    format!("{text}{}", checksum(&text))
 }
 
 fn record(name: &str, fields: &[NestedFieldRef]) -> Value {

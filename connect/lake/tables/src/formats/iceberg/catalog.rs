@@ -26,6 +26,9 @@ pub trait Catalog: Send + Sync {
     /// It may return `known` if that is current.
     async fn load(&self, known: Option<&Loaded>) -> Result<Option<Loaded>>;
 
+    /// Opens the files of the table.
+    async fn store(&self, loaded: &Loaded) -> Result<Store>;
+
     /// Does nothing if the table exists. It has only the columns of each table and no partitions, because a catalog
     /// assigns new ids to the first columns.
     async fn create(&self) -> Result<()>;
@@ -79,6 +82,10 @@ impl Catalog for Folder {
         }
         let metadata = serde_json::from_slice(&self.0.get(&key(version)).await?)?;
         Loaded::new(version, self.0.url(&key(version)), metadata).map(Some)
+    }
+
+    async fn store(&self, _: &Loaded) -> Result<Store> {
+        Ok(self.0.clone())
     }
 
     async fn create(&self) -> Result<()> {

@@ -93,7 +93,7 @@ async fn write_deletes(
                 .await?;
         }
     }
-    let key = format!("data/{}-deletes.parquet", mark.new_uuid());
+    let key = store.place(format!("data/{}-deletes.parquet", mark.new_uuid()));
     output.store(store, key, partition, DataContentType::PositionDeletes).await
 }
 
@@ -332,7 +332,7 @@ async fn write_manifest(
         }
     }
     let manifest = writer.write_manifest_file().await?;
-    let key = format!("metadata/{}-m0.avro", super::mark(metadata).new_uuid());
+    let key = store.place(format!("metadata/{}-m0.avro", super::mark(metadata).new_uuid()));
     store.put(&key, memory.new_input("memory:/manifest")?.read().await?).await?;
     Ok(ManifestFile { manifest_path: store.url(&key), ..manifest })
 }

@@ -71,7 +71,7 @@ impl Iceberg {
         summary.insert(progress::NAME.to_owned(), change.progress.commit.to_string());
 
         let progress = serde_json::to_string(&change.progress.encode())?;
-        let key = format!("metadata/snap-{}.avro", self.mark().new_uuid());
+        let key = self.store.place(format!("metadata/snap-{}.avro", self.mark().new_uuid()));
         self.store.put(&key, progress::add_to_list(&list, &progress)?).await?;
 
         let snapshot = Snapshot::builder()
@@ -138,6 +138,7 @@ impl Format for Iceberg {
         if loaded.metadata.uuid() != self.loaded.metadata.uuid() {
             return Err(gone());
         }
+        self.store.follow(&loaded.metadata)?;
         if loaded.metadata.format_version() != FormatVersion::V2 {
             return Err(Failure::Fatal(format!(
                 "{} is not an Iceberg table of version 2",
