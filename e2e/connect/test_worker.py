@@ -153,6 +153,23 @@ def test_errors_retry_timeout_ends_the_wait_for_a_registry(tmp_path, cluster):
     assert len(cluster.consume("dead")) == 1
 
 
+def test_an_outage_of_the_registry_skips_no_record(tmp_path, cluster):
+    [port] = ports(1)
+    cluster.create_topic("lines")
+    cluster.produce("lines", [b"\0\0\0\0\1a"])
+    more = {"value.converter": "AvroConverter", "value.converter.schema.registry.url": f"http://127.0.0.1:{port}"}
+    more |= {"errors.retry.timeout": 1, "errors.tolerance": "all"}
+    worker = Worker(tmp_path, cluster, [sink(tmp_path / "out.txt", **more)]).start()
+
+    def retries():
+        lines = worker.call("GET", "/metrics")[1].splitlines()
+        return sum(float(line.split()[-1]) for line in lines if "total_retries{" in line)
+
+    eventually("the task outlasts the timeout", lambda: retries() >= 4)
+    assert "registry" in await_states(worker, "out", "RUNNING", "RUNNING")["tasks"][0]["trace"]
+    assert "a bad record is skipped" not in worker.output()
+
+
 def test_no_field_or_setting_is_dropped_in_silence(tmp_path, cluster):
     worker = Worker(tmp_path, cluster, settings={"admin.listeners": "", "rest.port": 1}).start()
     assert "rest.port: is unknown" in worker.output()

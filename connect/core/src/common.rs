@@ -48,7 +48,7 @@ pub const RETRY_TIMEOUT: Setting<Duration> = Key::new(
     "errors.retry.timeout",
     Type::Long(-1, i64::MAX),
     "0",
-    "The milliseconds after which a record is bad if its converter meets an outage. 0 and -1 set no limit.",
+    "The milliseconds after which a converter's outage fails the task. 0, -1 and errors.tolerance=all set no limit.",
 )
 .typed();
 pub const RETRY_DELAY_MAX: Setting<Duration> = Key::new(

@@ -35,14 +35,16 @@ pub const GROUP: Policy = Policy { awaited: "the consumer group", ..BROKERS };
 
 impl Policy {
     /// Kafka makes one attempt if the timeout is 0, its default. Ours waits, so that an outage skips no records.
+    /// For the same reason a task that skips bad records has no limit.
     pub fn of_converters(connector: &Settings) -> Self {
         let limit = connector.read(&common::RETRY_TIMEOUT);
+        let skips = connector.read(&common::TOLERANCE) == common::Tolerance::All;
         let pause_max = connector.read(&common::RETRY_DELAY_MAX).clamp(FIRST_PAUSE, PAUSE_MAX);
 
         Self {
             awaited: "a converter's registry",
             backoff: Backoff::new(FIRST_PAUSE, pause_max),
-            limit: if limit.is_zero() { Duration::MAX } else { limit },
+            limit: if limit.is_zero() || skips { Duration::MAX } else { limit },
             ..BROKERS
         }
     }
