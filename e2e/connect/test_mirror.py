@@ -1,5 +1,6 @@
 """The connectors of MirrorMaker 2. The long tests read from Apache Kafka."""
 
+import signal
 import struct
 import subprocess
 
@@ -96,6 +97,34 @@ def test_topics_and_groups_are_copied(tmp_path, cluster, kind):
     wait_for_copy(source, cluster, "orders", "old.orders")
     wait_for_copy(source, cluster, "orders2", "old.orders2")
     assert eventually("a heartbeat", lambda: cluster.consume("heartbeats"))[0].key() == b"\0\3old\0\3new"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_topic_that_is_created_again_is_copied_whole(tmp_path, cluster, restarts):
+    def copied():
+        return b"".join(record.value() for record in cluster.consume("old.orders"))
+
+    cluster.create_topic("orders")
+    cluster.produce("orders", list("ab"))
+    worker = Worker(tmp_path, cluster, connectors(cluster.bootstrap)[:1]).start()
+    wait_for_copy(cluster, cluster, "orders", "old.orders")
+
+    if restarts:
+        assert worker.stop() == 0
+    else:
+        worker.signal(signal.SIGSTOP)
+    admin = cluster.admin()
+    admin.delete_topics(["orders"])["orders"].result()
+    cluster.create_topic("orders")
+    cluster.produce("orders", list("vwxyz"))
+    if restarts:
+        worker.start()
+    else:
+        worker.signal(signal.SIGCONT)
+
+    eventually("the last record arrives", lambda: copied().endswith(b"z"))
+    assert copied() == b"abvwxyz"
 
 
 @pytest.mark.long

@@ -10,17 +10,24 @@ use klamm_client::Position as Start;
 use klamm_connect_api::{Context, Error, Position, Result, SourceRecord, SourceTask, async_trait};
 use klamm_connect_core::{Header, Properties, Record, Settings};
 use klamm_protocol::ErrorCode;
-use klamm_sdk::{Fetched, PartitionKey, Reader, ReaderSettings};
-use klamm_types::{Offset, PartitionIndex};
+use klamm_sdk::{Cluster, Fetched, PartitionKey, Reader, ReaderSettings};
+use klamm_types::{Offset, PartitionIndex, TopicId};
 use serde_json::json;
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
+    time::Duration,
 };
+use tokio::time::Instant;
 
 /// A poll ends with the record that reaches one of these. A fetch can unpack to hundreds of times its size.
 const POLL_RECORDS: usize = 8192;
 const POLL_BYTES: usize = 4 << 20;
+
+/// The entry of an offset with the id of its topic. MirrorMaker ignores it, and writes its own offsets without it.
+const TOPIC_ID: &str = "klamm_topic_id";
+/// The time between two comparisons of the ids, while a partition cannot be read.
+const ID_INTERVAL: Duration = Duration::from_secs(1);
 
 /// As `topic-0,topic-1`.
 const ASSIGNED: &str = "task.assigned.partitions";
@@ -46,6 +53,8 @@ fn assigned(settings: &Settings) -> Vec<PartitionKey> {
 struct Route {
     remote: Arc<str>,
     position: Arc<Position>,
+    /// The topic to which the reader's offset belongs. Zero if that is unknown.
+    id: TopicId,
 }
 
 /// The part of a fetch that no poll has returned yet. It is unpacked one batch at a time.
@@ -68,7 +77,10 @@ impl Rest {
 }
 
 pub struct Task {
+    source: Cluster,
     reader: Reader,
+    /// `None` before the first poll.
+    compared_at: Option<Instant>,
     rest: Option<Rest>,
     routes: BTreeMap<PartitionKey, Route>,
     syncs: Option<Writer>,
@@ -94,15 +106,22 @@ impl Task {
         let (mut reader, mut routes, mut new) = (Reader::new(&source, reading), BTreeMap::new(), Vec::new());
         for key in assigned(settings) {
             let position = position(json!({"cluster": names.source, "partition": key.1.0, "topic": &*key.0}));
+            let stored = context.offsets.get(&position).await?;
+            let id = stored.as_ref().and_then(|stored| stored.get(TOPIC_ID)?.as_str());
+            let id = TopicId(id.unwrap_or_default().parse().unwrap_or_default());
+            if !id.0.is_zero() {
+                reader.pin(key.0.clone(), id);
+            }
+
             // The stored offset is that of the last record that was copied.
-            match context.offsets.get(&position).await?.and_then(|stored| stored.get("offset")?.as_i64()) {
+            match stored.and_then(|stored| stored.get("offset")?.as_i64()) {
                 Some(last @ 0..) => reader.assign(key.clone(), Offset(last.saturating_add(1)), None),
                 _ if has("auto.offset.reset", "latest") => new.push(key.clone()),
                 _ => reader.assign(key.clone(), Offset(0), None),
             }
             routes.insert(
                 key.clone(),
-                Route { remote: (*names.remote(&key.0)).into(), position: Arc::new(position) },
+                Route { remote: (*names.remote(&key.0)).into(), position: Arc::new(position), id },
             );
         }
         if !new.is_empty() {
@@ -113,12 +132,44 @@ impl Task {
         let syncs = settings
             .flag(&keys::SYNCS)
             .then(|| Writer::new(syncs, names.syncs(), settings.number(&keys::LAG)));
-        Ok(Self { reader, rest: None, routes, syncs, unwritten: VecDeque::new(), obstacle: None })
+        Ok(Self {
+            source,
+            reader,
+            compared_at: None,
+            rest: None,
+            routes,
+            syncs,
+            unwritten: VecDeque::new(),
+            obstacle: None,
+        })
+    }
+
+    /// Binds the reader to the present topics, and reads each that was created again from its beginning.
+    async fn compare_ids(&mut self) -> Result<()> {
+        let mut names: Vec<_> = self.routes.keys().map(|key| key.0.clone()).collect();
+        names.dedup();
+        let metadata = self.source.metadata(Some(names.as_slice())).await.map_err(failed)?;
+        let ids: BTreeMap<_, _> =
+            metadata.topics.iter().map(|topic| (topic.name.clone(), topic.id)).collect();
+
+        for (key, route) in &mut self.routes {
+            let Some(&id) = ids.get(&key.0) else { continue };
+            if id != route.id && !id.0.is_zero() && !route.id.0.is_zero() {
+                let (topic, index) = key;
+                tracing::warn!(%topic, partition = index.0, "the topic was created again");
+                self.reader.assign(key.clone(), Offset(0), None);
+            }
+            route.id = id;
+            self.reader.pin(key.0.clone(), id);
+        }
+        self.compared_at = Some(Instant::now());
+        Ok(())
     }
 
     fn records(&mut self, mut rest: Rest) -> Result<Vec<SourceRecord>> {
         let partition = rest.partition.clone();
         let Some(route) = self.routes.get(&partition) else { return Ok(Vec::new()) };
+        let id = route.id.to_string();
 
         let mut records = Vec::new();
         let mut offsets = Vec::new();
@@ -140,7 +191,7 @@ impl Task {
                 value: data(record.value),
                 headers: headers.collect(),
             };
-            let offset = Some(position(json!({"offset": record.offset.0})));
+            let offset = Some(position(json!({"offset": record.offset.0, TOPIC_ID: id})));
             records.push(SourceRecord { record: copy, partition: route.position.clone(), offset });
             offsets.push(record.offset.0);
 
@@ -179,6 +230,11 @@ impl SourceTask for Task {
             tokio::time::sleep(ReaderSettings::default().wait).await;
         }
 
+        // The fetches name the ids, so those for a topic that was created again fail.
+        if self.compared_at.is_none_or(|at| at.elapsed() >= ID_INTERVAL && self.reader.is_failing()) {
+            self.compare_ids().await?;
+        }
+
         let fetched = self.reader.next().await;
         let error = fetched.as_ref().err().map(ToString::to_string);
         self.obstacle = error.or(self.obstacle.take()).filter(|_| self.reader.is_failing());
@@ -186,7 +242,14 @@ impl SourceTask for Task {
             Ok(Some(fetched)) => self.records(Rest::of(fetched)),
             Ok(None) => Ok(Vec::new()),
             // A deleted topic must not hold up the others until the next search for topics.
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(Vec::new()),
+            Err(error)
+                if matches!(
+                    error.code(),
+                    Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
+                ) =>
+            {
+                Ok(Vec::new())
+            }
             Err(error) => Err(failed(error)),
         }
     }
