@@ -7,6 +7,7 @@ import decimal
 import ipaddress
 import itertools
 import json
+import signal
 import ssl
 import threading
 import time
@@ -159,6 +160,25 @@ def test_the_records_of_a_new_topic_are_no_repetitions(tmp_path, cluster, opense
 
     assert sorted(document["n"] for document in documents(opensearch, "logs-d-again").values()) == [1, 2, 3]
     assert [record.value() for record in cluster.consume("dead")] == [b'{"n": 3}'] * 2
+
+
+@pytest.mark.long
+def test_a_new_topic_that_has_passed_the_old_versions_loses_no_record(tmp_path, cluster, opensearch):
+    cluster.create_topic("grown")
+    cluster.produce("grown", keyed((key, {"n": 1}) for key in "ab"))
+    worker = Worker(tmp_path, cluster, [sink(opensearch.url, "grown", PLAIN_JSON | DEAD_LETTERS)]).start()
+    eventually("the old topic is written", lambda: committed(cluster, "grown") == 2)
+
+    worker.signal(signal.SIGSTOP)
+    admin = cluster.admin()
+    admin.delete_topics(["grown"])["grown"].result()
+    cluster.create_topic("grown")
+    cluster.produce("grown", keyed((key, {"n": 2}) for key in "abc"))
+    worker.signal(signal.SIGCONT)
+
+    eventually("the new topic is written", lambda: committed(cluster, "grown") == 3)
+    assert [record.key() for record in cluster.consume("dead")] == [b"a", b"b"]
+    assert documents(opensearch, "grown")["c"] == {"n": 2}
 
 
 class Faults:

@@ -10,11 +10,11 @@ use crate::{
     keys, routing,
 };
 use async_trait::async_trait;
-use klamm_connect_api::{Error, Origin, Rejected, Result, SinkRecord, SinkTask};
+use klamm_connect_api::{Error, Gap, Origin, Rejected, Result, SinkRecord, SinkTask, Starts, TopicPartition};
 use klamm_connect_core::{DataError, Settings};
 use klamm_sdk::Cluster;
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
     time::Duration,
 };
 
@@ -36,6 +36,8 @@ pub struct IndexTask {
     prepared: HashMap<String, Index>,
     /// The rest of a `put` that has failed.
     unfinished: Option<Progress>,
+    /// The partitions whose log was replaced or cut, so that no task has got their next records before.
+    renewed: HashSet<TopicPartition>,
 }
 
 struct Progress {
@@ -43,6 +45,8 @@ struct Progress {
     actions: VecDeque<Action>,
     rejected: Vec<Rejected>,
     unexplained: usize,
+    /// An action was sent again, so it can meet its own document or that of a later one.
+    has_repeated: bool,
 }
 
 impl Progress {
@@ -70,13 +74,19 @@ impl IndexTask {
             backoff: settings.millis(&keys::BACKOFF),
             prepared: HashMap::new(),
             unfinished: None,
+            renewed: HashSet::new(),
         }
     }
 
     async fn begin(&mut self, records: &[SinkRecord]) -> Result<Progress> {
         let origins = records.iter().map(|record| record.origin.clone()).collect();
-        let mut progress =
-            Progress { origins, actions: VecDeque::new(), rejected: Vec::new(), unexplained: 0 };
+        let mut progress = Progress {
+            origins,
+            actions: VecDeque::new(),
+            rejected: Vec::new(),
+            unexplained: 0,
+            has_repeated: false,
+        };
         let unknown = Index::default();
         for (position, record) in records.iter().enumerate() {
             // The action reports a bad name.
@@ -180,7 +190,9 @@ impl IndexTask {
             conflict::are_in_log(&self.cluster, &versions).await?
         };
         for (position, is_repeated) in positions.into_iter().zip(are_repeated) {
-            if !is_repeated {
+            let origin = &progress.origins[progress.actions[position].position];
+            let is_first_attempt = !progress.has_repeated && self.renewed.contains(&origin.partition);
+            if !is_repeated || (is_first_attempt && !self.config.is_stream) {
                 outcomes[position] = if self.config.is_stream { Outcome::Taken } else { Outcome::Foreign };
             }
         }
@@ -200,7 +212,7 @@ impl IndexTask {
                 Outcome::Taken => repeated.push(action.renamed()),
                 Outcome::Foreign => {
                     let reason = format!(
-                        "the index {} has this key in a version beyond the end of its partition, as after the topic \
+                        "the index {} has this key in a version from another log, as after the topic \
                          was created again or got more partitions. Use a new index, or external.version.header.",
                         action.index
                     );
@@ -230,6 +242,7 @@ impl IndexTask {
                 "the server has these versions of the documents, or higher ones"
             );
         }
+        progress.has_repeated |= !repeated.is_empty();
         let is_stuck = repeated.len() == count;
         repeated.into_iter().rev().for_each(|action| progress.actions.push_front(action));
         match cause {
@@ -243,6 +256,23 @@ impl IndexTask {
 
 #[async_trait]
 impl SinkTask for IndexTask {
+    async fn resume(&mut self, starts: &Starts) -> Result<()> {
+        for (partition, start) in starts {
+            if matches!(start.gap, Some(Gap::Recreated | Gap::Forked { .. })) {
+                self.renewed.insert(partition.clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// The next assignment can begin with records that this task or another has written.
+    async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        for partition in partitions {
+            self.renewed.remove(partition);
+        }
+        Ok(())
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
         let is_repetition =
             |progress: &Progress| progress.origins.iter().eq(records.iter().map(|r| &r.origin));
@@ -252,6 +282,7 @@ impl SinkTask for IndexTask {
         };
         while !progress.actions.is_empty() {
             if let Err(error) = self.send(&mut progress).await {
+                progress.has_repeated = true;
                 self.unfinished = matches!(error, Error::Retriable(_)).then_some(progress);
                 return Err(error);
             }
