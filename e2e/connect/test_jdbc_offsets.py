@@ -83,6 +83,57 @@ def test_a_sink_that_has_run_stops_before_it_shifts_times(tmp_path, cluster, mys
         wait_for_rows(mysql, f"select unix_timestamp(c0) * 1000 from {name}", [(TEN,)] * count)
 
 
+def join_group(folder, cluster, config, task_class):
+    """Starts a worker in a group for which another has stored a connector and its task."""
+    name = config["name"]
+    config = {key: str(value) for key, value in config.items()}
+    stored = {
+        f"connector-{name}": {"properties": config},
+        f"task-{name}-0": {"properties": config | {"task.class": task_class}},
+        f"commit-{name}": {"tasks": 1},
+    }
+    cluster.create_topic("config", 1, {"cleanup.policy": "compact"})
+    cluster.produce("config", [{"key": key, "value": json.dumps(value)} for key, value in stored.items()])
+
+    topics = {f"{kind}.storage.topic": kind for kind in ("config", "offset", "status")}
+    return Worker(folder / "group", cluster, settings=topics | {"group.id": "workers"}).start()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("mapping", "task_class", "instant"),
+    [("legacy", "klamm.0", TEN), ("java", "io.confluent.connect.jdbc.sink.JdbcSinkTask", TEN - 7_200_000)],
+)
+def test_a_sink_in_a_group_keeps_its_mapping(tmp_path, cluster, mysql, mapping, task_class, instant):
+    mysql.query("set global time_zone = '+02:00'")
+    mysql.query("drop table if exists moved")
+    mysql.query("create table moved (c0 timestamp null)")
+    cluster.create_topic("moved")
+    cluster.produce("moved", [record([f"Timestamp = {TEN}"])])
+    config = sink(mysql, topics="moved")
+    earlier = Worker(tmp_path, cluster, [config | {"klamm.mapping": mapping}]).start()
+    wait(lambda: committed(cluster, "sink") == 1)
+    assert earlier.stop() == 0
+
+    cluster.produce("moved", [record([f"Timestamp = {TEN}"])])
+    worker = join_group(tmp_path, cluster, config, task_class)
+    wait_for_rows(mysql, "select unix_timestamp(c0) * 1000 from moved", [(instant,)] * 2)
+    assert worker.stop() == 0
+
+
+@pytest.mark.long
+def test_a_source_in_a_group_keeps_its_keys_without_its_records(tmp_path, cluster, mysql):
+    fixture = restore(tmp_path, cluster, mysql, "+02:00")
+    admin = cluster.admin()
+    for deleted in admin.delete_records([TopicPartition("bulk", n, -1) for n in range(upgrade.PARTITIONS)]).values():
+        deleted.result()
+
+    worker = join_group(tmp_path, cluster, connector(mysql, "bulk"), "klamm.0")
+    wait(lambda: set(map(row_id, cluster.consume("bulk"))) == {1, 2, 3, 4, 5})
+    assert worker.stop() == 0
+    assert set(places({"bulk": cluster.consume("bulk")})["bulk"]) == set(fixture["places"]["bulk"])
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("zone", upgrade.ZONES)
 def test_an_offset_without_its_row_and_its_records_skips_nothing(tmp_path, cluster, mysql, zone):

@@ -37,6 +37,8 @@ pub struct Context {
     /// The worker's cluster, with the connector's login.
     pub cluster: Cluster,
     pub offsets: Arc<dyn SourceOffsets>,
+    /// The stored settings of its first task when this job began. In a group another worker can have defined them.
+    pub stored_task: Option<Arc<Properties>>,
 }
 
 pub enum Task {

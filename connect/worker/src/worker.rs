@@ -135,10 +135,12 @@ impl Worker {
             if plugin.about().direction == Direction::Sink { clients::CONSUMER } else { clients::PRODUCER };
         let offsets =
             Arc::new(ConnectorOffsets { store: self.offsets.clone(), connector: connector.to_owned() });
+        let stored_task = self.configs.read().tasks(connector).first().cloned();
         let context = Context {
             connector: connector.to_owned(),
             cluster: self.connect(&settings, client, user)?,
             offsets,
+            stored_task,
         };
         Ok(Resolved { plugin, settings, context })
     }

@@ -3,6 +3,7 @@
 //! Values reach the database only as parameters, and names only through `Dialect::quote`.
 
 mod database;
+mod predecessor;
 mod rest;
 mod sink;
 mod source;

@@ -54,7 +54,7 @@ pub const MAPPING: Key = Key::new(
     Type::Choice(&["auto", "java", "legacy"]),
     "auto",
     "Types and times as in the Java connector, or as in Klamm at commit 309b13e5 (legacy). With auto a source keeps \
-     those of its topic, and a new sink takes Java's. A sink that has run stops where the two differ.",
+     those of its topic, and a new sink takes Java's. A sink of unknown origin stops where the two differ.",
 );
 
 /// Reports what needs Java in both directions, and those of `features` that are used.

@@ -1,12 +1,16 @@
 //! A sink that has run before, without `klamm.mapping` (ADR 67).
 //!
-//! Nothing tells whether the Java connector or Klamm at 309b13e5 has written its rows. It goes on as long as both would
-//! write the same, and stops at the first value for which they differ.
+//! Only the stored tasks of a group tell whether the Java connector or Klamm at 309b13e5 has written its rows. Without
+//! them it goes on as long as both would write the same, and stops at the first value for which they differ.
 
 use super::cell::Encoder;
 use crate::{
     database::{Address, Column, Connection, Dialect, Failure, Parameter, SqlType},
-    source::{clock, resume::MARK},
+    predecessor,
+    source::{
+        clock,
+        resume::{MARK, mark_of},
+    },
     style::Style,
     time::DAY,
 };
@@ -20,36 +24,44 @@ pub struct Doubt {
     shifts_instants: bool,
 }
 
+/// Returns the style of a sink, or `None` if that is in doubt.
+///
+/// A sink that finds its style without the setting stores a mark among the offsets of sources before its first commit.
+/// So a task that sees a commit and then no mark knows that the commit is older.
+pub async fn find_style(settings: &Settings, context: &Context) -> Result<Option<Style>> {
+    let given = Style::given(settings);
+    let is_new = given.is_none() && !has_run(settings, context).await?;
+    let place = Position::from_iter([("klamm".to_owned(), "sink".into())]);
+    let marked = mark_of(context.offsets.get(&place).await?.as_ref());
+    if given.is_some() && marked.is_none() {
+        return Ok(given);
+    }
+
+    let style = given.or(marked).or(predecessor::of_task(&settings.0)).or(is_new.then_some(Style::Java));
+    if let Some(style) = style.filter(|style| marked != Some(*style)) {
+        let mark = Position::from_iter([(MARK.to_owned(), style.name().into())]);
+        context.offsets.put(place.into(), mark).await?;
+    }
+    Ok(style)
+}
+
+async fn has_run(settings: &Settings, context: &Context) -> Result<bool> {
+    let group = match settings.0.get("consumer.override.group.id") {
+        Some(group) => group.trim().into(),
+        None => format!("connect-{}", context.connector).as_str().into(),
+    };
+
+    let committed = context.cluster.client().committed_offsets(&group).await;
+    match committed {
+        Err(error) if error.is_retriable() => Err(Error::Retriable(error.to_string())),
+        committed => Ok(!committed.is_ok_and(|offsets| offsets.is_empty())),
+    }
+}
+
 impl Doubt {
-    /// Returns `None` for a sink that has the setting, or whose first start was with this code. Such a sink stores a
-    /// mark among the offsets of sources before its first commit. So a task that sees a commit and then no mark knows
-    /// that the commit is older.
-    pub async fn of(settings: &Settings, address: &Address, context: &Context) -> Result<Option<Self>> {
-        if Style::given(settings).is_some() {
-            return Ok(None);
-        }
-
-        let group = match settings.0.get("consumer.override.group.id") {
-            Some(group) => group.trim().into(),
-            None => format!("connect-{}", context.connector).as_str().into(),
-        };
-        let committed = context.cluster.client().committed_offsets(&group).await;
-        let has_run = match committed {
-            Err(error) if error.is_retriable() => return Err(Error::Retriable(error.to_string())),
-            committed => !committed.is_ok_and(|offsets| offsets.is_empty()),
-        };
-
-        let place = Position::from_iter([("klamm".to_owned(), "sink".into())]);
-        if context.offsets.get(&place).await?.is_some() {
-            return Ok(None);
-        }
-        if !has_run {
-            let mark = Position::from_iter([(MARK.to_owned(), Style::Java.name().into())]);
-            return context.offsets.put(place.into(), mark).await.map(|()| None);
-        }
-
+    pub fn new(settings: &Settings, address: &Address) -> Self {
         let [java, legacy] = [Style::Java, Style::Legacy].map(|style| Encoder::new(settings, address, style));
-        Ok(Some(Self { java, legacy, shifts_instants: false }))
+        Self { java, legacy, shifts_instants: false }
     }
 
     /// Compares the zones in all seasons.

@@ -11,10 +11,11 @@ mod plan;
 mod statement;
 mod task;
 
-use crate::database::{Address, Database, Failure, PARAMETERS, TIME_ZONE, java_only, list_names};
+use crate::database::{Address, Database, Failure, MAPPING, PARAMETERS, TIME_ZONE, java_only, list_names};
+use crate::predecessor;
 use crate::style::{Style, Times};
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
-use klamm_connect_core::{Key, Problem, Settings};
+use klamm_connect_core::{Key, Problem, Properties, Settings};
 
 pub struct Sink;
 
@@ -71,10 +72,23 @@ impl Plugin for Sink {
         problems.unwrap_or_else(|failure| vec![failure.problem()])
     }
 
+    async fn tasks(&self, settings: &Settings, context: &Context, most: usize) -> Result<Vec<Properties>> {
+        Ok(vec![predecessor::hand_over(settings, context.stored_task.as_deref()); most])
+    }
+
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
-        let doubt = doubt::Doubt::of(settings, &address, context).await?;
-        Ok(Task::Sink(Box::new(task::Task::new(settings.clone(), address, doubt))))
+        let style = doubt::find_style(settings, context).await?;
+        let doubt = style.is_none().then(|| doubt::Doubt::new(settings, &address));
+
+        let mut settings = settings.clone();
+        if style == Some(Style::Legacy) && Style::given(&settings).is_none() {
+            tracing::warn!(
+                "the sink keeps the values of an earlier Klamm; klamm.mapping=java selects Java's"
+            );
+            settings.0.insert(MAPPING.name.to_owned(), Style::Legacy.name().to_owned());
+        }
+        Ok(Task::Sink(Box::new(task::Task::new(settings, address, doubt))))
     }
 }
 

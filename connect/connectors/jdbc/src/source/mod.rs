@@ -15,6 +15,7 @@ mod tables;
 mod task;
 
 use crate::database::{Address, Database, PARAMETERS, java_only};
+use crate::predecessor;
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
 use klamm_connect_core::{Problem, Properties, Settings};
 use std::time::Duration;
@@ -55,9 +56,10 @@ impl Plugin for Source {
         problems.unwrap_or_else(|failure| vec![failure.problem()])
     }
 
-    async fn tasks(&self, settings: &Settings, _: &Context, most: usize) -> Result<Vec<Properties>> {
+    async fn tasks(&self, settings: &Settings, context: &Context, most: usize) -> Result<Vec<Properties>> {
+        let shared = predecessor::hand_over(settings, context.stored_task.as_deref());
         if tables::query(settings).is_some() {
-            return Ok(vec![Properties::new()]);
+            return Ok(vec![shared]);
         }
         let mut database = open(settings)?;
         let address = database.address.clone();
@@ -71,7 +73,12 @@ impl Plugin for Source {
         {
             return Err(Error::Retriable(tables::invisible(format_args!("the table {name}"))));
         }
-        Ok(tables::divide(&found.selected, most))
+
+        let mut tasks = tables::divide(&found.selected, most);
+        for task in &mut tasks {
+            task.extend(shared.clone());
+        }
+        Ok(tasks)
     }
 
     fn refresh_interval(&self, settings: &Settings) -> Option<Duration> {

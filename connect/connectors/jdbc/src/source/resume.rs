@@ -1,6 +1,7 @@
 //! Chooses the style of a table and the place at which it goes on (ADR 67).
 //!
-//! 1. The style is that of the setting, of the offset's mark, or of the topic's last record, in this order.
+//! 1. The style is that of the setting, of the offset's mark, of the topic's last record, or of the earlier
+//!    tasks, in this order.
 //! 2. The time of a marked offset has one meaning. That of another has two, which can be hours apart.
 //! 3. Of two, the earlier counts, because it can only repeat rows. The later counts only if the table proves it.
 
@@ -12,6 +13,7 @@ use super::{
 };
 use crate::{
     database::{Address, Connection, Dialect, Failure},
+    predecessor,
     style::Style,
 };
 use klamm_connect_api::Position;
@@ -58,7 +60,8 @@ impl Resume<'_> {
         let is_alike = legacy.schema == self.java.schema
             && self.address.dialect == Dialect::Postgres
             && self.address.zone(Style::Legacy).is_none_or(|zone| zone.is_utc());
-        self.writer().or(is_alike.then_some(Style::Legacy)).ok_or_else(|| {
+        let earlier = self.writer().or(predecessor::of_task(&self.settings.0));
+        earlier.or(is_alike.then_some(Style::Legacy)).ok_or_else(|| {
             Failure::other(format!(
                 "the records of {} have expired or may not be read, so their types and times are unknown. Set \
                  klamm.mapping=legacy if the source has run in an earlier native worker, and else klamm.mapping=java",
