@@ -122,6 +122,18 @@ def test_a_sink_in_a_group_keeps_its_mapping(tmp_path, cluster, mysql, mapping, 
 
 
 @pytest.mark.long
+def test_a_tolerant_sink_of_309b13e5_still_skips_a_duplicate(tmp_path, cluster, mysql):
+    mysql.query("drop table if exists once")
+    mysql.query("create table once (c0 datetime primary key)")
+    cluster.create_topic("once")
+    cluster.produce("once", [record([f"Timestamp = {at}"]) for at in (TEN, TEN, TEN + 1000)])
+
+    worker = join_group(tmp_path, cluster, sink(mysql, topics="once", errors_tolerance="all"), "klamm.0")
+    wait_for_rows(mysql, "select count(*) from once", [(2,)])
+    assert worker.stop() == 0
+
+
+@pytest.mark.long
 def test_a_source_in_a_group_keeps_its_keys_without_its_records(tmp_path, cluster, mysql):
     fixture = restore(tmp_path, cluster, mysql, "+02:00")
     admin = cluster.admin()

@@ -285,6 +285,7 @@ struct Rejects<'a> {
     records: &'a [SinkRecord],
     is_tolerant: bool,
     /// As in Java, a row is left out only if it leaves a trace. One missing column would drop all rows.
+    /// The legacy mapping is content with the worker's count and its sample in the log.
     is_reported: bool,
     rejected: Vec<Rejected>,
 }
@@ -295,6 +296,7 @@ impl<'a> Rejects<'a> {
             records,
             is_tolerant: settings.choice(&common::TOLERANCE) == "all",
             is_reported: settings.flag(&common::LOG_ENABLE)
+                || Style::given(settings) == Some(Style::Legacy)
                 || !settings.text(&common::DEAD_LETTER_TOPIC).is_empty(),
             rejected: Vec::new(),
         }
