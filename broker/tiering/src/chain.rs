@@ -25,7 +25,7 @@ use klamm_types::Mono;
 use klamm_world::When;
 use std::time::Duration;
 
-/// Brokers that are stopped together ask for their last round within this time.
+/// Requests for a round within this time share one.
 const GATHER: Duration = Duration::from_millis(100);
 
 /// The status names an upgrade that takes longer.
@@ -80,6 +80,8 @@ async fn lead(broker: &dyn Host, store: &Store) -> Result<()> {
     let mut writer = Writer::begin(broker, store).await?;
     let mut taker = Taker::new(broker, store);
     loop {
+        bucket.board.gather_stops(broker).await;
+
         let began = broker.now();
         let due = match writer.advance(&mut taker).await {
             Ok(pause) => {

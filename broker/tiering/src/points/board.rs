@@ -3,7 +3,7 @@
 use crate::Host;
 use klamm_archive::{Answer, Entry, Expiry, Notice, Order, Poll, Stop};
 use klamm_metadata::Image;
-use klamm_types::{BrokerId, Bytes};
+use klamm_types::{BrokerId, Bytes, Mono};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,6 +13,9 @@ use tokio::sync::Notify;
 
 pub(super) const POLL_MAX: Duration = Duration::from_secs(5);
 
+/// Nodes stop together if their signals lie within this time. A node that stops alone waits that long for its round.
+const TOGETHER: Duration = Duration::from_millis(500);
+
 #[derive(Default)]
 struct State {
     /// `None` unless this node writes the history.
@@ -21,8 +24,18 @@ struct State {
     is_urgent: bool,
     /// By the last poll of each node.
     stops: BTreeMap<BrokerId, Option<Stop>>,
+    /// A node has begun to stop, and others may follow until then.
+    gathers_until: Mono,
     last: Option<Entry>,
     expiry: Expiry,
+}
+
+impl State {
+    fn is_closing(&self, image: &Image) -> bool {
+        let active = image.brokers().filter(|broker| broker.is_active());
+        let stops: Option<Vec<Stop>> = active.map(|broker| *self.stops.get(&broker.id)?).collect();
+        stops.is_some_and(|stops| stops.iter().any(|stop| stop.lacks_point))
+    }
 }
 
 #[derive(Default)]
@@ -94,10 +107,18 @@ impl Board {
 
     /// Returns true if no active broker is going to stay, and one waits for its last point.
     pub fn is_closing(&self, image: &Image) -> bool {
-        let state = self.state.lock();
-        let active = image.brokers().filter(|broker| broker.is_active());
-        let stops: Option<Vec<Stop>> = active.map(|broker| *state.stops.get(&broker.id)?).collect();
-        stops.is_some_and(|stops| stops.iter().any(|stop| stop.lacks_point))
+        self.state.lock().is_closing(image)
+    }
+
+    /// Waits for the other brokers if a node has just begun to stop. A node leaves when it has its point, and the last
+    /// point of the others may need its vote and its partitions.
+    pub async fn gather_stops(&self, broker: &dyn Host) {
+        let deadline = self.state.lock().gathers_until;
+        if broker.now() < deadline {
+            let image = broker.image();
+            let all_stop = self.wait_until(|state| state.is_closing(&image));
+            let _ = broker.world().deadline(deadline, all_stop).await;
+        }
     }
 
     /// Notes a committed entry, and tells the brokers if it has the point of `round`.
@@ -137,8 +158,12 @@ pub async fn serve_poll(broker: &dyn Host, poll: Bytes) -> Option<Bytes> {
     board.change(|state| {
         if is_current(state) {
             state.is_urgent |= stop.is_some_and(|stop| stop.lacks_point);
-            state.stops.insert(node, stop);
             state.answers.insert(node, answer);
+
+            let before = state.stops.insert(node, stop).flatten();
+            if before.is_none() && stop.is_some() {
+                state.gathers_until = broker.now().plus(TOGETHER);
+            }
         }
     });
 

@@ -57,7 +57,7 @@ async fn all_stop_under_a_producer(simulation: Simulation) -> Result<(), Violati
         simulation.sleep(Duration::from_millis(millis)).await;
         for node in &setup.cluster.nodes {
             node.stop();
-            let millis = simulation.random().within(0..40);
+            let millis = simulation.random().within(0..200);
             simulation.sleep(Duration::from_millis(millis)).await;
         }
     };
