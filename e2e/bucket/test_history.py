@@ -130,6 +130,37 @@ def test_a_stop_without_its_point_needs_consent(tmp_path):
     wait_for_error(restored, "has run on")
 
 
+@pytest.mark.long
+def test_a_round_counts_for_a_broker_that_begins_to_stop_in_it(tmp_path):
+    lake = tmp_path / "lake"
+    # only the stop begins a round, and the others leave right after it
+    settings = {"klamm.backup.interval.ms": 5000, "controlled.shutdown.enable": False}
+    settings["broker.session.timeout.ms"] = 9000  # the pause must fence nobody
+    cluster = cluster_with(tmp_path / "first", lake, size=3, settings=settings).start()
+    cluster.create_topic("events", 3)
+    cluster.produce("events", VALUES)
+    wait_for_backup(cluster)
+    quorum = json.loads(next(cluster.folder.glob("node-1/**/quorum-state")).read_text())
+    controller = cluster.nodes[quorum["leaderId"] - 1]
+    slow, other = (node for node in cluster.nodes if node is not controller)
+
+    # the check waits for `slow`, and the controller has answered it before its own signal
+    steps = [
+        (other, signal.SIGTERM, 0),
+        (slow, signal.SIGTERM, 0.05),
+        (slow, signal.SIGSTOP, 0.6),
+        (controller, signal.SIGTERM, 0.05),
+        (slow, signal.SIGCONT, 0),
+    ]
+    for node, number, pause in steps:
+        node.signal(number)
+        time.sleep(pause)
+    eventually("the nodes have stopped", lambda: not any(node.is_running() for node in cluster.nodes))
+
+    assert not any("without a last restore point" in log.read_text() for log in cluster.folder.glob("*/broker.log"))
+    assert sorted(values(cluster_with(tmp_path / "second", source=lake).start(), "events")) == sorted(VALUES)
+
+
 def test_a_lost_journal_object_is_uploaded_again(tmp_path):
     lake = tmp_path / "lake"
     cluster = cluster_with(tmp_path / "first", lake, settings={"klamm.bucket.archive.interval.ms": 600_000}).start()

@@ -94,6 +94,8 @@ impl Member<'_> {
             Order::Hold => self.hold(deadline).await,
             Order::Close if bucket.status.stop().is_none() => Answer::Failed("it does not stop".into()),
             Order::Close => {
+                // The signal may have come after the check. The others leave after this round, so it must count.
+                self.began = self.broker.now();
                 stop::close(self.broker).await;
                 Answer::Done
             }
