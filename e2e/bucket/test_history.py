@@ -8,7 +8,14 @@ import time
 import pytest
 from buckets import KEEPS_HISTORY, cluster_with, configure, metric, stop, values, wait_for_backup, wait_for_error
 from confluent_kafka import Producer, TopicPartition
-from confluent_kafka.admin import AclBinding, AclOperation, AclPermissionType, ResourcePatternType, ResourceType
+from confluent_kafka.admin import (
+    AclBinding,
+    AclOperation,
+    AclPermissionType,
+    NewTopic,
+    ResourcePatternType,
+    ResourceType,
+)
 from harness.klamm import Worker, klamm
 from harness.processes import eventually, http
 
@@ -159,6 +166,25 @@ def test_a_round_counts_for_a_broker_that_begins_to_stop_in_it(tmp_path):
 
     assert not any("without a last restore point" in log.read_text() for log in cluster.folder.glob("*/broker.log"))
     assert sorted(values(cluster_with(tmp_path / "second", source=lake).start(), "events")) == sorted(VALUES)
+
+
+@pytest.mark.long
+def test_a_stop_with_a_partition_without_a_leader_needs_consent(tmp_path):
+    lake = tmp_path / "lake"
+    settings = {"controlled.shutdown.enable": False}  # a hand-over would give the controller time
+    cluster = cluster_with(tmp_path / "first", lake, size=3, settings=settings).start()
+    admin = cluster.admin()
+    admin.create_topics([NewTopic("events", 2, replica_assignment=[[1], [3]])])["events"].result()
+    wait_for_backup(cluster)
+
+    cluster.nodes.pop().kill()
+    eventually("a leader is lacking", lambda: admin.list_topics(timeout=5).topics["events"].partitions[1].leader < 0)
+    cluster.produce("events", [{"value": value, "partition": 0} for value in VALUES])
+    stop(cluster)
+
+    restored = cluster_with(tmp_path / "second", source=lake)
+    restored.nodes[0].start()
+    wait_for_error(restored, "has run on")
 
 
 def test_a_lost_journal_object_is_uploaded_again(tmp_path):

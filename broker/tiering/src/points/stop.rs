@@ -28,9 +28,12 @@ pub async fn complete_backup(broker: &dyn Host) {
     let began = bucket.status.begin_stop();
     bucket.requests.flush();
     while bucket.status.lacks_last_point() && broker.now() < deadline && !bucket.status.is_unclaimed() {
-        let is_restoring =
-            Origin::of_cluster(&broker.image()).is_some() && broker.now().since(began) >= STEP_MAX;
-        if is_restoring || !can_take_point(broker) && bucket.status.records_at() >= Some(began) {
+        let has_waited = broker.now().since(began) >= STEP_MAX;
+        let is_restoring = Origin::of_cluster(&broker.image()).is_some() && has_waited;
+
+        // The controller needs time to write that the last point has failed, or a restore would not ask for consent.
+        let is_futile = !can_take_point(broker) && (has_waited || !can_note_failure(broker));
+        if is_restoring || is_futile && bucket.status.records_at() >= Some(began) {
             break;
         }
         broker.world().sleep(CHECK).await;
@@ -65,5 +68,16 @@ fn can_take_point(broker: &dyn Host) -> bool {
     let image = broker.image();
     let has_leaders =
         image.topics().flat_map(|topic| &topic.partitions).all(|partition| partition.has_leader());
-    has_leaders && History::is_possible(&image) && broker.controller().leadership().leader.is_some()
+    has_leaders && can_write_entry(broker)
+}
+
+/// Controllers that have outlived all brokers have nothing to note.
+fn can_note_failure(broker: &dyn Host) -> bool {
+    let image = broker.image();
+    let active = image.brokers().filter(|one| one.is_active()).count();
+    active > 0 && can_write_entry(broker)
+}
+
+fn can_write_entry(broker: &dyn Host) -> bool {
+    History::is_possible(&broker.image()) && broker.controller().leadership().leader.is_some()
 }
