@@ -163,15 +163,16 @@ impl Changes {
     }
 
     fn truncate(&mut self, position: Position, progress: &mut Progress) {
-        if position.is_not_after(last_truncate(progress)) {
-            return;
+        let is_repeated = position.is_not_after(last_truncate(progress));
+        if !is_repeated {
+            progress.truncated = [position.time_ms, position.lsn];
         }
-        progress.truncated = [position.time_ms, position.lsn];
 
-        let is_in_order = progress.offsets.len() <= 1;
+        // A topic that is read again has brought back the rows of its snapshot, so a repeated event counts too.
+        let is_in_order = progress.offsets.len() <= 1 && !is_repeated;
         let gone = self.positions.extract_if(|_, row| match row.lsn {
             0 => is_in_order || row.time_ms < position.time_ms,
-            _ => !position.is_not_after(*row),
+            _ => !is_repeated && !position.is_not_after(*row),
         });
         self.waiting.extend(gone.map(|(key, _)| (key, None)));
     }

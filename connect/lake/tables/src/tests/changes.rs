@@ -115,3 +115,17 @@ async fn a_truncate_deletes_the_earlier_rows_of_all_partitions() {
 async fn a_tombstone_deletes_after_compaction() {
     check(&[&[(0, "c", 1, 1, "a")], &[(0, "-", 0, 1, "")]], true, json!({})).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_truncated_snapshot_stays_away_when_the_topic_is_read_again() {
+    let config = config(&Arc::new(Memory::default()), "Delta", "changes");
+    let steps = [(0, "r", 1, 1, "a"), (0, "t", 2, 0, ""), (0, "c", 3, 2, "b"), (0, "r", 4, 3, "c")];
+    let mut writer = open(&config).await;
+    writer.progress.offsets.remove(&1);
+
+    for end in [4, 2] {
+        steps[..end].iter().for_each(|step| push(&mut writer, *step));
+        writer.commit().await.unwrap();
+        assert_eq!(bodies(&writer).await, json!({"2": "b", "3": "c"}));
+    }
+}
