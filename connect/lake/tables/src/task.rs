@@ -201,7 +201,7 @@ impl TableTask {
         self.admission = writer.progress.admit(&applicant, random()).map_err(refused)?;
         writer.changes = Changes::open(&writer.table, self.config.has_changes).await?;
 
-        if writer.progress.commit == 0 {
+        if writer.progress.commit == 0 || self.config.has_changes {
             writer.progress.upserts = upserts;
         } else if writer.progress.upserts != upserts {
             tracing::warn!(topic = self.config.topic, "the table keeps the mode with which it began");

@@ -4,7 +4,7 @@
 //! it. Whoever finds that name copies the file into the second table, whose own progress says whether it has it.
 
 use crate::{
-    changes::Changes,
+    changes::{Change, Changes},
     error::{Failure, Result},
     files::{Input, Matching, Output},
     formats::{Format, Partition},
@@ -129,8 +129,8 @@ impl Writer {
     }
 
     fn push_row(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Unfit> {
-        if let (Some(changes), Content::Change(change)) = (&mut self.changes, content) {
-            return changes.push(&self.table, &mut self.rows, &mut self.progress, envelope, change);
+        if let Content::Change(change) = content {
+            return self.push_change(envelope, change);
         }
         if !self.progress.upserts {
             return self.rows.push(envelope, content);
@@ -146,14 +146,41 @@ impl Writer {
         Ok(())
     }
 
-    /// Gives the key this row, unless it has a later record in another partition.
-    fn replace(&mut self, key: Digest, row: Option<usize>, stamp: Stamp) {
+    /// The positions of events do not order partitions: snapshots, deleted rows and most databases have none.
+    fn push_change(&mut self, envelope: &Envelope<'_>, change: &Change<'_>) -> Result<(), Unfit> {
+        let stamp = Stamp::new(envelope.partition, envelope.timestamp_ms);
+        let key = change.row_key().map(|key| self.table.keys.digest(key));
+        if key.is_some_and(|key| !self.is_latest(key, stamp)) {
+            return Ok(());
+        }
+
+        let Some(changes) = &mut self.changes else {
+            return self.rows.push(envelope, Content::Change(change));
+        };
+        let row = self.rows.len();
+        changes.push(&self.table, &mut self.rows, &mut self.progress, envelope, change)?;
+
+        match key {
+            Some(key) if self.rows.len() > row => self.replace(key, Some(row), stamp),
+            Some(key) if !changes.has_row(key) => self.replace(key, None, stamp),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// False if the key has a later record in another partition.
+    fn is_latest(&self, key: Digest, stamp: Stamp) -> bool {
         let waiting = self.latest.get(&key).map(|(_, stamp)| *stamp);
         let current = waiting
             .or_else(|| self.table.keys.stamp(&key, self.table.state()))
             .or_else(|| self.tombstones.stored(&key));
 
-        if current.is_none_or(|current| stamp.replaces(current)) {
+        current.is_none_or(|current| stamp.replaces(current))
+    }
+
+    /// Gives the key this row, if its record is the latest.
+    fn replace(&mut self, key: Digest, row: Option<usize>, stamp: Stamp) {
+        if self.is_latest(key, stamp) {
             self.latest.insert(key, (row, stamp));
             if row.is_none() {
                 self.tombstones.insert(key, stamp);

@@ -67,6 +67,15 @@ impl<'a> Change<'a> {
         };
         Ok(Self { key, event })
     }
+
+    pub fn is_truncate(&self) -> bool {
+        matches!(self.event, Event::Truncate(_))
+    }
+
+    /// The key, if the event is about one row.
+    pub fn row_key(&self) -> Option<&[u8]> {
+        self.key.as_deref().filter(|_| !self.is_truncate())
+    }
 }
 
 fn read_event<'a>(event: &Datum<'a>, shape: &Shape) -> Result<Event<'a>, DataError> {

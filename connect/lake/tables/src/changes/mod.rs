@@ -83,6 +83,10 @@ impl Changes {
         64 * self.waiting.len()
     }
 
+    pub fn has_row(&self, key: Digest) -> bool {
+        self.positions.contains_key(&key)
+    }
+
     pub fn push(
         &mut self,
         table: &Table,

@@ -22,7 +22,11 @@ async fn open(config: &Arc<Config>) -> Writer {
     writer
 }
 
-fn push(writer: &mut Writer, (partition, op, position, id, body): Step) {
+fn push(writer: &mut Writer, step: Step) {
+    push_at(writer, step, None);
+}
+
+fn push_at(writer: &mut Writer, (partition, op, position, id, body): Step, timestamp_ms: Option<i64>) {
     let body = if body.is_empty() { "__debezium_unavailable_value" } else { body };
     let source = json!({"ts_ms": position, "lsn": position % 100});
     let after = json!({"id": id, "region": "north", "the body": body});
@@ -32,7 +36,7 @@ fn push(writer: &mut Writer, (partition, op, position, id, body): Step) {
 
     let headers = Vec::from_iter((op == "m").then_some(("__debezium.newkey", None)));
     let envelope =
-        Envelope { partition, offset: writer.progress.offsets[&partition], headers, ..Envelope::default() };
+        Envelope { partition, offset: writer.progress.offsets[&partition], timestamp_ms, headers, key: None };
     assert_eq!(writer.push(&envelope, Ok(Content::Change(&change)), None).unwrap(), None);
 }
 
@@ -127,5 +131,29 @@ async fn a_truncated_snapshot_stays_away_when_the_topic_is_read_again() {
         steps[..end].iter().for_each(|step| push(&mut writer, *step));
         writer.commit().await.unwrap();
         assert_eq!(bodies(&writer).await, json!({"2": "b", "3": "c"}));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_former_partition_of_a_key_takes_no_row_back() {
+    let later = [(1, "u", 3, 1, "new"), (1, "d", 4, 2, ""), (1, "-", 0, 2, "")];
+    let earlier = [(0, "r", 1, 1, "old"), (0, "c", 2, 2, "deleted")];
+
+    for restarts in [false, true] {
+        let config = config(&Arc::new(Memory::default()), "Iceberg", "changes");
+        let mut writer = open(&config).await;
+        for step in later {
+            push_at(&mut writer, step, Some(20));
+        }
+        if restarts {
+            writer.commit().await.unwrap();
+            writer = open(&config).await;
+        }
+
+        for step in earlier {
+            push_at(&mut writer, step, Some(10));
+        }
+        writer.commit().await.unwrap();
+        assert_eq!(bodies(&writer).await, json!({"1": "new"}));
     }
 }
