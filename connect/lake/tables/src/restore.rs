@@ -3,7 +3,9 @@
 //! That table may be newer than the restore point. But the rows before the start of the restored topic are older than
 //! the point, and the topic provides all others.
 //!
-//! Offsets do not tell that in a table with rows of an earlier topic or of a cut log. Such a table is copied whole.
+//! Offsets do not tell that in a table with rows of an earlier topic or of a cut log. Such a table is copied whole. So
+//! is a table of changes whose topic has lost records: an event can lack large values, and the database does not send
+//! again what came after the restore point.
 
 use crate::{
     config::Config,
@@ -11,7 +13,7 @@ use crate::{
     files::{Input, Matching},
     formats::{File, Format, NewFile},
     partitions,
-    rows::{Dialect, OFFSET, PARTITION},
+    rows::{Dialect, OFFSET, PARTITION, SOURCE_LSN},
     table::{Table, random},
     writer::Opener,
 };
@@ -76,11 +78,14 @@ impl Restore {
             );
             return Ok(());
         }
-        if !self.is_whole && (theirs.recreated > 0 || theirs.rewound > 0) {
+
+        let has_changes = main.state().schema.field_by_name(SOURCE_LSN).is_some();
+        let has_lost = self.starts.values().any(|start| *start > 0);
+        if !self.is_whole && (theirs.recreated > 0 || theirs.rewound > 0 || (has_changes && has_lost)) {
             self.is_whole = true;
             self.copies.clear();
         }
-        if !self.is_whole && self.starts.values().all(|start| *start == 0) {
+        if !self.is_whole && !has_lost {
             return Ok(());
         }
 
@@ -100,7 +105,7 @@ impl Restore {
             ..theirs.clone()
         };
         progress.offsets.retain(|partition, _| self.starts.contains_key(partition));
-        if !self.is_whole || progress.upserts {
+        if !self.is_whole || (progress.upserts && !has_changes) {
             progress.epochs.clear();
             progress
                 .offsets

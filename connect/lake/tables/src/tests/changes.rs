@@ -5,9 +5,12 @@ use crate::{
     changes::{Change, Changes},
     config::Config,
     files::Input,
+    restore::Restore,
     rows::{Content, Envelope},
     writer::Writer,
 };
+use klamm_connect_commits::Bounds;
+use klamm_connect_core::Settings;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -156,4 +159,31 @@ async fn the_former_partition_of_a_key_takes_no_row_back() {
         writer.commit().await.unwrap();
         assert_eq!(bodies(&writer).await, json!({"1": "new"}));
     }
+}
+
+#[tokio::test]
+async fn a_restored_cluster_gets_the_values_that_its_events_lack() {
+    let folder = std::env::temp_dir().join(format!("klamm-tables-{}", uuid::Uuid::new_v4()));
+    let places = ["old", "new"].map(|name| folder.join(name).display().to_string());
+    let [old, new] = places.each_ref().map(|bucket| {
+        let settings = [
+            ("topics", "t"),
+            ("table.mode", "changes"),
+            ("table.bucket.url", bucket.as_str()),
+            ("table.restore.url", places[0].as_str()),
+        ];
+        Arc::new(Config::new(&Settings::from(settings)).unwrap())
+    });
+
+    let mut source = open(&old).await;
+    for step in [(0, "c", 1, 1, "large"), (0, "c", 2, 2, "b"), (0, "u", 3, 1, ""), (0, "u", 4, 2, "c")] {
+        push(&mut source, step);
+    }
+    source.commit().await.unwrap();
+
+    let mut table = new.table("t", Vec::new()).await.unwrap();
+    Restore::default().run(&new, &mut table, "id", &[(0, Bounds { start: 2, end: 3 })].into()).await.unwrap();
+    assert_eq!(table.state().progress.offsets[&0], 4);
+    assert_eq!(bodies(&open(&new).await).await, json!({"1": "large", "2": "c"}));
+    std::fs::remove_dir_all(folder).unwrap();
 }
