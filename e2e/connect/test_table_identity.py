@@ -224,6 +224,36 @@ def test_bad_records_are_tried_again_after_a_mend(tmp_path, cluster):
     assert columns(rows, "id", "_kafka_headers") == [(2, [{"key": "trace", "value": b"7"}]), (10, None)]
 
 
+def test_change_events_are_tried_again_in_their_order(tmp_path, cluster):
+    schema = {"schemaType": "JSON", "schema": '{"type": "object"}'}
+    _, registered = http("POST", f"{cluster.registry}/subjects/users-value/versions", schema)
+    unknown = b"\0" + registered["id"].to_bytes(4)
+    steps = [
+        (unknown, "c", 1, "truncated"),
+        (unknown, "t", None, None),
+        (b"", "c", 2, "deleted"),
+        (unknown, "d", 2, None),
+        (unknown, None, 2, None),
+        (unknown, "c", 3, "large"),
+        (unknown, "u", 3, "__debezium_unavailable_value"),
+        (unknown, "no event", 3, None),
+    ]
+    records = []
+    for lsn, (head, op, key, body) in enumerate(steps, 1):
+        event = json.dumps({"op": op, "source": {"ts_ms": lsn, "lsn": lsn}, "after": {"id": key, "body": body}})
+        records.append({"key": key and head + b'{"id":%d}' % key, "value": op and head + event.encode()})
+    cluster.create_topic("users")
+    cluster.produce("users", records)
+    connector = sink("users", tmp_path / "lake", "Delta", table_mode="changes")
+    worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+    location = wait_for(worker, connector, rows=1, badRecords=7)["location"]
+
+    configure(worker, connector | {"schema.registry.url": cluster.registry, "table.replay": 1})
+    wanted = [(3, "large", 6)]
+    eventually("the row is current", lambda: columns(duckdb_delta(location), "id", "body", "_kafka_offset") == wanted)
+    wait_for(worker, connector, rows=1, badRecords=1, notices=[])
+
+
 @pytest.mark.long
 def test_delta_gets_its_rows_again_after_a_restore(tmp_path, cluster):
     from deltalake import DeltaTable

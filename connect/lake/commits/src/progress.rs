@@ -104,7 +104,8 @@ impl Progress {
         };
     }
 
-    /// The invariant of each commit: no offset goes back without a notice, and no owner changes without a claim.
+    /// The invariant of each commit: no offset goes back without a notice or a replay, and no owner changes without a
+    /// claim.
     #[must_use]
     pub fn continues(&self, base: &Self) -> bool {
         let goes_on = |(partition, offset)| self.offsets.get(partition) >= Some(offset);
@@ -112,7 +113,7 @@ impl Progress {
         let names = |progress: &Self| progress.owner.as_ref().map(Owner::encode);
 
         self.commit >> 32 == (base.commit >> 32) + 1
-            && (is_new_history || base.offsets.iter().all(goes_on))
+            && (is_new_history || self.replayed > base.replayed || base.offsets.iter().all(goes_on))
             && (self.claim != base.claim || names(self) == names(base))
     }
 

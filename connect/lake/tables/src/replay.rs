@@ -2,6 +2,9 @@
 //!
 //! The table of bad records keeps its rows, because it may have the only copy, and the main table can be rolled back.
 //! Instead, a record is left out if the main table has its row. So a replay can begin again after any failure.
+//!
+//! A change event depends on those around it. So a table of changes reads its topic again, from the first bad record
+//! that has become readable.
 
 use crate::{
     error::Failure,
@@ -30,7 +33,7 @@ pub struct BadRecord {
 }
 
 impl BadRecord {
-    fn identity(&self) -> Identity<'_> {
+    pub fn identity(&self) -> Identity<'_> {
         Identity { stamp: self.stamp, offset: self.offset, key: self.key.as_deref() }
     }
 }
@@ -52,7 +55,7 @@ impl Replay {
 
     /// Returns some records that the table lacks, or `None` at the end. The caller commits them before the next call.
     pub async fn next(&mut self, writer: &mut Writer, log: &dyn Log) -> Result<Option<Vec<BadRecord>>> {
-        let mut records = self.read().await?;
+        let mut records = self.read(false).await?;
         if records.is_empty() {
             return Ok(None);
         }
@@ -85,6 +88,33 @@ impl Replay {
             .await?;
 
         records.retain(|record| lacking.remove(&record.identity().digest()));
+        Ok(Some(records))
+    }
+
+    /// Returns some records that the topic still has, also tombstones, or `None` at the end.
+    pub async fn next_in_topic(&mut self, log: &dyn Log) -> Result<Option<Vec<BadRecord>>> {
+        let mut records = self.read(true).await?;
+        if records.is_empty() {
+            return Ok(None);
+        }
+
+        let bounds = log.bounds().await?;
+        records.retain(|record| {
+            bounds
+                .get(&record.stamp.partition)
+                .is_some_and(|log| (log.start..log.end).contains(&record.offset))
+        });
+
+        let mut spans = Spans::new();
+        records.iter().for_each(|record| widen(&mut spans, &record.identity()));
+        let mut lacking: HashSet<Digest> = records.iter().map(|record| record.identity().digest()).collect();
+        log.read(&spans, &mut |record| {
+            lacking.remove(&record.digest());
+        })
+        .await?;
+
+        records.retain(|record| !lacking.contains(&record.identity().digest()));
+        self.resolved += records.len() as i64;
         Ok(Some(records))
     }
 
@@ -122,7 +152,7 @@ impl Replay {
         Ok(())
     }
 
-    async fn read(&mut self) -> Result<Vec<BadRecord>, Failure> {
+    async fn read(&mut self, wants_empty: bool) -> Result<Vec<BadRecord>, Failure> {
         let state = self.errors.state();
         let mut records = Vec::new();
         let mut bytes = 0;
@@ -147,9 +177,8 @@ impl Replay {
                 self.position += 1;
 
                 // An empty value also stands for a tombstone, and for what a converter had decoded.
-                if let Some(record) =
-                    columns.identity(row).filter(|_| !is_deleted && !columns.value(row).is_empty())
-                {
+                let is_wanted = wants_empty || !columns.value(row).is_empty();
+                if let Some(record) = columns.identity(row).filter(|_| !is_deleted && is_wanted) {
                     bytes += row_bytes;
                     records.push(BadRecord {
                         stamp: record.stamp,
