@@ -203,6 +203,7 @@ impl Writer {
         }
         let empty = self.table.rows()?;
         let mut sealed = std::mem::replace(&mut self.rows, empty).seal()?;
+        sealed.retyped.extend(self.table.format.former_ids()?);
         let latest = std::mem::take(&mut self.latest);
         let mut replaced: Vec<Digest> = latest.keys().copied().collect();
         if let Some(changes) = &mut self.changes {

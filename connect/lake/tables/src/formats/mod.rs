@@ -123,6 +123,11 @@ pub trait Format: Send + Sync {
         false
     }
 
+    /// For each column whose values the files have under an earlier id, its id and that one.
+    fn former_ids(&self) -> Result<Vec<(i32, i32)>> {
+        Ok(Vec::new())
+    }
+
     /// True for a copy whose metadata still names the files of the original.
     fn is_moved(&self) -> bool {
         false

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::error::Failure;
+use arrow_array::{Float64Array, types::Float64Type};
 use serde_json::{Value, json};
 
 fn keys(memory: &Memory, part: &str) -> Vec<String> {
@@ -115,6 +116,33 @@ async fn a_rollback_of_iceberg_doubles_no_record() {
     assert_eq!(writer.progress.offsets[&0], 10);
     commit_until(&mut writer, 40).await.unwrap();
     assert_eq!(stored(&config).await, expected(&config, 40));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_to_before_a_new_type_keeps_the_values() {
+    let memory = Arc::new(Memory::default());
+    let mut config = config(&memory, "Iceberg", "append");
+    Arc::make_mut(&mut config).retention_ms = None;
+    let mut writer = open(&config).await.unwrap();
+    add(&mut writer, r#"{"region":"north","price":5}"#).await;
+    writer.commit().await.unwrap();
+    let early = edit_iceberg(&memory, |_| {});
+    add(&mut writer, r#"{"region":"north","price":1.5}"#).await;
+    writer.commit().await.unwrap();
+
+    edit_iceberg(&memory, |table| {
+        for part in ["refs", "current-snapshot-id", "snapshot-log"] {
+            table[part] = early[part].clone();
+        }
+    });
+    let mut writer = open(&config).await.unwrap();
+    writer.commit().await.unwrap();
+
+    let file = &writer.table.state().files[0];
+    let store = writer.table.format.store();
+    let mut input = Input::open(store, &file.key, file.bytes, |path| path == ["price"]).await.unwrap();
+    let batch = input.next().await.unwrap().unwrap();
+    assert_eq!(batch.column(0).as_primitive::<Float64Type>(), &Float64Array::from(vec![5.0]));
 }
 
 async fn delta_with(mode: &str, properties: Value) -> (Arc<Memory>, Arc<Config>) {

@@ -18,8 +18,8 @@ use crate::{
 };
 use async_trait::async_trait;
 use iceberg::spec::{
-    FormatVersion, MAIN_BRANCH, Operation, PartitionSpec, SchemaRef, Snapshot, Summary, TableMetadata,
-    TableMetadataBuilder,
+    FormatVersion, MAIN_BRANCH, Operation, PartitionSpec, PrimitiveType, SchemaRef, Snapshot, Summary,
+    TableMetadata, TableMetadataBuilder,
 };
 use manifests::Manifests;
 use std::{
@@ -234,6 +234,30 @@ impl Format for Iceberg {
 
     fn deletes_positions(&self) -> bool {
         true
+    }
+
+    /// A rollback brings back the files of a snapshot, but not its schema. They may be older than a column's new type.
+    fn former_ids(&self) -> Result<Vec<(i32, i32)>> {
+        use PrimitiveType::{Decimal, Double, Int, Long};
+        let metadata = &self.loaded.metadata;
+        let is_rolled_back = progress::latest(metadata)?.commit != self.state.progress.commit;
+        let Some(snapshot) =
+            metadata.current_snapshot().filter(|_| is_rolled_back && self.state.is_rewritable)
+        else {
+            return Ok(Vec::new());
+        };
+
+        let earlier = snapshot.schema(metadata)?;
+        let current = metadata.current_schema();
+        let gone =
+            earlier.field_id_to_name_map().iter().filter(|(id, _)| current.field_by_id(**id).is_none());
+        let ids = gone.filter_map(|(id, name)| {
+            let old = earlier.field_by_id(*id)?;
+            let new = current.field_by_name(name)?;
+            let kinds = (old.field_type.as_primitive_type()?, new.field_type.as_primitive_type()?);
+            matches!(kinds, (Int | Long, Double | Decimal { .. })).then_some((new.id, old.id))
+        });
+        Ok(ids.collect())
     }
 
     fn is_moved(&self) -> bool {

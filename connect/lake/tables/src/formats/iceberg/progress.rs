@@ -22,11 +22,16 @@ fn parse(text: &[u8]) -> Result<Progress> {
     Ok(Progress::decode(&serde_json::from_slice(text)?))
 }
 
-/// The snapshots decide, so that a table that was rolled back gets its records again.
-pub async fn read(store: &Store, metadata: &TableMetadata) -> Result<Progress> {
+/// The progress of a worker's last commit, also if that was rolled back.
+pub fn latest(metadata: &TableMetadata) -> Result<Progress> {
     // `CREATE TABLE LIKE` copies the properties into a table that never had a row.
     let property = metadata.properties().get(NAME).filter(|_| metadata.last_sequence_number() > 0);
-    let latest = parse(property.map_or(b"{}", |text| text.as_bytes()))?;
+    parse(property.map_or(b"{}", |text| text.as_bytes()))
+}
+
+/// The snapshots decide, so that a table that was rolled back gets its records again.
+pub async fn read(store: &Store, metadata: &TableMetadata) -> Result<Progress> {
+    let latest = latest(metadata)?;
 
     let mut snapshots = ancestors(metadata, metadata.current_snapshot_id());
     let own =
