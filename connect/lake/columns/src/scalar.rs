@@ -1,6 +1,7 @@
 //! One value in the form that a type of column stores. `None` means that the type has no such form.
 
 use crate::Datum;
+use base64::{Engine, prelude::BASE64_STANDARD};
 use klamm_connect_core::logical::{DAY_NANOS, SECOND_NANOS, Unit, iso};
 use klamm_registry_formats::json::{Number, exact_float};
 use std::{borrow::Cow, ops::Range};
@@ -187,6 +188,8 @@ pub(crate) fn bytes<'a>(value: &'a Datum<'_>, kind: Primitive) -> Option<(Cow<'a
             let uuid = uuid::Uuid::try_parse(text).ok()?;
             return Some((uuid.as_bytes().to_vec().into(), Fit::exact_if(uuid.to_string() == *text)));
         }
+        // The column may have begun with JSON that was read without its schema.
+        (Primitive::String, Datum::Bytes(bytes)) => (BASE64_STANDARD.encode(bytes), Fit::Near),
         (_, Datum::Bytes(bytes)) => {
             let fits = match kind {
                 Primitive::Uuid => bytes.len() == 16,
@@ -205,4 +208,18 @@ pub(crate) fn bytes<'a>(value: &'a Datum<'_>, kind: Primitive) -> Option<(Cow<'a
         _ => return None,
     };
     Some((text.into_bytes().into(), fit))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_column_of_text_has_bytes_as_in_json() {
+        let value = Datum::Bytes(b"a".to_vec().into());
+        let (text, fit) = bytes(&value, Primitive::String).unwrap();
+
+        assert_eq!(text.into_owned(), b"YQ==".to_vec());
+        assert_eq!(fit, Fit::Near);
+    }
 }
