@@ -16,13 +16,14 @@ use crate::{
     error::{Failure, Result},
     files::Input,
     keys::Digest,
+    records::{Identity, KafkaColumns, is_of_identity},
     rows::{Envelope, KEY, Need, Rows, SOURCE_LSN, SOURCE_TIME, Sealed, Unfit},
     table::Table,
 };
 use arrow_array::{BooleanArray, cast::AsArray, types::Int64Type};
 use event::{Event, Position};
 use klamm_connect_commits::Progress;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use unchanged::{Donor, Unchanged};
 
 /// Debezium adds this header to the deletion of a key that has changed.
@@ -36,6 +37,8 @@ pub struct Changes {
     waiting: HashMap<Digest, Option<usize>>,
     /// For each partition the key of the last deletion, until its tombstone or its next row comes.
     deleted: HashMap<i32, Digest>,
+    /// The keys whose rows are from events that the table is going to read again, after a replay.
+    ahead: HashSet<Digest>,
     unchanged: Unchanged,
 }
 
@@ -53,9 +56,15 @@ impl Changes {
             ));
         }
 
+        let offsets = &state.progress.offsets;
+        let is_ahead =
+            |row: Identity<'_>| offsets.get(&row.stamp.partition).is_some_and(|next| row.offset >= *next);
+
         let mut changes = Self::default();
         for file in &state.files {
-            let wanted = |path: &[String]| [KEY, SOURCE_TIME, SOURCE_LSN].contains(&path[0].as_str());
+            let wanted = |path: &[String]| {
+                is_of_identity(path) || [SOURCE_TIME, SOURCE_LSN].contains(&path[0].as_str())
+            };
             let mut input = Input::open(table.format.store(), &file.key, file.bytes, wanted).await?;
             let deleted = state.deleted.get(&file.name);
             let mut places = 0..;
@@ -67,11 +76,14 @@ impl Changes {
                 // The rows of another program have no key.
                 let (Some(keys), [Some(times), Some(lsns)]) = (keys, numbers) else { break };
 
-                for ((key, (time_ms, lsn)), place) in keys.iter().zip(times.iter().zip(lsns)).zip(&mut places)
-                {
+                let columns = KafkaColumns::of_file(&batch, file)?;
+                let rows = keys.iter().enumerate().zip(times.iter().zip(lsns));
+                for (((row, key), (time_ms, lsn)), place) in rows.zip(&mut places) {
                     if let Some(key) = key.filter(|_| deleted.is_none_or(|gone| !gone.contains(&place))) {
                         let position = Position { time_ms: time_ms.unwrap_or(0), lsn: lsn.unwrap_or(0) };
-                        changes.positions.insert(table.keys.digest(key), position);
+                        let key = table.keys.digest(key);
+                        changes.positions.insert(key, position);
+                        changes.ahead.extend(columns.identity(row).is_some_and(is_ahead).then_some(key));
                     }
                 }
             }
@@ -114,7 +126,7 @@ impl Changes {
             }
             (Event::Delete(position), Some(key)) => {
                 self.deleted.insert(envelope.partition, key);
-                if self.is_outdated(key, *position, progress) {
+                if is_truncated(*position, progress) || self.has_later_row(key, *position) {
                     return Ok(());
                 }
                 if position.lsn > 0 && envelope.headers.iter().any(|header| header.0 == NEW_KEY) {
@@ -124,7 +136,11 @@ impl Changes {
             }
             (Event::Write { position, row, is_new, unchanged }, Some(key)) => {
                 self.deleted.remove(&envelope.partition);
-                if self.is_outdated(key, *position, progress) {
+
+                // A mended event may have a large value that the later ones lack, so the row passes through all again.
+                // The insertion of a changed key cannot be repeated, because its old row is gone.
+                let rebuilds = self.ahead.contains(&key) && (!is_new || unchanged.is_empty());
+                if is_truncated(*position, progress) || !rebuilds && self.has_later_row(key, *position) {
                     return Ok(());
                 }
 
@@ -134,6 +150,7 @@ impl Changes {
 
                 let donor = if *is_new { Donor::OldKey(*position) } else { self.row_of(key) };
                 self.unchanged.add(at, unchanged, donor);
+                self.ahead.remove(&key);
                 self.positions.insert(key, *position);
                 self.waiting.insert(key, Some(at));
             }
@@ -141,16 +158,8 @@ impl Changes {
         Ok(())
     }
 
-    fn is_outdated(&self, key: Digest, position: Position, progress: &Progress) -> bool {
-        let truncate = last_truncate(progress);
-        // Without a number in the log, only the time orders the events of different partitions.
-        let is_earlier = position.lsn == 0
-            && progress.offsets.len() > 1
-            && (1..truncate.time_ms).contains(&position.time_ms);
-
-        is_earlier
-            || position.is_not_after(truncate)
-            || self.positions.get(&key).is_some_and(|row| position.is_not_after(*row))
+    fn has_later_row(&self, key: Digest, position: Position) -> bool {
+        self.positions.get(&key).is_some_and(|row| position.is_not_after(*row))
     }
 
     fn row_of(&self, key: Digest) -> Donor {
@@ -191,6 +200,15 @@ impl Changes {
         sealed.batch = arrow_select::filter::filter_record_batch(&complete, &BooleanArray::from(kept))?;
         Ok(waiting.into_keys().collect())
     }
+}
+
+fn is_truncated(position: Position, progress: &Progress) -> bool {
+    let truncate = last_truncate(progress);
+    // Without a number in the log, only the time orders the events of different partitions.
+    let is_earlier =
+        position.lsn == 0 && progress.offsets.len() > 1 && (1..truncate.time_ms).contains(&position.time_ms);
+
+    is_earlier || position.is_not_after(truncate)
 }
 
 fn last_truncate(progress: &Progress) -> Position {

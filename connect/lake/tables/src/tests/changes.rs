@@ -138,6 +138,28 @@ async fn a_truncated_snapshot_stays_away_when_the_topic_is_read_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_large_value_of_a_mended_event_reaches_a_later_row() {
+    let config = config(&Arc::new(Memory::default()), "Delta", "changes");
+    let [first, mended, last] = [(0, "c", 1, 1, "old"), (0, "u", 2, 1, "new"), (0, "u", 3, 1, "")];
+    let mut writer = open(&config).await;
+    push(&mut writer, first);
+    writer.progress.offsets.insert(0, 2);
+    push(&mut writer, last);
+    writer.commit().await.unwrap();
+
+    writer.progress.offsets.insert(0, 1);
+    writer.progress.replayed = 1;
+    writer.commit().await.unwrap();
+
+    for step in [mended, last] {
+        writer = open(&config).await;
+        push(&mut writer, step);
+        writer.commit().await.unwrap();
+    }
+    assert_eq!(bodies(&writer).await, json!({"1": "new"}));
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_former_partition_of_a_key_takes_no_row_back() {
     let later = [(1, "u", 3, 1, "new"), (1, "d", 4, 2, ""), (1, "-", 0, 2, "")];
     let earlier = [(0, "r", 1, 1, "old"), (0, "c", 2, 2, "deleted")];
