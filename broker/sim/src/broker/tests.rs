@@ -217,7 +217,7 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::GiveUpUnnamedRecords, "bucket", 0..20),
     (Mutant::SampleDuringCommits, "tiered-transactions", 0..10),
     (Mutant::OffloadUnarchived, "bucket", 0..20),
-    (Mutant::DeleteJournalEarly, "bucket", 0..10),
+    (Mutant::DeleteJournalEarly, "bucket", 0..60),
     (Mutant::KeepOffsetsBeyondRestore, "bucket", 0..10),
     (Mutant::ArchiveWithoutAborted, "tiered-transactions", 0..10),
     (Mutant::ProduceWithoutIdentity, "sdk", 0..10),
