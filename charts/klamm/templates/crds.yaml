@@ -3309,10 +3309,24 @@ spec:
                       cannot have one.
                     nullable: true
                     properties:
-                      secretRef:
+                      namespace:
+                        description: "Namespace in the catalog. Default: klamm."
+                        maxLength: 255
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      properties:
                         description: >-
-                          Secret with the key token for a bearer token, or the key credential with
-                          id:secret for OAuth.
+                          Properties of Iceberg's clients, such as scope or rest.signing-name. Each
+                          becomes table.catalog.NAME.
+                        maxProperties: 512
+                        nullable: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      secretRef:
+                        description: |-
+                          Secret with the key token for a bearer token, the key credential with id:secret for OAuth, or properties that
+                          begin with rest., s3., adls., gcs. or header., such as rest.secret-access-key.
                         nullable: true
                         properties:
                           name:
@@ -3323,6 +3337,12 @@ spec:
                         required:
                         - name
                         type: object
+                      tableName:
+                        description: "Name of the table in the catalog. Default: that of the topic."
+                        maxLength: 255
+                        minLength: 1
+                        nullable: true
+                        type: string
                       url:
                         description: Address of the catalog.
                         maxLength: 1024
@@ -3336,6 +3356,10 @@ spec:
                     required:
                     - url
                     type: object
+                  changes:
+                    description: "The records are Debezium's change events, and the table has the current rows. Default: false."
+                    nullable: true
+                    type: boolean
                   deletionVectors:
                     description: "Delta marks replaced rows instead of copying their files. Older readers then refuse the table. Default: false."
                     nullable: true
