@@ -83,6 +83,24 @@ def test_a_sink_that_has_run_stops_before_it_shifts_times(tmp_path, cluster, mys
         wait_for_rows(mysql, f"select unix_timestamp(c0) * 1000 from {name}", [(TEN,)] * count)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("kind", "same", "other", "column"), [("float", 0.5, 0.1, "double"), ("double", 2, 2.5, "int")])
+def test_a_sink_that_has_run_stops_before_it_changes_floats(tmp_path, cluster, mysql, kind, same, other, column):
+    mysql.query("drop table if exists floats")
+    mysql.query(f"create table floats (c0 {column})")
+    cluster.create_topic("floats")
+    for count, setting in [(1, {"klamm.mapping": "legacy"}), (2, {})]:
+        cluster.produce("floats", [record([f"{kind} = {same}"])])
+        worker = Worker(tmp_path, cluster, [sink(mysql, topics="floats") | setting]).start()
+        wait(lambda count=count: committed(cluster, "sink") == count)
+        assert worker.stop() == 0
+
+    cluster.produce("floats", [record([f"{kind} = {other}"])])
+    worker = Worker(tmp_path, cluster, [sink(mysql, topics="floats")]).start()
+    wait(lambda: "klamm.mapping" in trace(worker, "sink"))
+    wait_for_rows(mysql, "select c0 from floats", [(same,)] * 2)
+
+
 def join_group(folder, cluster, config, task_class):
     """Starts a worker in a group for which another has stored a connector and its task."""
     name = config["name"]

@@ -100,7 +100,12 @@ impl Doubt {
             }
             // Only the legacy mapping stores a 0 there.
             _ if is_mysql && column.is_auto_increment => encode(&self.java) != Ok(Parameter::Signed(0)),
+            // The server rounds a half to the even number, and the Java mapping away from zero.
+            Value::Float64(number) if is_mysql && column.kind.is_integer() => {
+                number.is_nan() || number.round() == number.round_ties_even()
+            }
             Value::Boolean(_)
+            | Value::Float32(_)
             | Value::Date(_)
             | Value::Time(_)
             | Value::Timestamp(_)

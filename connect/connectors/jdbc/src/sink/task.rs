@@ -306,7 +306,8 @@ impl<'a> Rejects<'a> {
     fn add(&mut self, index: usize, why: String) -> Result<(), Failure> {
         if !self.is_tolerant || !self.is_reported {
             let hint = if self.is_tolerant {
-                " (errors.tolerance=all skips it only with a dead-letter topic or errors.log.enable=true)"
+                " (errors.tolerance=all skips it only with a dead-letter topic or errors.log.enable=true, or with \
+                 klamm.mapping=legacy for a sink of an earlier Klamm)"
             } else {
                 ""
             };
