@@ -101,6 +101,19 @@ def test_a_sink_that_has_run_stops_before_it_changes_floats(tmp_path, cluster, m
     wait_for_rows(mysql, "select c0 from floats", [(same,)] * 2)
 
 
+@pytest.mark.long
+def test_a_new_sink_keeps_its_mapping_without_its_file_of_offsets(tmp_path, cluster, mysql):
+    mysql.query("drop table if exists flags")
+    mysql.query("create table flags (c0 text)")
+    cluster.create_topic("flags")
+    for count in (1, 2):
+        cluster.produce("flags", [record(["boolean = true"])])
+        worker = Worker(tmp_path, cluster, [sink(mysql, topics="flags")]).start()
+        wait_for_rows(mysql, "select c0 from flags", [("1",)] * count)
+        assert worker.stop() == 0
+        (tmp_path / "offsets").unlink()
+
+
 def join_group(folder, cluster, config, task_class):
     """Starts a worker in a group for which another has stored a connector and its task."""
     name = config["name"]

@@ -14,5 +14,5 @@ pub use bookmark::{Bookmark, Gap, LogId, Logs, Start, Starts, Stored};
 pub use converter::{Converter, FindHeader};
 pub use error::{Error, Result, with_causes};
 pub use plugin::{About, Context, Direction, Plugin, Reply, Task};
-pub use sink::{Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
+pub use sink::{COMMIT_MARK, Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
 pub use source::{Position, SourceOffsets, SourceRecord, SourceTask};

@@ -4,7 +4,10 @@ use crate::{Result, SinkTask, SourceOffsets, SourceTask};
 use async_trait::async_trait;
 use klamm_connect_core::{Key, Problem, Properties, Settings};
 use klamm_sdk::Cluster;
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
@@ -39,6 +42,8 @@ pub struct Context {
     pub offsets: Arc<dyn SourceOffsets>,
     /// The stored settings of its first task when this job began. In a group another worker can have defined them.
     pub stored_task: Option<Arc<Properties>>,
+    /// A sink may set it in [`Plugin::start`]. The metadata of its commits then begins with this word and a space.
+    pub commit_note: Arc<OnceLock<&'static str>>,
 }
 
 pub enum Task {

@@ -5,6 +5,9 @@ use async_trait::async_trait;
 use klamm_connect_core::{DataError, Record};
 use std::{collections::BTreeMap, sync::Arc};
 
+/// The metadata of a commit is `klamm:TOPIC_ID:CLUSTER_ID`, after the [note](crate::Context::commit_note) of the task.
+pub const COMMIT_MARK: &str = "klamm:";
+
 pub type TopicPartition = (Arc<str>, i32);
 
 /// For each partition the offset of the next record.

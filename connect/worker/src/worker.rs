@@ -141,6 +141,7 @@ impl Worker {
             cluster: self.connect(&settings, client, user)?,
             offsets,
             stored_task,
+            commit_note: Arc::default(),
         };
         Ok(Resolved { plugin, settings, context })
     }

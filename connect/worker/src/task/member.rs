@@ -11,7 +11,7 @@ use crate::{
     settings::clients::{self, ConsumerSettings, Isolation, error},
     worker::{Resolved, Worker},
 };
-use klamm_connect_api::{Bookmark, Error, LogId, Offsets, Result, TopicPartition, async_trait};
+use klamm_connect_api::{Bookmark, COMMIT_MARK, Error, LogId, Offsets, Result, TopicPartition, async_trait};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, Commit, GroupMember, PartitionKey, Reader, ReaderSettings};
 use klamm_types::{LeaderEpoch, Offset, PartitionIndex, Str, TopicId};
@@ -19,8 +19,6 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};
 
 const LEAVE_MAX: Duration = Duration::from_secs(2);
-/// The metadata of a commit is `klamm:TOPIC_ID:CLUSTER_ID`.
-const MARK: &str = "klamm:";
 
 pub struct Member {
     worker: Arc<Worker>,
@@ -32,6 +30,7 @@ pub struct Member {
     has_evicted: bool,
     is_joining: bool,
     reader: Reader,
+    note: Option<&'static str>,
 }
 
 fn key((topic, index): &TopicPartition) -> PartitionKey {
@@ -42,11 +41,13 @@ fn partition((topic, index): &PartitionKey) -> TopicPartition {
     (topic.into(), index.0)
 }
 
-fn encode(Bookmark { log, offset, leader_epoch }: &Bookmark) -> Commit {
+fn encode(Bookmark { log, offset, leader_epoch }: &Bookmark, note: Option<&str>) -> Commit {
+    let note = note.map(|word| format!("{word} ")).unwrap_or_default();
+
     Commit {
         offset: Offset(*offset),
         leader_epoch: leader_epoch.map_or(LeaderEpoch::NONE, LeaderEpoch),
-        metadata: format!("{MARK}{}:{}", log.topic, log.cluster).into(),
+        metadata: format!("{note}{COMMIT_MARK}{}:{}", log.topic, log.cluster).into(),
     }
 }
 
@@ -55,7 +56,7 @@ fn encode(Bookmark { log, offset, leader_epoch }: &Bookmark) -> Commit {
 fn decode(commit: &Commit, present: &LogId) -> Bookmark {
     let offset = commit.offset.0;
 
-    match commit.metadata.strip_prefix(MARK).and_then(|ids| ids.split_once(':')) {
+    match commit.metadata.split_once(COMMIT_MARK).and_then(|(_, ids)| ids.split_once(':')) {
         Some((topic, cluster)) if topic == present.topic || cluster == present.cluster => Bookmark {
             log: Arc::new(LogId { cluster: cluster.to_owned(), topic: topic.to_owned() }),
             offset,
@@ -97,6 +98,7 @@ impl Member {
             has_evicted: false,
             is_joining: false,
             reader: Reader::new(&context.cluster, reading),
+            note: context.commit_note.get().copied(),
             settings,
             member,
         })
@@ -154,7 +156,8 @@ impl Input for Member {
     }
 
     async fn commit(&mut self, bookmarks: &Bookmarks) -> Result<()> {
-        let commits = bookmarks.iter().map(|(partition, at)| (key(partition), encode(at))).collect();
+        let commits =
+            bookmarks.iter().map(|(partition, at)| (key(partition), encode(at, self.note))).collect();
         let deadline = Instant::now() + self.cluster.timeout();
         let mut backoff = BACKOFF;
 
@@ -256,8 +259,9 @@ mod tests {
         let log = |cluster: &str, topic: &str| LogId { cluster: cluster.into(), topic: topic.into() };
         let bookmark = Bookmark { log: log("a:b", "t").into(), offset: 7, leader_epoch: Some(3) };
         let plain = Bookmark { offset: 7, ..Bookmark::default() };
-        let commit = encode(&bookmark);
+        let commit = encode(&bookmark, None);
 
+        assert_eq!(decode(&encode(&bookmark, Some("java")), &bookmark.log), bookmark);
         assert_eq!(decode(&commit, &log("a:b", "recreated")), bookmark);
         assert_eq!(decode(&commit, &log("restored", "t")), bookmark);
         assert_eq!(decode(&commit, &log("mirror", "copy")), plain);

@@ -3,7 +3,7 @@
 //! Only the stored tasks of a group tell whether the Java connector or Klamm at 309b13e5 has written its rows. Without
 //! them it goes on as long as both would write the same, and stops at the first value for which they differ.
 
-use super::cell::Encoder;
+use super::{cell::Encoder, group};
 use crate::{
     database::{Address, Column, Connection, Dialect, Failure, Parameter, SqlType},
     predecessor,
@@ -14,7 +14,7 @@ use crate::{
     style::Style,
     time::DAY,
 };
-use klamm_connect_api::{Context, Error, Position, Result};
+use klamm_connect_api::{Context, Position, Result};
 use klamm_connect_core::{Settings, Value};
 
 pub struct Doubt {
@@ -27,35 +27,26 @@ pub struct Doubt {
 /// Returns the style of a sink, or `None` if that is in doubt.
 ///
 /// A sink that finds its style without the setting stores a mark among the offsets of sources before its first commit.
-/// So a task that sees a commit and then no mark knows that the commit is older.
+/// So a task that sees a commit and then no mark knows that the commit is older, or that the mark is lost. For that
+/// case the commits repeat the mark.
 pub async fn find_style(settings: &Settings, context: &Context) -> Result<Option<Style>> {
     let given = Style::given(settings);
-    let is_new = given.is_none() && !has_run(settings, context).await?;
+    let of_group = if given.is_none() { group::find_style(settings, context).await? } else { None };
     let place = Position::from_iter([("klamm".to_owned(), "sink".into())]);
     let marked = mark_of(context.offsets.get(&place).await?.as_ref());
     if given.is_some() && marked.is_none() {
         return Ok(given);
     }
 
-    let style = given.or(marked).or(predecessor::of_task(&settings.0)).or(is_new.then_some(Style::Java));
-    if let Some(style) = style.filter(|style| marked != Some(*style)) {
+    let Some(style) = given.or(marked).or(predecessor::of_task(&settings.0)).or(of_group) else {
+        return Ok(None);
+    };
+    if marked != Some(style) {
         let mark = Position::from_iter([(MARK.to_owned(), style.name().into())]);
         context.offsets.put(place.into(), mark).await?;
     }
-    Ok(style)
-}
-
-async fn has_run(settings: &Settings, context: &Context) -> Result<bool> {
-    let group = match settings.0.get("consumer.override.group.id") {
-        Some(group) => group.trim().into(),
-        None => format!("connect-{}", context.connector).as_str().into(),
-    };
-
-    let committed = context.cluster.client().committed_offsets(&group).await;
-    match committed {
-        Err(error) if error.is_retriable() => Err(Error::Retriable(error.to_string())),
-        committed => Ok(!committed.is_ok_and(|offsets| offsets.is_empty())),
-    }
+    context.commit_note.get_or_init(|| style.name());
+    Ok(Some(style))
 }
 
 impl Doubt {

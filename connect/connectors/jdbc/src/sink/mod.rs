@@ -3,6 +3,7 @@
 mod cell;
 mod definition;
 mod doubt;
+mod group;
 mod keys;
 mod layout;
 mod logical;
