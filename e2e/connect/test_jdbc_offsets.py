@@ -4,7 +4,7 @@ import base64
 import json
 
 import pytest
-from confluent_kafka import Producer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
 from harness import Worker
 from jdbc import upgrade
 from jdbc.common import wait
@@ -112,6 +112,23 @@ def test_a_new_sink_keeps_its_mapping_without_its_file_of_offsets(tmp_path, clus
         wait_for_rows(mysql, "select c0 from flags", [("1",)] * count)
         assert worker.stop() == 0
         (tmp_path / "offsets").unlink()
+
+
+@pytest.mark.long
+def test_a_standalone_sink_finds_its_mapping_in_the_log_of_its_group(tmp_path, cluster, mysql):
+    mysql.query("drop table if exists flags")
+    mysql.query("create table flags (c0 text)")
+    cluster.create_topic("flags")
+    cluster.produce("flags", [record(["boolean = true"])] * 2)
+    like_java = {"group.id": "connect-sink", "client.id": "connector-consumer-sink-0", "auto.offset.reset": "earliest"}
+    consumer = Consumer(cluster.client_settings() | like_java)
+    consumer.subscribe(["flags"])
+    consumer.commit(consumer.poll(120), asynchronous=False)
+    consumer.close()
+
+    worker = Worker(tmp_path, cluster, [sink(mysql, topics="flags")]).start()
+    wait_for_rows(mysql, "select c0 from flags", [("1",)])
+    assert worker.stop() == 0
 
 
 def join_group(folder, cluster, config, task_class):

@@ -1,7 +1,7 @@
 //! A sink that has run before, without `klamm.mapping` (ADR 67).
 //!
-//! Only the stored tasks of a group tell whether the Java connector or Klamm at 309b13e5 has written its rows. Without
-//! them it goes on as long as both would write the same, and stops at the first value for which they differ.
+//! Stored tasks or its consumer group tell whether the Java connector or Klamm at 309b13e5 has written its rows.
+//! Otherwise it goes on as long as both would write the same, and stops at the first value for which they differ.
 
 use super::{cell::Encoder, group};
 use crate::{

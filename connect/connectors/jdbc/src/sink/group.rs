@@ -1,7 +1,8 @@
 //! What the consumer group of a sink says about its mapping (ADR 67).
 
+use super::members;
 use crate::style::Style;
-use klamm_connect_api::{Context, Error, Result};
+use klamm_connect_api::{COMMIT_MARK, Context, Error, Result};
 use klamm_connect_core::Settings;
 use klamm_sdk::{Cluster, Commit, GroupMember};
 use klamm_types::Str;
@@ -32,6 +33,9 @@ async fn ask(cluster: &Cluster, group: &Str) -> klamm_sdk::Result<Option<Style>>
     let mut member = GroupMember::new(cluster, group.clone(), Vec::new());
     member.find_coordinator().await?;
     let commits = member.commits().await?;
+    if !commits.values().any(|commit| commit.metadata.contains(COMMIT_MARK)) {
+        return members::find_style(cluster, group).await;
+    }
 
     let mut notes = commits.values().map(noted_style);
     let first = notes.next().flatten();

@@ -7,6 +7,7 @@ mod group;
 mod keys;
 mod layout;
 mod logical;
+mod members;
 mod names;
 mod plan;
 mod statement;
