@@ -229,6 +229,15 @@ impl Schema {
         }
     }
 
+    /// Returns what Confluent's serializers mean by a payload that [`Schema::to_json`] reads as one of 309b13e5
+    /// (ADR 68). Whoever shows the one must also show the other.
+    pub fn other_reading(&self, payload: &[u8]) -> Option<String> {
+        match &self.0.model {
+            Model::Avro(model) => avro::other_reading(model, payload),
+            Model::Protobuf(_) | Model::Json(_) => None,
+        }
+    }
+
     /// Returns the payload. `message` names a Protobuf message; the default is the first.
     pub fn from_json(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, BadRecord> {
         let json = without_bom(json);

@@ -73,6 +73,11 @@ impl<'a> Decoder<'a> {
         let Some((schema, json)) = self.viewer.show(registry, topic, part, framed).await? else {
             return Ok(None);
         };
+        if let Some(other) = schema.other_reading(&framed.payload()) {
+            output::progress(format_args!(
+                "klamm: {json} in {topic} is read as an earlier Klamm wrote it; from Java it means {other}"
+            ));
+        }
 
         let is_reversible =
             |id| schema.from_json(&json, None).is_ok_and(|payload| framing::write(id, &payload) == data);

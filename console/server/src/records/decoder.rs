@@ -52,7 +52,10 @@ impl Decoder {
             match shown {
                 Ok(Some((schema, json))) => {
                     let format = crate::pages::schemas::format_name(schema.format().name());
-                    schemas[part as usize] = Some(format!("{format} {}", framed.id).into());
+                    let other = schema.other_reading(&framed.payload());
+                    let doubt =
+                        other.map(|other| format!(", or {other} if Java wrote it")).unwrap_or_default();
+                    schemas[part as usize] = Some(format!("{format} {}{doubt}", framed.id).into());
                     encoded[part as usize] = bytes.replace(json.into());
                 }
                 Ok(None) | Err(Error::Unreadable(Unreadable::Record(_))) => {}

@@ -21,7 +21,7 @@ pub(crate) use meaning::meaning;
 pub(crate) use parse::parse;
 pub(crate) use print::{outline, print, print_resolved};
 pub use raw::pad_decimal;
-pub(crate) use show::to_json;
+pub(crate) use show::{other_reading, to_json};
 
 use crate::json::Json;
 

@@ -6,7 +6,8 @@
 //! | release 309b13e5 | `04 04 e2` | with its length; Confluent reads 2633.94 |
 //! | Klamm | `00 04 e2` | with one more byte of the sign, which changes no number and is no length |
 //!
-//! Some numbers of Confluent look like the second form. To read the others would hide that those are misread.
+//! Some numbers of Confluent look like the second form. A sink that read the others would hide that it misreads those.
+//! People are shown all forms, and both numbers of the second.
 
 use crate::{BadRecord, Fault, wire};
 
@@ -14,6 +15,12 @@ use crate::{BadRecord, Fault, wire};
 pub fn pad_decimal(unscaled: &[u8]) -> Vec<u8> {
     let sign = if matches!(unscaled, [0x80..=0xff, ..]) { 0xff } else { 0 };
     [&[sign], unscaled].concat()
+}
+
+/// True if the payload has the second form, so that Confluent reads another number.
+pub(super) fn has_length(payload: &[u8]) -> bool {
+    let mut rest = payload;
+    payload.len() > 1 && wire::read_zigzag(&mut rest) == Ok(rest.len() as i64)
 }
 
 /// Returns the unscaled value.

@@ -4,15 +4,28 @@ use std::fmt::{self, Write};
 
 use num_bigint::BigInt;
 
-use super::{Kind, Model, Scalar, Step, Type, Visitor};
-use crate::BadRecord;
+use super::{Kind, Model, Scalar, Step, Type, Visitor, raw};
 use crate::json::{Number, quote};
 use crate::limits::{MAX_CONVERTED_BYTES, MAX_DECIMAL_DIGITS};
+use crate::{BadRecord, Fault};
 
 pub fn to_json(model: &Model, payload: &[u8]) -> Result<String, BadRecord> {
     let mut printer = Printer { model, json: String::new(), endings: Vec::new() };
-    model.read(payload, &mut printer)?;
+    match model.read(payload, &mut printer) {
+        // One decimal in a form that only Confluent writes.
+        Err(error) if error.fault() == Fault::Ambiguous => {
+            printer.scalar(model.get(model.root), Scalar::Bytes(payload))?
+        }
+        outcome => outcome?,
+    }
     Ok(printer.json)
+}
+
+pub fn other_reading(model: &Model, payload: &[u8]) -> Option<String> {
+    if !(model.is_raw() && model.get(model.root).is_meant_as_decimal() && raw::has_length(payload)) {
+        return None;
+    }
+    to_json(model, &raw::pad_decimal(payload)).ok()
 }
 
 struct Printer<'a> {

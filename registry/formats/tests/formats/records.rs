@@ -136,13 +136,17 @@ fn a_record_that_is_one_decimal_means_the_same_with_and_without_a_length() {
 
         let of_confluent = for_confluent.to_signed_bytes_be();
         schema.check(&of_confluent).unwrap();
+        let shown = schema.to_json(&of_confluent).unwrap();
+        assert_eq!(schema.other_reading(&of_confluent).unwrap_or(shown), i32::to_string(&number));
+        assert_eq!(schema.other_reading(&written), None);
 
         let of_309b13e5 = [&[2 * of_confluent.len() as u8], &of_confluent[..]].concat();
         for payload in [written, of_309b13e5] {
             assert_eq!(schema.to_json(&payload).unwrap(), i32::to_string(&number));
         }
     }
-    assert_eq!(schema.to_json(&[4, 0xe2]).unwrap_err().fault(), Fault::Ambiguous);
+    assert_eq!(schema.to_json(&[4, 0xe2]).unwrap(), "1250");
+    assert_eq!(schema.other_reading(&[2, 7]).unwrap(), "519");
 }
 
 #[test]
