@@ -181,6 +181,25 @@ def test_a_new_topic_that_has_passed_the_old_versions_loses_no_record(tmp_path, 
     assert documents(opensearch, "grown")["c"] == {"n": 2}
 
 
+@pytest.mark.long
+def test_a_new_topic_is_noticed_and_remembered_across_restarts(tmp_path, cluster, opensearch):
+    def run(pairs, end):
+        cluster.produce("anew", keyed((key, {"n": n}) for key, n in pairs))
+        worker = Worker(tmp_path, cluster, [sink(opensearch.url, "anew", PLAIN_JSON | DEAD_LETTERS)]).start()
+        eventually("all is committed", lambda: committed(cluster, "anew") == end)
+        assert worker.stop() == 0
+
+    cluster.create_topic("anew")
+    run([("a", 1), ("b", 1), ("c", 1), ("d", 1)], 4)
+    admin = cluster.admin()
+    admin.delete_topics(["anew"])["anew"].result()
+    cluster.create_topic("anew")
+
+    run([("a", 2)], 1)
+    run([("b", 2), ("c", 1)], 3)
+    assert [record.key() for record in cluster.consume("dead")] == [b"a", b"b"]
+
+
 class Faults:
     """Refuses large requests, throttles requests and single items, and loses answers."""
 

@@ -10,6 +10,7 @@ mod index;
 mod keys;
 mod mapping;
 mod plugin;
+mod renewal;
 mod routing;
 mod task;
 

@@ -106,7 +106,7 @@ impl Plugin for IndexSink {
             Error::Fatal(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("; "))
         })?;
         let client = Client::new(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
-        Ok(Task::Sink(Box::new(IndexTask::new(config, client, settings, context.cluster.clone()))))
+        Ok(Task::Sink(Box::new(IndexTask::new(config, client, settings, context.clone()))))
     }
 }
 

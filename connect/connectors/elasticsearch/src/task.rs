@@ -7,14 +7,13 @@ use crate::{
     config::{Bad, Config, Id},
     conflict,
     index::{self, Index},
-    keys, routing,
+    keys, renewal, routing,
 };
 use async_trait::async_trait;
-use klamm_connect_api::{Error, Gap, Origin, Rejected, Result, SinkRecord, SinkTask, Starts, TopicPartition};
+use klamm_connect_api::{Context, Error, Origin, Rejected, Result, SinkRecord, SinkTask, Starts};
 use klamm_connect_core::{DataError, Settings};
-use klamm_sdk::Cluster;
 use std::{
-    collections::{HashMap, HashSet, VecDeque},
+    collections::{HashMap, VecDeque, hash_map::Entry},
     time::Duration,
 };
 
@@ -26,7 +25,7 @@ const UNEXPLAINED_MAX: usize = 10;
 pub struct IndexTask {
     config: Config,
     settings: Settings,
-    cluster: Cluster,
+    context: Context,
     client: Client,
     most_actions: usize,
     most_bytes: usize,
@@ -36,8 +35,6 @@ pub struct IndexTask {
     prepared: HashMap<String, Index>,
     /// The rest of a `put` that has failed.
     unfinished: Option<Progress>,
-    /// The partitions whose log was replaced or cut, so that no task has got their next records before.
-    renewed: HashSet<TopicPartition>,
 }
 
 struct Progress {
@@ -45,8 +42,6 @@ struct Progress {
     actions: VecDeque<Action>,
     rejected: Vec<Rejected>,
     unexplained: usize,
-    /// An action was sent again, so it can meet its own document or that of a later one.
-    has_repeated: bool,
 }
 
 impl Progress {
@@ -61,12 +56,12 @@ impl Progress {
 }
 
 impl IndexTask {
-    pub fn new(config: Config, client: Client, settings: &Settings, cluster: Cluster) -> Self {
+    pub fn new(config: Config, client: Client, settings: &Settings, context: Context) -> Self {
         let most_bytes = usize::try_from(settings.number(&keys::BULK_BYTES)).unwrap_or(usize::MAX);
         Self {
             config,
             settings: settings.clone(),
-            cluster,
+            context,
             client,
             most_actions: settings.number(&keys::BATCH_SIZE) as usize,
             most_bytes,
@@ -74,19 +69,13 @@ impl IndexTask {
             backoff: settings.millis(&keys::BACKOFF),
             prepared: HashMap::new(),
             unfinished: None,
-            renewed: HashSet::new(),
         }
     }
 
     async fn begin(&mut self, records: &[SinkRecord]) -> Result<Progress> {
         let origins = records.iter().map(|record| record.origin.clone()).collect();
-        let mut progress = Progress {
-            origins,
-            actions: VecDeque::new(),
-            rejected: Vec::new(),
-            unexplained: 0,
-            has_repeated: false,
-        };
+        let mut progress =
+            Progress { origins, actions: VecDeque::new(), rejected: Vec::new(), unexplained: 0 };
         let unknown = Index::default();
         for (position, record) in records.iter().enumerate() {
             // The action reports a bad name.
@@ -187,13 +176,45 @@ impl IndexTask {
                 .iter()
                 .map(|(action, conflict)| (&progress.origins[action.position].partition, conflict.version))
                 .collect();
-            conflict::are_in_log(&self.cluster, &versions).await?
+            conflict::are_in_log(&self.context.cluster, &versions).await?
         };
         for (position, is_repeated) in positions.into_iter().zip(are_repeated) {
-            let origin = &progress.origins[progress.actions[position].position];
-            let is_first_attempt = !progress.has_repeated && self.renewed.contains(&origin.partition);
-            if !is_repeated || (is_first_attempt && !self.config.is_stream) {
+            if !is_repeated {
                 outcomes[position] = if self.config.is_stream { Outcome::Taken } else { Outcome::Foreign };
+            }
+        }
+        if !self.config.is_stream {
+            self.examine_old_versions(progress, outcomes).await?;
+        }
+        Ok(())
+    }
+
+    /// Where a version can be that of a lost record, only the content of the document proves a repetition.
+    async fn examine_old_versions(&mut self, progress: &Progress, outcomes: &mut [Outcome]) -> Result<()> {
+        let mut ends: HashMap<_, i64> = HashMap::new();
+        let mut positions = Vec::new();
+        let mut actions = Vec::new();
+        for (position, outcome) in outcomes.iter().enumerate() {
+            let Outcome::Outdated(conflict) = outcome else { continue };
+            let action = &progress.actions[position];
+            let partition = &progress.origins[action.position].partition;
+            let end = match ends.entry((partition, &action.index)) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(place) => {
+                    let notes = &*self.context.offsets;
+                    *place.insert(renewal::lost_end(notes, &mut self.client, partition, &action.index).await?)
+                }
+            };
+            if conflict.version.unwrap_or(0) < end {
+                positions.push(position);
+                actions.push(action);
+            }
+        }
+
+        let are_applied = conflict::are_applied(&mut self.client, &actions).await?;
+        for (position, is_applied) in positions.into_iter().zip(are_applied) {
+            if !is_applied {
+                outcomes[position] = Outcome::Foreign;
             }
         }
         Ok(())
@@ -242,7 +263,6 @@ impl IndexTask {
                 "the server has these versions of the documents, or higher ones"
             );
         }
-        progress.has_repeated |= !repeated.is_empty();
         let is_stuck = repeated.len() == count;
         repeated.into_iter().rev().for_each(|action| progress.actions.push_front(action));
         match cause {
@@ -258,17 +278,9 @@ impl IndexTask {
 impl SinkTask for IndexTask {
     async fn resume(&mut self, starts: &Starts) -> Result<()> {
         for (partition, start) in starts {
-            if matches!(start.gap, Some(Gap::Recreated | Gap::Forked { .. })) {
-                self.renewed.insert(partition.clone());
+            if self.config.id(&partition.0) == Id::Key && !self.config.upsert {
+                renewal::note(&*self.context.offsets, partition, start).await?;
             }
-        }
-        Ok(())
-    }
-
-    /// The next assignment can begin with records that this task or another has written.
-    async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {
-        for partition in partitions {
-            self.renewed.remove(partition);
         }
         Ok(())
     }
@@ -282,7 +294,6 @@ impl SinkTask for IndexTask {
         };
         while !progress.actions.is_empty() {
             if let Err(error) = self.send(&mut progress).await {
-                progress.has_repeated = true;
                 self.unfinished = matches!(error, Error::Retriable(_)).then_some(progress);
                 return Err(error);
             }

@@ -1,0 +1,72 @@
+//! Remembers that a topic was created again, or that the log of a partition was cut.
+//!
+//! An index from before that has versions of other records, for ever. The worker reports the event only once, and not
+//! at all if the group's offsets went with the topic. So the sink keeps notes among the offsets of sources.
+
+use crate::client::Client;
+use klamm_connect_api::{Gap, Position, Result, SourceOffsets, Start, TopicPartition};
+use serde_json::Value as Json;
+
+const TOPIC_ID: &str = "topic_id";
+/// When a task noticed the event, in milliseconds since 1970.
+const TIME: &str = "renewed_at";
+/// The lost records had lower offsets. It is unknown for a whole topic.
+const END: &str = "lost_end";
+
+/// The places of the notes for the topic and for the partition.
+fn places((topic, index): &TopicPartition) -> [Position; 2] {
+    let of_topic = Position::from_iter([("klamm_topic".to_owned(), Json::from(&**topic))]);
+    let mut of_partition = of_topic.clone();
+    of_partition.insert("partition".to_owned(), Json::from(*index));
+    [of_topic, of_partition]
+}
+
+/// It must return before the worker commits the start.
+pub async fn note(notes: &dyn SourceOffsets, partition: &TopicPartition, start: &Start) -> Result<()> {
+    let [of_topic, of_partition] = places(partition);
+    let now = Json::from(std::time::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64));
+
+    let id = Json::from(start.at.log.topic.as_str());
+    let known = notes.get(&of_topic).await?.unwrap_or_default();
+    if known.get(TOPIC_ID) != Some(&id) {
+        let mut note = Position::from_iter([(TOPIC_ID.to_owned(), id)]);
+        if !known.is_empty() || start.gap == Some(Gap::Recreated) {
+            note.insert(TIME.to_owned(), now.clone());
+        }
+        notes.put(of_topic.into(), note).await?;
+    }
+
+    if let Some(Gap::Forked { from } | Gap::Rewound { from }) = start.gap {
+        let known = notes.get(&of_partition).await?.unwrap_or_default();
+        let end = known.get(END).and_then(Json::as_i64).unwrap_or(0).max(from);
+        let note = Position::from_iter([(TIME.to_owned(), now), (END.to_owned(), Json::from(end))]);
+        notes.put(of_partition.into(), note).await?;
+    }
+    Ok(())
+}
+
+/// Returns the version below which a document of the index can be from a lost record of the partition.
+pub async fn lost_end(
+    notes: &dyn SourceOffsets,
+    client: &mut Client,
+    partition: &TopicPartition,
+    index: &str,
+) -> Result<i64> {
+    let mut end = 0_i64;
+    for place in places(partition) {
+        let note = notes.get(&place).await?.unwrap_or_default();
+        let Some(time) = note.get(TIME).and_then(Json::as_i64) else { continue };
+        if creation_time(client, index).await?.is_none_or(|created| created < time) {
+            end = end.max(note.get(END).and_then(Json::as_i64).unwrap_or(i64::MAX));
+        }
+    }
+    Ok(end)
+}
+
+/// For an alias, that of its oldest index.
+async fn creation_time(client: &mut Client, name: &str) -> Result<Option<i64>> {
+    let answer = client.get(&[name, "_settings"]).await?.json_if_readable()?;
+    let indices = answer.as_object().into_iter().flatten();
+    let times = indices.filter_map(|(_, index)| index["settings"]["index"]["creation_date"].as_str());
+    Ok(times.filter_map(|time| time.parse::<i64>().ok()).min())
+}
