@@ -84,7 +84,9 @@ def test_a_sink_that_has_run_stops_before_it_shifts_times(tmp_path, cluster, mys
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("kind", "same", "other", "column"), [("float", 0.5, 0.1, "double"), ("double", 2, 2.5, "int")])
+@pytest.mark.parametrize(
+    ("kind", "same", "other", "column"), [("float", 0.5, 0.1, "double"), ("double", 2, 2.5, "int")]
+)
 def test_a_sink_that_has_run_stops_before_it_changes_floats(tmp_path, cluster, mysql, kind, same, other, column):
     mysql.query("drop table if exists floats")
     mysql.query(f"create table floats (c0 {column})")
