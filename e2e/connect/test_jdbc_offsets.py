@@ -133,6 +133,18 @@ def test_a_standalone_sink_finds_its_mapping_in_the_log_of_its_group(tmp_path, c
     assert worker.stop() == 0
 
 
+@pytest.mark.long
+def test_a_source_that_klamm_up_lists_needs_no_records(tmp_path, cluster, mysql):
+    restore(tmp_path, cluster, mysql, "+02:00")
+    admin = cluster.admin()
+    for deleted in admin.delete_records([TopicPartition("table", n, -1) for n in range(upgrade.PARTITIONS)]).values():
+        deleted.result()
+
+    (tmp_path / "offsets.earlier").write_text('["table"]')
+    topics = run(tmp_path, cluster, [connector(mysql, "table")], 5)
+    assert [row_id(one) for one in topics["table"]] == [2, 3, 4, 5]
+
+
 def join_group(folder, cluster, config, task_class):
     """Starts a worker in a group for which another has stored a connector and its task."""
     name = config["name"]

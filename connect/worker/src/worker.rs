@@ -140,7 +140,7 @@ impl Worker {
             connector: connector.to_owned(),
             cluster: self.connect(&settings, client, user)?,
             offsets,
-            stored_task,
+            stored_task: stored_task.or_else(|| self.offsets.earlier_task(connector)),
             commit_note: Arc::default(),
         };
         Ok(Resolved { plugin, settings, context })

@@ -3,6 +3,7 @@
 mod changes;
 mod declared;
 mod definition;
+mod earlier;
 mod rest;
 mod status;
 mod tables;
