@@ -1,4 +1,4 @@
-//! How the converters of the registry map types and values. `registry::settings` has the setting of each field.
+//! The mapping of types and values in the registry's converters. `registry::settings` has the setting of each field.
 
 use crate::json::Style;
 use klamm_connect_core::calendar::Calendar;

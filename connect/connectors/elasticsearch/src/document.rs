@@ -15,7 +15,7 @@ pub const TIME_FIELD: &str = "@timestamp";
 struct Node<'a> {
     value: &'a Value,
     schema: Option<&'a Schema>,
-    /// What the index says about this field, or null.
+    /// The index's mapping of this field, or null.
     mapping: &'a Json,
 }
 

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// Above the templates that Elasticsearch brings.
 const TEMPLATE_PRIORITY: u32 = 200;
 
-/// What the sink has found out about an index.
+/// The facts that the sink has found out about an index.
 #[derive(Default)]
 pub struct Index {
     /// Null if all values stay plain.

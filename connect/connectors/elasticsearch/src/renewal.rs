@@ -8,7 +8,7 @@ use klamm_connect_api::{Gap, Position, Result, SourceOffsets, Start, TopicPartit
 use serde_json::Value as Json;
 
 const TOPIC_ID: &str = "topic_id";
-/// When a task noticed the event, in milliseconds since 1970.
+/// The time at which a task noticed the event, in milliseconds since 1970.
 const TIME: &str = "renewed_at";
 /// The lost records had lower offsets. It is unknown for a whole topic.
 const END: &str = "lost_end";

@@ -189,7 +189,7 @@ impl IndexTask {
         Ok(())
     }
 
-    /// Where a version can be that of a lost record, only the content of the document proves a repetition.
+    /// If a version can be that of a lost record, only the content of the document proves a repetition.
     async fn examine_old_versions(&mut self, progress: &Progress, outcomes: &mut [Outcome]) -> Result<()> {
         let mut ends: HashMap<_, i64> = HashMap::new();
         let mut positions = Vec::new();

@@ -5,7 +5,7 @@ use crate::{bad, options::Options, refused, registry};
 use klamm_connect_core::{DataError, Schema, SchemaRef, Value};
 use klamm_registry_formats::{self as formats, Format, Reader, avro::Model};
 
-/// How the schema of a file is written.
+/// The form of a file's schema.
 #[derive(Clone, Copy)]
 pub struct FileStyle {
     pub has_metadata: bool,

@@ -14,7 +14,7 @@ pub struct Codec {
     pub has_rules: bool,
 }
 
-/// What the schema is in Connect.
+/// The schema in Connect's model.
 enum Types {
     Avro(avro::Node),
     Protobuf(protobuf::Schemas),

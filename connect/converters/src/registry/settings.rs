@@ -256,12 +256,12 @@ pub fn options(settings: &Settings) -> Options {
     }
 }
 
-/// How a source chooses the schema of a record.
+/// The rules by which a source chooses the schema of a record.
 pub struct Selection {
     pub source: Source,
     pub strategy: Strategy,
     pub normalizes: bool,
-    /// How long a choice is kept.
+    /// The time for which a choice is kept.
     pub lifetime: Option<Duration>,
 }
 

@@ -14,7 +14,7 @@ pub struct Column<N> {
     pub name: String,
     pub valid: Vec<bool>,
     pub cells: Cells<N>,
-    /// What the owner knows about the column.
+    /// The owner's notes on the column.
     pub notes: N,
 }
 

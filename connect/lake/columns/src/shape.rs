@@ -1,4 +1,4 @@
-//! What a schema of any format says about columns and values.
+//! The columns and values that a schema of any format describes.
 
 use crate::{Datum, Member, Primitive};
 use base64::{Engine, prelude::BASE64_STANDARD};

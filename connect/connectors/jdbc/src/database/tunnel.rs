@@ -30,7 +30,7 @@ pub struct Trust {
 }
 
 pub struct Tunnel {
-    /// What sqlx takes as its socket. The name is abstract, so it needs no writable folder.
+    /// The socket for sqlx. The name is abstract, so it needs no writable folder.
     pub socket: String,
     listener: UnixListener,
     connector: TlsConnector,

@@ -1,4 +1,4 @@
-//! What the consumer group of a sink says about its mapping (ADR 67).
+//! Finds the mapping of a sink in its consumer group (ADR 67).
 
 use super::members;
 use crate::style::Style;
