@@ -123,6 +123,12 @@ pub(crate) fn date(pattern: &str, millis: i64) -> String {
     pattern.format(millis, &TimeZone::UTC).expect("SimpleDateFormat prints each time")
 }
 
+/// The bits of `String.hashCode`.
+#[must_use]
+pub fn hash_code(text: &str) -> u32 {
+    text.encode_utf16().fold(0, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -68,8 +68,7 @@ impl SourceOffsetTable {
 fn java_text(position: &Position) -> String {
     let buckets = (position.len() * 4).div_ceil(3).next_power_of_two().max(16) as u32;
     let bucket = |name: &str| {
-        let hash =
-            name.encode_utf16().fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        let hash = klamm_connect_core::java::hash_code(name);
         (hash ^ (hash >> 16)) % buckets
     };
     let mut fields: Vec<_> = position.iter().collect();

@@ -105,8 +105,7 @@ fn properties(fields: &[Field], options: Options) -> Result<String, DataError> {
 fn hashed_object(mut members: Vec<(&str, String)>) -> String {
     let buckets = (members.len() * 4).div_ceil(3).next_power_of_two().max(16);
     members.sort_by_key(|(name, _)| {
-        let hash =
-            name.encode_utf16().fold(0u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        let hash = klamm_connect_core::java::hash_code(name);
         (hash ^ (hash >> 16)) as usize % buckets
     });
     object(members)
