@@ -118,7 +118,8 @@ impl Member<'_> {
     async fn check_journal(&mut self, part: Point) -> Answer {
         let bucket = self.broker.bucket();
         let now = self.broker.now();
-        if now < self.check_journal_at && !bucket.status.lacks_last_point() {
+        let is_due = now >= self.check_journal_at || bucket.status.lacks_last_point();
+        if !is_due || Mutant::CountFailedJournal.active() {
             return Answer::Stored(part);
         }
 

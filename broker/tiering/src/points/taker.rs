@@ -217,7 +217,16 @@ impl<'a> Taker<'a> {
     async fn answers(&self, nodes: &BTreeSet<BrokerId>) -> std::result::Result<Vec<Answer>, Obstacle> {
         let board = &self.broker.bucket().board;
         let deadline = self.broker.now().plus(2 * self.broker.controller().stretch(STEP_MAX));
-        let _ = self.broker.world().deadline(deadline, board.wait_for_answers(nodes)).await;
+
+        // brokers that stop cannot wait out a dead one
+        let has_lost_one = |image: &Image| {
+            image.brokers().any(|one| one.fenced && one.id != self.broker.id() && nodes.contains(&one.id))
+        };
+        tokio::select! {
+            biased;
+            () = board.wait_for_answers(nodes) => {}
+            _ = self.broker.wait_for_image(deadline, &has_lost_one) => {}
+        }
 
         let mut answers = board.take_answers();
         for node in nodes {
