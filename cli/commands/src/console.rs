@@ -24,6 +24,9 @@ pub struct Arguments {
     /// Host name under which browsers may open the console, beside localhost and IP addresses; * for any
     #[arg(long, env = "KLAMM_CONSOLE_ALLOW_HOSTS", value_name = "NAME", value_delimiter = ',')]
     allow_host: Vec<String>,
+    /// Path below which a proxy serves the console, such as /kafka; the proxy may pass it on or remove it
+    #[arg(long, env = "KLAMM_CONSOLE_BASE_PATH", value_name = "PATH")]
+    base_path: Option<String>,
     /// URLs of the schema registry, separated by commas [default: schema.registry.url in --command-config, else through
     /// the brokers]
     #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL", hide_env_values = true)]
@@ -45,8 +48,17 @@ pub struct Arguments {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { listen, allow_host, registry, connect, optional_connect, read_only, name, connection } =
-        arguments;
+    let Arguments {
+        listen,
+        allow_host,
+        base_path,
+        registry,
+        connect,
+        optional_connect,
+        read_only,
+        name,
+        connection,
+    } = arguments;
     let bootstrap =
         parse_bootstrap(&connection.bootstrap()?).map_err(|reason| anyhow!("--bootstrap: {reason}"))?;
     let first = bootstrap.first().map(|(host, port)| format!("{host}:{port}"));
@@ -59,6 +71,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         connect,
         is_connect_optional: optional_connect,
         allowed_hosts: allow_host,
+        base_path: base_path.unwrap_or_default(),
         is_read_only: read_only,
     };
     let settings = Settings::new(klamm_world::real::world(), options).map_err(|reason| anyhow!(reason))?;
@@ -69,7 +82,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     if !listen.ip().is_loopback() && !settings.has_logins() {
         output::progress(format_args!("the cluster has no logins, so whoever reaches {listen} can use it"));
     }
-    output::line(format_args!("{READY} {}", url(listener.local_addr()?)))?;
+    output::line(format_args!("{READY} {}{}", url(listener.local_addr()?), settings.base_path()))?;
     tokio::select! {
         _ = terminate.recv() => Ok(()),
         _ = interrupt.recv() => Ok(()),

@@ -1,6 +1,7 @@
 //! The pure part of the web console: the requests that it accepts, the records that a page selects, and the way in
 //! which names, records and numbers become text. `console/server` has the pages.
 
+pub mod base;
 pub mod chart;
 pub mod diff;
 pub mod escapes;

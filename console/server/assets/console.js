@@ -91,7 +91,7 @@ async function submit(form) {
   const notice = Object.assign(document.createElement('p'), { className: 'notice bad', role: 'alert' })
   try {
     const response = await fetch(form.action, { method: 'POST', body, headers: { accept: 'text/plain' } })
-    if (response.ok) return location.assign(response.headers.get('location') ?? '/')
+    if (response.ok) return location.assign(response.headers.get('location') ?? location.href)
     notice.textContent = await response.text()
   } catch {
     notice.textContent = 'The console has not answered. Reload the page to see whether the change was made.'

@@ -6,13 +6,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use hyper::header;
-use klamm_console_core::url;
+use klamm_console_core::{base::Base, url};
 use maud::Markup;
 use serde_json::json;
 use std::io;
 use tokio::sync::mpsc;
 
-pub struct Sink(mpsc::Sender<io::Result<String>>);
+pub struct Sink(mpsc::Sender<io::Result<String>>, Base);
 
 /// Runs `write` until it ends, the browser goes away, or the user logs out. It waits while the browser is behind.
 /// After an error the body has no proper end, so a browser does not take half a download for a whole one.
@@ -21,7 +21,8 @@ where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
     let (sender, mut receiver) = mpsc::channel(2);
-    let (writing, user) = (write(Sink(sender.clone())), visit.user.clone());
+    let writing = write(Sink(sender.clone(), visit.settings().base.clone()));
+    let user = visit.user.clone();
     tokio::spawn(async move {
         let is_complete = tokio::select! {
             result = writing => result.is_ok(),
@@ -65,7 +66,8 @@ impl Sink {
     }
 
     pub async fn send(&self, Event { parts, rows, resume, is_last }: Event) {
-        let data = json!({ "parts": parts.into_string(), "rows": rows.into_string(), "isLast": is_last });
+        let data =
+            json!({ "parts": self.1.apply(&parts.0), "rows": self.1.apply(&rows.0), "isLast": is_last });
         self.write(format!("id: {resume}\ndata: {data}\n\n")).await;
     }
 

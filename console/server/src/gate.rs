@@ -17,6 +17,7 @@ use hyper::{
     http::request::Parts,
 };
 use klamm_console_core::{
+    base::Base,
     form::Form,
     guard::{self, Purpose, Sender},
     text, url,
@@ -45,17 +46,40 @@ const HEADERS: [(&str, &str); 6] = [
 ];
 
 pub async fn answer(console: Arc<Console>, request: Request<Incoming>) -> Response {
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
+    let base = console.settings.base.clone();
+    let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    if let Ok(own) = format!("{}{query}", base.strip(parts.uri.path())).parse() {
+        parts.uri = own;
+    }
+
     let mut response =
         match guard::check(sender(&parts.headers), purpose(&parts), &console.settings.allowed_hosts) {
             _ if parts.uri.path() == "/healthz" => "ok".into_response(),
             Err(refusal) => (StatusCode::FORBIDDEN, refusal.to_string()).into_response(),
-            Ok(()) => visit(console, parts, Body::new(body)).await,
+            Ok(()) => below(&base, visit(console, parts, Body::new(body)).await).await,
         };
     for (name, value) in HEADERS {
         response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
     }
     response
+}
+
+/// Moves the addresses in a redirection and in a page below the path of the proxy. `events` does it for streams.
+async fn below(base: &Base, response: Response) -> Response {
+    let (mut parts, mut body) = response.into_parts();
+    let location = header(&parts.headers, "location").map(|target| format!("{}{target}", base.as_str()));
+    if let Some(location) = location.and_then(|location| HeaderValue::try_from(location).ok()) {
+        parts.headers.insert(header::LOCATION, location);
+    }
+
+    let is_html = header(&parts.headers, "content-type").is_some_and(|kind| kind.starts_with("text/html"));
+    if is_html && !base.as_str().is_empty() {
+        let html = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
+        body = Body::from(base.apply(&String::from_utf8_lossy(&html)).into_owned());
+        parts.headers.remove(header::CONTENT_LENGTH);
+    }
+    Response::from_parts(parts, body)
 }
 
 pub fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {

@@ -35,6 +35,12 @@ const SECTIONS: [(&str, &[&str]); 7] = [
     ("Access", &["users", "acls", "quotas"]),
 ];
 
+/// Returns the first segments of all addresses.
+pub fn first_segments<'a>() -> impl Iterator<Item = &'a str> {
+    let sections = SECTIONS.into_iter().flat_map(|(_, segments)| segments.iter().copied());
+    sections.chain(["assets", "healthz", "login", "logout", "stream"]).map(|segment| -> &'a str { segment })
+}
+
 pub type Answer<T = Page> = Result<T, Problem>;
 
 #[derive(Clone)]

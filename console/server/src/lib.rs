@@ -11,6 +11,7 @@ mod pages;
 mod problem;
 mod records;
 mod registry;
+mod rights;
 mod routes;
 mod settings;
 mod ui;

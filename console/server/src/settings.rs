@@ -1,7 +1,9 @@
 //! The settings of a console, checked once at its start.
 
+use crate::layout;
 use klamm_auth::client_tls;
 use klamm_client::Mechanism;
+use klamm_console_core::base::Base;
 use klamm_http::client::BaseUrl;
 use klamm_registry_client::Http;
 use klamm_types::{SecurityProtocol, Str};
@@ -22,6 +24,8 @@ pub struct Options {
     /// True if it is no fault that no worker runs there.
     pub is_connect_optional: bool,
     pub allowed_hosts: Vec<String>,
+    /// The path below which a proxy serves the console, or nothing.
+    pub base_path: String,
     pub is_read_only: bool,
 }
 
@@ -38,6 +42,7 @@ pub struct Settings {
     pub(crate) connect: Option<BaseUrl>,
     pub(crate) is_connect_optional: bool,
     pub(crate) allowed_hosts: Vec<String>,
+    pub(crate) base: Base,
     pub(crate) is_read_only: bool,
 }
 
@@ -53,8 +58,11 @@ impl Settings {
             connect,
             is_connect_optional,
             allowed_hosts,
+            base_path,
             is_read_only,
         } = options;
+        let base = Base::parse(&base_path, layout::first_segments());
+        let base = base.map_err(|reason| format!("the base path cannot be used: {reason}"))?;
         let protocol = properties.get("security.protocol").map_or("PLAINTEXT", |name| name.trim());
         let protocol = SecurityProtocol::of_name(&protocol.to_uppercase()).ok_or_else(|| {
             format!("security.protocol: {protocol} is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
@@ -83,8 +91,14 @@ impl Settings {
             connect,
             is_connect_optional,
             allowed_hosts,
+            base,
             is_read_only,
         })
+    }
+
+    /// Returns the path of the first page, without its last slash.
+    pub fn base_path(&self) -> &str {
+        self.base.as_str()
     }
 
     pub fn has_logins(&self) -> bool {
@@ -142,6 +156,7 @@ mod tests {
             connect: None,
             is_connect_optional: false,
             allowed_hosts: Vec::new(),
+            base_path: String::new(),
             is_read_only: false,
         };
         Settings::new(klamm_world::real::world(), options)

@@ -4,6 +4,7 @@ use super::{settle, users::head};
 use crate::{
     layout::{Answer, Done, Page},
     problem::Problem,
+    rights,
     ui::{self, Dialog, Listing, Tone},
     visit::Visit,
 };
@@ -16,7 +17,10 @@ use std::fmt::Debug;
 
 pub async fn page(visit: Visit) -> Answer {
     let without_list = |content: Markup| Ok(Page::new("ACLs", html! { (head(&visit, html! {})) (content) }));
-    let mut acls = match visit.cluster().client().acls().await {
+    let mut client = visit.cluster().client();
+    let (acls, rights) = tokio::join!(client.acls(), rights::on_cluster(&visit));
+    let may_alter = rights.allow(Operation::Alter);
+    let mut acls = match acls {
         Ok(acls) => acls,
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
             let hint =
@@ -27,16 +31,17 @@ pub async fn page(visit: Visit) -> Answer {
     };
     acls.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
     let listing = Listing::new(&visit, acls, |acl| format!("{}\n{}", acl.principal, acl.pattern.name));
-    let rows = html! { @for acl in &listing.rows { (row(&visit, acl)) } };
+    let rows = html! { @for acl in &listing.rows { (row(&visit, acl, may_alter)) } };
     let columns = ["Principal", "Permission", "Operation", "Resource", "Name", "Host", "_Actions"];
     let empty = ui::empty("No ACLs", ui::with_code("Add one here, or with `klamm acls add`."));
+    let actions = html! { @if may_alter { (dialog(&visit)) } };
     Ok(Page::new(
         "ACLs",
-        html! { (head(&visit, dialog(&visit))) (listing.show(&visit, "ACLs", &columns, rows, empty)) },
+        html! { (head(&visit, actions)) (listing.show(&visit, "ACLs", &columns, rows, empty)) },
     ))
 }
 
-fn row(visit: &Visit, acl: &Acl) -> Markup {
+fn row(visit: &Visit, acl: &Acl, may_alter: bool) -> Markup {
     let Pattern { resource_type, pattern_type, name } = &acl.pattern;
     let [permission, operation, resource, pattern] =
         [&acl.permission as &dyn Debug, &acl.operation, resource_type, pattern_type]
@@ -57,7 +62,7 @@ fn row(visit: &Visit, acl: &Acl) -> Markup {
         td { (resource) }
         td.name { (Name(name)) @if *pattern_type == PatternType::Prefixed { " " (ui::badge(Tone::Plain, "prefix")) } }
         td { (Name(&acl.host)) }
-        td.buttons { (ui::action(visit, "Delete", "/acls/delete", &fields, "Delete this ACL?")) }
+        td.buttons { @if may_alter { (ui::action(visit, "Delete", "/acls/delete", &fields, "Delete this ACL?")) } }
     } }
 }
 

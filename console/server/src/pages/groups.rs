@@ -3,6 +3,7 @@
 use crate::{
     layout::{Answer, Done, Page},
     problem::{Problem, soon},
+    rights::{self, Operation},
     ui::{self, Dialog, Listing, Tone},
     visit::Visit,
 };
@@ -95,15 +96,21 @@ pub async fn lag_of(visit: &Visit) -> Answer<Waiting> {
 
 pub async fn page(visit: Visit) -> Answer {
     let mut client = visit.cluster().client();
-    let (group, lag) = tokio::join!(client.describe_group(&visit.name), soon(lag_of(&visit)));
+    let (group, lag, rights) = tokio::join!(
+        client.describe_group(&visit.name),
+        soon(lag_of(&visit)),
+        rights::on_group(&visit, &visit.name)
+    );
     let (group, delete) = (group?, format!("{}/delete", visit.path));
     let actions = html! {
         a.button href={ (visit.path) "/reset" } {
-            @if visit.may_change() { "Reset offsets" } @else { "Preview a reset" }
+            @if visit.may_change() && rights.allow(Operation::Read) { "Reset offsets" } @else { "Preview a reset" }
         }
-        (Dialog { label: "Delete group", class: "danger", action: &delete, submit: "Delete" }.with(&visit, html! {
-            p { "This deletes " b { (Name(&visit.name)) } " with its offsets. Its members must have stopped." }
-        }))
+        @if rights.allow(Operation::Delete) {
+            (Dialog { label: "Delete group", class: "danger", action: &delete, submit: "Delete" }.with(&visit, html! {
+                p { "This deletes " b { (Name(&visit.name)) } " with its offsets. Its members must have stopped." }
+            }))
+        }
     };
     let body = html! {
         (ui::heading(Some(("Groups", "/groups")), &visit.name, actions))

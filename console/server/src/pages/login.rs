@@ -37,18 +37,19 @@ pub async fn log_in(visit: Visit, headers: HeaderMap) -> Answer<Response> {
     if let Some(earlier) = gate::token(&headers) {
         users.log_out(earlier);
     }
-    Ok(with_cookie(&headers, &token, url::local(form.text("next"))))
+    Ok(with_cookie(&visit, &headers, &token, url::local(form.text("next"))))
 }
 
 pub async fn log_out(visit: Visit, headers: HeaderMap) -> Response {
     visit.console.users.log_out(gate::token(&headers).unwrap_or_default());
-    with_cookie(&headers, "; Max-Age=0", "/login")
+    with_cookie(&visit, &headers, "; Max-Age=0", "/login")
 }
 
 /// `SameSite=Lax` lets a shared link open its page. The gate stops all other requests of other sites.
-fn with_cookie(headers: &HeaderMap, value: &str, next: &str) -> Response {
+fn with_cookie(visit: &Visit, headers: &HeaderMap, value: &str, next: &str) -> Response {
     let has_tls = gate::header(headers, "origin").is_some_and(|origin| origin.starts_with("https:"));
     let (name, secure) = (gate::cookie_name(headers), if has_tls { "; Secure" } else { "" });
-    let cookie = format!("{name}={value}; Path=/; HttpOnly; SameSite=Lax{secure}");
+    let path = Some(visit.settings().base_path()).filter(|path| !path.is_empty()).unwrap_or("/");
+    let cookie = format!("{name}={value}; Path={path}; HttpOnly; SameSite=Lax{secure}");
     ([(SET_COOKIE, cookie)], Redirect::to(next)).into_response()
 }

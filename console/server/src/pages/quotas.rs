@@ -4,6 +4,7 @@ use super::{settle, users::head};
 use crate::{
     layout::{Answer, Done, Page},
     problem::Problem,
+    rights::{self, Operation},
     ui::{self, Dialog, Listing},
     visit::Visit,
 };
@@ -28,7 +29,9 @@ const QUOTAS: [(&str, &str); 5] = [
 const DEFAULT: &str = "<default>";
 
 pub async fn page(visit: Visit) -> Answer {
-    let quotas = match visit.cluster().quotas().await {
+    let (quotas, rights) = tokio::join!(visit.cluster().quotas(), rights::on_cluster(&visit));
+    let may_alter = rights.allow(Operation::AlterConfigs);
+    let quotas = match quotas {
         Ok(quotas) => quotas,
         Err(error) => {
             return Ok(Page::new("Quotas", html! { (head(&visit, html! {})) (Problem::from(error)) }));
@@ -44,7 +47,7 @@ pub async fn page(visit: Visit) -> Answer {
             td.name { (Name(&entity.to_string())) }
             td.code { (Name(key)) }
             td.number { @if key.ends_with("byte_rate") { (units::bytes(*limit)) "/s" } @else { (limit) } }
-            td.buttons { (ui::action(&visit, "Remove", "/quotas", &fields, "Remove this quota?")) }
+            td.buttons { @if may_alter { (ui::action(&visit, "Remove", "/quotas", &fields, "Remove this quota?")) } }
         }
     } };
     let empty = ui::empty(
@@ -52,7 +55,8 @@ pub async fn page(visit: Visit) -> Answer {
         html! { "A quota limits the throughput of a user or a client on each broker." },
     );
     let list = listing.show(&visit, "Quotas", &["Applies to", "Quota", ">Limit", "_Actions"], rows, empty);
-    Ok(Page::new("Quotas", html! { (head(&visit, dialog(&visit))) (list) }))
+    let actions = html! { @if may_alter { (dialog(&visit)) } };
+    Ok(Page::new("Quotas", html! { (head(&visit, actions)) (list) }))
 }
 
 fn dialog(visit: &Visit) -> Markup {

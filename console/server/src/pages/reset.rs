@@ -4,6 +4,7 @@ use super::groups;
 use crate::{
     layout::{Answer, Done, Page},
     problem::Problem,
+    rights::{self, Operation},
     ui::{self, Listing},
     visit::Visit,
 };
@@ -25,8 +26,13 @@ const TARGETS: [(&str, &str); 5] = [
 
 pub async fn page(visit: Visit) -> Answer {
     let (form, mut client) = (&visit.form, visit.cluster().client());
-    let (group, lag) =
-        tokio::try_join!(async { Ok(client.describe_group(&visit.name).await?) }, groups::lag_of(&visit))?;
+    let (group, lag, rights) = tokio::join!(
+        client.describe_group(&visit.name),
+        groups::lag_of(&visit),
+        rights::on_group(&visit, &visit.name)
+    );
+    let (group, lag) = (group?, lag?);
+    let may_reset = visit.may_change() && rights.allow(Operation::Read);
     let changes = if form.has("to") { Some(changes(&visit).await) } else { None };
     let topics = groups::topics(&lag.lag).into_iter().map(|topic| (topic.as_str(), topic.as_str()));
     let topics: Vec<_> = [("", "All topics")].into_iter().chain(topics).collect();
@@ -49,7 +55,7 @@ pub async fn page(visit: Visit) -> Answer {
             None => { p.card.note { "The preview shows the new offset of each partition. It changes nothing." } }
             Some(Err(problem)) => (problem),
             Some(Ok(changes)) if changes.is_empty() => { p.card.note { "The group has no offsets to reset." } }
-            Some(Ok(changes)) => (preview(&visit, &changes)),
+            Some(Ok(changes)) => (preview(&visit, &changes, may_reset)),
         }
     };
     Ok(Page::new("Reset offsets", body))
@@ -72,7 +78,7 @@ async fn changes(visit: &Visit) -> Answer<Vec<OffsetChange>> {
     Ok(visit.cluster().preview_reset(&visit.name, keys.as_deref(), to).await?)
 }
 
-fn preview(visit: &Visit, changes: &[OffsetChange]) -> Markup {
+fn preview(visit: &Visit, changes: &[OffsetChange], may_reset: bool) -> Markup {
     let shift = |change: &OffsetChange| change.current.map(|current| change.target.0 - current.0);
     let (again, skipped): (Vec<i64>, Vec<i64>) =
         changes.iter().filter_map(shift).partition(|shift| *shift < 0);
@@ -95,7 +101,7 @@ fn preview(visit: &Visit, changes: &[OffsetChange]) -> Markup {
                 b { (units::count(skipped.iter().sum::<i64>())) } "."
             }
             input type="hidden" name="offsets" value=(changes.iter().map(entry).collect::<Vec<_>>().join(" "));
-            @if visit.may_change() { button.primary { "Reset " (units::counted(changes.len(), "partition")) } }
+            @if may_reset { button.primary { "Reset " (units::counted(changes.len(), "partition")) } }
         }
     }
 }

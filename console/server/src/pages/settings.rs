@@ -4,6 +4,7 @@ use super::{settle, topic};
 use crate::{
     layout::{Answer, Done, Page},
     problem::Problem,
+    rights::{self, Operation},
     ui::{self, Dialog, Listing, Tone},
     visit::Visit,
 };
@@ -16,7 +17,12 @@ use maud::{Markup, html};
 use std::{collections::BTreeMap, time::Duration};
 
 pub async fn of_topic(visit: Visit) -> Answer {
-    let entries = visit.cluster().configs(&ConfigResource::Topic(visit.name.clone())).await?;
+    let resource = ConfigResource::Topic(visit.name.clone());
+    let (entries, rights) =
+        tokio::join!(visit.cluster().configs(&resource), rights::on_topic(&visit, &visit.name));
+    let entries = entries?;
+    let may_alter = visit.may_change() && rights.allow(Operation::AlterConfigs);
+
     let fields = html! {
         label { span { "Setting" } input name="setting" list="settings" required; }
         datalist #settings { @for entry in &entries { option value=(entry.name.as_str()) {} } }
@@ -26,17 +32,18 @@ pub async fn of_topic(visit: Visit) -> Answer {
     let change = |entry: &ConfigEntry| {
         let fields = [("setting", entry.name.as_str()), ("reset", "on")];
         html! {
-            @if entry.source == ConfigSource::Topic {
+            @if may_alter && entry.source == ConfigSource::Topic {
                 (ui::action(&visit, "Reset", &visit.path, &fields, &format!("Reset {} to its default?", entry.name)))
             }
-            @if visit.may_change() {
+            @if may_alter {
                 button type="button" data-fills data-setting=(entry.name.as_str()) data-value=[entry.value.as_deref()] {
                     "Edit" span.unseen { " " (Name(&entry.name)) }
                 }
             }
         }
     };
-    let body = html! { (topic::head(&visit, dialog.with(&visit, fields))) (table(&visit, entries, change)) };
+    let actions = html! { @if may_alter { (dialog.with(&visit, fields)) } };
+    let body = html! { (topic::head(&visit, actions)) (table(&visit, entries, change)) };
     Ok(Page::new(&visit.name, body))
 }
 

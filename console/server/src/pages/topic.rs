@@ -7,6 +7,7 @@ use super::{
 use crate::{
     layout::{Answer, Done, Page},
     problem::Problem,
+    rights::{self, Operation, Rights},
     ui::{self, Dialog, Listing},
     visit::Visit,
 };
@@ -32,8 +33,11 @@ pub fn head(visit: &Visit, actions: Markup) -> Markup {
 
 pub async fn page(visit: Visit) -> Answer {
     let topic = visit.cluster().topic(&visit.name).await?;
-    let (figures, outage) =
-        tokio::join!(Figures::load(&visit, std::slice::from_ref(&topic)), topics::outage(&visit));
+    let (figures, outage, rights) = tokio::join!(
+        Figures::load(&visit, std::slice::from_ref(&topic)),
+        topics::outage(&visit),
+        rights::on_topic(&visit, &visit.name)
+    );
     let brokers: BTreeSet<BrokerId> = topic.partitions.iter().flat_map(|one| one.replicas.clone()).collect();
     let listing = Listing::new(&visit, &topic.partitions, |partition| partition.index.to_string());
     let rows = html! { @for partition in &listing.rows {
@@ -50,7 +54,7 @@ pub async fn page(visit: Visit) -> Answer {
     } };
     let columns = ["Partition", "Replicas by broker", ">First offset", ">End offset", ">Records", ">Size"];
     let body = html! {
-        (head(&visit, changes(&visit, &topic)))
+        (head(&visit, changes(&visit, &topic, rights)))
         @if let Some(outage) = &outage { (outage) }
         dl.card.stats {
             (ui::stat("State", topics::health(&topic, outage.is_some())))
@@ -102,19 +106,25 @@ fn picture(partition: &Partition, brokers: &BTreeSet<BrokerId>, is_stale: bool) 
     }
 }
 
-fn changes(visit: &Visit, topic: &Topic) -> Markup {
+fn changes(visit: &Visit, topic: &Topic, rights: Rights) -> Markup {
     let (grow, delete) = (format!("{}/grow", visit.path), format!("{}/delete", visit.path));
     let more = topic.partitions.len() + 1;
     html! {
-        (Dialog { label: "Add partitions", class: "", action: &grow, submit: "Add" }.with(visit, html! {
-            label { span { "New number of partitions" } input type="number" name="partitions" min=(more) value=(more); }
-            p.muted { "Keys then go to other partitions, and the number can never shrink." }
-        }))
-        (Dialog { label: "Delete topic", class: "danger", action: &delete, submit: "Delete" }.with(visit, html! {
-            p { "This deletes " b { (Name(&topic.name)) } " with all its records, for good." }
-            input type="hidden" name="id" value=(topic.id.to_string());
-            label { span { "Type its name to confirm" } input name="name" required; }
-        }))
+        @if rights.allow(Operation::Alter) {
+            (Dialog { label: "Add partitions", class: "", action: &grow, submit: "Add" }.with(visit, html! {
+                label {
+                    span { "New number of partitions" } input type="number" name="partitions" min=(more) value=(more);
+                }
+                p.muted { "Keys then go to other partitions, and the number can never shrink." }
+            }))
+        }
+        @if rights.allow(Operation::Delete) {
+            (Dialog { label: "Delete topic", class: "danger", action: &delete, submit: "Delete" }.with(visit, html! {
+                p { "This deletes " b { (Name(&topic.name)) } " with all its records, for good." }
+                input type="hidden" name="id" value=(topic.id.to_string());
+                label { span { "Type its name to confirm" } input name="name" required; }
+            }))
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use super::settle;
 use crate::{
     layout::{Answer, Done, Page},
     problem::Problem,
+    rights::{self, Operation},
     ui::{self, Dialog, Listing},
     visit::Visit,
 };
@@ -22,7 +23,10 @@ pub fn head(visit: &Visit, actions: Markup) -> Markup {
 }
 
 pub async fn page(visit: Visit) -> Answer {
-    let users = match visit.cluster().client().users().await {
+    let mut client = visit.cluster().client();
+    let (users, rights) = tokio::join!(client.users(), rights::on_cluster(&visit));
+    let may_alter = rights.allow(Operation::Alter);
+    let users = match users {
         Ok(users) => users,
         Err(error) => {
             return Ok(Page::new("Users", html! { (head(&visit, html! {})) (Problem::from(error)) }));
@@ -34,12 +38,15 @@ pub async fn page(visit: Visit) -> Answer {
         td { (user.mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>().join(", ")) }
         td { a href={ "/acls?filter=" (url::escape(&format!("User:{}", user.name))) } { "ACLs" } }
         td.buttons {
-            (ui::action(&visit, "Delete", "/users/delete", &[("user", &user.name)], &format!("Delete {}?", user.name)))
+            @if may_alter {
+                @let question = format!("Delete {}?", user.name);
+                (ui::action(&visit, "Delete", "/users/delete", &[("user", &user.name)], &question))
+            }
         }
     } } };
     let empty = ui::empty("No users", ui::with_code("Add one here, or with `klamm users set NAME`."));
     let body = html! {
-        (head(&visit, dialog(&visit)))
+        (head(&visit, html! { @if may_alter { (dialog(&visit)) } }))
         (listing.show(&visit, "Users", &["User", "Mechanisms", "Permissions", "_Actions"], rows, empty))
     };
     Ok(Page::new("Users", body))

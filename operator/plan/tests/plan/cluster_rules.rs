@@ -76,6 +76,7 @@ fn examples(path: &str) -> Option<Vec<Value>> {
         ("listeners.name", _) => json!(["renamed", "http"]),
         ("listeners.port", _) => json!([9095, 9090]),
         ("listeners.advertised.host", _) => json!(["b{id}.example", "{node}.example"]),
+        ("console.basePath", _) => json!(["/kafka", "kafka/../"]),
         ("version", _) => json!(["0.0.9", "9.9.9"]),
         ("rackKey", _) => json!(["topology.kubernetes.io/region", "zone"]),
         (_, "template") => json!([
