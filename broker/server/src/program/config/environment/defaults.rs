@@ -6,6 +6,12 @@ use klamm_settings::{elements, parse_listeners};
 
 const OFFSET_REPLICAS: &str = "offsets.topic.replication.factor";
 
+const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+/// Kafka's authorizers that store their ACLs in ZooKeeper. They have the rules and settings of [`AUTHORIZER`].
+const ZOOKEEPER_AUTHORIZERS: [&str; 2] =
+    ["kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"];
+
 /// The default log directories of the other images, each with the mount points that make it persistent.
 const LOG_DIRS: [(&str, &[&str]); 5] = [
     ("/var/lib/kafka/data", &["/var/lib/kafka/data", "/var/lib/kafka"]),
@@ -17,6 +23,7 @@ const LOG_DIRS: [(&str, &[&str]); 5] = [
 
 pub fn add(environment: &Environment, pairs: &mut Pairs, notes: &mut Vec<String>) -> anyhow::Result<()> {
     replace_zookeeper(pairs, notes)?;
+    replace_authorizer(pairs, notes);
     pairs.retain(|name, value| name != "broker.id" || value != "-1");
     if !pairs.contains_key("broker.id") {
         set_default(pairs, "node.id", "1");
@@ -76,6 +83,17 @@ fn replace_zookeeper(pairs: &mut Pairs, notes: &mut Vec<String>) -> anyhow::Resu
                 controller.quorum.voters this broker is a cluster of its own";
     notes.push(note.to_owned());
     Ok(())
+}
+
+fn replace_authorizer(pairs: &mut Pairs, notes: &mut Vec<String>) {
+    if let Some(class) = pairs.get_mut("authorizer.class.name")
+        && ZOOKEEPER_AUTHORIZERS.contains(&class.as_str())
+    {
+        notes.push(format!(
+            "{class} is taken as {AUTHORIZER}; ACLs that are stored in ZooKeeper are not read"
+        ));
+        AUTHORIZER.clone_into(class);
+    }
 }
 
 fn log_dir(environment: &Environment) -> &'static str {

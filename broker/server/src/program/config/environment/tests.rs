@@ -81,6 +81,15 @@ fn only_a_single_broker_starts_without_its_zookeeper() {
 }
 
 #[test]
+fn the_authorizers_of_zookeeper_become_that_of_kraft() {
+    let setting = " authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer ";
+    for class in ["kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"] {
+        check(&format!("KAFKA_AUTHORIZER_CLASS_NAME={class}"), &[setting, &format!("{class} is taken as")]);
+        check(&format!("KAFKA_CFG_AUTHORIZER_CLASS_NAME={class}"), &[setting]);
+    }
+}
+
+#[test]
 fn secrets_come_from_files() {
     let stores = "KAFKA_SSL_KEYSTORE_FILENAME=a.jks KAFKA_SSL_KEY_CREDENTIALS=password";
     check(stores, &[" ssl.keystore.location=/etc/kafka/secrets/a.jks ", " ssl.key.password=tea "]);
