@@ -151,7 +151,17 @@ fn choose(load: &mut Load, defaults: TopicDefaults, new: &NewTopic) -> Result<Ve
         }
         _ => wanted,
     };
-    (0..partitions).map(|_| load.place(replicas)).collect()
+
+    let is_excess = load.usable() > 0 && replicas > load.registered();
+    let placed: Result<_, Refused> = (0..partitions).map(|_| load.place(replicas)).collect();
+    placed.map_err(|mut refused| {
+        if is_excess {
+            refused.message.push_str(
+                "; with klamm.replication.factor.excess=reduce the topic gets the others when brokers join",
+            );
+        }
+        refused
+    })
 }
 
 /// Replicas that the client chooses.

@@ -103,6 +103,7 @@ fn numbers_of_partitions_and_replicas_are_validated() {
     check(1, 0, InvalidReplicationFactor, "not 0");
     check(1, -2, InvalidReplicationFactor, "not -2");
     check(1, 3, InvalidReplicationFactor, "3 replicas need as many brokers, and there are 2");
+    check(1, 3, InvalidReplicationFactor, "klamm.replication.factor.excess=reduce");
     let by_default = create(&image, DEFAULTS, &wanted("a", -1, -1)).expect("the defaults are right");
     let sizes = |image: &Image| {
         image.topic("a").map(|topic| (topic.partitions.len(), topic.partitions[0].replicas.len()))
