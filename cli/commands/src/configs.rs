@@ -4,8 +4,10 @@ use crate::{
     connection::read_unresolved,
     output::{self, Format},
 };
+use anyhow::Context;
 use clap::Args;
 use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource};
+use klamm_settings::{Support, broker_def, group_def, topic_def};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -55,6 +57,9 @@ impl Changes {
             return output::rows(format, &HEADERS, &entries.iter().map(row).collect::<Vec<_>>());
         }
         cluster.alter_configs(resource, &changes).await?;
+        let set = changes.iter().filter(|(_, value)| value.is_some()).map(|(name, _)| name.as_str());
+        name_those_without_effect(cluster, resource, set.collect()).await;
+
         // A value can be a password.
         let names: Vec<&str> = changes.keys().map(String::as_str).collect();
         output::done(
@@ -63,6 +68,36 @@ impl Changes {
             &json!({"changed": names}),
         )
     }
+}
+
+/// Klamm stores some of Kafka's settings only so that tools and files of Kafka keep working.
+pub async fn name_those_without_effect(cluster: &Cluster, resource: &ConfigResource, names: Vec<&str>) {
+    let mut notes = Vec::new();
+    for name in names {
+        let definition = match resource {
+            ConfigResource::Topic(_) => topic_def(name),
+            ConfigResource::Broker(_) | ConfigResource::AllBrokers => broker_def(name),
+            ConfigResource::Group(_) => group_def(name),
+        };
+        if let Ok(Support::NoEffect(why)) = definition.map(|definition| definition.support) {
+            notes.push(format!("{name} has no effect in Klamm: {why}"));
+        }
+    }
+
+    // The change is made, so a failed question is no error. The notes are true of Klamm in any case.
+    if !notes.is_empty() && !matches!(is_klamm(cluster, resource).await, Ok(false)) {
+        output::progress(notes.join("\n"));
+    }
+}
+
+/// Asks the broker of the resource, or else any one.
+async fn is_klamm(cluster: &Cluster, resource: &ConfigResource) -> anyhow::Result<bool> {
+    let id = match resource {
+        ConfigResource::Broker(id) => *id,
+        _ => cluster.metadata(Some(&[])).await?.brokers.first().context("no broker runs")?.id,
+    };
+    let entries = cluster.configs(&ConfigResource::Broker(id)).await?;
+    Ok(entries.iter().any(|entry| entry.name.as_str().starts_with("klamm.")))
 }
 
 pub fn row(entry: &ConfigEntry) -> Vec<Value> {

@@ -41,6 +41,24 @@ fn topics_are_described_and_changed() {
 }
 
 #[test]
+fn settings_without_effect_are_named() {
+    let home = Home::start("no-effect");
+    let check = |command: &str, expected: &[&str]| {
+        let output = home.run(command, b"");
+        assert!(output.status.success(), "{output:?}");
+        let notes = String::from_utf8_lossy(&output.stderr);
+        let named: Vec<_> =
+            notes.lines().filter_map(|line| Some(line.split_once(" has no effect")?.0)).collect();
+        assert_eq!(named, expected, "{command}");
+    };
+    check("cluster config --set num.io.threads=16 --set log.retention.ms=86400000", &["num.io.threads"]);
+    check("cluster config --broker 0 --set num.io.threads=12", &["num.io.threads"]);
+    check("cluster config --unset num.io.threads", &[]);
+    check("topics create t --config preallocate=true --config retention.ms=60000", &["preallocate"]);
+    check("topics alter lines --set preallocate=true", &["preallocate"]);
+}
+
+#[test]
 fn groups_are_reset_and_deleted() {
     let home = Home::start("reset");
     home.succeed("produce lines", b"a\nb\nc\n");

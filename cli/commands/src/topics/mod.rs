@@ -5,7 +5,7 @@ mod restore;
 mod trim;
 
 use crate::{
-    configs::{Changes, parse_pair},
+    configs::{Changes, name_those_without_effect, parse_pair},
     connection::Connection,
     output::{self, Format},
 };
@@ -140,6 +140,11 @@ async fn create(cluster: &Cluster, new: &NewTopic, may_exist: bool, format: Form
         }
         created => (created?, true),
     };
+    if is_created {
+        let settings = new.config.keys().map(String::as_str).collect();
+        name_those_without_effect(cluster, &ConfigResource::Topic(new.name.clone()), settings).await;
+    }
+
     let outcome = if is_created { "created" } else { "exists" };
     let document = json!({"topic": name, "id": id.to_string(), "created": is_created});
     output::done(format, format_args!("topic {name} {outcome}, id {id}"), &document)
