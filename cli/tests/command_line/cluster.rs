@@ -116,6 +116,37 @@ fn replicas_move_and_records_survive_a_leader() {
 }
 
 #[test]
+fn a_throttle_holds_a_move_back_and_is_removed() {
+    let home = start("throttle");
+    let throttles = || {
+        let settings = home.succeed("cluster config", b"") + &home.succeed("topics describe t", b"");
+        json!(settings.matches("replication.throttled").count())
+    };
+    home.succeed("topics create t -p 1 -r 1", b"");
+    home.succeed("cluster reassign t --to 0 --execute", b"");
+    home.succeed("produce t", numbers(0..8_000, |n| format!("{n:01000}")).as_bytes());
+
+    // At this rate the copy would take two hours.
+    let mut slow = home.command("cluster reassign t --to 1 --throttle 1000 --execute").spawn().unwrap();
+    eventually(&json!([[1]]), || column(&home.json("cluster reassignments"), "adding"));
+    slow.kill().unwrap();
+    slow.wait().unwrap();
+    eventually(&json!(2), throttles);
+    let refusal = home.fail("cluster reassign lines --replicas 2 --throttle 5000 --execute", b"");
+    assert!(refusal.contains("there is a throttle already, for all brokers"), "{refusal}");
+    assert_eq!(column(&home.json("cluster reassignments"), "adding"), json!([[1]]));
+
+    home.succeed("cluster reassignments --unthrottle", b"");
+    eventually(&json!([[1]]), || home.details("replicas"));
+    eventually(&json!(0), throttles);
+
+    let began = Instant::now();
+    home.succeed("cluster reassign t --to 2 --throttle 4000000 --execute", b"");
+    assert!(began.elapsed() > Duration::from_millis(1500), "8 MB in {:?}", began.elapsed());
+    eventually(&json!(0), throttles);
+}
+
+#[test]
 fn records_get_past_a_silent_leader_that_is_the_only_bootstrap_address() {
     let home = start("silent");
     home.succeed("topics create t -p 1 -r 3", b"");

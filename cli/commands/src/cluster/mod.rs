@@ -4,6 +4,7 @@ mod health;
 mod moves;
 mod progress;
 mod reassign;
+mod throttle;
 
 use crate::{
     configs::Changes,

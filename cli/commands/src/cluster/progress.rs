@@ -1,6 +1,9 @@
 //! `klamm cluster reassignments`, and the wait for their end.
 
-use super::moves::{Replicas, largest_replicas};
+use super::{
+    moves::{Replicas, largest_replicas},
+    throttle,
+};
 use crate::{
     output::{self, Bar, Format},
     topics::ids,
@@ -21,6 +24,9 @@ pub struct Arguments {
     /// Stop them all; the partitions keep their old replicas
     #[arg(long, conflicts_with = "watch")]
     cancel: bool,
+    /// Then remove the throttles of all followers, such as that of `reassign --throttle`
+    #[arg(long)]
+    unthrottle: bool,
 }
 
 struct Move {
@@ -65,6 +71,17 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
         output::progress(format_args!("{} cancelled", output::counted(rows.len(), "reassignment")));
     } else if arguments.watch {
         wait(cluster, &targets).await?;
+    }
+
+    if arguments.unthrottle {
+        let topics: Vec<_> =
+            cluster.metadata(None).await?.topics.into_iter().map(|topic| topic.name).collect();
+        let throttled = throttle::find(cluster, &topics).await?;
+        throttle::remove(cluster, &throttled).await?;
+        output::progress(format_args!(
+            "{} of throttles removed",
+            output::counted(throttled.len(), "setting")
+        ));
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use super::{
     moves::{Layout, Replicas},
-    progress,
+    progress, throttle,
 };
 use crate::{
     output::{self, Format},
@@ -44,6 +44,9 @@ pub struct Arguments {
     /// File in the format of kafka-reassign-partitions
     #[arg(long, short, alias = "reassignment-json-file")]
     file: Option<PathBuf>,
+    /// Limit the bytes per second that each broker copies, until the moves are complete
+    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(i64).range(1..))]
+    throttle: Option<i64>,
     /// Move the replicas and wait for the end; without this option the command only shows the moves
     #[arg(long)]
     execute: bool,
@@ -106,12 +109,23 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
         });
         return Ok(());
     }
+
+    let mut throttled = Vec::new();
+    if let Some(rate) = arguments.throttle {
+        throttled = throttle::set(cluster, rate, &throttle::new_replicas(&layout.replicas, &rounds)).await?;
+        output::progress(
+            "If this command ends early, the throttle stays. \
+             `klamm cluster reassignments --watch --unthrottle` then removes it after the moves.",
+        );
+    }
     for round in &rounds {
         cluster
             .reassign(&round.iter().map(|(key, target)| (key.clone(), Some(target.clone()))).collect())
             .await?;
         progress::wait(cluster, round).await?;
     }
+    throttle::remove(cluster, &throttled).await?;
+
     output::progress(format_args!("{} reassigned", output::counted(rows.len(), "partition")));
     Ok(())
 }
