@@ -204,5 +204,5 @@ def test_the_guide_works(tmp_path, cluster, bigquery, google):
     cluster.create_topic("orders")
     cluster.produce("orders", avro_values(cluster, "orders", [{"name": "id", "type": "long"}], [{"id": 7}]))
     changes = {"http://localhost:8081": cluster.registry, "keyfile=": lines(endpoints) + "keyfile="}
-    follow_guide(tmp_path, cluster, ["connect", "sink-bigquery"], changes)
+    follow_guide(tmp_path, cluster, ["native-worker", "sink-bigquery"], changes)
     eventually("the row is there", lambda: bigquery.query("acme-123", "select id from shop.orders") == [("7",)])

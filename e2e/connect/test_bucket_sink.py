@@ -290,7 +290,7 @@ def test_the_guide_works(tmp_path, cluster, seaweed):
     seaweed.create_bucket("acme-lake")
     cluster.create_topic("orders")
     cluster.produce("orders", ['{"n":1}'])
-    follow_guide(tmp_path, cluster, ["connect", "sink-bucket"], {"ms=60000": "ms=1000"}, seaweed.variables)
+    follow_guide(tmp_path, cluster, ["native-worker", "sink-bucket"], {"ms=60000": "ms=1000"}, seaweed.variables)
     key = "topics/orders/partition=0/orders+0+0000000000.json"
     eventually("the object exists", lambda: key in seaweed.keys("acme-lake"))
     assert seaweed.client().get_object(Bucket="acme-lake", Key=key)["Body"].read() == b'{"n":1}\n'

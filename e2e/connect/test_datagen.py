@@ -53,6 +53,6 @@ def test_the_check_names_the_cause(tmp_path, cluster):
 
 
 def test_the_guide_works(tmp_path, cluster):
-    follow_guide(tmp_path, cluster, ["connect", "datagen"], {})
+    follow_guide(tmp_path, cluster, ["native-worker", "datagen"], {})
     first = eventually("an order arrives", lambda: cluster.consume("orders"))[0]
     assert json.loads(first.value())["orderid"] == json.loads(first.key()) == 0

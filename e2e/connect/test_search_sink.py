@@ -349,5 +349,5 @@ def test_tls_and_logins(tmp_path, cluster, opensearch):
 def test_the_guide_works(tmp_path, cluster, opensearch):
     cluster.create_topic("orders")
     cluster.produce("orders", ['{"n": 1}'])
-    follow_guide(tmp_path, cluster, ["connect", "sink-search"], {"http://localhost:9200": opensearch.url})
+    follow_guide(tmp_path, cluster, ["native-worker", "sink-search"], {"http://localhost:9200": opensearch.url})
     eventually("the document is there", lambda: documents(opensearch, "orders") == {"orders+0+0": {"n": 1}})

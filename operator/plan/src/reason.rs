@@ -120,11 +120,7 @@ mod tests {
 
     #[test]
     fn the_manual_explains_every_reason() {
-        let page = concat!(
-            include_str!("../../../docs/guides/schemas.md"),
-            include_str!("../../../docs/guides/operate.md"),
-            include_str!("../../../docs/guides/connect.md")
-        );
+        let page = include_str!("../../../docs/reference/conditions.md");
         for reason in Reason::ALL {
             assert!(page.contains(&format!("| `{reason}` |")), "the manual lacks the reason {reason}");
         }

@@ -73,7 +73,7 @@ fn type_of(name: &str, field: &Value) -> String {
         "resources" => Some(
             "[ResourceRequirements](https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/)",
         ),
-        "conditions" => Some("list of [conditions](../guides/operate.md#conditions)"),
+        "conditions" => Some("list of [conditions](conditions.md)"),
         _ => None,
     };
     if let Some(known) = kubernetes {

@@ -1,8 +1,8 @@
-//! Compares the conditions that the plans set in all tests with the tables in `docs/guides/operate.md`.
+//! Compares the conditions that the plans set in all tests with the tables in `docs/reference/conditions.md`.
 
 use klamm_operator_api::Condition;
 
-const PAGE: &str = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides/operate.md"));
+const PAGE: &str = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/conditions.md"));
 
 /// Checks that the table of `kind` has a row for each condition, with its reason and its status.
 pub(crate) fn check(kind: &str, conditions: Option<&Vec<Condition>>) {
@@ -17,7 +17,7 @@ pub(crate) fn check(kind: &str, conditions: Option<&Vec<Condition>>) {
         };
         assert!(
             section.lines().any(is_described),
-            "docs/guides/operate.md: {kind} {} lacks {state}",
+            "docs/reference/conditions.md: {kind} {} lacks {state}",
             condition.reason
         );
     }
