@@ -273,6 +273,17 @@ impl Selection {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let is_listing = matches!(arguments.action, None | Some(Action::List(_)));
+    let cluster = arguments.connection.cluster()?;
+    act(arguments).await?;
+
+    if is_listing {
+        crate::staleness::note(&cluster).await;
+    }
+    Ok(())
+}
+
+async fn act(arguments: Arguments) -> anyhow::Result<()> {
     let mut client = arguments.connection.client()?;
     let matching =
         |all: Vec<Acl>, selection: &Selection| all.into_iter().filter(|acl| selection.matches(acl)).collect();

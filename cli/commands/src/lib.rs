@@ -31,6 +31,7 @@ mod report;
 mod resources;
 mod schemas;
 mod spellings;
+mod staleness;
 mod topics;
 mod trace;
 mod transactions;

@@ -104,7 +104,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 let row = |(key, value)| [&TYPES.map(name)[..], &[json!(key), number(value)]].concat();
                 rows.extend(quota.values.iter().map(|(key, value)| row((key, *value))));
             }
-            return output::rows(arguments.output, &["USER", "CLIENT-ID", "IP", "QUOTA", "VALUE"], &rows);
+            output::rows(arguments.output, &["USER", "CLIENT-ID", "IP", "QUOTA", "VALUE"], &rows)?;
+            crate::staleness::note(&cluster).await;
+            return Ok(());
         }
         Action::Set { entity, quotas } => {
             (entity.into(), quotas.into_iter().map(|(name, value)| (name, Some(value))).collect(), "set")

@@ -53,6 +53,17 @@ enum Action {
 type Found = (BrokerId, TransactionState);
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let is_listing = matches!(arguments.action, None | Some(Action::List { .. } | Action::Describe { .. }));
+    let cluster = arguments.connection.cluster()?;
+    act(arguments).await?;
+
+    if is_listing {
+        crate::staleness::note(&cluster).await;
+    }
+    Ok(())
+}
+
+async fn act(arguments: Arguments) -> anyhow::Result<()> {
     let deadline = Instant::now() + arguments.connection.timeout();
     let mut cluster = Cluster { client: arguments.connection.client()?, deadline };
     match arguments.action.unwrap_or(Action::List { open: false }) {

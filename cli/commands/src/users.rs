@@ -57,7 +57,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 vec![user.name.as_str().into(), mechanisms.join(", ").into()]
             };
             let rows: Vec<_> = client.users().await?.iter().map(row).collect();
-            output::rows(arguments.output, &["USER", "MECHANISMS"], &rows)
+            output::rows(arguments.output, &["USER", "MECHANISMS"], &rows)?;
+            crate::staleness::note(&arguments.connection.cluster()?).await;
+            Ok(())
         }
         Action::Set { user, password_file, mechanism } => {
             let given = password_file.map(read_password).transpose()?;

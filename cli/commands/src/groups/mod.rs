@@ -90,7 +90,21 @@ enum Action {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let (cluster, format) = (arguments.connection.cluster()?, arguments.output);
+    let is_listing = matches!(
+        arguments.action,
+        None | Some(Action::List { .. } | Action::Describe { .. } | Action::Members { .. })
+    );
+    let cluster = arguments.connection.cluster()?;
+    act(cluster.clone(), arguments).await?;
+
+    if is_listing {
+        crate::staleness::note(&cluster).await;
+    }
+    Ok(())
+}
+
+async fn act(cluster: Cluster, arguments: Arguments) -> anyhow::Result<()> {
+    let format = arguments.output;
     match arguments.action.unwrap_or(Action::List { state: Vec::new() }) {
         Action::List { state } => list(&cluster, &state, arguments.wide, format).await,
         Action::Describe { group, state, .. } => {

@@ -90,7 +90,18 @@ enum Action {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let (cluster, format) = (arguments.connection.cluster()?, arguments.output);
+    let is_listing = matches!(arguments.action, None | Some(Action::List { .. } | Action::Describe(_)));
+    let cluster = arguments.connection.cluster()?;
+    act(cluster.clone(), arguments).await?;
+
+    if is_listing {
+        crate::staleness::note(&cluster).await;
+    }
+    Ok(())
+}
+
+async fn act(cluster: Cluster, arguments: Arguments) -> anyhow::Result<()> {
+    let format = arguments.output;
     match arguments.action.unwrap_or(Action::List { internal: false, _exclude_internal: false }) {
         Action::List { internal, .. } => {
             let mut topics = cluster.metadata(None).await?.topics;

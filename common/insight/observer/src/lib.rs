@@ -119,6 +119,13 @@ pub async fn observe_brokers(cluster: &Cluster) -> Result<State, ClientError> {
     })
 }
 
+/// Returns [`State::is_stale`], with one request.
+pub async fn is_stale(cluster: &Cluster) -> bool {
+    let answer =
+        within(patience(cluster), "the cluster".to_owned(), "DescribeQuorum", cluster.quorum()).await;
+    matches!(quorum_of(answer), Quorum::Silent(_))
+}
+
 fn quorum_of(answer: Result<klamm_sdk::Quorum, ClientError>) -> Quorum {
     let quorum = match answer {
         Ok(quorum) => quorum,

@@ -25,6 +25,7 @@ pub const TABLE: Expected = &[("table-failing", "quickstart-table-rows")];
 pub const WORKER: Expected = &[("worker-down", "")];
 
 const HEALTHY: &str = "Healthy: No check has found a fault.";
+const STALE: &str = "No controller answers, so this may be out of date.";
 
 /// Some faults count only after a minute.
 const WAIT_MAX: Duration = SOON.saturating_add(Duration::from_secs(60));
@@ -105,6 +106,7 @@ impl Views {
 async fn long_test_of_a_lost_quorum() {
     let mut views = Views::start("quorum", 3, "").await;
     create(&views.patient.cluster("test"), "orders", 3, 3, &[]).await;
+    assert_eq!(views.line(&["topics"], true), "");
     for node in &mut views.patient.nodes[1..] {
         node.process().unwrap().signal(Signal::KILL).unwrap();
     }
@@ -123,6 +125,19 @@ async fn long_test_of_a_lost_quorum() {
     assert_eq!([&brokers[1]["state"], &brokers[1]["leaders"]], [&json!("unreachable"), &Value::Null]);
     let topics = topics.to_string();
     assert!(topics.contains("has no majority") && topics.contains("orders Unknown"), "{topics}");
+
+    // The lists still come, with a warning.
+    let listings = [&["topics"][..], &["topics", "describe", "orders"], &["users"], &["quotas"]];
+    std::thread::scope(|scope| {
+        for arguments in listings {
+            let views = &views;
+            scope.spawn(move || {
+                let output = views.patient.command(arguments).output().unwrap();
+                let errors = String::from_utf8_lossy(&output.stderr);
+                assert!(output.status.success() && errors.contains(STALE), "{arguments:?}: {output:?}");
+            });
+        }
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]
