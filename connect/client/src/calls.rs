@@ -14,6 +14,11 @@ struct Offsets {
     offsets: Vec<Value>,
 }
 
+#[derive(Deserialize)]
+struct Topics {
+    topics: Vec<String>,
+}
+
 impl Client {
     /// Succeeds when the worker is ready for requests.
     pub fn check_health(&self) -> Call<'_, ()> {
@@ -104,6 +109,12 @@ impl Client {
     /// Stores nothing, but some connectors log in at their databases. Invalid settings are a successful answer.
     pub fn validate(&self, class: &str, settings: &Settings) -> Call<'_, Validation> {
         self.ask(Method::PUT, path("connector-plugins", class, "/config/validate"), Some(json!(settings)))
+    }
+
+    /// Returns the topics that a connector has used. Fails with 403 if the worker has `topic.tracking.enable=false`.
+    pub fn topics(&self, name: &str) -> Call<'_, Vec<String>> {
+        let answer = self.get::<BTreeMap<String, Topics>>(path("connectors", name, "/topics"));
+        Box::pin(async { Ok(answer.await?.into_values().flat_map(|one| one.topics).collect()) })
     }
 
     /// Fails with 404 until the connector has created its table, and always with Java's worker.

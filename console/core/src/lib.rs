@@ -1,11 +1,13 @@
 //! The pure part of the web console: the requests that it accepts, the records that a page selects, and the way in
 //! which names, records and numbers become text. `console/server` has the pages.
 
+pub mod amount;
 pub mod base;
 pub mod chart;
 pub mod diff;
 pub mod escapes;
 pub mod export;
+pub mod flow;
 pub mod form;
 pub mod guard;
 pub mod search;

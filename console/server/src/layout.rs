@@ -25,8 +25,9 @@ static VERSION: LazyLock<u64> = LazyLock::new(|| {
 });
 
 /// Labels, with the first segments of their pages.
-const SECTIONS: [(&str, &[&str]); 7] = [
+const SECTIONS: [(&str, &[&str]); 8] = [
     ("Overview", &["", "brokers"]),
+    ("Flow", &["flow"]),
     ("Topics", &["topics"]),
     ("Groups", &["groups"]),
     ("Schemas", &["schemas"]),

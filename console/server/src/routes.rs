@@ -3,7 +3,7 @@
 use crate::{
     layout,
     pages::{acls, connectors, groups, login, overview, quotas, reset, schemas, settings, topic, topics},
-    pages::{transactions, users},
+    pages::{empty, flow, topic_uses, transactions, users},
     problem::Problem,
     records,
 };
@@ -20,8 +20,14 @@ pub fn all() -> Router {
         .route("/login", get(login::page).post(login::log_in))
         .route("/logout", post(login::log_out))
         .route("/brokers/{name}", get(settings::of_broker))
+        .route("/flow", get(flow::page))
+        .route("/flow/picture/stream", get(flow::stream))
+        .route("/flow/topics/stream", get(topics::stream))
+        .route("/flow/groups/stream", get(groups::stream))
         .route("/topics", get(topics::page).post(topics::create))
         .route("/topics/{name}", get(topic::page))
+        .route("/topics/{name}/stream", get(topic_uses::stream))
+        .route("/topics/{name}/empty", get(empty::page).post(empty::apply))
         .route("/topics/{name}/grow", post(topic::grow))
         .route("/topics/{name}/delete", post(topic::delete))
         .route("/topics/{name}/settings", get(settings::of_topic).post(settings::change))

@@ -88,16 +88,35 @@ pub fn stat(label: &str, value: impl Render) -> Markup {
 
 /// A column whose label begins with `>` is aligned to the right, and one with `_` has no visible label.
 pub fn table(label: &str, columns: &[&str], rows: Markup) -> Markup {
+    table_with_head(label, html! { @for column in columns { (column_head(column)) } }, rows)
+}
+
+fn table_with_head(label: &str, head: Markup, rows: Markup) -> Markup {
     html! {
         div.card.scroll tabindex="0" role="group" aria-label=(label) {
-            table {
-                thead { tr { @for column in columns {
-                    @if let Some(column) = column.strip_prefix('>') { th.number { (column) } }
-                    @else if let Some(column) = column.strip_prefix('_') { th { span.unseen { (column) } } }
-                    @else { th { (column) } }
-                } } }
-                tbody { (rows) }
-            }
+            table { thead { tr { (head) } } tbody { (rows) } }
+        }
+    }
+}
+
+fn column_head(column: &str) -> Markup {
+    html! {
+        @if let Some(column) = column.strip_prefix('>') { th.number { (column) } }
+        @else if let Some(column) = column.strip_prefix('_') { th { span.unseen { (column) } } }
+        @else { th { (column) } }
+    }
+}
+
+/// The head of a column `LABEL=KEY` sets the field `sort` to that key. Numbers descend, and names ascend.
+fn sorting_head(visit: &Visit, column: &str) -> Markup {
+    let Some((label, key)) = column.split_once('=') else { return column_head(column) };
+    let is_number = label.starts_with('>');
+    let order =
+        (visit.form.text("sort") == key).then_some(if is_number { "descending" } else { "ascending" });
+
+    html! {
+        th.number[is_number] aria-sort=[order] {
+            a href=(visit.link(&[("sort", key), ("page", "")])) { (label.trim_start_matches('>')) }
         }
     }
 }
@@ -147,10 +166,14 @@ impl<T> Listing<T> {
                 input.filter type="search" name="filter" value=(visit.form.text("filter")) aria-label="Filter"
                     placeholder="Filter";
                 @if visit.form.has("internal") { input type="hidden" name="internal" value="on"; }
+                @if visit.form.has("sort") { input type="hidden" name="sort" value=(visit.form.text("sort")); }
                 span.muted.end { (label) ": " (count(self.matching)) }
             }
             @if self.rows.is_empty() { (self::empty("Nothing matches", html! { "Try a shorter filter." })) }
-            @else { (table(label, columns, rows)) (self.pager(visit)) }
+            @else {
+                (table_with_head(label, html! { @for column in columns { (sorting_head(visit, column)) } }, rows))
+                (self.pager(visit))
+            }
         }
     }
 

@@ -52,11 +52,14 @@ impl Worker {
     fn connector(&self, status: &Status, info: &Info) -> Connector {
         let activity = activity_of_all(status);
         let class = info.config.get("connector.class");
+        let topics = info.config.get("topics").into_iter().flat_map(|list| list.split(','));
 
         let mut jobs = std::iter::once(&status.connector).chain(&status.tasks);
         let trace = jobs.find_map(|job| job.trace.as_deref().filter(|_| self::activity(job) == activity));
         Connector {
             is_table: class.is_some_and(|class| TABLE_CLASSES.contains(&class.trim())),
+            is_source: status.kind == "source",
+            topics: topics.filter(|_| status.kind != "source").map(|topic| topic.trim().to_owned()).collect(),
             activity,
             error: trace.filter(|_| self.shows_details).map(|trace| cause(&without_secrets(trace, info))),
         }

@@ -20,7 +20,7 @@ pub use state::{
     Activity, Broker, Condition, Connect, Connector, Disk, Group, Member, Partition, PartitionName, Place,
     Progress, Quorum, Seen, State, Topic, TopicSettings, Transaction, Voter,
 };
-pub use traffic::{BrokerTraffic, Counters, Rate, Rates, Traffic};
+pub use traffic::{BrokerTraffic, Counters, Rate, Rates, Traffic, is_internal};
 
 /// The `client.id` of `klamm bench`. It tries bad settings on purpose, so the rules ignore it.
 pub const BENCH_CLIENT_ID: &str = "klamm-bench";

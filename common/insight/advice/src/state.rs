@@ -198,6 +198,17 @@ pub struct Group {
     pub progress: BTreeMap<PartitionName, Progress>,
     /// The other partitions of its members, with the offsets in their logs.
     pub uncommitted: BTreeMap<PartitionName, Range<i64>>,
+    /// The partitions for which it has an offset, and whose leader does not answer.
+    pub unknown: BTreeSet<PartitionName>,
+}
+
+impl Group {
+    /// Returns the partitions for which it has an offset or a member.
+    #[must_use]
+    pub fn partitions(&self) -> BTreeSet<&PartitionName> {
+        let assigned = self.members.iter().flat_map(|member| &member.partitions);
+        self.progress.keys().chain(&self.unknown).chain(assigned).collect()
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -243,6 +254,9 @@ pub struct Connect {
 #[derive(Clone, Debug)]
 pub struct Connector {
     pub is_table: bool,
+    pub is_source: bool,
+    /// The topics that a sink names, or that a source has written. They can include some that the user may not see.
+    pub topics: BTreeSet<String>,
     pub activity: Activity,
     /// The cause of `Failed` or `Retrying`, if the user may see it.
     pub error: Option<String>,

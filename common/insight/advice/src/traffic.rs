@@ -70,6 +70,22 @@ impl Traffic {
     }
 }
 
+impl Rates {
+    /// Returns `None` unless the leader of each partition is in both readings. A topic that no broker lists is idle,
+    /// except for the internal ones, whose traffic nobody reports.
+    #[must_use]
+    pub fn of_topic(&self, name: &str, mut leaders: impl Iterator<Item = Option<i32>>) -> Option<Rate> {
+        let is_counted = leaders.all(|leader| leader.is_some_and(|id| self.by_broker.contains_key(&id)));
+        (is_counted && !is_internal(name)).then(|| self.by_topic.get(name).copied().unwrap_or_default())
+    }
+}
+
+/// True for the topics of the coordinators and of the schema registry.
+#[must_use]
+pub fn is_internal(topic: &str) -> bool {
+    ["__consumer_offsets", "__transaction_state", "__share_group_state", "_schemas"].contains(&topic)
+}
+
 impl BrokerTraffic {
     fn rates_since(&self, before: &Self) -> Vec<(&String, Rate)> {
         let seconds = self.at.saturating_sub(before.at).as_secs_f64();
@@ -126,6 +142,18 @@ mod tests {
             );
             assert!(rates.complete);
         }
+    }
+
+    #[test]
+    fn a_topic_is_idle_only_if_all_its_leaders_say_so() {
+        let idle = |second| reading(second, Counters::Topics(BTreeMap::new()));
+        let rates = idle(3).rates_since(&idle(1));
+        let of = |name, leaders: &[Option<i32>]| rates.of_topic(name, leaders.iter().copied());
+
+        assert_eq!(of("a", &[Some(1)]), Some(Rate::default()));
+        assert_eq!(of("a", &[Some(1), Some(2)]), None);
+        assert_eq!(of("a", &[Some(1), None]), None);
+        assert_eq!(of("_schemas", &[Some(1)]), None);
     }
 
     #[test]

@@ -79,6 +79,7 @@ async fn observe_all(cluster: &Cluster, brokers: &[i32]) -> (Groups, Option<Stri
             let uncommitted = assigned.filter(|name| !group.progress.contains_key(*name));
             group.uncommitted = uncommitted.map(|name| (name.clone(), 0..0)).collect();
         }
+        group.unknown = unknown.iter().map(|(topic, index)| (topic.to_string(), index.0)).collect();
         leaderless = leaderless.or(unknown.into_iter().next());
     }
     add_logs(cluster, &mut groups).await.unwrap_or_else(note);

@@ -1,5 +1,9 @@
 //! Groups of all kinds, with their members and their lag.
 
+use super::{
+    flow::cells,
+    overview::look::{self, Look},
+};
 use crate::{
     layout::{Answer, Done, Page},
     problem::{Problem, soon},
@@ -7,24 +11,120 @@ use crate::{
     ui::{self, Dialog, Listing, Tone},
     visit::Visit,
 };
-use axum::response::Redirect;
-use klamm_client::MemberInfo;
-use klamm_console_core::{text::Name, units, url};
+use axum::response::{Redirect, Response};
+use klamm_client::{ClientError, GroupInfo, MemberInfo};
+use klamm_console_core::{
+    amount::{Amount, sort_descending},
+    text::Name,
+    units, url,
+};
 use klamm_observer::Waiting;
 use klamm_sdk::GroupLag;
-use klamm_types::Str;
+use klamm_types::{BrokerId, Str};
 use maud::{Markup, html};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 const TOPICS_SHOWN: usize = 3;
 
+type Lags = Answer<BTreeMap<Str, Result<Waiting, ClientError>>>;
+
+/// The rows of one page, with what their order has needed.
+struct Selected {
+    listing: Listing<GroupInfo>,
+    silent: Vec<BrokerId>,
+    lags: Option<Lags>,
+    look: Option<Look>,
+}
+
+/// Sorts all groups, and then takes the page.
+async fn select(visit: &Visit) -> Answer<Selected> {
+    let (mut groups, silent) = visit.cluster().groups_and_silent_brokers().await?;
+
+    let mut lags = None;
+    let mut look = None;
+    match visit.form.text("sort") {
+        "" => {}
+        "lag" => {
+            let lags = lags.insert(load_lags(visit, &groups).await);
+            sort_descending(&mut groups, |group| lag_in_records(waiting(lags, group)));
+        }
+        "age" => {
+            let lags = lags.insert(load_lags(visit, &groups).await);
+            sort_descending(&mut groups, |group| {
+                lag_in_time(waiting(lags, group)).map(|age| age.as_secs_f64()).into()
+            });
+        }
+        "size" => {
+            look = Some(look::shared(visit).await?);
+            sort_descending(&mut groups, |group| size(group, look.as_ref()));
+        }
+        "traffic" => {
+            look = Some(look::rated(visit).await?);
+            sort_descending(&mut groups, |group| traffic(group, look.as_ref()));
+        }
+        _ => return Err(Problem::invalid("Groups sort by lag, age, size or traffic.")),
+    }
+    Ok(Selected { listing: Listing::new(visit, groups, |group| group.id.clone()), silent, lags, look })
+}
+
+async fn load_lags(visit: &Visit, groups: &[GroupInfo]) -> Lags {
+    let ids: Vec<Str> = groups.iter().map(|group| group.id.clone()).collect();
+    soon(klamm_observer::lags(visit.cluster(), &ids)).await
+}
+
+fn waiting<'a>(lags: &'a Lags, group: &GroupInfo) -> Option<&'a Waiting> {
+    lags.as_ref().ok()?.get(&group.id)?.as_ref().ok()
+}
+
+/// A group that could not be described has no members in the look either.
+fn size(group: &GroupInfo, look: Option<&Look>) -> Amount {
+    let seen = look.and_then(|look| look.state.groups.get(group.id.as_str()));
+    let described = seen.filter(|seen| seen.state == "Empty" || !seen.members.is_empty());
+    described.map(|seen| seen.members.len() as f64).into()
+}
+
+/// Returns the records per second that arrive in the group's topics. Its commits are too rare for a quick rate.
+fn traffic(group: &GroupInfo, look: Option<&Look>) -> Amount {
+    let Some(look) = look else { return Amount::Unknown };
+    let Some(seen) = look.state.groups.get(group.id.as_str()) else { return Amount::Unknown };
+
+    let topics: BTreeSet<_> = seen.partitions().into_iter().map(|(topic, _)| topic).collect();
+    if topics.is_empty() && look.state.groups_missing.is_some() {
+        return Amount::Unknown;
+    }
+    let nodes = topics.into_iter().map(|topic| look.graph.topics.get(topic));
+    nodes.map(|node| node.map_or(Amount::Unknown, |node| node.figures.rate)).sum()
+}
+
+fn flow_cells(group: &GroupInfo, look: Option<&Look>) -> Markup {
+    html! {
+        (cells::cell("size", &group.id, size(group, look), cells::count))
+        (cells::cell("rate", &group.id, traffic(group, look), cells::rate))
+    }
+}
+
+pub async fn stream(visit: Visit) -> Response {
+    cells::stream(visit, |visit, look| async move {
+        let rows = select(&visit).await?.listing.rows;
+        Ok(html! { @for group in &rows { (flow_cells(group, Some(&look))) } })
+    })
+}
+
 pub async fn list(visit: Visit) -> Answer {
-    let (groups, silent) = visit.cluster().groups_and_silent_brokers().await?;
-    let listing = Listing::new(&visit, groups, |group| group.id.clone());
-    let ids: Vec<Str> = listing.rows.iter().map(|group| group.id.clone()).collect();
-    let lags = soon(klamm_observer::lags(visit.cluster(), &ids)).await;
+    let Selected { listing, silent, lags, look } = select(&visit).await?;
+    let lags = async {
+        match lags {
+            Some(lags) => lags,
+            None => load_lags(&visit, &listing.rows).await,
+        }
+    };
+    let (lags, look) = tokio::join!(lags, cells::look_or_recent(&visit, look));
+
     let rows = html! { @for group in &listing.rows {
-        @let lag = lags.as_ref().ok().and_then(|lags| lags.get(&group.id)?.as_ref().ok());
+        @let lag = waiting(&lags, group);
         @let topics = lag.map(|waiting| topics(&waiting.lag)).unwrap_or_default();
         tr {
             td.name { (ui::link("groups", &group.id)) }
@@ -39,15 +139,26 @@ pub async fn list(visit: Visit) -> Answer {
             }
             td.number { (records(lag)) }
             td.number { (age(lag)) }
+            (flow_cells(group, look.as_ref()))
         }
     } };
-    let columns = ["Group", "State", "Type", "Topics", ">Lag in records", ">Lag in time"];
+    let columns = [
+        "Group=",
+        "State",
+        "Type",
+        "Topics",
+        ">Lag in records=lag",
+        ">Lag in time=age",
+        ">Members=size",
+        ">In per second=traffic",
+    ];
     let hint = "A group appears with its first consumer, for example `klamm consume TOPIC --group NAME`.";
+    let list = listing.show(&visit, "Groups", &columns, rows, ui::empty("No groups", ui::with_code(hint)));
     let body = html! {
         (ui::heading(None, "Groups", html! {}))
         @for id in silent { p.notice.warn { "Broker " (id.0) " does not answer, so its groups are missing." } }
         @if let Err(problem) = &lags { (problem) }
-        (listing.show(&visit, "Groups", &columns, rows, ui::empty("No groups", ui::with_code(hint))))
+        (cells::filled_by(&visit, "/flow/groups/stream", look.as_ref(), list))
     };
     Ok(Page::new("Groups", body))
 }
@@ -61,14 +172,22 @@ fn committed(waiting: Option<&Waiting>) -> Option<&GroupLag> {
     waiting.filter(|waiting| waiting.uncommitted.is_empty()).map(|waiting| &waiting.lag)
 }
 
+fn lag_in_records(waiting: Option<&Waiting>) -> Amount {
+    let Some(lag) = committed(waiting) else { return Amount::Unknown };
+    let rest = if lag.unknown.is_empty() { Amount::Absent } else { Amount::Unknown };
+    Amount::Exact(lag.messages() as f64).plus(rest)
+}
+
+fn lag_in_time(waiting: Option<&Waiting>) -> Option<Duration> {
+    committed(waiting).filter(|lag| lag.unknown.is_empty())?.age()
+}
+
 fn records(waiting: Option<&Waiting>) -> String {
-    let least = |lag: &GroupLag| if lag.unknown.is_empty() { "" } else { "≥ " };
-    ui::or_unknown(committed(waiting).map(|lag| format!("{}{}", least(lag), units::count(lag.messages()))))
+    cells::count(lag_in_records(waiting))
 }
 
 fn age(waiting: Option<&Waiting>) -> String {
-    let complete = committed(waiting).filter(|lag| lag.unknown.is_empty());
-    ui::or_unknown(complete.and_then(GroupLag::age).map(units::duration))
+    ui::or_unknown(lag_in_time(waiting).map(units::duration))
 }
 
 fn obstacle(waiting: Option<&Waiting>) -> Markup {

@@ -2,6 +2,8 @@
 
 pub mod acls;
 pub mod connectors;
+pub mod empty;
+pub mod flow;
 pub mod groups;
 pub mod login;
 pub mod overview;
@@ -10,6 +12,7 @@ pub mod reset;
 pub mod schemas;
 pub mod settings;
 pub mod topic;
+pub mod topic_uses;
 pub mod topics;
 pub mod transactions;
 pub mod users;

@@ -1,7 +1,8 @@
 //! A topic with its partitions and their replicas.
 
 use super::{
-    settle,
+    overview::look,
+    settle, topic_uses,
     topics::{self, Figures},
 };
 use crate::{
@@ -27,13 +28,14 @@ pub fn head(visit: &Visit, actions: Markup) -> Markup {
     let (records, settings) = (format!("{path}/records"), format!("{path}/settings"));
     html! {
         (ui::heading(Some(("Topics", "/topics")), &visit.name, actions))
-        (ui::tabs(visit, &[("Partitions", &path), ("Records", &records), ("Settings", &settings)]))
+        (ui::tabs(visit, &[("Summary", &path), ("Records", &records), ("Settings", &settings)]))
     }
 }
 
 pub async fn page(visit: Visit) -> Answer {
     let topic = visit.cluster().topic(&visit.name).await?;
-    let (figures, outage, rights) = tokio::join!(
+    let (look, figures, outage, rights) = tokio::join!(
+        look::at_once(&visit),
         Figures::load(&visit, std::slice::from_ref(&topic)),
         topics::outage(&visit),
         rights::on_topic(&visit, &visit.name)
@@ -63,6 +65,8 @@ pub async fn page(visit: Visit) -> Answer {
             (ui::stat("Records", figures.records(&topic.keys())))
             (ui::stat("Size", figures.bytes(&topic.keys())))
         }
+        (topic_uses::show(&visit, look.as_ref()))
+        h2 { "Partitions" }
         (ui::table("Partitions", &columns, rows))
         p.key {
             @for (class, label) in ROLES { span { i class={ "replica " (class) } {} (label) } }
@@ -110,6 +114,7 @@ fn changes(visit: &Visit, topic: &Topic, rights: Rights) -> Markup {
     let (grow, delete) = (format!("{}/grow", visit.path), format!("{}/delete", visit.path));
     let more = topic.partitions.len() + 1;
     html! {
+        @if !topic.internal { a.button href=(topic_uses::flow_link(visit)) { "Show in the flow" } }
         @if rights.allow(Operation::Alter) {
             (Dialog { label: "Add partitions", class: "", action: &grow, submit: "Add" }.with(visit, html! {
                 label {
@@ -119,6 +124,7 @@ fn changes(visit: &Visit, topic: &Topic, rights: Rights) -> Markup {
             }))
         }
         @if rights.allow(Operation::Delete) {
+            @if visit.may_change() { a.button.danger href={ (visit.path) "/empty" } { "Empty topic" } }
             (Dialog { label: "Delete topic", class: "danger", action: &delete, submit: "Delete" }.with(visit, html! {
                 p { "This deletes " b { (Name(&topic.name)) } " with all its records, for good." }
                 input type="hidden" name="id" value=(topic.id.to_string());
@@ -135,16 +141,22 @@ pub async fn grow(visit: Visit) -> Answer<Redirect> {
     Done::Saved.at(&url::page("topics", &visit.name))
 }
 
-pub async fn delete(visit: Visit) -> Answer<Redirect> {
-    let cluster = visit.cluster();
+/// Returns the topic if the form has its name, and the id that it had when the page was loaded.
+pub async fn confirmed(visit: &Visit) -> Answer<Topic> {
     if visit.name != visit.form.text("name") {
         return Err(Problem::invalid("This is not the name of the topic."));
     }
-    let id = cluster.topic(&visit.name).await?.id;
-    if id.to_string() != visit.form.text("id") {
+
+    let topic = visit.cluster().topic(&visit.name).await?;
+    if topic.id.to_string() != visit.form.text("id") {
         return Err(Problem::invalid("The topic was created again since this page was loaded. Reload it."));
     }
-    cluster.client().delete_topic(id).await?;
+    Ok(topic)
+}
+
+pub async fn delete(visit: Visit) -> Answer<Redirect> {
+    let cluster = visit.cluster();
+    cluster.client().delete_topic(confirmed(&visit).await?.id).await?;
     settle(|| async { Ok(cluster.topic(&visit.name).await.is_err()) }).await;
     Done::Deleted.at("/topics")
 }

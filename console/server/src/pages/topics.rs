@@ -1,27 +1,96 @@
 //! The list of topics, and new topics.
 
-use super::settle;
+use super::{
+    flow::cells,
+    overview::look::{self, Look},
+    settle,
+};
 use crate::{
     layout::{Answer, Done, Page},
     problem::{Problem, soon},
     ui::{self, Dialog, Listing, Tone},
     visit::Visit,
 };
-use axum::response::Redirect;
+use axum::response::{Redirect, Response};
 use klamm_client::NewTopic;
-use klamm_console_core::{units, url};
+use klamm_console_core::{
+    amount::{Amount, sort_descending},
+    flow, units, url,
+};
 use klamm_protocol::{DescribeLogDirsRequest, describe_log_dirs_request::DescribableLogDirTopic};
 use klamm_sdk::{PartitionKey, Topic, Watermarks};
 use klamm_types::PartitionIndex;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
+/// The rows of one page, with what their order has needed.
+struct Selected {
+    listing: Listing<Topic>,
+    figures: Option<Figures>,
+    look: Option<Look>,
+}
+
+/// Sorts all topics, and then takes the page.
+async fn select(visit: &Visit) -> Answer<Selected> {
+    let mut topics = visit.cluster().metadata(None).await?.topics;
+    topics.retain(|topic| visit.form.has("internal") || !is_internal(topic));
+
+    let mut figures = None;
+    let mut look = None;
+    match visit.form.text("sort") {
+        "" => {}
+        "records" => {
+            let figures = figures.insert(Figures::load(visit, &topics).await);
+            sort_descending(&mut topics, |topic| figures.count(&topic.keys()));
+        }
+        "size" => {
+            let figures = figures.insert(Figures::load(visit, &topics).await);
+            sort_descending(&mut topics, |topic| figures.size(&topic.keys()));
+        }
+        "traffic" => {
+            look = Some(look::rated(visit).await?);
+            sort_descending(&mut topics, |topic| flow_of(topic, look.as_ref()).rate);
+        }
+        "lag" => {
+            look = Some(look::shared(visit).await?);
+            sort_descending(&mut topics, |topic| flow_of(topic, look.as_ref()).lag);
+        }
+        _ => return Err(Problem::invalid("Topics sort by records, size, traffic or lag.")),
+    }
+    Ok(Selected { listing: Listing::new(visit, topics, |topic| topic.name.clone()), figures, look })
+}
+
+fn flow_of(topic: &Topic, look: Option<&Look>) -> flow::Figures {
+    let node = look.and_then(|look| look.graph.topics.get(topic.name.as_str()));
+    node.map_or(flow::Figures::UNKNOWN, |node| node.figures)
+}
+
+fn flow_cells(topic: &Topic, look: Option<&Look>) -> Markup {
+    let figures = flow_of(topic, look);
+    html! {
+        (cells::cell("rate", &topic.name, figures.rate, cells::rate))
+        (cells::cell("lag", &topic.name, figures.lag, cells::count))
+    }
+}
+
+pub async fn stream(visit: Visit) -> Response {
+    cells::stream(visit, |visit, look| async move {
+        let rows = select(&visit).await?.listing.rows;
+        Ok(html! { @for topic in &rows { (flow_cells(topic, Some(&look))) } })
+    })
+}
+
 pub async fn page(visit: Visit) -> Answer {
     let shows_internal = visit.form.has("internal");
-    let mut topics = visit.cluster().metadata(None).await?.topics;
-    topics.retain(|topic| shows_internal || !is_internal(topic));
-    let listing = Listing::new(&visit, topics, |topic| topic.name.clone());
-    let (figures, outage) = tokio::join!(Figures::load(&visit, &listing.rows), outage(&visit));
+    let Selected { listing, figures, look } = select(&visit).await?;
+    let figures = async {
+        match figures {
+            Some(figures) => figures,
+            None => Figures::load(&visit, &listing.rows).await,
+        }
+    };
+    let (figures, look, outage) = tokio::join!(figures, cells::look_or_recent(&visit, look), outage(&visit));
+
     let rows = html! { @for topic in &listing.rows { tr {
         td.name { (ui::link("topics", &topic.name)) }
         td { (health(topic, outage.is_some())) }
@@ -29,8 +98,18 @@ pub async fn page(visit: Visit) -> Answer {
         td.number { (replicas(topic)) }
         td.number { a href={ (url::page("topics", &topic.name)) "/records" } { (figures.records(&topic.keys())) } }
         td.number { (figures.bytes(&topic.keys())) }
+        (flow_cells(topic, look.as_ref()))
     } } };
-    let columns = ["Topic", "State", ">Partitions", ">Replicas", ">Records", ">Size"];
+    let columns = [
+        "Topic=",
+        "State",
+        ">Partitions",
+        ">Replicas",
+        ">Records=records",
+        ">Size=size",
+        ">In per second=traffic",
+        ">Largest lag=lag",
+    ];
     let empty = ui::empty("No topics", ui::with_code("Create one here, or with `klamm topics create NAME`."));
     let actions = html! {
         a.button href=(visit.link(&[("internal", if shows_internal { "" } else { "on" }), ("page", "")])) {
@@ -38,10 +117,11 @@ pub async fn page(visit: Visit) -> Answer {
         }
         (creation(&visit))
     };
+    let list = listing.show(&visit, "Topics", &columns, rows, empty);
     let body = html! {
         (ui::heading(None, "Topics", actions))
         (outage.unwrap_or_default())
-        (listing.show(&visit, "Topics", &columns, rows, empty))
+        (cells::filled_by(&visit, "/flow/topics/stream", look.as_ref(), list))
     };
     Ok(Page::new("Topics", body))
 }
@@ -104,14 +184,22 @@ impl Figures {
     }
 
     /// Counts offsets, so it includes transaction markers and the gaps of compaction.
-    pub fn records(&self, keys: &[PartitionKey]) -> String {
+    fn count(&self, keys: &[PartitionKey]) -> Amount {
         let each = keys.iter().map(|key| self.watermarks.get(key).map(|marks| marks.end.0 - marks.start.0));
-        ui::or_unknown(each.sum::<Option<i64>>().map(units::count))
+        each.sum::<Option<i64>>().map(|sum| sum as f64).into()
+    }
+
+    fn size(&self, keys: &[PartitionKey]) -> Amount {
+        let sum: Option<i64> = keys.iter().map(|key| self.sizes.get(key)).sum();
+        sum.map(|sum| sum as f64).into()
+    }
+
+    pub fn records(&self, keys: &[PartitionKey]) -> String {
+        cells::count(self.count(keys))
     }
 
     pub fn bytes(&self, keys: &[PartitionKey]) -> String {
-        let sum: Option<i64> = keys.iter().map(|key| self.sizes.get(key)).sum();
-        ui::or_unknown(sum.map(|sum| units::bytes(sum as f64)))
+        self.size(keys).text(units::bytes)
     }
 }
 

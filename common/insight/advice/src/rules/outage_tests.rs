@@ -185,7 +185,13 @@ fn a_backup_fails_by_an_error_or_by_its_age() {
 #[test]
 fn connectors_and_tables_count_unless_they_are_paused() {
     let with = |is_table, activity, error: Option<&str>, expected| {
-        let connector = Connector { is_table, activity, error: error.map(Into::into) };
+        let connector = Connector {
+            is_table,
+            is_source: false,
+            topics: [].into(),
+            activity,
+            error: error.map(Into::into),
+        };
         check(|state| state.connect.connectors = [("c".into(), connector.clone())].into(), expected);
     };
     with(false, Activity::Failed, Some("no file."), "Degraded: Connector c has failed: no file.");

@@ -1,16 +1,16 @@
 //! Charts of throughput and lag. The console measures only while somebody watches, and with that user's rights.
 
 use crate::{problem::soon, visit::Visit};
-use klamm_advice::{Rate, Traffic};
+use klamm_advice::{Rate, Rates, Traffic};
 use klamm_console_core::{
     chart::{SPAN_SECONDS, Series, Unit, chart},
     units,
 };
-use klamm_sdk::Cluster;
+use klamm_sdk::{Cluster, Topic};
 use klamm_types::Str;
 use maud::{Markup, html};
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     time::{Duration, Instant},
 };
 
@@ -22,10 +22,18 @@ const INTERVAL_MAX: Duration = Duration::from_secs(15);
 /// Each group costs some requests, so a cluster with many is asked less often.
 const LAG_PAUSE_PER_GROUP: Duration = Duration::from_millis(20);
 
+const NUMBER: Unit = Unit { format: units::short, step: 1000.0 };
+
+type Points = VecDeque<(Instant, Rate)>;
+
 #[derive(Default)]
 pub struct History {
     last: Option<(Instant, Traffic)>,
-    rates: VecDeque<(Instant, Rate)>,
+    /// The rates up to `last`.
+    latest: Option<Rates>,
+    rates: Points,
+    /// Only of the topics whose pages are open, or were lately.
+    topics: BTreeMap<Str, Points>,
     /// Apache Kafka tells only the records that have arrived.
     has_only_records_in: bool,
     lags: VecDeque<(Instant, f64)>,
@@ -37,16 +45,38 @@ pub fn known(visit: &Visit) -> Markup {
     visit.user.history.try_lock().map_or_else(|_| History::default().show(), |history| history.show())
 }
 
+pub fn known_of_topic(visit: &Visit) -> Markup {
+    match visit.user.history.try_lock() {
+        Ok(history) => history.show_topic(&visit.name),
+        Err(_) => History::default().show_topic(&visit.name),
+    }
+}
+
 /// The pages of one login share their samples.
 pub async fn sample(visit: &Visit) -> Markup {
     let mut history = visit.user.history.lock().await;
-    if history.last.as_ref().is_none_or(|(at, _)| at.elapsed() >= EVERY) {
-        let wants_lag = history.next_lag.is_none_or(|at| at <= Instant::now());
-        let lag = async { if wants_lag { soon(total_lag(visit.cluster())).await.ok() } else { None } };
-        let (traffic, lag) = tokio::join!(soon(klamm_observer::traffic(visit.cluster())), lag);
-        history.add(traffic.ok(), lag);
+    let wants_lag = history.next_lag.is_none_or(|at| at <= Instant::now());
+    let lag = async { if wants_lag { soon(total_lag(visit.cluster())).await.ok() } else { None } };
+
+    let ((), lag) = tokio::join!(history.measure(visit.cluster()), lag);
+    if let Some((lag, groups)) = lag {
+        let now = Instant::now();
+        history.lags.extend(lag.map(|lag| (now, lag as f64)));
+        history.next_lag = Some(now + EVERY.max(LAG_PAUSE_PER_GROUP * groups));
     }
     history.show()
+}
+
+/// The line has no point while a leader of the topic is silent.
+pub async fn sample_topic(visit: &Visit) -> Markup {
+    let mut history = visit.user.history.lock().await;
+    let ((), topic) =
+        tokio::join!(history.measure(visit.cluster()), soon(visit.cluster().topic(&visit.name)));
+
+    if let Ok(topic) = topic {
+        history.add_topic(&topic);
+    }
+    history.show_topic(&visit.name)
 }
 
 /// Returns the lag of all groups, and their number. A part of the lag would look like an improvement, so there is no
@@ -62,40 +92,71 @@ async fn total_lag(cluster: &Cluster) -> klamm_sdk::Result<(Option<i64>, u32)> {
 }
 
 impl History {
-    fn add(&mut self, traffic: Option<Traffic>, lag: Option<(Option<i64>, u32)>) {
+    /// Reads the traffic, unless another page has just done so.
+    async fn measure(&mut self, cluster: &Cluster) {
+        if self.last.as_ref().is_none_or(|(at, _)| at.elapsed() >= EVERY)
+            && let Ok(traffic) = soon(klamm_observer::traffic(cluster)).await
+        {
+            self.add(traffic);
+        }
+
+        let is_shown = |at: &Instant| at.elapsed().as_secs_f64() < SPAN_SECONDS;
+        self.lags.retain(|(at, _)| is_shown(at));
+        for points in self.topics.values_mut().chain([&mut self.rates]) {
+            points.retain(|(at, _)| is_shown(at));
+        }
+        self.topics.retain(|_, points| !points.is_empty());
+    }
+
+    fn add(&mut self, traffic: Traffic) {
         let now = Instant::now();
-        if let Some(traffic) = traffic {
-            if let Some((_, earlier)) = self.last.take().filter(|(at, _)| at.elapsed() < INTERVAL_MAX) {
-                let rates = traffic.rates_since(&earlier);
-                self.has_only_records_in = !rates.complete;
-                self.rates.push_back((now, rates.total));
-            }
-            self.last = Some((now, traffic));
+        let earlier = self.last.take().filter(|(at, _)| at.elapsed() < INTERVAL_MAX);
+        let rates = earlier.map(|(_, earlier)| traffic.rates_since(&earlier));
+
+        self.latest = rates.filter(|rates| !rates.by_broker.is_empty());
+        if let Some(rates) = &self.latest {
+            self.has_only_records_in = !rates.complete;
+            self.rates.push_back((now, rates.total));
         }
-        if let Some((lag, groups)) = lag {
-            self.lags.extend(lag.map(|lag| (now, lag as f64)));
-            self.next_lag = Some(now + LAG_PAUSE_PER_GROUP * groups);
+        self.last = Some((now, traffic));
+    }
+
+    fn add_topic(&mut self, topic: &Topic) {
+        let (Some((at, _)), Some(rates)) = (&self.last, &self.latest) else { return };
+        let leaders = topic.partitions.iter().map(|partition| partition.leader.map(|id| id.0));
+        let Some(rate) = rates.of_topic(&topic.name, leaders) else { return };
+
+        let points = self.topics.entry(topic.name.clone()).or_default();
+        if points.back().is_none_or(|(last, _)| last < at) {
+            points.push_back((*at, rate));
         }
-        self.rates.retain(|(at, _)| at.elapsed().as_secs_f64() < SPAN_SECONDS);
-        self.lags.retain(|(at, _)| at.elapsed().as_secs_f64() < SPAN_SECONDS);
     }
 
     fn show(&self) -> Markup {
+        let lags = self.lags.iter().map(|(at, lag)| (at.elapsed().as_secs_f64(), *lag)).collect();
+        html! {
+            div #charts .charts {
+                (self.traffic(&self.rates))
+                (chart("Lag in records", NUMBER, &[Series { name: "all groups", points: lags }]))
+            }
+        }
+    }
+
+    fn show_topic(&self, name: &Str) -> Markup {
+        html! { div #charts .charts { (self.traffic(self.topics.get(name).unwrap_or(&Points::new()))) } }
+    }
+
+    fn traffic(&self, points: &Points) -> Markup {
         let series = |name, value: fn(&Rate) -> f64| Series {
             name,
-            points: self.rates.iter().map(|(at, rate)| (at.elapsed().as_secs_f64(), value(rate))).collect(),
+            points: points.iter().map(|(at, rate)| (at.elapsed().as_secs_f64(), value(rate))).collect(),
         };
         let records = [series("in", |rate| rate.records_in), series("out", |rate| rate.records_out)];
         let bytes = [series("in", |rate| rate.bytes_in), series("out", |rate| rate.bytes_out)];
-        let lags = self.lags.iter().map(|(at, lag)| (at.elapsed().as_secs_f64(), *lag)).collect();
-        let number = Unit { format: units::short, step: 1000.0 };
         html! {
-            div #charts .charts {
-                (chart("Records per second", number, &records[..if self.has_only_records_in { 1 } else { 2 }]))
-                @if !self.has_only_records_in {
-                    (chart("Bytes per second", Unit { format: units::bytes, step: 1024.0 }, &bytes))
-                }
-                (chart("Lag in records", number, &[Series { name: "all groups", points: lags }]))
+            (chart("Records per second", NUMBER, &records[..if self.has_only_records_in { 1 } else { 2 }]))
+            @if !self.has_only_records_in {
+                (chart("Bytes per second", Unit { format: units::bytes, step: 1024.0 }, &bytes))
             }
         }
     }

@@ -1,11 +1,15 @@
-//! One observation of the cluster with its judgement. All parts of the overview show the same one.
+//! One observation of the cluster with its judgement. The overview, the flow and the pages of topics share it.
 
-use crate::{connect, layout::Answer, problem::soon, visit::Visit};
+use crate::{connect, events::Sink, layout::Answer, problem::soon, visit::Visit, workers::Worker};
+use futures::future::join_all;
 use hyper::StatusCode;
 use klamm_advice::{Advice, Connect, DENIED, Recent, State};
+use klamm_console_core::flow::Graph;
 use klamm_security::acl::Operation;
+use maud::Markup;
 use parking_lot::Mutex;
 use std::{
+    ops::Range,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -15,16 +19,37 @@ pub const EVERY: Duration = Duration::from_secs(5);
 /// The page waits this long for groups and transactions. Its stream then fills them in.
 const BRIEF: Duration = Duration::from_millis(300);
 
+/// Rates need a second look, which follows the first one after this time.
+const SECOND_AFTER: Duration = Duration::from_secs(1);
+
+/// Rates compare with the looks that have ended between these times ago. The span has several commits of a consumer.
+const EARLIER: Range<Duration> = Duration::from_millis(500)..Duration::from_secs(17);
+
+/// A page that can do without a look waits this long for it.
+const AT_ONCE: Duration = Duration::from_millis(60);
+
+/// The topics of all sources must be read in this time.
+const SOURCES_MAX: Duration = Duration::from_secs(1);
+const PARALLEL_SOURCES: usize = 8;
+
+/// Stands in the place of a part whose look has not ended.
+pub const PENDING: &str = "The cluster is being read.";
+
 #[derive(Clone)]
 pub struct Look {
     pub state: Arc<State>,
     pub advice: Arc<Advice>,
+    pub graph: Arc<Graph>,
+    /// False if there was no earlier look to compare with.
+    pub has_rates: bool,
 }
 
 /// Those of one login.
 #[derive(Default)]
 pub struct Looks {
     recent: Mutex<Recent>,
+    /// The states for rates, the oldest first.
+    earlier: Mutex<Vec<Arc<State>>>,
     /// The last look of the streams, with the time of its end.
     shared: tokio::sync::Mutex<Option<(Instant, Answer<Look>)>>,
 }
@@ -41,13 +66,69 @@ pub async fn brief(visit: &Visit) -> Answer<Look> {
 /// The streams of one login share their looks.
 pub async fn shared(visit: &Visit) -> Answer<Look> {
     let mut shared = visit.user.looks.shared.lock().await;
-    if let Some((_, look)) = shared.as_ref().filter(|(at, _)| at.elapsed() < EVERY) {
+    if let Some((_, look)) = shared.as_ref().filter(|(at, look)| at.elapsed() < life(look)) {
         return look.clone();
     }
 
     let look = take(visit, Duration::MAX).await;
     *shared = Some((Instant::now(), look.clone()));
     look
+}
+
+/// Returns the time after which [`shared`] looks again.
+fn life(look: &Answer<Look>) -> Duration {
+    if look.as_ref().is_ok_and(|look| !look.has_rates) { SECOND_AFTER } else { EVERY }
+}
+
+/// Sends the parts of a page for each look, and never ends.
+pub async fn follow(visit: &Visit, sink: &Sink, parts: impl Fn(&Answer<Look>) -> Markup) {
+    loop {
+        let look = shared(visit).await;
+        sink.replace(parts(&look)).await;
+        tokio::time::sleep(life(&look)).await;
+    }
+}
+
+/// Like [`shared`], with a look that begins after the call.
+pub async fn fresh(visit: &Visit) -> Answer<Look> {
+    *visit.user.looks.shared.lock().await = None;
+    shared(visit).await
+}
+
+/// Like [`shared`], and waits for a second look if the rates need one.
+pub async fn rated(visit: &Visit) -> Answer<Look> {
+    let look = shared(visit).await?;
+    if look.has_rates {
+        return Ok(look);
+    }
+
+    tokio::time::sleep(SECOND_AFTER).await;
+    shared(visit).await
+}
+
+/// Returns `None` if the look takes long. It goes on then, and the page's stream gets it.
+pub async fn at_once(visit: &Visit) -> Option<Answer<Look>> {
+    let visit = visit.clone();
+    let looking = tokio::spawn(async move {
+        // The page after a change must not show the state from before it.
+        if visit.form.has("done") { fresh(&visit).await } else { shared(&visit).await }
+    });
+    tokio::time::timeout(AT_ONCE, looking).await.ok()?.ok()
+}
+
+impl Looks {
+    /// Returns the states with which `state` compares, and keeps it unless it is close to the last one.
+    fn earlier_than(&self, state: &Arc<State>) -> Vec<Arc<State>> {
+        let age = |earlier: &Arc<State>| state.began.saturating_sub(earlier.ended);
+        let mut kept = self.earlier.lock();
+        kept.retain(|earlier| age(earlier) < EARLIER.end);
+
+        let found = kept.iter().filter(|earlier| EARLIER.contains(&age(earlier))).cloned().collect();
+        if kept.last().is_none_or(|last| age(last) >= EVERY / 2) {
+            kept.push(Arc::clone(state));
+        }
+        found
+    }
 }
 
 async fn take(visit: &Visit, brief: Duration) -> Answer<Look> {
@@ -57,7 +138,11 @@ async fn take(visit: &Visit, brief: Duration) -> Answer<Look> {
 
     let state = Arc::new(state);
     let advice = Arc::new(visit.user.looks.recent.lock().advise(&state));
-    Ok(Look { state, advice })
+
+    let earlier = visit.user.looks.earlier_than(&state);
+    let earlier: Vec<&State> = earlier.iter().map(Arc::as_ref).collect();
+    let graph = Arc::new(Graph::of(&state, &earlier, &advice));
+    Ok(Look { state, advice, graph, has_rates: !earlier.is_empty() })
 }
 
 async fn connectors(visit: &Visit) -> Connect {
@@ -67,11 +152,33 @@ async fn connectors(visit: &Visit) -> Connect {
     }
 
     match soon(connect::open(visit, Operation::Describe)).await {
-        Ok(worker) => worker.observe(klamm_observer::patience(visit.cluster()), &mut found).await,
+        Ok(worker) => {
+            worker.observe(klamm_observer::patience(visit.cluster()), &mut found).await;
+            add_topics_of_sources(&worker, &mut found).await;
+        }
         Err(problem) if problem.status == StatusCode::FORBIDDEN => {
             found.hidden = Some(format!("{DENIED} Describe on the cluster"));
         }
         Err(problem) => found.hidden = Some(problem.message),
     }
     found
+}
+
+/// Only the worker knows which topics a source writes. A source for which it gives no answer has none.
+async fn add_topics_of_sources(worker: &Worker, connect: &mut Connect) {
+    let sources = connect.connectors.iter_mut().filter(|(_, one)| one.is_source && one.topics.is_empty());
+    let mut sources: Vec<_> = sources.collect();
+    let deadline = tokio::time::Instant::now() + SOURCES_MAX;
+
+    for some in sources.chunks_mut(PARALLEL_SOURCES) {
+        let mut calls = Vec::new();
+        for (name, _) in some.iter() {
+            calls.push(worker.client.topics(name));
+        }
+        let Ok(answers) = tokio::time::timeout_at(deadline, join_all(calls)).await else { return };
+
+        for ((_, source), topics) in some.iter_mut().zip(answers) {
+            source.topics.extend(topics.unwrap_or_default());
+        }
+    }
 }

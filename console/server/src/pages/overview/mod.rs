@@ -1,8 +1,8 @@
 //! The first page: health, brokers and quorum, with charts and advice that a stream keeps up to date.
 
 mod advice;
-mod charts;
-mod look;
+pub mod charts;
+pub mod look;
 mod status;
 
 pub use charts::History;
@@ -48,7 +48,7 @@ pub async fn stream(visit: Visit) -> Response {
     }))
 }
 
-async fn repeat<F: Future<Output = Markup>>(sink: &Sink, pause: Duration, part: impl Fn() -> F) {
+pub async fn repeat<F: Future<Output = Markup>>(sink: &Sink, pause: Duration, part: impl Fn() -> F) {
     loop {
         sink.replace(part().await).await;
         tokio::time::sleep(pause).await;

@@ -10,7 +10,7 @@ use klamm_console_core::{text::Name, units};
 use maud::{Markup, html};
 
 pub fn summary(look: &Answer<Look>) -> Markup {
-    let Look { state, advice } = match look {
+    let Look { state, advice, .. } = match look {
         Ok(look) => look,
         Err(problem) => return html! { div #summary { (problem) } },
     };

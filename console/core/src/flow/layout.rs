@@ -1,0 +1,263 @@
+//! Lays a graph out in three columns of rows with one height, and draws the lines in the two gaps.
+//!
+//! 1. A focus or a filter names some nodes. The picture has them, their topics, and the neighbours of those topics.
+//! 2. Each column is ranked: named nodes first, then the troubled ones, then the busy ones. A topic is as troubled as
+//!    its neighbours. The nodes that do not fit are folded into one last row.
+//! 3. Writers and readers move to the height of their topics, so that few lines cross.
+//! 4. No broker knows the topics of a producer. The lines of all producers meet in one point, and go on from there to
+//!    the topics that get records.
+
+use super::{Graph, Kind, Level, Node};
+use crate::amount::Amount;
+use std::{
+    cmp::{Ordering, Reverse},
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write,
+};
+
+/// The distance of two rows in pixels, and the middle of a node in its row. The style sheet has the same.
+const PITCH: usize = 64;
+const MIDDLE: usize = 28;
+
+/// The width of a gap in the coordinates of its lines. The drawing stretches to the real one.
+const WIDTH: usize = 100;
+
+/// Lines are this many steps thick: one for an idle link, and one more for each factor of 100.
+const WEIGHT_MAX: u8 = 4;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Choice<'a> {
+    /// A part of a name, in any case.
+    pub filter: &'a str,
+    /// A [`Node::key`]. It wins over the filter.
+    pub focus: &'a str,
+    /// The most nodes in a column.
+    pub rows: usize,
+}
+
+#[derive(Debug)]
+pub struct Picture<'a> {
+    pub writers: Column<'a>,
+    pub topics: Column<'a>,
+    pub readers: Column<'a>,
+    pub inflow: Vec<Lines>,
+    pub outflow: Vec<Lines>,
+    /// The size of a gap.
+    pub width: usize,
+    pub height: usize,
+}
+
+#[derive(Debug)]
+pub struct Column<'a> {
+    pub nodes: Vec<&'a Node>,
+    pub folded: Option<Folded>,
+}
+
+#[derive(Debug, PartialEq)]
+pub struct Folded {
+    pub count: usize,
+    pub troubled: usize,
+    pub rate: Amount,
+}
+
+/// All lines of a gap that look the same.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Lines {
+    pub level: Level,
+    pub weight: u8,
+    /// True for the lines through the common point of the producers.
+    pub is_pooled: bool,
+    /// The attribute `d` of an SVG path.
+    pub path: String,
+}
+
+pub fn lay_out<'a>(graph: &'a Graph, choice: Choice<'_>) -> Picture<'a> {
+    let filter = choice.filter.to_lowercase();
+    let is_narrowed = !choice.focus.is_empty() || !filter.is_empty();
+    let is_named = |node: &Node| match choice.focus {
+        "" => filter.is_empty() || node.name.to_lowercase().contains(&filter),
+        focus => node.key() == focus,
+    };
+
+    let sides = || graph.writers.iter().chain(&graph.readers);
+    let mut levels: BTreeMap<&str, Level> = BTreeMap::new();
+    let mut of_named: BTreeSet<&str> = BTreeSet::new();
+    for side in sides() {
+        let is_side_named = is_narrowed && is_named(side);
+        for topic in side.links.keys() {
+            let level = levels.entry(topic).or_default();
+            *level = side.level().max(*level);
+            of_named.extend(is_side_named.then_some(topic.as_str()));
+        }
+    }
+
+    let topics =
+        graph.topics.values().filter(|topic| is_named(topic) || of_named.contains(topic.name.as_str()));
+    let topics = ranked(topics, |topic| {
+        let level = levels.get(topic.name.as_str()).copied().unwrap_or_default();
+        (!is_named(topic), Reverse(level.max(topic.level())))
+    });
+    let rows: Rows<'_> =
+        topics.iter().enumerate().map(|(rank, topic)| (topic.name.as_str(), rank.min(choice.rows))).collect();
+
+    let side = |nodes: &'a [Node]| {
+        let wanted = nodes.iter().filter(|node| is_named(node) || rows_of(node, &rows).next().is_some());
+        let nodes = ranked(wanted, |node| {
+            let is_apart = !node.links.is_empty() && rows_of(node, &rows).all(|row| row == choice.rows);
+            (!is_named(node), Reverse(node.level()), is_apart)
+        });
+
+        let mut column = fold(&nodes, choice.rows);
+        column.nodes.sort_by_cached_key(|node| height_of(node, &rows));
+        (column, nodes)
+    };
+    let (writers, all_writers) = side(&graph.writers);
+    let (readers, all_readers) = side(&graph.readers);
+
+    let mut inflow = links(&writers, &all_writers, &rows, |side, topic| (side, topic));
+    pool(&mut inflow, &writers, &topics, &all_writers, choice.rows);
+    let outflow = links(&readers, &all_readers, &rows, |side, topic| (topic, side));
+
+    let topics = fold(&topics, choice.rows);
+    let height = [&writers, &topics, &readers].map(Column::len).into_iter().max().unwrap_or(0) * PITCH;
+    Picture { writers, topics, readers, inflow: inflow.draw(), outflow: outflow.draw(), width: WIDTH, height }
+}
+
+/// The row of each topic in the picture. The folded ones share the last.
+type Rows<'a> = BTreeMap<&'a str, usize>;
+
+fn rows_of(node: &Node, rows: &Rows<'_>) -> impl Iterator<Item = usize> {
+    node.links.keys().filter_map(|topic| rows.get(topic.as_str()).copied())
+}
+
+/// Returns the mean height of a node's topics. Producers come before all others, and the rest without a topic last.
+fn height_of(node: &Node, rows: &Rows<'_>) -> usize {
+    if node.kind == Kind::Producer {
+        return 0;
+    }
+    let sum: usize = rows_of(node, rows).map(middle).sum();
+    sum.checked_div(rows_of(node, rows).count()).unwrap_or(usize::MAX)
+}
+
+fn middle(row: usize) -> usize {
+    row * PITCH + MIDDLE
+}
+
+fn ranked<'a, K: Ord>(nodes: impl Iterator<Item = &'a Node>, class: impl Fn(&Node) -> K) -> Vec<&'a Node> {
+    let mut nodes: Vec<_> = nodes.map(|node| (class(node), node)).collect();
+    nodes.sort_by(|(class, node), (other_class, other)| {
+        class.cmp(other_class).then_with(|| busier(node, other))
+    });
+    nodes.into_iter().map(|(_, node)| node).collect()
+}
+
+fn busier(one: &Node, other: &Node) -> Ordering {
+    let by_rate = one.figures.rate.coarse().descending(&other.figures.rate.coarse());
+    let by_lag = || one.figures.lag.coarse().descending(&other.figures.lag.coarse());
+
+    // The lag of a reader that keeps up swings with each commit, and would shuffle the busy nodes.
+    let is_busy = one.figures.rate.least() > 0.0;
+    by_rate
+        .then_with(|| if is_busy { Ordering::Equal } else { by_lag() })
+        .then_with(|| one.name.cmp(&other.name))
+}
+
+fn fold<'a>(ranked: &[&'a Node], rows: usize) -> Column<'a> {
+    let (shown, rest) = ranked.split_at(rows.min(ranked.len()));
+    let folded = Folded {
+        count: rest.len(),
+        troubled: rest.iter().filter(|node| node.level() > Level::Plain).count(),
+        rate: rest.iter().map(|node| node.figures.rate).sum(),
+    };
+    Column { nodes: shown.to_vec(), folded: (!rest.is_empty()).then_some(folded) }
+}
+
+impl Column<'_> {
+    fn len(&self) -> usize {
+        self.nodes.len() + usize::from(self.folded.is_some())
+    }
+
+    fn row_of(&self, node: &Node) -> usize {
+        self.nodes.iter().position(|one| std::ptr::eq(*one, node)).unwrap_or(self.nodes.len())
+    }
+}
+
+/// A point in a gap.
+type Point = (usize, usize);
+
+/// The lines of a gap by their ends. Links between the same rows become one line.
+#[derive(Default)]
+struct Gap(BTreeMap<(Point, Point), (Level, Amount)>);
+
+impl Gap {
+    fn add(&mut self, from: Point, to: Point, level: Level, rate: Amount) {
+        let line = self.0.entry((from, to)).or_default();
+        *line = (line.0.max(level), line.1.plus(rate));
+    }
+
+    /// The troubled lines come last, so they lie on top.
+    fn draw(self) -> Vec<Lines> {
+        let mut paths: BTreeMap<_, String> = BTreeMap::new();
+        for (((x, y), (end_x, end_y)), (level, rate)) in self.0 {
+            let is_pooled = end_x - x < WIDTH;
+            let bend = x.midpoint(end_x);
+            let path = paths.entry((level, weight(rate), is_pooled)).or_default();
+            let _ = write!(path, "M{x} {y}C{bend} {y} {bend} {end_y} {end_x} {end_y}");
+        }
+        paths
+            .into_iter()
+            .map(|((level, weight, is_pooled), path)| Lines { level, weight, is_pooled, path })
+            .collect()
+    }
+}
+
+fn weight(rate: Amount) -> u8 {
+    match rate.least() {
+        0.0 => 1,
+        rate => ((rate.max(1.0).log10() / 2.0) as u8 + 2).min(WEIGHT_MAX),
+    }
+}
+
+/// `ends` puts the rows of a node and of its topic in the order of the flow.
+fn links(
+    column: &Column<'_>,
+    all: &[&Node],
+    rows: &Rows<'_>,
+    ends: fn(usize, usize) -> (usize, usize),
+) -> Gap {
+    let mut gap = Gap::default();
+    for node in all {
+        let row = column.row_of(node);
+        for (topic, link) in &node.links {
+            if let Some(topic) = rows.get(topic.as_str()) {
+                let (from, to) = ends(row, *topic);
+                gap.add((0, middle(from)), (WIDTH, middle(to)), node.level(), link.rate);
+            }
+        }
+    }
+    gap
+}
+
+/// Leaves out idle producers and idle topics, and the topics whose records a source explains.
+fn pool(gap: &mut Gap, writers: &Column<'_>, topics: &[&Node], all_writers: &[&Node], rows: usize) {
+    let is_active = |node: &Node| node.figures.rate.least() > 0.0;
+    let of_sources: BTreeSet<_> = all_writers.iter().flat_map(|writer| writer.links.keys()).collect();
+
+    let producers = all_writers.iter().filter(|node| node.kind == Kind::Producer && is_active(node));
+    let starts: Vec<_> = producers.map(|node| (middle(writers.row_of(node)), node.figures.rate)).collect();
+    let targets =
+        topics.iter().enumerate().filter(|(_, node)| is_active(node) && !of_sources.contains(&node.name));
+    let ends: Vec<_> = targets.map(|(rank, node)| (middle(rank.min(rows)), node.figures.rate)).collect();
+    if starts.is_empty() || ends.is_empty() {
+        return;
+    }
+
+    let heights: BTreeSet<usize> = starts.iter().map(|(height, _)| *height).collect();
+    let point = (WIDTH / 2, heights.iter().sum::<usize>() / heights.len());
+    for (height, rate) in starts {
+        gap.add((0, height), point, Level::Plain, rate);
+    }
+    for (height, rate) in ends {
+        gap.add(point, (WIDTH, height), Level::Plain, rate);
+    }
+}
