@@ -6,8 +6,8 @@ use crate::{
 };
 use anyhow::{Context, anyhow};
 use clap::{Args, builder::FalseyValueParser};
-use klamm_console::{Options, Settings};
-use std::net::SocketAddr;
+use klamm_console::{Manager, Options, Settings};
+use std::{net::SocketAddr, path::PathBuf};
 use tokio::{
     net::TcpListener,
     signal::unix::{SignalKind, signal},
@@ -31,12 +31,10 @@ pub struct Arguments {
     /// the brokers]
     #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL", hide_env_values = true)]
     registry: Option<String>,
-    /// URL of the REST API of Kafka Connect
-    #[arg(long, env = "KLAMM_CONNECT", value_name = "URL", hide_env_values = true)]
-    connect: Option<String>,
-    /// It is no fault if no worker runs at --connect
-    #[arg(long, hide = true)]
-    optional_connect: bool,
+    #[command(flatten)]
+    workers: Workers,
+    #[command(flatten)]
+    records: Records,
     /// Refuse all changes
     #[arg(long, env = "KLAMM_CONSOLE_READ_ONLY", value_parser = FalseyValueParser::new())]
     read_only: bool,
@@ -47,18 +45,42 @@ pub struct Arguments {
     connection: Connection,
 }
 
+#[derive(Args)]
+struct Workers {
+    /// URL of the REST API of Kafka Connect; repeat it for each pool of workers
+    #[arg(long, env = "KLAMM_CONNECT", value_name = "URL", hide_env_values = true)]
+    connect: Vec<String>,
+    /// Like --connect, but it is no fault if no worker runs there
+    #[arg(long, env = "KLAMM_CONNECT_IF_UP", value_name = "URL", hide_env_values = true)]
+    connect_if_up: Vec<String>,
+    /// It is no fault if no worker runs at --connect
+    #[arg(long, hide = true)]
+    optional_connect: bool,
+    /// For the operator: images of older versions refuse a second --connect, and ignore this variable
+    #[arg(long, env = "KLAMM_CONSOLE_SECOND_CONNECT", hide = true)]
+    second_connect: Option<String>,
+}
+
+#[derive(Args)]
+struct Records {
+    /// managed.json in the folder of a cluster of `klamm up`, so that pages name the file of each object
+    #[arg(long, env = "KLAMM_CONSOLE_APPLIED", value_name = "FILE")]
+    applied: Option<PathBuf>,
+    /// Folder with the operator's records of owners
+    #[arg(long, env = "KLAMM_CONSOLE_OPERATOR_RECORDS", hide = true)]
+    operator_records: Option<PathBuf>,
+}
+
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments {
-        listen,
-        allow_host,
-        base_path,
-        registry,
-        connect,
-        optional_connect,
-        read_only,
-        name,
-        connection,
-    } = arguments;
+    let Arguments { listen, allow_host, base_path, registry, workers, records, read_only, name, connection } =
+        arguments;
+    let Workers { mut connect, mut connect_if_up, optional_connect, second_connect } = workers;
+    connect.extend(second_connect);
+    if optional_connect {
+        connect_if_up = [std::mem::take(&mut connect), connect_if_up].concat();
+    }
+    let manager = records.operator_records.map(Manager::Operator).or(records.applied.map(Manager::Up));
+
     let bootstrap =
         parse_bootstrap(&connection.bootstrap()?).map_err(|reason| anyhow!("--bootstrap: {reason}"))?;
     let first = bootstrap.first().map(|(host, port)| format!("{host}:{port}"));
@@ -69,7 +91,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         timeout: connection.timeout(),
         registry,
         connect,
-        is_connect_optional: optional_connect,
+        optional_connect: connect_if_up,
+        manager: manager.unwrap_or_default(),
         allowed_hosts: allow_host,
         base_path: base_path.unwrap_or_default(),
         is_read_only: read_only,

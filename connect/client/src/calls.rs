@@ -57,6 +57,11 @@ impl Client {
         self.tell(Method::PUT, path("connectors", name, "/config"), Some(json!(settings)))
     }
 
+    /// Changes these settings, and removes those with `None`. Kafka before 3.8 answers with 405.
+    pub fn patch_config(&self, name: &str, changes: &BTreeMap<String, Option<String>>) -> Call<'_, ()> {
+        self.tell(Method::PATCH, path("connectors", name, "/config"), Some(json!(changes)))
+    }
+
     /// Resumes, pauses or stops a connector. Its status follows later.
     pub fn set_target(&self, name: &str, target: Target) -> Call<'_, ()> {
         let action = match target {
@@ -100,6 +105,11 @@ impl Client {
     /// Returns the classes of connectors.
     pub fn plugins(&self) -> Call<'_, Vec<Plugin>> {
         self.get("/connector-plugins".to_owned())
+    }
+
+    /// Returns the classes of connectors, converters, transformations and predicates.
+    pub fn all_plugins(&self) -> Call<'_, Vec<Plugin>> {
+        self.get("/connector-plugins?connectorsOnly=false".to_owned())
     }
 
     pub fn definitions(&self, class: &str) -> Call<'_, Vec<Definition>> {

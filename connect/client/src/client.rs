@@ -44,9 +44,19 @@ impl Client {
 
     /// A client of one worker, with the limits of the command line.
     pub fn at(url: &str) -> Result<Self, Error> {
+        Self::at_within(url, None)
+    }
+
+    /// Like [`Client::at`], with a limit for the connection.
+    pub fn at_within(url: &str, connect_max: Option<Duration>) -> Result<Self, Error> {
         let worker = BaseUrl::parse(url).map_err(Error::Invalid)?;
         let options = Options {
-            rules: Rules { tls: Some(http::default_tls(Vec::new())), redirects_max: 5, ..Rules::default() },
+            rules: Rules {
+                tls: Some(http::default_tls(Vec::new())),
+                redirects_max: 5,
+                connect_max,
+                ..Rules::default()
+            },
             read_max: Duration::from_secs(30),
             write_max: Duration::from_secs(120),
         };

@@ -71,12 +71,26 @@ pub struct State {
 #[derive(Clone, Debug, Deserialize)]
 pub struct Plugin {
     pub class: String,
+    /// Such as `source`, `sink`, `converter`, `header_converter`, `transformation` or `predicate`.
+    #[serde(rename = "type", default, deserialize_with = "or_default")]
+    pub kind: String,
 }
 
 /// A setting that a class knows.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 pub struct Definition {
     pub name: String,
+    /// Such as `STRING`, `BOOLEAN`, `LIST`, `CLASS` or `PASSWORD`.
+    #[serde(rename = "type", default, deserialize_with = "or_default")]
+    pub kind: String,
+    #[serde(default)]
+    pub required: bool,
+    pub default_value: Option<String>,
+    /// `HIGH`, `MEDIUM` or `LOW`.
+    #[serde(default, deserialize_with = "or_default")]
+    pub importance: String,
+    #[serde(default, deserialize_with = "or_default")]
+    pub documentation: String,
 }
 
 #[derive(Clone, Deserialize)]
@@ -84,6 +98,8 @@ pub struct Validation {
     pub configs: Vec<CheckedSetting>,
     /// What the connector would wait for. `None` from a worker that does not tell, such as Java's.
     pub outages: Option<Vec<String>>,
+    /// Problems that do not stop the connector. Like an outage, each begins with the name of its setting and a colon.
+    pub warnings: Option<Vec<String>>,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -102,6 +118,8 @@ pub struct CheckedValue {
     pub value: Option<String>,
     #[serde(deserialize_with = "messages")]
     pub errors: Vec<String>,
+    #[serde(deserialize_with = "words")]
+    pub recommended_values: Vec<String>,
 }
 
 impl CheckedSetting {
@@ -130,6 +148,12 @@ fn or_default<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(from: D)
 fn settings<'de, D: Deserializer<'de>>(from: D) -> Result<Settings, D::Error> {
     let settings: BTreeMap<String, Option<String>> = or_default(from)?;
     Ok(settings.into_iter().map(|(name, value)| (name, value.unwrap_or_default())).collect())
+}
+
+/// Java's worker writes null for a recommended value that is null.
+fn words<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    let words: Vec<Option<String>> = or_default(from)?;
+    Ok(words.into_iter().flatten().collect())
 }
 
 /// The message of an exception in Java can be null.

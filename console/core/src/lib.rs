@@ -5,6 +5,7 @@ pub mod amount;
 pub mod base;
 pub mod chart;
 pub mod diff;
+pub mod draft;
 pub mod escapes;
 pub mod export;
 pub mod flow;

@@ -5,16 +5,21 @@
 
 use crate::{
     problem::{Problem, check},
+    settings::Pool,
     visit::Visit,
-    workers::Worker,
+    workers::{OPTIONAL_CONNECT_MAX, Worker},
 };
 use hyper::StatusCode;
 use klamm_connect_client::{Client, Error, Options};
 use klamm_http::client::{Credentials, Rules};
 use klamm_protocol::DescribeClusterRequest;
 use klamm_security::acl::Operation;
+use std::time::Duration;
 
 const REPLY_BYTES_MAX: usize = 32 << 20;
+
+/// A check of settings may wait a minute for a database.
+const CHANGE_MAX: Duration = Duration::from_secs(100);
 
 impl Worker {
     pub(crate) fn problem(&self, error: Error) -> Problem {
@@ -22,15 +27,17 @@ impl Worker {
     }
 }
 
+/// Returns one worker of each pool.
+///
 /// Settings and errors are only for users with Alter on the cluster, who could give themselves any other permission.
-pub async fn open(visit: &Visit, needed: Operation) -> Result<Worker, Problem> {
+pub async fn open(visit: &Visit, needed: Operation) -> Result<Vec<Worker>, Problem> {
     let settings = visit.settings();
-    let Some(url) = &settings.connect else {
+    if settings.connect.is_empty() {
         return Err(Problem::new(
             StatusCode::NOT_IMPLEMENTED,
             "The console knows no worker of Kafka Connect.",
         ));
-    };
+    }
 
     let request =
         DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
@@ -43,16 +50,24 @@ pub async fn open(visit: &Visit, needed: Operation) -> Result<Worker, Problem> {
         return Err(Problem::new(StatusCode::FORBIDDEN, message));
     }
 
+    let shows_details = may(Operation::Alter);
+    Ok(settings.connect.iter().map(|pool| worker(visit, pool, shows_details)).collect())
+}
+
+fn worker(visit: &Visit, pool: &Pool, shows_details: bool) -> Worker {
+    let settings = visit.settings();
+
     // the password of a Kafka user does not travel in the clear to a service that may not need it
-    let login = visit.user.credentials.as_ref().filter(|_| url.has_tls());
+    let login = visit.user.credentials.as_ref().filter(|_| pool.url.has_tls());
     let credentials = login.map(|(name, password)| Credentials::Basic(format!("{name}:{password}")));
 
     let rules = Rules {
         tls: Some(settings.http_tls.clone()),
         answer_bytes_max: Some(REPLY_BYTES_MAX),
+        connect_max: (!pool.is_expected).then_some(OPTIONAL_CONNECT_MAX),
         ..Rules::default()
     };
-    let options = Options { rules, read_max: settings.client.timeout, write_max: settings.client.timeout };
-    let client = Client::new(vec![url.clone().or_credentials(credentials.as_ref())], options);
-    Ok(Worker { client, is_expected: !settings.is_connect_optional, shows_details: may(Operation::Alter) })
+    let options = Options { rules, read_max: settings.client.timeout, write_max: CHANGE_MAX };
+    let client = Client::new(vec![pool.url.clone().or_credentials(credentials.as_ref())], options);
+    Worker { client, is_expected: pool.is_expected, shows_details }
 }

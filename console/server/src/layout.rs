@@ -11,9 +11,11 @@ use std::{
 };
 
 /// Names, media types and contents.
-const ASSETS: [(&str, &str, &str); 3] = [
+const ASSETS: [(&str, &str, &str); 5] = [
     ("console.css", "text/css; charset=utf-8", include_str!("../assets/console.css")),
     ("console.js", "text/javascript; charset=utf-8", include_str!("../assets/console.js")),
+    ("forms.css", "text/css; charset=utf-8", include_str!("../assets/forms.css")),
+    ("forms.js", "text/javascript; charset=utf-8", include_str!("../assets/forms.js")),
     ("icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
 ];
 
@@ -30,8 +32,8 @@ const SECTIONS: [(&str, &[&str]); 8] = [
     ("Flow", &["flow"]),
     ("Topics", &["topics"]),
     ("Groups", &["groups"]),
-    ("Schemas", &["schemas"]),
-    ("Connectors", &["connectors"]),
+    ("Schemas", &["schemas", "new-schema"]),
+    ("Connectors", &["connectors", "new-connector"]),
     ("Transactions", &["transactions"]),
     ("Access", &["users", "acls", "quotas"]),
 ];
@@ -115,7 +117,9 @@ pub fn document(visit: &Visit, page: &Page) -> Html<String> {
                 title { (Name(&page.title)) " · Klamm" }
                 link rel="icon" href=(asset("icon.svg"));
                 link rel="stylesheet" href=(asset("console.css"));
+                link rel="stylesheet" href=(asset("forms.css"));
                 script defer src=(asset("console.js")) {}
+                script defer src=(asset("forms.js")) {}
             }
             body {
                 a.skip href="#main" { "Skip to the content" }

@@ -4,9 +4,12 @@
 //! A page asks the cluster as the person who has logged in, and keeps nothing that another person could see.
 
 mod connect;
+mod connectors;
+mod drafts;
 mod events;
 mod gate;
 mod layout;
+mod managed;
 mod pages;
 mod problem;
 mod records;
@@ -19,8 +22,9 @@ mod users;
 mod visit;
 mod workers;
 
+pub use managed::{Applied, Manager};
 pub use settings::{Options, Settings};
-pub use workers::Worker;
+pub use workers::{OPTIONAL_CONNECT_MAX, Worker};
 
 use klamm_http::server::{Handler, Mode, Server, Socket};
 use klamm_world::BoxFuture;

@@ -1,9 +1,10 @@
 //! All addresses of the console. A GET changes nothing.
 
 use crate::{
+    connectors::{choice, edit},
     layout,
     pages::{acls, connectors, groups, login, overview, quotas, reset, schemas, settings, topic, topics},
-    pages::{empty, flow, topic_uses, transactions, users},
+    pages::{empty, flow, register, topic_uses, transactions, users},
     problem::Problem,
     records,
 };
@@ -42,6 +43,11 @@ pub fn all() -> Router {
         .route("/groups/{name}/reset", get(reset::page).post(reset::apply))
         .route("/schemas", get(schemas::list))
         .route("/schemas/{name}", get(schemas::page))
+        .route("/schemas/{name}/new", get(register::page).post(register::submit))
+        .route("/schemas/{name}/level", post(register::set_level))
+        .route("/new-schema", get(register::page).post(register::submit))
+        .route("/new-connector", get(choice::page).post(edit::create))
+        .route("/connectors/{name}/edit", get(edit::page).post(edit::save))
         .route("/connectors", get(connectors::list))
         .route("/connectors/{name}", get(connectors::page).post(connectors::act))
         .route("/transactions", get(transactions::page).post(transactions::abort))

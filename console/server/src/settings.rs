@@ -1,6 +1,6 @@
 //! The settings of a console, checked once at its start.
 
-use crate::layout;
+use crate::{layout, managed::Manager};
 use klamm_auth::client_tls;
 use klamm_client::Mechanism;
 use klamm_console_core::base::Base;
@@ -20,13 +20,21 @@ pub struct Options {
     pub properties: BTreeMap<String, String>,
     pub timeout: Duration,
     pub registry: Option<String>,
-    pub connect: Option<String>,
-    /// True if it is no fault that no worker runs there.
-    pub is_connect_optional: bool,
+    /// The URL of one worker of each pool of Kafka Connect.
+    pub connect: Vec<String>,
+    /// Likewise, where it is no fault that no worker runs.
+    pub optional_connect: Vec<String>,
+    pub manager: Manager,
     pub allowed_hosts: Vec<String>,
     /// The path below which a proxy serves the console, or nothing.
     pub base_path: String,
     pub is_read_only: bool,
+}
+
+pub(crate) struct Pool {
+    pub url: BaseUrl,
+    /// False for an address at which a worker only may run.
+    pub is_expected: bool,
 }
 
 pub struct Settings {
@@ -39,8 +47,9 @@ pub struct Settings {
     pub(crate) http_tls: rustls::ClientConfig,
     /// Without a login. It remembers for all users which server answers.
     pub(crate) registry: Option<Http>,
-    pub(crate) connect: Option<BaseUrl>,
-    pub(crate) is_connect_optional: bool,
+    pub(crate) registry_urls: Option<String>,
+    pub(crate) connect: Vec<Pool>,
+    pub(crate) manager: Manager,
     pub(crate) allowed_hosts: Vec<String>,
     pub(crate) base: Base,
     pub(crate) is_read_only: bool,
@@ -56,7 +65,8 @@ impl Settings {
             timeout,
             registry,
             connect,
-            is_connect_optional,
+            optional_connect,
+            manager,
             allowed_hosts,
             base_path,
             is_read_only,
@@ -72,13 +82,15 @@ impl Settings {
         let tls = protocol.has_tls().then(|| client_tls::connector(&properties, disk)).transpose()?;
         let http_tls = client_tls::config(&http_properties(&properties, mechanism.is_some()), disk)?;
         let registry = registry.or_else(|| properties.get("schema.registry.url").cloned());
-        let [registry, connect] = [registry, connect].map(|url| url.filter(|url| !url.trim().is_empty()));
-        for url in registry.iter().flat_map(|urls| urls.split(',')).filter(|url| !url.trim().is_empty()) {
+        let registry_urls = registry.filter(|urls| !urls.trim().is_empty());
+        for url in registry_urls.iter().flat_map(|urls| urls.split(',')).filter(|url| !url.trim().is_empty())
+        {
             check_url("the registry", url)?;
         }
-        let registry = registry.map(|urls| Http::new(&urls, http_tls.clone(), None, REGISTRY_IDLE_MAX));
+        let registry =
+            registry_urls.as_ref().map(|urls| Http::new(urls, http_tls.clone(), None, REGISTRY_IDLE_MAX));
         let registry = registry.transpose().map_err(|error| error.to_string())?;
-        let connect = connect.map(|url| check_url("Kafka Connect", &url)).transpose()?;
+        let connect = pools(&connect, &optional_connect)?;
         let client_id = Str::from_static("klamm-console");
         let client = klamm_client::Settings { bootstrap, tls, login: None, client_id, timeout };
         Ok(Self {
@@ -88,8 +100,9 @@ impl Settings {
             mechanism,
             http_tls,
             registry,
+            registry_urls,
             connect,
-            is_connect_optional,
+            manager,
             allowed_hosts,
             base,
             is_read_only,
@@ -104,6 +117,18 @@ impl Settings {
     pub fn has_logins(&self) -> bool {
         self.mechanism.is_some()
     }
+}
+
+fn pools(expected: &[String], optional: &[String]) -> Result<Vec<Pool>, String> {
+    let all = expected.iter().map(|url| (url, true)).chain(optional.iter().map(|url| (url, false)));
+    let mut pools: Vec<Pool> = Vec::new();
+    for (url, is_expected) in all.filter(|(url, _)| !url.trim().is_empty()) {
+        let url = check_url("Kafka Connect", url)?;
+        if pools.iter().all(|pool| pool.url.to_string() != url.to_string()) {
+            pools.push(Pool { url, is_expected });
+        }
+    }
+    Ok(pools)
 }
 
 fn mechanism(properties: &BTreeMap<String, String>) -> Result<Mechanism, String> {
@@ -153,8 +178,9 @@ mod tests {
             properties: properties.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect(),
             timeout: Duration::ZERO,
             registry: Some(registry.to_owned()),
-            connect: None,
-            is_connect_optional: false,
+            connect: Vec::new(),
+            optional_connect: Vec::new(),
+            manager: Manager::Unknown,
             allowed_hosts: Vec::new(),
             base_path: String::new(),
             is_read_only: false,

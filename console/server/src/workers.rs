@@ -1,11 +1,15 @@
 //! Reads the connectors of Kafka Connect for the judgement of health. The command line uses it too.
 
+use futures::future::join_all;
 use klamm_advice::{Activity, Connect, Connector};
 use klamm_connect_client::{Client, Error, Expand, Info, State, Status};
 use klamm_security::redaction::Secrets;
 use std::time::Duration;
 
 const TABLE_CLASSES: [&str; 2] = ["klamm.TableSink", "TableSink"];
+
+/// The name of a container that does not run can take seconds to fail, and nothing should wait for that.
+pub const OPTIONAL_CONNECT_MAX: Duration = Duration::from_millis(250);
 
 /// An error stands in one line.
 const CAUSE_BYTES_MAX: usize = 200;
@@ -20,23 +24,38 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Adds the connectors of this worker, or the reason why they are missing.
-    pub async fn observe(&self, limit: Duration, connect: &mut Connect) {
-        let listed = tokio::time::timeout(limit, self.client.list(Expand::Both)).await;
-        match listed.unwrap_or(Err(Error::Timeout(limit))) {
-            Ok(all) => {
-                connect.has_worker = true;
-                for (name, one) in all {
-                    connect.connectors.insert(name, self.connector(&one.status, &one.info));
+    /// Adds the connectors of these workers, or the reasons why they are missing.
+    pub async fn observe_all(workers: &[Self], limit: Duration, connect: &mut Connect) {
+        let lists =
+            workers.iter().map(|worker| tokio::time::timeout(limit, worker.client.list(Expand::Both)));
+        for (worker, listed) in workers.iter().zip(join_all(lists).await) {
+            match listed.unwrap_or(Err(Error::Timeout(limit))) {
+                Ok(all) => {
+                    connect.has_worker = true;
+                    for (name, one) in all {
+                        // Of two with one name, the healthy one must not hide the other.
+                        let found = worker.connector(&one.status, &one.info);
+                        if connect.connectors.get(&name).is_none_or(|other| found.activity < other.activity) {
+                            connect.connectors.insert(name, found);
+                        }
+                    }
                 }
+                Err(error) if worker.is_absent(&error) => {}
+                Err(error @ Error::Refused { .. }) => {
+                    connect.hidden = Some(format!("Kafka Connect refuses: {}", worker.message(&error)));
+                }
+                Err(error) => connect.silent_workers.push(error.to_string()),
             }
-            Err(Error::Unreachable { .. } | Error::Foreign { .. } | Error::Refused { status: 404, .. })
-                if !self.is_expected => {}
-            Err(error @ Error::Refused { .. }) => {
-                connect.hidden = Some(format!("Kafka Connect refuses: {}", self.message(&error)));
-            }
-            Err(error) => connect.silent_workers.push(error.to_string()),
         }
+    }
+
+    /// Returns true if the error only says that no worker runs where none has to.
+    pub(crate) fn is_absent(&self, error: &Error) -> bool {
+        let is_no_worker = matches!(
+            error,
+            Error::Unreachable { .. } | Error::Foreign { .. } | Error::Refused { status: 404, .. }
+        );
+        is_no_worker && !self.is_expected
     }
 
     /// The message of a refusal is a detail too.

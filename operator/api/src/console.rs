@@ -21,6 +21,11 @@ pub struct Console {
     #[schemars(length(max = 16), inner(length(max = 253)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub hosts: Option<Vec<String>>,
+    /// Path below which the Ingress or the Gateway publishes the console, such as /kafka. It may pass the path on or
+    /// remove it. Default: none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub base_path: Option<String>,
     /// CPU and memory of the pod. Default: requests of 10m and 32Mi, and a memory limit of 256Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,

@@ -28,7 +28,8 @@ mod tests {
 
     #[test]
     fn only_settings_near_a_defined_one_are_named() {
-        let definitions = ["batch.size", "file"].map(|name| Definition { name: name.to_owned() });
+        let definitions =
+            ["batch.size", "file"].map(|name| Definition { name: name.to_owned(), ..Definition::default() });
         let settings = json!({"batch.sizze": "10", "file": "a", "driver.timeout": "1"});
         let settings = serde_json::from_value(settings).unwrap();
         assert_eq!(

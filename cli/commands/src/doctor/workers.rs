@@ -5,7 +5,7 @@ use anyhow::Context;
 use clap::Args;
 use klamm_advice::State;
 use klamm_connect_client::Client;
-use klamm_console::Worker;
+use klamm_console::{OPTIONAL_CONNECT_MAX, Worker};
 use klamm_sdk::Cluster;
 use std::path::PathBuf;
 
@@ -15,6 +15,9 @@ pub struct Workers {
     /// `klamm up`]
     #[arg(long, env = "KLAMM_CONNECT", value_name = "URL", hide_env_values = true, global = true)]
     connect: Vec<String>,
+    /// Like --connect, but it is no fault if no worker runs there
+    #[arg(long, env = "KLAMM_CONNECT_IF_UP", value_name = "URL", hide_env_values = true, global = true)]
+    connect_if_up: Vec<String>,
     /// Data folder of `klamm up`, in which its workers are looked up
     #[arg(long, env = "KLAMM_UP_DATA", default_value = ".klamm", value_name = "FOLDER", global = true)]
     data: PathBuf,
@@ -33,13 +36,17 @@ impl Workers {
             }
         }
 
+        let optional = self.connect_if_up.iter().map(|url| url.trim()).filter(|url| !url.is_empty());
+        addresses.extend(optional.map(|url| WorkerAddress { url: url.to_owned(), is_expected: false }));
+
+        let mut workers = Vec::new();
         for WorkerAddress { url, is_expected } in addresses {
             let url = if url.contains("://") { url } else { format!("http://{url}") };
+            let client = Client::at_within(&url, (!is_expected).then_some(OPTIONAL_CONNECT_MAX));
             // Whoever reaches the worker can read its errors anyway.
-            let worker =
-                Worker { client: Client::at(&url).context("--connect")?, is_expected, shows_details: true };
-            worker.observe(klamm_observer::patience(cluster), &mut state.connect).await;
+            workers.push(Worker { client: client.context("--connect")?, is_expected, shows_details: true });
         }
+        Worker::observe_all(&workers, klamm_observer::patience(cluster), &mut state.connect).await;
         Ok(())
     }
 }

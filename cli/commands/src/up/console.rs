@@ -1,6 +1,6 @@
 //! The console of a local cluster: `klamm console` in a process of its own, which also stays after `--detach`.
 
-use super::{addresses::Addresses, security::Security};
+use super::{addresses::Addresses, managed, security::Security};
 use crate::{
     console::READY,
     local::{Companion, Folder, stop_companions, write_secret},
@@ -42,6 +42,10 @@ pub struct Targets<'a> {
     /// The addresses of the registry that this machine reaches.
     pub registry: Option<String>,
     pub connect: Option<&'a str>,
+    /// The worker for tables, if they have their own.
+    pub tables: Option<&'a str>,
+    /// `spec.console.basePath` of the Cluster.
+    pub base_path: &'a str,
     /// `spec.console.readOnly` of the Cluster.
     pub is_read_only: bool,
 }
@@ -70,11 +74,15 @@ pub async fn start(
         format!("--command-config={}", settings.display()),
         format!("--registry={}", targets.registry.unwrap_or_default()),
         format!("--connect={}", targets.connect.unwrap_or(DEFAULT_CONNECT)),
+        format!("--connect={}", targets.tables.unwrap_or_default()),
+        "--connect-if-up=".to_owned(),
+        format!("--applied={}", managed::file(folder).display()),
+        format!("--base-path={}", targets.base_path),
     ];
     let arguments = arguments.into_iter().chain(targets.is_read_only.then(|| "--read-only".to_owned()));
     let arguments = arguments.chain(targets.connect.is_none().then(|| "--optional-connect".to_owned()));
     let mut command = Companion::command(arguments)?;
-    let url = format!("http://{}", addresses.advertised(port));
+    let url = format!("http://{}{}", addresses.advertised(port), targets.base_path);
     if Companion::find(&folder.path, COMPANION).is_some_and(|console| console.has_arguments_of(&command)) {
         return Ok(Some(url));
     }

@@ -1,7 +1,7 @@
 //! A cluster that one call of `klamm up` works on, and the steps that a start and a change have in common.
 
 use super::{
-    admin_settings, bucket, connect, console, ready,
+    admin_settings, bucket, connect, console, managed, ready,
     record::Record,
     registry::Registry,
     sample, schemas,
@@ -77,6 +77,7 @@ impl Deployment {
             sample::start(&self.folder).await?;
         }
         let workers = connect::apply(self).await?;
+        managed::write(self)?;
 
         let spec = &self.wanted.manifest.cluster.spec;
         let hosts = self.access.addresses.bootstrap(&self.wanted.cluster)?;
@@ -92,6 +93,12 @@ impl Deployment {
                 .origin
                 .connect
                 .as_deref()),
+            tables: workers.tables.as_deref(),
+            base_path: spec
+                .console
+                .as_ref()
+                .and_then(|console| console.base_path.as_deref())
+                .unwrap_or_default(),
             is_read_only: spec.console.as_ref().is_some_and(|console| console.read_only == Some(true)),
         };
         let console = console::start(&options.console, &self.folder, &self.access.addresses, targets).await?;

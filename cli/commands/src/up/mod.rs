@@ -13,6 +13,7 @@ mod console;
 mod deployment;
 mod features;
 mod growth;
+mod managed;
 mod manifest;
 mod options;
 mod ports;

@@ -3,6 +3,7 @@
 use super::{settle, users::head};
 use crate::{
     layout::{Answer, Done, Page},
+    managed,
     problem::Problem,
     rights,
     ui::{self, Dialog, Listing, Tone},
@@ -31,7 +32,8 @@ pub async fn page(visit: Visit) -> Answer {
     };
     acls.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
     let listing = Listing::new(&visit, acls, |acl| format!("{}\n{}", acl.principal, acl.pattern.name));
-    let rows = html! { @for acl in &listing.rows { (row(&visit, acl, may_alter)) } };
+    let managed = managed::Users::read(&visit);
+    let rows = html! { @for acl in &listing.rows { (row(&visit, acl, may_alter, &managed)) } };
     let columns = ["Principal", "Permission", "Operation", "Resource", "Name", "Host", "_Actions"];
     let empty = ui::empty("No ACLs", ui::with_code("Add one here, or with `klamm acls add`."));
     let actions = html! { @if may_alter { (dialog(&visit)) } };
@@ -41,7 +43,7 @@ pub async fn page(visit: Visit) -> Answer {
     ))
 }
 
-fn row(visit: &Visit, acl: &Acl, may_alter: bool) -> Markup {
+fn row(visit: &Visit, acl: &Acl, may_alter: bool, managed: &managed::Users) -> Markup {
     let Pattern { resource_type, pattern_type, name } = &acl.pattern;
     let [permission, operation, resource, pattern] =
         [&acl.permission as &dyn Debug, &acl.operation, resource_type, pattern_type]
@@ -56,7 +58,7 @@ fn row(visit: &Visit, acl: &Acl, may_alter: bool) -> Markup {
         ("host", &acl.host),
     ];
     html! { tr {
-        td.name { (Name(&acl.principal)) }
+        td.name { (Name(&acl.principal)) (managed.badge(acl.principal.strip_prefix("User:"))) }
         td { (ui::badge(if acl.permission == Permission::Allow { Tone::Good } else { Tone::Bad }, &permission)) }
         td { (operation) }
         td { (resource) }

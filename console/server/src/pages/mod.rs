@@ -8,6 +8,7 @@ pub mod groups;
 pub mod login;
 pub mod overview;
 pub mod quotas;
+pub mod register;
 pub mod reset;
 pub mod schemas;
 pub mod settings;
@@ -25,7 +26,7 @@ const SETTLE_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Waits a short time until `is_visible` is true. The controller confirms a change before the brokers have it, and
 /// the next page would otherwise show the state from before.
-async fn settle<F: Future<Output = Answer<bool>>>(is_visible: impl Fn() -> F) {
+pub async fn settle<F: Future<Output = Answer<bool>>>(is_visible: impl Fn() -> F) {
     let deadline = Instant::now() + SETTLE_MAX;
     while is_visible().await.is_ok_and(|is_visible| !is_visible) && Instant::now() < deadline {
         tokio::time::sleep(SETTLE_INTERVAL).await;

@@ -3,6 +3,7 @@
 use super::{settle, users::head};
 use crate::{
     layout::{Answer, Done, Page},
+    managed,
     problem::Problem,
     rights::{self, Operation},
     ui::{self, Dialog, Listing},
@@ -40,11 +41,14 @@ pub async fn page(visit: Visit) -> Answer {
     let each =
         quotas.iter().flat_map(|quota| quota.values.iter().map(|(key, limit)| (&quota.entity, key, *limit)));
     let listing = Listing::new(&visit, each, |(entity, ..)| entity.to_string());
+    let managed = managed::Users::read(&visit);
     let rows = html! { @for (entity, key, limit) in &listing.rows {
         @let names = entity.0.iter().map(|(kind, name)| (kind.as_str(), name.as_deref().unwrap_or(DEFAULT)));
         @let fields: Vec<_> = names.chain([("quota", key.as_str()), ("remove", "on")]).collect();
+        // a User has the quotas of its name alone, without a client id
+        @let user = fields.first().filter(|(kind, _)| *kind == "user" && entity.0.len() == 1).map(|(_, name)| *name);
         tr {
-            td.name { (Name(&entity.to_string())) }
+            td.name { (Name(&entity.to_string())) (managed.badge(user)) }
             td.code { (Name(key)) }
             td.number { @if key.ends_with("byte_rate") { (units::bytes(*limit)) "/s" } @else { (limit) } }
             td.buttons { @if may_alter { (ui::action(&visit, "Remove", "/quotas", &fields, "Remove this quota?")) } }

@@ -1,17 +1,19 @@
 //! The subjects of the schema registry, and the differences between their versions.
 
+use super::register::LEVELS;
 use crate::{
     layout::{Answer, Page},
+    managed,
     problem::Problem,
     registry::{self, Registry},
-    ui::{self, Listing, Tone},
+    ui::{self, Dialog, Listing, Tone},
     visit::Visit,
 };
 use klamm_console_core::{
     diff,
     text::{self, Name},
 };
-use klamm_registry_client::{LATEST, Registered};
+use klamm_registry_client::{Definition, LATEST, Registered};
 use klamm_registry_formats::{Change, changes};
 use maud::{Markup, html};
 
@@ -36,9 +38,13 @@ pub async fn list(visit: Visit) -> Answer {
         td.number { (latest.version) }
         td.number { (latest.id) }
     } } };
-    let hint = "Serializers register their schemas. By hand: `klamm schemas register SUBJECT FILE`.";
+    let hint =
+        "Serializers register their schemas. Add one here, or with `klamm schemas register SUBJECT FILE`.";
     let (columns, empty) =
         (["Subject", "Format", ">Latest version", ">Id"], ui::empty("No schemas", ui::with_code(hint)));
+    let actions =
+        html! { @if visit.may_change() { a.button.primary href="/new-schema" { "Register a schema" } } };
+    let heading = ui::heading(None, "Schemas", actions);
     Ok(Page::new("Schemas", html! { (heading) (listing.show(&visit, "Subjects", &columns, rows, empty)) }))
 }
 
@@ -59,14 +65,15 @@ pub async fn page(visit: Visit) -> Answer {
     let earlier = visit.form.number("against")?.filter(|other| *other != shown.version);
     let earlier = earlier.or_else(|| versions.iter().copied().filter(|other| *other < shown.version).max());
     let differences = match earlier {
-        Some(earlier) => Some(differences(&mut registry, earlier, &shown).await),
+        Some(earlier) => Some(between(&mut registry, earlier, &shown).await),
         None => None,
     };
     let numbers: Vec<String> = versions.iter().rev().map(i32::to_string).collect();
     let options: Vec<_> = numbers.iter().map(|number| (number.as_str(), number.as_str())).collect();
     let against = [&[("", "The version before")], &options[..]].concat();
     let body = html! {
-        (ui::heading(Some(("Schemas", "/schemas")), subject, html! {}))
+        (ui::heading(Some(("Schemas", "/schemas")), subject, actions(&visit, level.as_deref())))
+        (managed::subject(&visit, subject))
         dl.card.stats {
             (ui::stat("Format", Name(format_name(shown.definition.format()))))
             (ui::stat("Version", shown.version))
@@ -89,31 +96,53 @@ pub async fn page(visit: Visit) -> Answer {
         @for reference in shown.definition.references.iter().flatten() {
             p { "References " (ui::link("schemas", &reference.subject_from(subject))) ", version " (reference.version) }
         }
-        pre.card { (text::block(&source(&shown))) }
+        pre.card { (text::block(&source(&shown.definition))) }
     };
     Ok(Page::new(subject, body))
 }
 
-async fn version(registry: &mut Registry, subject: &str, version: i32) -> Answer<Registered> {
+fn actions(visit: &Visit, level: Option<&str>) -> Markup {
+    let address = format!("{}/level", visit.path);
+    let fields = html! {
+        (ui::select("Level for a new version", "level", level.unwrap_or_default(), &LEVELS))
+        p.muted { "The level applies to later versions of this subject. The existing ones stay." }
+    };
+    html! {
+        (Dialog { label: "Change compatibility", class: "", action: &address, submit: "Save" }.with(visit, fields))
+        @if visit.may_change() { a.button.primary href={ (visit.path) "/new" } { "New version" } }
+    }
+}
+
+pub async fn version(registry: &mut Registry, subject: &str, version: i32) -> Answer<Registered> {
     let found = registry.version(subject, version).await?;
     found.ok_or_else(|| Problem::not_found("There is no such subject or version."))
 }
 
-fn source(version: &Registered) -> String {
-    let schema = &version.definition.schema;
+pub fn source(definition: &Definition) -> String {
+    let schema = &definition.schema;
     text::indent_json(schema).unwrap_or_else(|| schema.trim_end().to_owned()) + "\n"
 }
 
-async fn differences(registry: &mut Registry, earlier: i32, new: &Registered) -> Answer<Markup> {
+async fn between(registry: &mut Registry, earlier: i32, new: &Registered) -> Answer<Markup> {
     let old = version(registry, &new.subject, earlier).await?;
+    let title = format!("Changes from version {} to {}", old.version, new.version);
+    differences(registry, &title, &old, &new.definition).await
+}
+
+pub async fn differences(
+    registry: &mut Registry,
+    title: &str,
+    old: &Registered,
+    new: &Definition,
+) -> Answer<Markup> {
     let before = registry.parse(&old.subject, &old.definition).await?;
-    let changes = changes(&before, &registry.parse(&new.subject, &new.definition).await?);
+    let changes = changes(&before, &registry.parse(&old.subject, new).await?);
     let columns = ["Path", "Change", "Before", "After", "Reads old records", "Old readers read it"];
     Ok(html! {
-        h2 { "Changes from version " (old.version) " to " (new.version) }
+        h2 { (title) }
         @if changes.is_empty() { p.card.note { "Both versions describe the same records." } }
         @else { (ui::table("Changes", &columns, html! { @for change in &changes { (row(change)) } })) }
-        @if let Some(lines) = diff::lines(&source(&old), &source(new)).filter(|lines| !lines.0.is_empty()) {
+        @if let Some(lines) = diff::lines(&source(&old.definition), &source(new)).filter(|lines| !lines.0.is_empty()) {
             pre.card.diff { (lines) }
         }
     })

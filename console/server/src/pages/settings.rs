@@ -3,6 +3,7 @@
 use super::{settle, topic};
 use crate::{
     layout::{Answer, Done, Page},
+    managed,
     problem::Problem,
     rights::{self, Operation},
     ui::{self, Dialog, Listing, Tone},
@@ -43,7 +44,9 @@ pub async fn of_topic(visit: Visit) -> Answer {
         }
     };
     let actions = html! { @if may_alter { (dialog.with(&visit, fields)) } };
-    let body = html! { (topic::head(&visit, actions)) (table(&visit, entries, change)) };
+    let body = html! {
+        (topic::head(&visit, actions)) (managed::topic(&visit, &visit.name)) (table(&visit, entries, change))
+    };
     Ok(Page::new(&visit.name, body))
 }
 

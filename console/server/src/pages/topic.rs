@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{
     layout::{Answer, Done, Page},
+    managed,
     problem::Problem,
     rights::{self, Operation, Rights},
     ui::{self, Dialog, Listing},
@@ -57,6 +58,7 @@ pub async fn page(visit: Visit) -> Answer {
     let columns = ["Partition", "Replicas by broker", ">First offset", ">End offset", ">Records", ">Size"];
     let body = html! {
         (head(&visit, changes(&visit, &topic, rights)))
+        (managed::topic(&visit, &visit.name))
         @if let Some(outage) = &outage { (outage) }
         dl.card.stats {
             (ui::stat("State", topics::health(&topic, outage.is_some())))

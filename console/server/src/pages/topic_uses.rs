@@ -9,7 +9,8 @@ use super::{
     },
 };
 use crate::{
-    connect, events,
+    connectors::{Found, find_named},
+    events,
     layout::Answer,
     problem::soon,
     rights::{self, Operation},
@@ -129,7 +130,7 @@ async fn tables_with_details(visit: &Visit) -> Markup {
 /// Returns `None` before the table's first commit. Its place comes from the connector's settings, and so needs their
 /// permission, as its notices do.
 async fn read_table(visit: &Visit, connector: &str) -> Answer<Option<Table>> {
-    let worker = connect::open(visit, Operation::Describe).await?;
+    let Found { worker, .. } = find_named(visit, connector, None, Operation::Describe).await?;
     let mut table = optional(worker.client.table(connector).await).map_err(|error| worker.problem(error))?;
 
     if let Some(table) = table.as_mut().filter(|_| !worker.shows_details) {

@@ -3,6 +3,7 @@
 use super::settle;
 use crate::{
     layout::{Answer, Done, Page},
+    managed,
     problem::Problem,
     rights::{self, Operation},
     ui::{self, Dialog, Listing},
@@ -19,6 +20,7 @@ pub fn head(visit: &Visit, actions: Markup) -> Markup {
     html! {
         (ui::heading(None, "Access", actions))
         (ui::tabs(visit, &[("Users", "/users"), ("ACLs", "/acls"), ("Quotas", "/quotas")]))
+        (managed::Users::read(visit).notice())
     }
 }
 
@@ -33,8 +35,9 @@ pub async fn page(visit: Visit) -> Answer {
         }
     };
     let listing = Listing::new(&visit, users, |user| user.name.clone());
+    let managed = managed::Users::read(&visit);
     let rows = html! { @for user in &listing.rows { tr {
-        td.name { (Name(&user.name)) }
+        td.name { (Name(&user.name)) (managed.badge(Some(&user.name))) }
         td { (user.mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>().join(", ")) }
         td { a href={ "/acls?filter=" (url::escape(&format!("User:{}", user.name))) } { "ACLs" } }
         td.buttons {

@@ -92,8 +92,10 @@ fn changes(
         Refusal::new(Reason::NameConflict, message)
     });
     Refusal::join(conflicts).map_or(Ok(()), Err)?;
-    let listeners = observed.cluster.status.as_ref().and_then(|status| status.listeners.as_deref());
-    let all = objects::all(cluster, console, listeners.unwrap_or_default()).ok_or_else(|| {
+    let status = observed.cluster.status.as_ref();
+    let listeners = status.and_then(|status| status.listeners.as_deref());
+    let pools = objects::pool_urls(cluster, status.and_then(|status| status.connect.as_ref()));
+    let all = objects::all(cluster, console, listeners.unwrap_or_default(), &pools).ok_or_else(|| {
         Phase::Waiting(
             Reason::ClusterNotReady,
             "Waiting for the address and the certificate of the listener".to_owned(),

@@ -10,7 +10,7 @@ use crate::{
     connect::{PoolNames, Settings, demand, properties},
     resources::metadata,
 };
-use klamm_operator_api::{ListenerStatus, WorkerKind};
+use klamm_operator_api::{ConnectStatus, ListenerStatus, WorkerKind};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -20,11 +20,33 @@ const USER: i64 = 65532;
 /// Pod annotation with the client settings, which the pod mounts as a file. A new CA therefore replaces the pod.
 const PROPERTIES_ANNOTATION: &str = "klamm.dev/client-properties";
 
+/// The mount of the records of owners, by which pages say what a resource manages.
+const RECORDS_FOLDER: &str = "/var/run/klamm/owners";
+
+/// A pod must name each ConfigMap in advance. These have the owners of 10,000 topics.
+const TOPIC_MAPS: usize = 20;
+
+/// Returns the addresses of the pools of workers: those that the spec names, and those that run for a Connector.
+pub(super) fn pool_urls(cluster: &ValidatedCluster, status: Option<&ConnectStatus>) -> Vec<String> {
+    let mut urls = Vec::new();
+    for kind in WorkerKind::ALL {
+        let url = PoolNames(cluster.names.clone()).url(kind);
+        let is_named =
+            cluster.accepted.spec.connect.as_ref().is_some_and(|spec| demand::is_named(spec, kind));
+        let runs = status.is_some_and(|status| {
+            status.url == url || status.native.as_ref().is_some_and(|native| native.url == url)
+        });
+        urls.extend((is_named || runs).then_some(url));
+    }
+    urls
+}
+
 /// Returns `None` until the status has the address and the certificates of the console's listener.
 pub(super) fn all(
     cluster: &ValidatedCluster,
     console: &ValidatedConsole,
     listeners: &[ListenerStatus],
+    pools: &[String],
 ) -> Option<Vec<Resource>> {
     let (name, selector) = (name(&cluster.names), selector(&cluster.names));
     let labels = cluster.names.labels().into_iter().chain(selector.clone()).collect();
@@ -36,7 +58,7 @@ pub(super) fn all(
         )
     };
     let bootstrap = status_of(&console.listener, listeners)?.bootstrap_servers.as_str();
-    let mut template = pod_template(cluster, console, bootstrap);
+    let mut template = pod_template(cluster, console, bootstrap, pools);
     template["metadata"] = json!({
         "labels": labels,
         "annotations": { PROPERTIES_ANNOTATION: properties(&client_settings(cluster, console, listeners)) },
@@ -96,7 +118,12 @@ fn client_settings(
     settings.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned()))).collect()
 }
 
-fn arguments(cluster: &ValidatedCluster, console: &ValidatedConsole, bootstrap: &str) -> Vec<String> {
+fn arguments(
+    cluster: &ValidatedCluster,
+    console: &ValidatedConsole,
+    bootstrap: &str,
+    pools: &[String],
+) -> Vec<String> {
     let (names, spec) = (&cluster.names, &cluster.accepted.spec);
     let (service, domain) = (name(names), spec.cluster_domain.as_deref().unwrap_or("cluster.local"));
     let host = names.host(&service);
@@ -109,19 +136,50 @@ fn arguments(cluster: &ValidatedCluster, console: &ValidatedConsole, bootstrap: 
         format!("--allow-host={}", [&own[..], &console.hosts].concat().join(",")),
         format!("--name={}", names.cluster),
     ];
-    let pool = spec
-        .connect
-        .as_ref()
-        .and_then(|spec| WorkerKind::ALL.into_iter().find(|one| demand::is_named(spec, *one)));
     let optional = [
         registry.map(|registry| format!("--registry={}", registry.url)),
-        pool.map(|kind| format!("--connect={}", PoolNames(names.clone()).url(kind))),
+        pools.first().map(|url| format!("--connect={url}")),
+        console.base_path.as_ref().map(|path| format!("--base-path={path}")),
         console.is_read_only.then(|| "--read-only".to_owned()),
     ];
     always.into_iter().chain(optional.into_iter().flatten()).collect()
 }
 
-fn pod_template(cluster: &ValidatedCluster, console: &ValidatedConsole, bootstrap: &str) -> Value {
+/// Returns the names of the folders with the records of owners, and their ConfigMaps. A map exists from its first
+/// record on. If two have a topic, the later one is valid, for the operator as for the kubelet.
+fn records(cluster: &ValidatedCluster) -> [(&'static str, Vec<String>); 3] {
+    let first = cluster.names.topic_owners(&cluster.uid);
+    let further = (1..TOPIC_MAPS).map(|number| format!("{first}-{number}"));
+    [
+        ("topics", [first.clone()].into_iter().chain(further).collect()),
+        ("users", vec![cluster.names.user_owners(&cluster.uid)]),
+        ("schemas", vec![cluster.names.schema_owners(&cluster.uid)]),
+    ]
+}
+
+fn pod_template(
+    cluster: &ValidatedCluster,
+    console: &ValidatedConsole,
+    bootstrap: &str,
+    pools: &[String],
+) -> Value {
+    // The image of an older version would refuse unknown options, but it ignores variables.
+    let mut variables = vec![json!({ "name": "KLAMM_CONSOLE_OPERATOR_RECORDS", "value": RECORDS_FOLDER })];
+    variables.extend(pools.get(1).map(|url| json!({ "name": "KLAMM_CONSOLE_SECOND_CONNECT", "value": url })));
+
+    let field = format!("metadata.annotations['{PROPERTIES_ANNOTATION}']");
+    let file = json!({ "path": "client.properties", "fieldRef": { "fieldPath": field } });
+    let mut volumes = vec![json!({ "name": "config", "downwardAPI": { "items": [file] } })];
+    let mut mounts = vec![json!({ "name": "config", "mountPath": CONFIG_FOLDER, "readOnly": true })];
+    for (folder, maps) in records(cluster) {
+        let name = format!("owners-of-{folder}");
+        let sources = maps.iter().map(|map| json!({ "configMap": { "name": map, "optional": true } }));
+        volumes.push(json!({ "name": name, "projected": { "sources": Vec::from_iter(sources) } }));
+        mounts.push(
+            json!({ "name": name, "mountPath": format!("{RECORDS_FOLDER}/{folder}"), "readOnly": true }),
+        );
+    }
+
     let probe = |period: i32, failures: i32| {
         let request = json!({ "path": "/healthz", "port": "http" });
         json!({ "httpGet": request, "periodSeconds": period, "timeoutSeconds": 5, "failureThreshold": failures })
@@ -130,7 +188,8 @@ fn pod_template(cluster: &ValidatedCluster, console: &ValidatedConsole, bootstra
         "name": COMPONENT,
         "image": cluster.image,
         "command": ["klamm", "console"],
-        "args": arguments(cluster, console, bootstrap),
+        "args": arguments(cluster, console, bootstrap, pools),
+        "env": variables,
         "ports": [{ "name": "http", "containerPort": PORT, "protocol": "TCP" }],
         "livenessProbe": probe(10, 6),
         "readinessProbe": probe(2, 3),
@@ -141,10 +200,8 @@ fn pod_template(cluster: &ValidatedCluster, console: &ValidatedConsole, bootstra
             "capabilities": { "drop": ["ALL"] },
         },
         "terminationMessagePolicy": "FallbackToLogsOnError",
-        "volumeMounts": [{ "name": "config", "mountPath": CONFIG_FOLDER, "readOnly": true }],
+        "volumeMounts": mounts,
     });
-    let field = format!("metadata.annotations['{PROPERTIES_ANNOTATION}']");
-    let file = json!({ "path": "client.properties", "fieldRef": { "fieldPath": field } });
     json!({ "spec": {
         "automountServiceAccountToken": false,
         "enableServiceLinks": false,
@@ -155,7 +212,7 @@ fn pod_template(cluster: &ValidatedCluster, console: &ValidatedConsole, bootstra
             "seccompProfile": { "type": "RuntimeDefault" },
         },
         "containers": [container],
-        "volumes": [{ "name": "config", "downwardAPI": { "items": [file] } }],
+        "volumes": volumes,
     } })
 }
 

@@ -16,6 +16,7 @@ pub struct ValidatedConsole {
     pub(super) listener: ValidatedListener,
     pub(super) is_read_only: bool,
     pub(super) hosts: Vec<String>,
+    pub(super) base_path: Option<String>,
     pub(super) resources: Value,
     pub(super) template: Value,
 }
@@ -34,6 +35,9 @@ impl ValidatedConsole {
                 "{FIELD}.hosts: {host:?} is not a host name in lower case; {example}"
             )));
         }
+        if let Some(path) = console.base_path.as_ref().filter(|path| !is_base_path(path)) {
+            return Err(invalid(format!("{FIELD}.basePath: {path:?} is not like /kafka or /tools/kafka")));
+        }
         let resources = match &console.resources {
             None => {
                 json!({ "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "memory": "256Mi" } })
@@ -45,9 +49,16 @@ impl ValidatedConsole {
             is_read_only: console.read_only.unwrap_or_default(),
             template: check_template(FIELD, console.template.as_ref().map(|template| &template.0))?,
             hosts,
+            base_path: console.base_path.clone(),
             resources,
         }))
     }
+}
+
+fn is_base_path(path: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+    let is_segment = |segment: &str| !matches!(segment, "" | "." | "..") && segment.bytes().all(is_plain);
+    path.strip_prefix('/').is_some_and(|rest| rest.split('/').all(is_segment))
 }
 
 pub(super) fn has_passwords(listener: &ValidatedListener) -> bool {

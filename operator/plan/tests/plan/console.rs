@@ -95,6 +95,33 @@ fn the_console_gets_the_addresses_and_the_authority_but_no_credentials() {
 }
 
 #[test]
+fn the_console_knows_each_pool_that_runs() {
+    let java = "http://orders-connect.shop.svc:8083";
+    let native = "http://orders-connect-native.shop.svc:8083";
+    let running = json!({"readyReplicas": 1, "url": native, "native": {"readyReplicas": 1, "url": native}});
+    for (connect, status, expected) in [
+        (json!(null), json!(null), vec![]),
+        (json!({"native": {}}), json!(null), vec![native]),
+        (json!({"native": {}, "replicas": 1}), json!(null), vec![java, native]),
+        (json!(null), running, vec![native]), // for a table
+    ] {
+        let mut fake = cluster(json!({"connect": connect, "console": {}}));
+        fake.observed.cluster.status.as_mut().unwrap().connect = from_value(status).unwrap();
+
+        let container = &spec_of(&fake, Kind::Deployment)["template"]["spec"]["containers"][0];
+        let arguments = arguments(&fake);
+        let first = arguments.iter().filter_map(|one| one.strip_prefix("--connect="));
+        assert_eq!(Vec::from_iter(first.chain(container["env"][1]["value"].as_str())), expected);
+    }
+}
+
+#[test]
+fn the_console_gets_its_path() {
+    let fake = cluster(json!({"console": {"basePath": "/tools/kafka"}}));
+    assert!(arguments(&fake).contains(&"--base-path=/tools/kafka".to_owned()));
+}
+
+#[test]
 fn only_a_console_with_hosts_is_open_to_other_namespaces() {
     for (console, expected) in
         [(json!({}), json!([{"podSelector": {}}])), (json!({"hosts": ["a.b"]}), json!(null))]
@@ -188,6 +215,7 @@ fn fields_that_cannot_work_are_refused() {
         (json!({"console": {}, "listeners": [listener("keys", 9094, "mtls")]}), "add a listener with"),
         (json!({"console": {}, "authorization": {"enabled": true}}), "add a listener with"),
         (json!({"console": {}, "listeners": external}), "the name of the external listener console"),
+        (json!({"console": {"basePath": "/a/../b"}}), "is not like /kafka"),
         (json!({"console": {"hosts": ["*"]}}), r#""*" is not a host name"#),
         (json!({"console": {"hosts": ["https://a.b"]}}), "is not a host name"),
         (

@@ -147,14 +147,16 @@ async fn take(visit: &Visit, brief: Duration) -> Answer<Look> {
 
 async fn connectors(visit: &Visit) -> Connect {
     let mut found = Connect::default();
-    if visit.settings().connect.is_none() {
+    if visit.settings().connect.is_empty() {
         return found;
     }
 
     match soon(connect::open(visit, Operation::Describe)).await {
-        Ok(worker) => {
-            worker.observe(klamm_observer::patience(visit.cluster()), &mut found).await;
-            add_topics_of_sources(&worker, &mut found).await;
+        Ok(workers) => {
+            Worker::observe_all(&workers, klamm_observer::patience(visit.cluster()), &mut found).await;
+            for worker in &workers {
+                add_topics_of_sources(worker, &mut found).await;
+            }
         }
         Err(problem) if problem.status == StatusCode::FORBIDDEN => {
             found.hidden = Some(format!("{DENIED} Describe on the cluster"));
