@@ -89,7 +89,7 @@ enum Command {
     /// Send each line of standard input as a record
     Produce(produce::Arguments),
     /// Print the records of topics
-    Consume(consume::Arguments),
+    Consume(Box<consume::Arguments>),
     /// Show the slowest produced batches, with the time of each stage
     Trace(trace::Arguments),
     /// Find what is wrong with machines, cluster, topics, clients and groups, and what to change
@@ -142,7 +142,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Users(arguments) => users::run(arguments).await,
         Command::Schemas(arguments) => schemas::run(arguments).await,
         Command::Produce(arguments) => produce::run(arguments).await,
-        Command::Consume(arguments) => consume::run(arguments).await,
+        Command::Consume(arguments) => consume::run(*arguments).await,
         Command::Trace(arguments) => trace::run(arguments).await,
         Command::Console(arguments) => console::run(arguments).await,
         Command::Doctor(arguments) => doctor::run(arguments).await,

@@ -1,10 +1,11 @@
 //! Records as lines of a file: JSON, which is exact, or CSV for a spreadsheet.
 
-use crate::text;
+use crate::{decoders::Codec, json, text};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use std::{borrow::Cow, fmt::Write};
 
-/// A record whose key and value are JSON if a schema has decoded them.
+/// A record whose key and value are the text of their decoder, if they have one.
+#[derive(Default)]
 pub struct Exported<'a> {
     pub topic: &'a str,
     pub partition: i32,
@@ -17,6 +18,14 @@ pub struct Exported<'a> {
     pub encoded: [Option<&'a [u8]>; 2],
     /// The fingerprints of their schemas, by which an import finds the ids of another registry.
     pub schema_hashes: [Option<&'a str>; 2],
+    /// The chosen decoders that have fitted.
+    pub codecs: [Option<Codec>; 2],
+    /// `aborted`, `open` or `unknown`. Committed records have nothing here.
+    pub transaction: Option<&'a str>,
+    /// Tells a reader of CSV that a decoder does not fit. In JSON the missing format does.
+    pub note: String,
+    /// The reason why the filter cannot decide. Such a line has only the place of the record.
+    pub undecided: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +41,11 @@ impl Format {
 
     /// Excel needs the byte order mark to read UTF-8.
     pub fn first_line(self) -> &'static str {
-        if self == Format::Csv { "\u{feff}partition,offset,time,key,value,headers\r\n" } else { "" }
+        if self == Format::Csv {
+            "\u{feff}partition,offset,time,key,value,headers,transaction,note\r\n"
+        } else {
+            ""
+        }
     }
 
     pub fn write(self, record: &Exported<'_>, out: &mut String) {
@@ -45,10 +58,23 @@ fn write_json(record: &Exported<'_>, out: &mut String) {
     write_string(record.topic, out);
     let Exported { partition, offset, timestamp, .. } = record;
     let _ = write!(out, ",\"partition\":{partition},\"offset\":{offset},\"timestamp\":{timestamp},");
+    if let Some(reason) = &record.undecided {
+        write_field("undecided", Some(reason.as_bytes()), out);
+        return out.push_str("}\n");
+    }
+    if let Some(transaction) = record.transaction {
+        let _ = write!(out, "\"transaction\":\"{transaction}\",");
+    }
+
     for (index, (name, bytes)) in [("key", record.key), ("value", record.value)].into_iter().enumerate() {
         match bytes.zip(record.encoded[index]) {
-            Some((json, encoded)) => write_decoded(name, &String::from_utf8_lossy(json), encoded, out),
+            Some((text, encoded)) => {
+                write_decoded(name, &as_json(text, record.codecs[index]), encoded, out);
+            }
             None => write_field(name, bytes, out),
+        }
+        if let Some(codec) = record.codecs[index] {
+            let _ = write!(out, ",\"{name}Format\":\"{}\"", codec.name());
         }
         if let Some(hash) = record.schema_hashes[index] {
             let _ = write!(out, ",\"{name}SchemaHash\":\"{hash}\"");
@@ -64,6 +90,13 @@ fn write_json(record: &Exported<'_>, out: &mut String) {
         out.push('}');
     }
     out.push_str("]}\n");
+}
+
+/// Hexadecimal digits, NaN and infinity need quotes.
+fn as_json(text: &[u8], codec: Option<Codec>) -> Cow<'_, str> {
+    let text = String::from_utf8_lossy(text);
+    let is_text = codec.is_some_and(|codec| codec == Codec::Hex || !json::is_valid(&text));
+    if is_text { format!("\"{text}\"").into() } else { text }
 }
 
 fn write_field(name: &str, bytes: Option<&[u8]>, out: &mut String) {
@@ -104,7 +137,10 @@ fn write_csv(record: &Exported<'_>, out: &mut String) {
     let header = |(key, value): &(&[u8], Option<&[u8]>)| format!("{}={}", plain(Some(key)), plain(*value));
     let headers = record.headers.iter().map(header).collect::<Vec<_>>().join(", ");
     let _ = write!(out, "{},{},{}", record.partition, record.offset, crate::units::time(record.timestamp));
-    for cell in [plain(record.key), plain(record.value), headers.into()] {
+
+    let transaction = record.transaction.unwrap_or_default().into();
+    let note = record.undecided.as_ref().map_or(record.note.clone(), |reason| format!("undecided: {reason}"));
+    for cell in [plain(record.key), plain(record.value), headers.into(), transaction, text::line(&note)] {
         let _ = write!(out, ",\"{}\"", without_formulas(&cell).replace('"', "\"\""));
     }
     out.push_str("\r\n");
@@ -142,8 +178,7 @@ mod tests {
             key: None,
             value: Some(value),
             headers,
-            encoded: [None; 2],
-            schema_hashes: [None; 2],
+            ..Exported::default()
         };
         format.write(&record, &mut out);
         out
@@ -154,7 +189,7 @@ mod tests {
         let check = |value: &[u8], cell: &str| {
             assert_eq!(
                 line(Format::Csv, value),
-                format!("1,2,1970-01-01 00:00:00.003,\"\",\"{cell}\",\"'@h=\"\r\n")
+                format!("1,2,1970-01-01 00:00:00.003,\"\",\"{cell}\",\"'@h=\",\"\",\"\"\r\n")
             );
         };
         check(b"=1+1", "'=1+1");

@@ -1,16 +1,23 @@
 //! The pure part of the web console: the requests that it accepts, the records that a page selects, and the way in
 //! which names, records and numbers become text. `console/server` has the pages.
+//!
+//! `klamm consume` uses [`decoders`] and [`filter`] too.
 
 pub mod amount;
 pub mod base;
 pub mod chart;
+pub mod colour;
+pub mod decoders;
 pub mod diff;
 pub mod draft;
 pub mod escapes;
 pub mod export;
+pub mod filter;
 pub mod flow;
 pub mod form;
 pub mod guard;
+pub mod json;
+pub mod resend;
 pub mod search;
 pub mod selection;
 pub mod text;

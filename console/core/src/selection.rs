@@ -1,11 +1,19 @@
 //! The records that the address of a page selects.
 
-use crate::form::{Form, Invalid};
+use crate::{
+    decoders::Codec,
+    filter::Filter,
+    form::{Form, Invalid},
+};
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The fields that name the decoders of keys and of values.
+pub const CODEC_FIELDS: [&str; 2] = ["key-as", "value-as"];
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Start {
-    /// The last records, the newest first. A search and an export read the whole topic.
+    /// The last records, the newest first. A search, a filter and an export read the whole topic.
+    #[default]
     Newest,
     Oldest,
     Offset(i64),
@@ -15,11 +23,12 @@ pub enum Start {
     Live,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selection {
     pub start: Start,
     pub partition: Option<i32>,
     pub search: Option<String>,
+    pub filter: Option<Filter>,
     /// Leaves out aborted transactions, and ends before the first open one.
     pub only_committed: bool,
     /// The place where the page before has ended.
@@ -38,14 +47,34 @@ impl Selection {
                 return Err(Invalid(format!("\"{other}\" is not newest, oldest, offset, time or live.")));
             }
         };
+        let filter = query.has("filter").then(|| Filter::parse(query.text("filter"), now_millis));
+        let filter = filter.transpose().map_err(|bad| Invalid(format!("T{}.", &bad.to_string()[1..])))?;
+
         Ok(Self {
             start,
+            filter,
             partition: query.number("partition")?,
             search: query.has("search").then(|| query.text("search").to_owned()),
             only_committed: query.has("committed"),
             cursor: query.text("cursor").parse()?,
         })
     }
+
+    /// Returns true if each record must be looked at.
+    pub fn is_search(&self) -> bool {
+        self.search.is_some() || self.filter.is_some()
+    }
+}
+
+/// Returns the decoders for keys and for values. An internal topic has its own, unless the query names another.
+pub fn codecs(query: &Form, topic: &str) -> Result<[Option<Codec>; 2], Invalid> {
+    let [key, value] = CODEC_FIELDS.map(|field| match query.text(field) {
+        "" => Ok(Codec::of_internal_topic(topic)),
+        name => {
+            Codec::named(name).map(Some).ok_or_else(|| Invalid(format!("There is no decoder \"{name}\".")))
+        }
+    });
+    Ok([key?, value?])
 }
 
 /// An offset for each partition, written as `0-15.1-7`.
@@ -83,7 +112,7 @@ mod tests {
         assert_eq!(parse("").unwrap().start, Start::Newest);
         assert_eq!(parse("from=time&at=1s").unwrap().start, Start::Time(59_000));
         assert_eq!(parse("cursor=0-15.1-7").unwrap().cursor.to_string(), "0-15.1-7");
-        for query in ["from=x", "from=time", "from=offset&at=x", "partition=x", "cursor=1"] {
+        for query in ["from=x", "from=time", "from=offset&at=x", "partition=x", "cursor=1", "filter=x"] {
             assert!(parse(query).is_err(), "{query}");
         }
     }

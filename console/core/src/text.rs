@@ -1,12 +1,12 @@
 //! Names and records as text. Clients choose them, so each character that would not show as itself is written as an
 //! escape: control characters, and those that are invisible or change the direction of the text.
 
-use crate::escapes;
+use crate::{
+    escapes,
+    json::{self, Indenter, Kind},
+};
 use maud::Render;
 use std::{borrow::Cow, fmt::Write};
-
-/// Deeper levels of JSON are not indented further, so the result stays in proportion to the input.
-const INDENT_MAX: usize = 16;
 
 /// Renders a name on one line.
 pub struct Name<'a>(pub &'a str);
@@ -81,7 +81,7 @@ pub fn preview(bytes: &[u8], limit: usize) -> Preview {
     Preview { text, is_binary }
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(" ")
 }
 
@@ -95,34 +95,15 @@ pub fn hex_dump(bytes: &[u8]) -> String {
 
 /// Indents a JSON object or array. It changes only white space, so large numbers and the order of keys stay.
 pub fn indent_json(text: &str) -> Option<String> {
-    if !text.trim_start().starts_with(['{', '[']) {
+    if !json::is_document(text, false) {
         return None;
     }
-    serde_json::from_str::<serde::de::IgnoredAny>(text).ok()?;
-    let (mut out, mut depth, mut in_string, mut is_escaped) = (String::new(), 0, false, false);
-    let new_line = |out: &mut String, depth: usize| {
-        out.push('\n');
-        out.extend(std::iter::repeat_n("  ", depth.min(INDENT_MAX)));
-    };
-    for letter in text.chars() {
-        if in_string {
-            in_string = is_escaped || letter != '"';
-            is_escaped = !is_escaped && letter == '\\';
-            out.push(letter);
-            continue;
-        }
-        if letter.is_ascii_whitespace() {
-            continue;
-        }
-        let closes = matches!(letter, '}' | ']');
-        depth -= usize::from(closes);
-        if out.ends_with(',') || out.ends_with(['{', '[']) != closes {
-            new_line(&mut out, depth);
-        }
-        out.push(letter);
-        out.extend((letter == ':').then_some(' '));
-        depth += usize::from(matches!(letter, '{' | '['));
-        in_string = letter == '"';
+
+    let mut out = String::new();
+    let mut indenter = Indenter::default();
+    for token in json::tokens(text).filter(|token| token.kind != Kind::Space) {
+        indenter.separate(token.kind, &mut out);
+        out.push_str(token.text);
     }
     Some(out)
 }

@@ -97,7 +97,7 @@ async function submit(form) {
     notice.textContent = 'The console has not answered. Reload the page to see whether the change was made.'
   }
   form.ariaBusy = null
-  if (form.matches('dialog form, .login')) form.lastElementChild?.before(notice)
+  if (form.matches('dialog form, .again, .login')) form.lastElementChild?.before(notice)
   else all('main')[0].prepend(notice)
   notice.scrollIntoView({ block: 'nearest' })
 }

@@ -63,6 +63,19 @@ pub async fn on_topic(visit: &Visit, topic: &Str) -> Rights {
     .await
 }
 
+/// Returns the operations that the user may do on at least one topic.
+pub async fn on_any_topic(visit: &Visit) -> Rights {
+    let request =
+        MetadataRequest { topics: None, include_topic_authorized_operations: true, ..Default::default() };
+    Rights::ask(async {
+        let topics = visit.cluster().ask(&request).await.ok()?.topics;
+        let known =
+            topics.iter().filter_map(|one| Rights::of(one.error_code, one.topic_authorized_operations));
+        known.reduce(|all, bits| all | bits)
+    })
+    .await
+}
+
 /// Each kind of group has its own request, and the others answer that they do not know it.
 pub async fn on_group(visit: &Visit, group: &Str) -> Rights {
     let cluster = visit.cluster();

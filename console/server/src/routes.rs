@@ -36,6 +36,7 @@ pub fn all() -> Router {
         .route("/topics/{name}/records/stream", get(records::stream::start))
         .route("/topics/{name}/records/export", get(records::export::start))
         .route("/topics/{name}/record", get(records::single::page))
+        .route("/topics/{name}/record/again", get(records::again::page).post(records::again::send))
         .route("/topics/{name}/record/bytes", get(records::single::download))
         .route("/groups", get(groups::list))
         .route("/groups/{name}", get(groups::page))

@@ -87,7 +87,7 @@ const ofPlainCluster = {
     await browser.open('/topics/odd/records')
     const [csv, json] = [await browser.download('Export CSV'), await browser.download('Export JSON')]
     assert.doesNotMatch(`${csv.content}${json.content}`, /[\x1b\x07\u009b\u202e]/)
-    assert(`${csv.content}`.endsWith(`,"'${FORMULA}","'${FORMULA}","'${FORMULA}=${FORMULA}"\r\n`))
+    assert(`${csv.content}`.endsWith(`,"'${FORMULA}","'${FORMULA}","'${FORMULA}=${FORMULA}","",""\r\n`))
     const values = `${json.content}`
       .trimEnd()
       .split('\n')

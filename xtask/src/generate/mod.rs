@@ -50,6 +50,7 @@ const GENERATORS: &[(&str, Generator)] = &[
     ("dashboards", dashboards::generate),
     ("metrics", metrics::generate),
     ("protocol", protocol::generate),
+    ("protocol-json", protocol::generate_json),
     ("protocol-page", protocol::docs::generate),
     ("settings", settings::generate),
     ("tutorial", tutorial::generate),

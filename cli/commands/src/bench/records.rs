@@ -1,5 +1,6 @@
 //! The values that the runs write: the lines of a file, or generated text.
 
+use crate::produce::text::Text;
 use anyhow::ensure;
 use std::{
     fs::File,
@@ -42,8 +43,12 @@ impl Records {
     }
 
     pub fn read(file: &Path) -> anyhow::Result<Self> {
+        Self::of_input(File::open(file)?)
+    }
+
+    fn of_input(input: impl Read) -> anyhow::Result<Self> {
         let mut bytes = Vec::new();
-        File::open(file)?.take(SAMPLE_BYTES_MAX as u64).read_to_end(&mut bytes)?;
+        Text::following_mark(input).take(SAMPLE_BYTES_MAX as u64).read_to_end(&mut bytes)?;
         if bytes.len() == SAMPLE_BYTES_MAX {
             let end = bytes.iter().rposition(|byte| *byte == b'\n');
             ensure!(
@@ -57,12 +62,9 @@ impl Records {
     }
 
     fn of_lines(bytes: Vec<u8>) -> anyhow::Result<Self> {
-        ensure!(
-            !bytes.starts_with(b"\xff\xfe") && !bytes.starts_with(b"\xfe\xff"),
-            "it is UTF-16; save it as UTF-8"
-        );
-        let (mut start, mut ranges) = (if bytes.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 }, Vec::new());
-        for line in bytes[start..].split(|byte| *byte == b'\n') {
+        let mut start = 0;
+        let mut ranges = Vec::new();
+        for line in bytes.split(|byte| *byte == b'\n') {
             let length = line.strip_suffix(b"\r").unwrap_or(line).len();
             ranges.extend((length > 0).then_some(start..start + length));
             start += line.len() + 1;
@@ -90,12 +92,12 @@ mod tests {
 
     #[test]
     fn files_give_the_same_records_however_they_are_saved() {
-        for file in ["a\nbc", "a\nbc\n", "\u{feff}a\r\n\r\nbc\r\n"] {
-            let records = Records::of_lines(file.into()).unwrap();
+        for file in [&b"a\nbc"[..], b"a\nbc\n", b"\xef\xbb\xbfa\r\n\r\nbc\r\n", b"\xff\xfea\0\n\0b\0c\0"] {
+            let records = Records::of_input(file).unwrap();
             assert_eq!(records.cycle().take(3).collect::<Vec<_>>(), [&b"a"[..], b"bc", b"a"]);
         }
-        for (file, cause) in [(&b"\n\r\n"[..], "no records"), (b"\xff\xfea\0", "UTF-16")] {
-            assert!(Records::of_lines(file.to_vec()).is_err_and(|error| error.to_string().contains(cause)));
+        for (file, cause) in [(&b"\n\r\n"[..], "no records"), (b"\xff\xfea", "UTF-16")] {
+            assert!(Records::of_input(file).is_err_and(|error| error.to_string().contains(cause)));
         }
     }
 }

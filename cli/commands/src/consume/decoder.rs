@@ -1,10 +1,14 @@
 //! Turns keys and values that name a registered schema into JSON, and those of a chosen type into text. All other
 //! bytes stay as they are.
 
-use super::{Arguments, Output, plain::Plain};
+use super::{Arguments, Output};
 use crate::{output, schemas::Registry};
+use klamm_console_core::{
+    decoders::{Codec, Shown},
+    filter::Reading,
+};
 use klamm_records::Record;
-use klamm_registry_client::Viewer;
+use klamm_registry_client::{Error, Viewer};
 use klamm_registry_formats::framing::{self, Framed, Part, SchemaId};
 use std::collections::BTreeSet;
 
@@ -12,20 +16,38 @@ use std::collections::BTreeSet;
 const UNKNOWN_IDS_MAX: usize = 1000;
 const OUTAGES_MAX: usize = 10;
 
-pub struct Decoded {
-    /// JSON, if it is from a schema.
-    pub text: String,
-    pub origin: Origin,
-}
-
-/// The fields are set only for `-o json`.
-pub enum Origin {
+/// A key or a value after its decoder. The reasons continue "the value …".
+pub enum Decoded {
+    Raw,
+    /// The id and the fingerprint are set only for `-o json`.
     Schema {
+        json: String,
         /// The id of the schema, if `klamm produce` gets the same bytes from it and the JSON.
         reversible_id: Option<i32>,
         hash: Option<String>,
     },
-    Plain(Plain),
+    Chosen(Codec, Shown),
+    Misfit(String),
+    /// The bytes begin like a schema id, as binary numbers can too.
+    NoSchema(String),
+}
+
+impl Decoded {
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Schema { json: text, .. } | Self::Chosen(_, Shown { text, .. }) => Some(text),
+            Self::Raw | Self::Misfit(_) | Self::NoSchema(_) => None,
+        }
+    }
+
+    pub fn reading(&self) -> Reading<'_> {
+        match self {
+            Self::Raw => Reading::Raw,
+            Self::Schema { json, .. } => Reading::Json(json),
+            Self::Chosen(_, shown) => shown.into(),
+            Self::Misfit(reason) | Self::NoSchema(reason) => Reading::Failed(reason),
+        }
+    }
 }
 
 pub struct Decoder<'a> {
@@ -35,9 +57,11 @@ pub struct Decoder<'a> {
     failures_to_open: usize,
     viewer: Viewer,
     reported: BTreeSet<SchemaId>,
-    plain_types: [Option<Plain>; 2],
-    /// The parts of which one did not have the size of its type.
+    codecs: [Option<Codec>; 2],
+    /// The parts of which a printed one did not fit its type.
     misfits: BTreeSet<Part>,
+    /// The first failure to get a schema from the registry.
+    pub outage: Option<String>,
 }
 
 impl<'a> Decoder<'a> {
@@ -49,45 +73,52 @@ impl<'a> Decoder<'a> {
             failures_to_open: 0,
             viewer: Viewer::new(UNKNOWN_IDS_MAX, OUTAGES_MAX),
             reported: BTreeSet::new(),
-            plain_types: arguments.plain_types(),
+            codecs: arguments.codecs(),
             misfits: BTreeSet::new(),
+            outage: None,
         }
     }
 
-    /// Returns the key and the value, if they have a schema or a type.
-    pub async fn decode(&mut self, topic: &str, record: &Record) -> [Option<Decoded>; 2] {
-        let mut decoded = [None, None];
+    /// Returns the key and the value.
+    pub async fn decode(&mut self, topic: &str, record: &Record) -> [Decoded; 2] {
+        let mut decoded = [Decoded::Raw, Decoded::Raw];
         for (part, data) in [(Part::Key, &record.key), (Part::Value, &record.value)] {
             let Some(data) = data else { continue };
-            if let Some(plain) = self.plain_types[part as usize] {
-                decoded[part as usize] = self.decode_plain(part, plain, data);
+            if let Some(codec) = self.codecs[part as usize] {
+                decoded[part as usize] = match codec.show(part, record) {
+                    Ok(shown) => shown.map_or(Decoded::Raw, |shown| Decoded::Chosen(codec, shown)),
+                    Err(misfit) => Decoded::Misfit(misfit.to_string()),
+                };
                 continue;
             }
-            if matches!(self.registry, Some(None)) || self.failures_to_open >= OUTAGES_MAX {
+            if matches!(self.registry, Some(None)) {
                 continue;
             }
 
             let headers = record.headers.iter().map(|one| (&one.key[..], one.value.as_deref()));
             let Some(framed) = framing::find(part, headers, data) else { continue };
-            match self.decode_part(topic, part, framed, data).await {
-                Ok(found) => decoded[part as usize] = found,
-                Err(error) => self.report(framed.id, &format!("{error:#}")),
-            }
+            let id = framed.id;
+            decoded[part as usize] = match self.decode_part(topic, part, framed, data).await {
+                Ok(Some(found)) => found,
+                Ok(None) => Decoded::NoSchema(format!("is binary, and no schema with the id {id} is known")),
+                Err(error) => {
+                    self.report(id, &error);
+                    Decoded::NoSchema(format!("is not decoded with the schema id {id}: {error:#}"))
+                }
+            };
         }
         decoded
     }
 
-    fn decode_plain(&mut self, part: Part, plain: Plain, data: &[u8]) -> Option<Decoded> {
-        let text = plain.show(data);
-        if text.is_none() && plain != Plain::Bytes && self.misfits.insert(part) {
-            output::progress(format_args!(
-                "klamm: a {} of {} is no {}, and is printed as it is",
-                part.name(),
-                output::counted(data.len(), "byte"),
-                plain.name()
-            ));
+    /// Tells of the first key and the first value that are printed although their type does not fit.
+    pub fn tell_misfits(&mut self, decoded: &[Decoded; 2]) {
+        for (part, decoded) in [Part::Key, Part::Value].into_iter().zip(decoded) {
+            if let Decoded::Misfit(reason) = decoded
+                && self.misfits.insert(part)
+            {
+                output::progress(format_args!("klamm: a {} {reason}, and is printed as it is", part.name()));
+            }
         }
-        Some(Decoded { text: text?, origin: Origin::Plain(plain) })
     }
 
     async fn decode_part(
@@ -97,7 +128,7 @@ impl<'a> Decoder<'a> {
         framed: Framed<'_>,
         data: &[u8],
     ) -> anyhow::Result<Option<Decoded>> {
-        if self.registry.is_none() {
+        if self.registry.is_none() && self.failures_to_open < OUTAGES_MAX {
             let opened = self.arguments.address.open_if_present(&self.arguments.connection).await;
             self.failures_to_open += usize::from(opened.is_err());
             self.registry = Some(opened?);
@@ -121,14 +152,16 @@ impl<'a> Decoder<'a> {
         };
         let hash =
             is_json.then(|| self.viewer.fingerprint(topic, part, framed.id)).flatten().map(str::to_owned);
-        Ok(Some(Decoded { text: json, origin: Origin::Schema { reversible_id, hash } }))
+        Ok(Some(Decoded::Schema { json, reversible_id, hash }))
     }
 
-    fn report(&mut self, id: SchemaId, reason: &str) {
+    fn report(&mut self, id: SchemaId, error: &anyhow::Error) {
+        if !matches!(error.downcast_ref::<Error>(), Some(Error::Unreadable(_) | Error::Reference(_))) {
+            self.outage.get_or_insert_with(|| format!("{error:#}"));
+        }
         if self.reported.insert(id) {
-            output::progress(format_args!(
-                "klamm: a record with the schema id {id} is printed as it is: {reason}"
-            ));
+            let fate = if self.arguments.filter.is_some() { "not decoded" } else { "printed as it is" };
+            output::progress(format_args!("klamm: a record with the schema id {id} is {fate}: {error:#}"));
         }
     }
 }

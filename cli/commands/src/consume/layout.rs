@@ -1,10 +1,6 @@
 //! The text of a record. A terminal gets its control characters escaped; a pipe or a file gets its bytes.
 
-use super::{
-    Arguments, Output,
-    decoder::{Decoded, Origin},
-    properties,
-};
+use super::{Arguments, Output, codecs::Formatter, decoder::Decoded, properties};
 use crate::output;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use klamm_records::{Record, TimestampType};
@@ -33,6 +29,8 @@ pub enum Piece {
     /// As `kafka-console-consumer` prints them.
     KafkaTime,
     KafkaHeaders,
+    /// Key and value as one object, as its formatters for internal topics print them.
+    KafkaJson,
 }
 
 impl Template {
@@ -83,6 +81,10 @@ impl Layout {
             let separator = if separator == r"\t" { "\t" } else { separator };
             pieces.splice(..0, [Piece::Key, Piece::Text(separator.to_owned())]);
         }
+        if arguments.formatter.and_then(Formatter::codec).is_some() && !arguments.has_layout() {
+            pieces[0] = Piece::KafkaJson;
+        }
+
         let template = match arguments.output {
             Some(Output::Json) => None,
             Some(Output::Wide) => Some(Template::parse(WIDE).expect("the text is valid")),
@@ -93,13 +95,12 @@ impl Layout {
         Self { template, is_escaped: output::is_terminal() }
     }
 
-    /// `decoded` has the key and the value, if they have a schema or a type.
     pub fn append(
         &self,
         place: &PartitionKey,
         record: &Record,
         clock: TimestampType,
-        decoded: &[Option<Decoded>; 2],
+        decoded: &[Decoded; 2],
         out: &mut Vec<u8>,
     ) {
         let Some(Template(pieces)) = &self.template else {
@@ -111,7 +112,7 @@ impl Layout {
             return;
         };
         let size = |bytes: Option<&[u8]>| bytes.map_or(-1, |bytes| bytes.len() as i64);
-        let json = |part: usize| decoded[part].as_ref().map(|decoded| decoded.text.as_bytes());
+        let json = |part: usize| decoded[part].text().map(str::as_bytes);
         for piece in pieces {
             match piece {
                 Piece::Text(text) => out.extend_from_slice(text.as_bytes()),
@@ -143,6 +144,7 @@ impl Layout {
                         self.push(Some(header.value.as_deref().unwrap_or(b"null")), out);
                     }
                 }
+                Piece::KafkaJson => self.push(Some(&kafka_json(record, decoded)), out),
                 Piece::KeySize => push_text(size(record.key.as_deref()), out),
                 Piece::ValueSize => push_text(size(record.value.as_deref()), out),
             }
@@ -163,21 +165,13 @@ fn push_text(text: impl Display, out: &mut Vec<u8>) {
 }
 
 /// The format is described in docs/guides/command-line.md.
-fn append_json(
-    (topic, index): &PartitionKey,
-    record: &Record,
-    decoded: &[Option<Decoded>; 2],
-    out: &mut Vec<u8>,
-) {
+fn append_json((topic, index): &PartitionKey, record: &Record, decoded: &[Decoded; 2], out: &mut Vec<u8>) {
     out.push(b'{');
     push_field("topic", Some(topic.as_bytes()), out);
     let (offset, time) = (record.offset, record.timestamp.0);
     push_text(format_args!(r#","partition":{index},"offset":{offset},"timestamp":{time},"#), out);
     for (name, bytes, decoded) in [("key", &record.key, &decoded[0]), ("value", &record.value, &decoded[1])] {
-        match decoded {
-            None => push_field(name, bytes.as_deref(), out),
-            Some(decoded) => push_decoded(name, decoded, bytes.as_deref().unwrap_or_default(), out),
-        }
+        push_decoded(name, decoded, bytes.as_deref(), out);
         out.push(b',');
     }
     out.extend_from_slice(br#""headers":["#);
@@ -191,22 +185,40 @@ fn append_json(
     out.extend_from_slice(b"]}\n");
 }
 
-fn push_decoded(name: &str, Decoded { text, origin }: &Decoded, bytes: &[u8], out: &mut Vec<u8>) {
-    let quote = if matches!(origin, Origin::Plain(plain) if !plain.is_number(text)) { "\"" } else { "" };
+/// Bytes that are no such record are given in Base64.
+fn kafka_json(record: &Record, decoded: &[Decoded; 2]) -> Vec<u8> {
+    let mut out = Vec::new();
+    for (name, bytes, decoded) in [("key", &record.key, &decoded[0]), ("value", &record.value, &decoded[1])] {
+        out.push(if out.is_empty() { b'{' } else { b',' });
+        match (bytes, decoded) {
+            (None, _) => push_field(name, None, &mut out),
+            (_, Decoded::Chosen(_, shown)) if shown.is_json => {
+                push_text(format_args!(r#""{name}":{}"#, shown.text), &mut out)
+            }
+            (Some(bytes), _) => push_base64(name, bytes, &mut out),
+        }
+    }
+    out.push(b'}');
+    out
+}
+
+fn push_decoded(name: &str, decoded: &Decoded, bytes: Option<&[u8]>, out: &mut Vec<u8>) {
+    let Some(text) = decoded.text() else { return push_field(name, bytes, out) };
+    let quote = if matches!(decoded, Decoded::Chosen(_, shown) if !shown.is_json) { "\"" } else { "" };
     push_text(format_args!(r#""{name}":{quote}{text}{quote},"#), out);
 
-    match origin {
-        Origin::Schema { reversible_id: Some(id), .. } => {
+    match decoded {
+        Decoded::Schema { reversible_id: Some(id), .. } => {
             push_text(format_args!(r#""{name}Schema":{id}"#), out)
         }
-        _ => push_base64(name, bytes, out),
+        _ => push_base64(name, bytes.unwrap_or_default(), out),
     }
-    match origin {
-        Origin::Schema { hash: Some(hash), .. } => {
+    match decoded {
+        Decoded::Schema { hash: Some(hash), .. } => {
             push_text(format_args!(r#","{name}SchemaHash":"{hash}""#), out)
         }
-        Origin::Schema { hash: None, .. } => {}
-        Origin::Plain(plain) => push_text(format_args!(r#","{name}Format":"{}""#, plain.name()), out),
+        Decoded::Chosen(codec, _) => push_text(format_args!(r#","{name}Format":"{}""#, codec.name()), out),
+        _ => {}
     }
 }
 
@@ -242,7 +254,7 @@ mod tests {
             &("t".into(), PartitionIndex(2)),
             &record,
             TimestampType::CreateTime,
-            &[None, None],
+            &[Decoded::Raw, Decoded::Raw],
             &mut out,
         );
         assert_eq!(out.escape_ascii().to_string(), expected.escape_ascii().to_string());

@@ -1,22 +1,27 @@
 //! `klamm consume`: prints the records of topics, of some partitions, or of those that a group assigns.
 
+mod codecs;
 mod decoder;
 mod group;
 mod last;
 mod layout;
-mod plain;
 mod printer;
 mod properties;
+mod sieve;
 mod writer;
 
 use crate::{connection::Connection, place::Place, topics};
 use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args, ValueEnum};
+use codecs::{Formatter, Type};
 use klamm_client::Offsets;
+use klamm_console_core::{
+    decoders::Codec,
+    filter::{BadFilter, Filter},
+};
 use klamm_sdk::{Cluster, PartitionKey};
 use klamm_types::Str;
 use layout::Template;
-use plain::Plain;
 use printer::Printer;
 use properties::Property;
 use regex::Regex;
@@ -60,10 +65,13 @@ pub struct Arguments {
     #[arg(long, value_name = "LEVEL", value_parser = ["read_uncommitted", "read_committed"])]
     #[arg(default_value = "read_uncommitted")]
     isolation_level: String,
+    /// Print only the records that match, such as 'value.total > 100 and headers.source = shop'
+    #[arg(long, value_name = "CONDITION", value_parser = parse_filter)]
+    filter: Option<Filter>,
     /// Print at most this number of records per second
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
-    /// Exit after this number of records
+    /// Exit after printing this number of records
     #[arg(long, short = 'n', short_alias = 'c', alias = "max-messages", value_name = "COUNT")]
     max: Option<u64>,
     /// Exit when no record has arrived for this time
@@ -88,10 +96,13 @@ pub struct Arguments {
     raw: bool,
     /// Show keys as Kafka's serializer of this type writes them, and look for no schema
     #[arg(long, alias = "key-deserializer", value_name = "TYPE", value_enum, ignore_case = true)]
-    key_as: Option<Plain>,
+    key_as: Option<Type>,
     /// The same for values
     #[arg(long, alias = "value-deserializer", value_name = "TYPE", value_enum, ignore_case = true)]
-    value_as: Option<Plain>,
+    value_as: Option<Type>,
+    /// Print the records of an internal topic as JSON, as Kafka's formatter does; its class name works too
+    #[arg(long, value_name = "NAME", value_enum, ignore_case = true)]
+    formatter: Option<Formatter>,
     /// Kafka's spelling of --format, --key-as and --value-as
     #[arg(long, aliases = ["formatter-property", "reader-property"], hide = true, value_name = "NAME=VALUE")]
     #[arg(value_parser = Property::parse)]
@@ -113,18 +124,26 @@ fn parse_pattern(text: &str) -> Result<Regex, regex::Error> {
     Regex::new(&format!("^(?:{text})$"))
 }
 
+fn parse_filter(text: &str) -> Result<Filter, BadFilter> {
+    Filter::parse(text, jiff::Timestamp::now().as_millisecond())
+}
+
 impl Arguments {
     /// For keys and for values.
-    fn plain_types(&self) -> [Option<Plain>; 2] {
+    fn codecs(&self) -> [Option<Codec>; 2] {
         let mut types = [self.key_as, self.value_as];
         for property in &self.property {
             match property {
-                Property::KeyDeserializer(plain) => types[0] = Some(*plain),
-                Property::ValueDeserializer(plain) => types[1] = Some(*plain),
+                Property::KeyDeserializer(chosen) => types[0] = Some(*chosen),
+                Property::ValueDeserializer(chosen) => types[1] = Some(*chosen),
                 _ => {}
             }
         }
-        types
+        types.map(|chosen| chosen.map(|Type(codec)| codec).or(self.formatter.and_then(Formatter::codec)))
+    }
+
+    fn has_layout(&self) -> bool {
+        self.output.is_some() || self.format.is_some() || self.key_separator.is_some()
     }
 
     fn until(&self) -> Option<Place> {
@@ -147,10 +166,8 @@ impl Arguments {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let has_layout =
-        arguments.output.is_some() || arguments.format.is_some() || arguments.key_separator.is_some();
     ensure!(
-        !has_layout || properties::template(&arguments.property).is_none(),
+        !arguments.has_layout() || properties::template(&arguments.property).is_none(),
         "--property chooses the layout, so --output, --format and --key-separator cannot"
     );
 

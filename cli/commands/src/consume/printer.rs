@@ -4,6 +4,7 @@ use super::{
     Arguments,
     decoder::Decoder,
     layout::Layout,
+    sieve::Sieve,
     writer::{Writer, Writing},
 };
 use crate::{output, place::Place};
@@ -20,13 +21,16 @@ const STEPS_PER_SECOND: u64 = 10;
 /// A step ends when it has this much text.
 const WRITE_BYTES: usize = 64 << 10;
 
+/// A step ends when the filter has left out this many records, so that a group commits and rebalances in time.
+const LEFT_OUT_MAX: usize = 10_000;
+
 /// A step waits this long for the output.
 const STEP_MAX: Duration = Duration::from_millis(200);
 
 /// The records of a partition that were fetched and are not printed yet.
 struct Unprinted {
     partition: PartitionKey,
-    records: Box<dyn Iterator<Item = klamm_sdk::Result<Record>>>,
+    records: Box<dyn Iterator<Item = anyhow::Result<Record>>>,
     next: Offset,
     /// The first offset of each batch, with the type of its timestamps.
     clocks: Vec<(Offset, TimestampType)>,
@@ -39,14 +43,14 @@ impl Unprinted {
             partition: fetched.partition.clone(),
             next: fetched.next,
             clocks: headers.map(|header| (header.base_offset, header.attributes.timestamps())).collect(),
-            records: Box::new(fetched.into_records()),
+            records: Box::new(fetched.into_records().map(|record| record.map_err(Into::into))),
         }
     }
+}
 
-    fn clock(&self, offset: Offset) -> TimestampType {
-        let begun = self.clocks.partition_point(|(first, _)| *first <= offset);
-        self.clocks[..begun].last().map(|(_, clock)| *clock).unwrap_or_default()
-    }
+fn clock(clocks: &[(Offset, TimestampType)], offset: Offset) -> TimestampType {
+    let begun = clocks.partition_point(|(first, _)| *first <= offset);
+    clocks[..begun].last().map(|(_, clock)| *clock).unwrap_or_default()
 }
 
 /// The records that the writer has.
@@ -64,6 +68,7 @@ pub struct Printer<'a> {
     arguments: &'a Arguments,
     reader: Reader,
     decoder: Decoder<'a>,
+    sieve: Sieve<'a>,
     layout: Layout,
     unprinted: Option<Unprinted>,
     /// Without a group, nothing else needs to happen while a write blocks.
@@ -85,13 +90,15 @@ impl<'a> Printer<'a> {
             ..ReaderSettings::default()
         };
         // Few records need no large response.
-        if arguments.rate.is_some() || arguments.max.is_some_and(|max| max <= 100) {
+        let is_few = arguments.rate.is_some() || arguments.max.is_some_and(|max| max <= 100);
+        if is_few && arguments.filter.is_none() {
             (settings.fetch_bytes, settings.partition_bytes) = (1 << 20, 256 << 10);
         }
         Self {
             arguments,
             reader: Reader::new(cluster, settings),
             decoder: Decoder::new(arguments),
+            sieve: Sieve::new(arguments),
             layout: Layout::new(arguments),
             unprinted: None,
             writer: arguments.group.is_some().then(Writer::spawn),
@@ -122,7 +129,7 @@ impl<'a> Printer<'a> {
         (self.positions, self.unprinted, self.last_record) = (positions, None, Instant::now());
     }
 
-    /// The offsets of the first records that are not printed yet.
+    /// The offsets of the first records that are neither printed nor left out yet.
     pub fn positions(&self) -> &Offsets {
         &self.positions
     }
@@ -150,25 +157,39 @@ impl<'a> Printer<'a> {
 
         let mut ends = Vec::new();
         let mut positions = Vec::new();
+        let mut left_out = 0;
         let mut is_exhausted = false;
         self.text.clear();
-        while (ends.len() as u64) < count_max && self.text.len() < WRITE_BYTES && !is_exhausted {
-            match unprinted.records.next() {
-                Some(Ok(record)) => {
-                    let decoded = self.decoder.decode(&unprinted.partition.0, &record).await;
-                    let clock = unprinted.clock(record.offset);
-                    self.layout.append(&unprinted.partition, &record, clock, &decoded, &mut self.text);
+        while (ends.len() as u64) < count_max && self.text.len() < WRITE_BYTES && left_out < LEFT_OUT_MAX {
+            let Some(record) = unprinted.records.next() else {
+                is_exhausted = true;
+                break;
+            };
+
+            match self.append(&unprinted.partition, record, &unprinted.clocks).await {
+                Ok((next, true)) => {
                     ends.push(self.text.len());
-                    positions.push(record.offset.plus(1));
+                    positions.push(next);
                 }
-                Some(Err(error)) if ends.is_empty() => return Err(error.into()),
-                Some(Err(error)) => {
+                Ok((next, false)) => {
+                    // The position passes it only together with the printed record before it.
+                    left_out += 1;
+                    match positions.last_mut() {
+                        Some(last) => *last = next,
+                        None => drop(self.positions.insert(unprinted.partition.clone(), next)),
+                    }
+                }
+                Err(error) if ends.is_empty() => return Err(error),
+                Err(error) => {
                     // The records before it are printed first.
                     unprinted.records = Box::new(std::iter::once(Err(error)));
                     break;
                 }
-                None => is_exhausted = true,
             }
+        }
+        if left_out > 0 {
+            self.last_record = Instant::now();
+            tokio::task::yield_now().await; // for heartbeats and signals
         }
 
         // Markers of transactions can follow the last record.
@@ -179,6 +200,24 @@ impl<'a> Printer<'a> {
             None => drop(self.positions.insert(partition.clone(), unprinted.next)),
         }
         self.print(partition, ends, positions)
+    }
+
+    /// Adds a record to the text if it passes the filter. Returns the offset after it, and true if it has passed.
+    async fn append(
+        &mut self,
+        partition: &PartitionKey,
+        record: anyhow::Result<Record>,
+        clocks: &[(Offset, TimestampType)],
+    ) -> anyhow::Result<(Offset, bool)> {
+        let record = record?;
+        let decoded = self.decoder.decode(&partition.0, &record).await;
+
+        let passes = self.sieve.passes(partition, &record, &decoded, self.decoder.outage.as_deref())?;
+        if passes {
+            self.decoder.tell_misfits(&decoded);
+            self.layout.append(partition, &record, clock(clocks, record.offset), &decoded, &mut self.text);
+        }
+        Ok((record.offset.plus(1), passes))
     }
 
     fn print(

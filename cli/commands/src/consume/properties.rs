@@ -1,8 +1,8 @@
 //! `--property`: the settings of the formatter of `kafka-console-consumer`.
 
 use super::{
+    codecs::Type,
     layout::{Piece, Template},
-    plain::Plain,
 };
 use clap::ValueEnum;
 
@@ -14,31 +14,36 @@ pub enum Property {
     Print(&'static str, bool),
     KeySeparator(String),
     LineSeparator(String),
-    KeyDeserializer(Plain),
-    ValueDeserializer(Plain),
+    KeyDeserializer(Type),
+    ValueDeserializer(Type),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum BadProperty {
+    #[error("klamm has Kafka's deserializers of numbers, text and bytes")]
+    Deserializer,
+    #[error(
+        "klamm has print.{}, key.separator, line.separator, key.deserializer and value.deserializer; --format prints \
+         other layouts",
+        FIELDS.join(", print.")
+    )]
+    Name,
 }
 
 impl Property {
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, BadProperty> {
         let (name, value) = text.split_once('=').unwrap_or((text, ""));
         if let Some(field) = FIELDS.into_iter().find(|field| name.strip_prefix("print.") == Some(*field)) {
             return Ok(Self::Print(field, value.trim().eq_ignore_ascii_case("true")));
         }
 
-        let plain = || {
-            Plain::from_str(value.trim(), true)
-                .map_err(|_| "klamm has Kafka's deserializers of numbers, text and bytes")
-        };
+        let chosen = || Type::from_str(value.trim(), true).map_err(|_| BadProperty::Deserializer);
         match name {
             "key.separator" => Ok(Self::KeySeparator(value.to_owned())),
             "line.separator" => Ok(Self::LineSeparator(value.to_owned())),
-            "key.deserializer" => Ok(Self::KeyDeserializer(plain()?)),
-            "value.deserializer" => Ok(Self::ValueDeserializer(plain()?)),
-            _ => Err(format!(
-                "klamm has print.{}, key.separator, line.separator, key.deserializer and value.deserializer; --format \
-                 prints other layouts",
-                FIELDS.join(", print.")
-            )),
+            "key.deserializer" => Ok(Self::KeyDeserializer(chosen()?)),
+            "value.deserializer" => Ok(Self::ValueDeserializer(chosen()?)),
+            _ => Err(BadProperty::Name),
         }
     }
 }

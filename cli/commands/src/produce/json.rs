@@ -14,6 +14,10 @@ pub struct JsonRecord<'a> {
     pub headers: Headers,
     /// The line has an offset, so it is a record of some cluster, and no person has written it.
     pub is_exported: bool,
+    /// The console has found its transaction aborted or open, or has not found the outcome.
+    pub is_uncommitted: bool,
+    /// The line is no record: it names one on which the filter of an export could not decide.
+    pub is_undecided: bool,
 }
 
 pub type Headers = Vec<(String, Option<Vec<u8>>)>;
@@ -72,7 +76,7 @@ impl<'a> JsonRecord<'a> {
             record.set(&name, json).with_context(|| format!("the field {name:?}"))?;
             has_content |= name.starts_with("key") || name.starts_with("value");
         }
-        ensure!(has_content, "the record has neither a key nor a value");
+        ensure!(has_content || record.is_undecided, "the record has neither a key nor a value");
         Ok(record)
     }
 
@@ -85,6 +89,8 @@ impl<'a> JsonRecord<'a> {
                 self.timestamp = serde_json::from_str::<Option<i64>>(json)?.filter(|time| *time >= 0)
             }
             "offset" => self.is_exported = true, // the leader chooses it
+            "transaction" => self.is_uncommitted = true,
+            "undecided" => self.is_undecided = true,
             "key" | "value" => field.json = Some(json),
             "keyBase64" | "valueBase64" => field.base64 = serde_json::from_str(json)?,
             "keySchema" | "valueSchema" => field.schema = serde_json::from_str(json)?,

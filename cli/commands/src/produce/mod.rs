@@ -6,7 +6,7 @@ mod json;
 mod lines;
 mod sender;
 mod separator;
-mod text;
+pub mod text;
 
 use crate::{
     connection::Connection,

@@ -23,6 +23,10 @@ pub struct Sender<'a> {
     headers: Vec<(&'a str, Option<&'a [u8]>)>,
     /// Number of the last line; the first is 1.
     pub lines: u64,
+    /// Lines of an export that name a record without its content.
+    undecided: u64,
+    /// Records of an export that were not known to be committed.
+    uncommitted: u64,
 }
 
 impl<'a> Sender<'a> {
@@ -48,14 +52,25 @@ impl<'a> Sender<'a> {
             None => (text.as_str(), None),
         };
         let headers = arguments.header.iter().map(header).collect();
-        Ok(Self { arguments, producer, encoders, topic, headers, lines: 0 })
+        Ok(Self { arguments, producer, encoders, topic, headers, lines: 0, undecided: 0, uncommitted: 0 })
     }
 
     pub fn summary(&self) -> String {
         let count = self.producer.topics().len();
         let only = self.topic.as_ref().or(self.producer.topics().next().filter(|_| count == 1));
         let topics = only.map_or_else(|| output::counted(count, "topic"), Str::to_string);
-        format!("{} produced to {topics}", output::counted(self.producer.acknowledged(), "record"))
+        let mut summary =
+            format!("{} produced to {topics}", output::counted(self.producer.acknowledged(), "record"));
+
+        if self.uncommitted > 0 {
+            let lines = output::counted(self.uncommitted, "line");
+            summary += &format!(", with {lines} of transactions that were not committed in the source");
+        }
+        if self.undecided > 0 {
+            let lines = output::counted(self.undecided, "line");
+            summary += &format!(", without {lines} on which the filter of the export could not decide");
+        }
+        summary
     }
 
     pub async fn push_chunk(&mut self, mut chunk: &[u8]) -> anyhow::Result<()> {
@@ -127,6 +142,12 @@ impl<'a> Sender<'a> {
 
     async fn push_json(&mut self, line: &[u8]) -> anyhow::Result<()> {
         let mut json = JsonRecord::parse(line)?;
+        self.uncommitted += u64::from(json.is_uncommitted);
+        if json.is_undecided {
+            self.undecided += 1;
+            return Ok(());
+        }
+
         let topic = self.topic.clone().or_else(|| json.topic.as_deref().map(Str::from));
         let topic = topic.context("the record has no topic; name one on the command line")?;
         let handle = self.handle(&topic).await?;

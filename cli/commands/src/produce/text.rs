@@ -36,6 +36,8 @@ pub struct Text<R> {
     input: R,
     encoding: Encoding,
     is_begun: bool,
+    /// The command has `--encoding`, so messages name it.
+    has_option: bool,
     /// Read and not decoded: the beginning of a character, or something invalid.
     pending: Vec<u8>,
     decoded: Cursor<Vec<u8>>,
@@ -44,7 +46,12 @@ pub struct Text<R> {
 impl<R: Read> Text<R> {
     pub fn new(input: R, encoding: Encoding) -> Self {
         let is_begun = encoding == Encoding::Bytes;
-        Self { input, encoding, is_begun, pending: Vec::new(), decoded: Cursor::default() }
+        Self { input, encoding, is_begun, has_option: true, pending: Vec::new(), decoded: Cursor::default() }
+    }
+
+    /// For a command without `--encoding`.
+    pub fn following_mark(input: R) -> Self {
+        Self { has_option: false, ..Self::new(input, Encoding::Auto) }
     }
 
     /// Returns false at the end of the input.
@@ -62,13 +69,13 @@ impl<R: Read> Text<R> {
         while is_open(&self.pending) && self.read_more()? {}
 
         match MARKS.iter().find(|(mark, _)| self.pending.starts_with(mark)) {
-            Some((_, None)) => return Err(invalid("it is UTF-32; save it as UTF-8")),
+            Some((_, None)) => return Err(invalid("it is UTF-32; save it as UTF-8", self.has_option)),
             Some((mark, Some(encoding))) => {
                 self.pending.drain(..mark.len());
                 self.encoding = *encoding;
             }
             None if self.encoding == Encoding::Auto => {
-                if let Some(name) = guess_utf16(&self.pending) {
+                if let Some(name) = guess_utf16(&self.pending).filter(|_| self.has_option) {
                     output::progress(format_args!(
                         "klamm: the input looks like UTF-16 without a byte order mark, and is sent as bytes; \
                          --encoding {name} decodes it"
@@ -100,7 +107,11 @@ impl<R: Read> Text<R> {
 
             // No character has more than four bytes.
             if self.pending.len() >= 4 || !self.read_more()? {
-                return if self.pending.is_empty() { Ok(()) } else { Err(invalid("it is not valid UTF-16")) };
+                return if self.pending.is_empty() {
+                    Ok(())
+                } else {
+                    Err(invalid("it is not valid UTF-16", self.has_option))
+                };
             }
         }
     }
@@ -122,8 +133,9 @@ impl<R: Read> Read for Text<R> {
     }
 }
 
-fn invalid(reason: &str) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, format!("{reason} (--encoding bytes sends it as it is)"))
+fn invalid(reason: &str, has_option: bool) -> io::Error {
+    let hint = if has_option { " (--encoding bytes sends it as it is)" } else { "" };
+    io::Error::new(ErrorKind::InvalidData, format!("{reason}{hint}"))
 }
 
 /// Returns the name of the encoding if the input begins with three characters of ASCII in UTF-16.
@@ -153,7 +165,7 @@ mod tests {
             assert_eq!(read, expected, "{input:x?} at {cut}");
             assert_eq!(
                 outcome.err().map(|error| error.to_string()),
-                error.map(|one| invalid(one).to_string())
+                error.map(|one| invalid(one, true).to_string())
             );
         }
     }

@@ -1,4 +1,4 @@
-//! Turns keys and values that name a registered schema into JSON. All other bytes stay as they are.
+//! Decodes keys and values with the decoders that the address names, or else with the schemas that their ids name.
 
 use crate::{
     layout::Answer,
@@ -7,67 +7,120 @@ use crate::{
     visit::Visit,
 };
 use hyper::StatusCode;
-use klamm_console_core::search::Search;
+pub use klamm_console_core::decoders::Part;
+use klamm_console_core::{
+    decoders::{self, Codec, Shown},
+    filter::Reading,
+    selection,
+};
 use klamm_records::Record;
 use klamm_registry_client::{Error, Unreadable, Viewer};
-pub use klamm_registry_formats::framing::Part;
-use klamm_registry_formats::framing::{self, SchemaId};
-use klamm_types::{Bytes, Str};
+use klamm_registry_formats::{
+    Schema,
+    framing::{self, Framed, SchemaId},
+};
+use klamm_types::Str;
+
+pub const PARTS: [Part; 2] = [Part::Key, Part::Value];
 
 /// After so many requests in vain, no new id is looked up.
 const UNKNOWN_IDS_MAX: usize = 50;
 const OUTAGES_MAX: usize = 1;
 
-/// A record whose key and value are JSON if they have a schema.
 pub struct Decoded {
+    /// As the log has it.
     pub record: Record,
-    /// The schemas of key and value, such as `Avro 12`.
-    pub schemas: [Option<Str>; 2],
-    /// The bytes of those parts in the log.
-    pub encoded: [Option<Bytes>; 2],
-    /// The fingerprints of the schemas.
-    pub schema_hashes: [Option<Str>; 2],
+    views: [View; 2],
+}
+
+/// A key or a value after its decoder. The reasons continue "the value …".
+pub enum View {
+    Raw,
+    Schema(WithSchema),
+    Chosen(Codec, Shown),
+    Misfit(Codec, String),
+    /// The bytes begin like a schema id, as binary numbers can too.
+    NoSchema(String),
+}
+
+pub struct WithSchema {
+    pub json: String,
+    /// Such as `Avro 12`.
+    pub label: String,
+    /// The fingerprint of the schema.
+    pub hash: Option<Str>,
+    pub schema: Schema,
 }
 
 pub struct Decoder {
     topic: Str,
+    codecs: [Option<Codec>; 2],
     registry: Registry,
     viewer: Viewer,
     /// The first reason why a record with a schema id stays undecoded.
     pub problem: Option<Problem>,
 }
 
+pub fn framed(part: Part, record: &Record) -> Option<Framed<'_>> {
+    let headers = record.headers.iter().map(|one| (&one.key[..], one.value.as_deref()));
+    framing::find(part, headers, decoders::bytes_of(part, record)?)
+}
+
 impl Decoder {
     pub fn new(visit: &Visit) -> Answer<Self> {
-        let (topic, registry) = (visit.name.clone(), registry::open(visit)?);
-        Ok(Self { topic, registry, viewer: Viewer::new(UNKNOWN_IDS_MAX, OUTAGES_MAX), problem: None })
+        Self::of_topic(visit, &visit.name)
     }
 
-    pub async fn decode(&mut self, mut record: Record) -> Decoded {
-        let (mut schemas, mut encoded) = ([None, None], [None, None]);
-        let mut schema_hashes = [None, None];
-        for (part, bytes) in [(Part::Key, &mut record.key), (Part::Value, &mut record.value)] {
-            let Some(data) = bytes.as_deref() else { continue };
-            let headers = record.headers.iter().map(|one| (&one.key[..], one.value.as_deref()));
-            let Some(framed) = framing::find(part, headers, data) else { continue };
+    pub fn of_topic(visit: &Visit, topic: &Str) -> Answer<Self> {
+        Ok(Self {
+            topic: topic.clone(),
+            codecs: selection::codecs(&visit.form, topic)?,
+            registry: registry::open(visit)?,
+            viewer: Viewer::new(UNKNOWN_IDS_MAX, OUTAGES_MAX),
+            problem: None,
+        })
+    }
 
-            let shown = self.viewer.show(&mut self.registry, &self.topic, part, framed).await;
-            match shown {
-                Ok(Some((schema, json))) => {
-                    let format = crate::pages::schemas::format_name(schema.format().name());
-                    let other = schema.other_reading(&framed.payload());
-                    let doubt =
-                        other.map(|other| format!(", or {other} if Java wrote it")).unwrap_or_default();
-                    schemas[part as usize] = Some(format!("{format} {}{doubt}", framed.id).into());
-                    let hash = self.viewer.fingerprint(&self.topic, part, framed.id);
-                    schema_hashes[part as usize] = hash.map(Str::from);
-                    encoded[part as usize] = bytes.replace(json.into());
-                }
-                Ok(None) | Err(Error::Unreadable(Unreadable::Record(_))) => {}
-                Err(error) => self.report(framed.id, error.into()),
-            }
+    /// Looks for schemas also in parts that the person sees as bytes. A number has none, whatever it begins with.
+    pub fn looking_for_schemas(self) -> Self {
+        Self { codecs: self.codecs.map(|codec| codec.filter(|codec| codec.is_number())), ..self }
+    }
+
+    pub async fn decode(&mut self, record: Record) -> Decoded {
+        let views = [self.view(Part::Key, &record).await, self.view(Part::Value, &record).await];
+        Decoded { record, views }
+    }
+
+    async fn view(&mut self, part: Part, record: &Record) -> View {
+        if let Some(codec) = self.codecs[part as usize] {
+            return match codec.show(part, record) {
+                Ok(shown) => shown.map_or(View::Raw, |shown| View::Chosen(codec, shown)),
+                Err(misfit) => View::Misfit(codec, misfit.to_string()),
+            };
         }
-        Decoded { record, schemas, encoded, schema_hashes }
+
+        let Some(framed) = framed(part, record) else { return View::Raw };
+        let id = framed.id;
+        match self.viewer.show(&mut self.registry, &self.topic, part, framed).await {
+            Ok(Some((schema, json))) => {
+                let format = crate::pages::schemas::format_name(schema.format().name());
+                let other = schema.other_reading(&framed.payload());
+                let doubt = other.map(|other| format!(", or {other} if Java wrote it")).unwrap_or_default();
+                let hash = self.viewer.fingerprint(&self.topic, part, id).map(Str::from);
+                return View::Schema(WithSchema {
+                    json,
+                    label: format!("{format} {id}{doubt}"),
+                    hash,
+                    schema,
+                });
+            }
+            Err(Error::Unreadable(Unreadable::Record(_))) => {
+                return View::NoSchema(format!("does not fit its schema {id}"));
+            }
+            Ok(None) => {}
+            Err(error) => self.report(id, error.into()),
+        }
+        View::NoSchema(format!("is binary, and no schema with the id {id} is known"))
     }
 
     fn report(&mut self, id: SchemaId, problem: Problem) {
@@ -78,21 +131,40 @@ impl Decoder {
     }
 }
 
+impl View {
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Schema(WithSchema { json: text, .. }) | Self::Chosen(_, Shown { text, .. }) => Some(text),
+            Self::Raw | Self::Misfit(..) | Self::NoSchema(_) => None,
+        }
+    }
+
+    pub fn reading(&self) -> Reading<'_> {
+        match self {
+            Self::Raw => Reading::Raw,
+            Self::Schema(shown) => Reading::Json(&shown.json),
+            Self::Chosen(_, shown) => shown.into(),
+            Self::Misfit(_, reason) | Self::NoSchema(reason) => Reading::Failed(reason),
+        }
+    }
+}
+
 impl Decoded {
-    pub fn part(&self, part: Part) -> Option<&Bytes> {
-        if part == Part::Key { self.record.key.as_ref() } else { self.record.value.as_ref() }
+    pub fn view(&self, part: Part) -> &View {
+        &self.views[part as usize]
+    }
+
+    pub fn stored(&self, part: Part) -> Option<&[u8]> {
+        decoders::bytes_of(part, &self.record).map(|bytes| &bytes[..])
+    }
+
+    /// Returns the text of the decoder, or else the stored bytes.
+    pub fn shown(&self, part: Part) -> Option<&[u8]> {
+        self.view(part).text().map(str::as_bytes).or(self.stored(part))
     }
 
     /// Returns the size in the log.
     pub fn size(&self, part: Part) -> f64 {
-        self.encoded[part as usize].as_ref().or(self.part(part)).map_or(0, Bytes::len) as f64
-    }
-
-    /// Searches the key, the value, and the names and values of the headers.
-    pub fn matches(&self, search: &mut Option<Search>) -> bool {
-        let Record { key, value, headers, .. } = &self.record;
-        let of_headers = headers.iter().flat_map(|header| [&header.key].into_iter().chain(&header.value));
-        let mut all = key.iter().chain(value).chain(of_headers);
-        search.as_mut().is_none_or(|search| all.any(|bytes| search.matches(bytes)))
+        self.stored(part).map_or(0, <[u8]>::len) as f64
     }
 }

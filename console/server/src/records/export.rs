@@ -1,19 +1,40 @@
 //! The download of all records that a selection covers.
 
 use super::{
-    decoder::{Decoded, Decoder},
+    decoder::{Decoded, Decoder, PARTS, View},
+    outcomes::{Origin, Outcome, Outcomes},
     scan::{Extent, Scan},
+    sieve::Sieve,
 };
-use crate::{events, layout::Answer, problem::Problem, visit::Visit};
+use crate::{
+    events::{self, Sink},
+    layout::Answer,
+    problem::Problem,
+    visit::Visit,
+};
 use axum::response::Response;
 use hyper::StatusCode;
 use klamm_console_core::{
     export::{Exported, Format},
-    search::Search,
     selection::{Selection, Start},
 };
+use klamm_sdk::Fetched;
+use klamm_types::Str;
+use std::time::Duration;
 
 const PIECE_BYTES: usize = 256 << 10;
+
+/// An export has time, also when a quota slows it down.
+const OUTCOME_PATIENCE: Duration = Duration::from_secs(60);
+
+struct Export {
+    topic: Str,
+    format: Format,
+    scan: Scan,
+    decoder: Decoder,
+    sieve: Sieve,
+    out: String,
+}
 
 pub async fn start(visit: Visit) -> Answer<Response> {
     let selection = Selection::parse(&visit.form, visit.now_millis())?;
@@ -21,7 +42,7 @@ pub async fn start(visit: Visit) -> Answer<Response> {
         return Err(Problem::invalid("The live view has no end, so it cannot be exported."));
     }
     let format = if visit.form.text("format") == "csv" { Format::Csv } else { Format::Json };
-    let (mut scan, mut decoder) = (Scan::open(&visit, &selection, Extent::All).await?, Decoder::new(&visit)?);
+    let (mut scan, decoder) = (Scan::open(&visit, &selection, Extent::All).await?, Decoder::new(&visit)?);
     if let Some(partition) = scan.offline.first() {
         let message = format!("The export would be incomplete: no leader answers for partition {partition}.");
         return Err(Problem::new(StatusCode::BAD_GATEWAY, message));
@@ -29,42 +50,79 @@ pub async fn start(visit: Visit) -> Answer<Response> {
     scan.read_all();
     // a missing permission shows only now, and must become a page, not a broken download
     let mut next = scan.next().await?;
-    let (topic, mut search) = (visit.name.clone(), selection.search.as_deref().map(Search::new));
+
+    let sieve = Sieve::new(&visit.name, &selection);
+    let out = format.first_line().to_owned();
+    let mut export = Export { topic: visit.name.clone(), format, scan, decoder, sieve, out };
     let body = events::body(&visit, |sink| async move {
-        let mut out = format.first_line().to_owned();
         loop {
             if let Some(fetched) = next {
-                for record in fetched.records() {
-                    let decoded = decoder.decode(record?).await;
-                    if decoded.matches(&mut search) {
-                        format.write(&exported(&topic, fetched.partition.1.0, &decoded), &mut out);
-                    }
-                    if out.len() >= PIECE_BYTES {
-                        sink.write(std::mem::take(&mut out)).await;
-                    }
-                }
+                export.write(&fetched, &sink).await?;
             }
-            if scan.is_finished() {
-                sink.write(out).await;
+            if export.scan.is_finished() {
+                sink.write(export.out).await;
                 return Ok(());
             }
-            next = scan.next().await?;
+            next = export.scan.next().await?;
         }
     });
     Ok(events::download(&format!("{}.{}", visit.name, format.extension()), body))
 }
 
-fn exported<'a>(topic: &'a str, partition: i32, decoded: &'a Decoded) -> Exported<'a> {
-    let record = &decoded.record;
-    Exported {
-        topic,
-        partition,
-        offset: record.offset.0,
-        timestamp: record.timestamp.0,
-        key: record.key.as_deref(),
-        value: record.value.as_deref(),
-        encoded: decoded.encoded.each_ref().map(Option::as_deref),
-        schema_hashes: decoded.schema_hashes.each_ref().map(Option::as_deref),
-        headers: record.headers.iter().map(|header| (&header.key[..], header.value.as_deref())).collect(),
+impl Export {
+    async fn write(&mut self, fetched: &Fetched, sink: &Sink) -> Answer<()> {
+        let partition = fetched.partition.1.0;
+        let mut outcomes: Option<Outcomes> = None;
+        for record in fetched.records() {
+            let decoded = self.decoder.decode(record?).await;
+            let passes = self.sieve.passes(partition, &decoded);
+            if passes == Ok(false) {
+                continue;
+            }
+
+            // Only the responses with a match in a transaction are read a second time.
+            let origin = self.scan.origin(fetched, decoded.record.offset);
+            if origin.is_some() && outcomes.is_none() {
+                outcomes = Some(self.scan.outcomes(Origin::all_of(fetched), OUTCOME_PATIENCE).await);
+            }
+            let outcome = origin.zip(outcomes.as_ref()).map(|(origin, outcomes)| outcomes.of(origin));
+
+            let place = Exported {
+                topic: &self.topic,
+                partition,
+                offset: decoded.record.offset.0,
+                timestamp: decoded.record.timestamp.0,
+                transaction: outcome.filter(|outcome| *outcome != Outcome::Committed).map(Outcome::name),
+                ..Exported::default()
+            };
+            let line = match passes {
+                Ok(_) => with_content(place, &decoded),
+                Err(reason) => Exported { undecided: Some(reason.to_string()), ..place },
+            };
+            self.format.write(&line, &mut self.out);
+
+            if self.out.len() >= PIECE_BYTES {
+                sink.write(std::mem::take(&mut self.out)).await;
+            }
+        }
+        Ok(())
     }
+}
+
+fn with_content<'a>(mut line: Exported<'a>, decoded: &'a Decoded) -> Exported<'a> {
+    let mut notes = Vec::new();
+    for part in PARTS {
+        let index = part as usize;
+        match decoded.view(part) {
+            View::Schema(shown) => line.schema_hashes[index] = shown.hash.as_deref(),
+            View::Chosen(codec, _) => line.codecs[index] = Some(*codec),
+            View::Misfit(_, reason) => notes.push(format!("the {} {reason}", part.name())),
+            View::Raw | View::NoSchema(_) => {}
+        }
+        line.encoded[index] = decoded.view(part).text().and(decoded.stored(part));
+    }
+
+    let [key, value] = PARTS.map(|part| decoded.shown(part));
+    let headers = decoded.record.headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
+    Exported { key, value, headers: headers.collect(), note: notes.join(", "), ..line }
 }

@@ -2,18 +2,20 @@
 
 use super::{
     decoder::Decoder,
-    produce,
-    row::{COLUMNS, row},
+    outcomes, produce,
+    row::{COLUMNS, Row},
     scan::{Extent, Scan},
 };
 use crate::{
     layout::{Answer, Page},
     pages::topic,
+    rights::{self, Operation},
     ui,
     visit::Visit,
 };
 use klamm_console_core::{
-    selection::{Selection, Start},
+    decoders::Codec,
+    selection::{CODEC_FIELDS, Selection, Start},
     top::Top,
 };
 use maud::{Markup, html};
@@ -28,9 +30,12 @@ const STARTS: [(&str, &str); 5] =
     [("newest", "Newest"), ("oldest", "Oldest"), ("offset", "Offset"), ("time", "Time"), ("live", "Live")];
 
 pub async fn page(visit: Visit) -> Answer {
-    let partitions = visit.cluster().topic(&visit.name).await?.partitions.len();
+    let (topic, rights) =
+        tokio::join!(visit.cluster().topic(&visit.name), rights::on_topic(&visit, &visit.name));
+    let partitions = topic?.partitions.len();
+    let may_produce = rights.allow(Operation::Write) && Codec::of_internal_topic(&visit.name).is_none();
     let content = match Selection::parse(&visit.form, visit.now_millis()) {
-        Ok(selection) if selection.search.is_some() || selection.start == Start::Live => {
+        Ok(selection) if selection.is_search() || selection.start == Start::Live => {
             Ok(streamed(&visit, &selection))
         }
         Ok(selection) => listed(&visit, &selection).await,
@@ -43,7 +48,7 @@ pub async fn page(visit: Visit) -> Answer {
             a.button href=(export("json")) { "Export JSON" }
             a.button href=(export("csv")) { "Export CSV" }
         }
-        (produce::dialog(&visit, partitions))
+        @if may_produce { (produce::dialog(&visit, partitions)) }
     };
     let body = html! {
         (topic::head(&visit, actions))
@@ -57,14 +62,25 @@ fn controls(visit: &Visit, partitions: usize) -> Markup {
     let form = &visit.form;
     let at = |start| (form.text("from") == start).then(|| form.text("at"));
     let start = match form.text("from") {
-        "" | "newest" if form.has("search") => "oldest",
+        "" | "newest" if form.has("search") || form.has("filter") => "oldest",
         start => start,
     };
+    let mut codecs = vec![("", "Automatic")];
+    codecs.extend(Codec::ALL.map(|codec| (codec.name(), codec.name())));
+
     html! {
         form.bar role="search" {
-            label.wide {
-                span { "Search" }
-                input type="search" name="search" value=(form.text("search")) placeholder="in keys, values and headers";
+            div.queries {
+                label {
+                    span { "Search" }
+                    input type="search" name="search" value=(form.text("search"))
+                        placeholder="in keys, values and headers";
+                }
+                label {
+                    span { "Filter on fields" }
+                    input.code type="search" name="filter" value=(form.text("filter")) spellcheck="false"
+                        placeholder="value.total > 100 and headers.source = shop";
+                }
             }
             (ui::select("From", "from", start, &STARTS))
             label data-for="offset" { span { "Offset" } input type="number" name="at" min="0" value=[at("offset")]; }
@@ -76,6 +92,9 @@ fn controls(visit: &Visit, partitions: usize) -> Markup {
                 span { "Partition" }
                 input type="number" name="partition" min="0" max=(partitions.saturating_sub(1)) placeholder="all"
                     value=(form.text("partition"));
+            }
+            @for (label, field) in ["Show keys as", "Show values as"].into_iter().zip(CODEC_FIELDS) {
+                (ui::select(label, field, form.text(field), &codecs))
             }
             label.check { input type="checkbox" name="committed" checked[form.has("committed")]; "Only committed" }
             button { "Show" }
@@ -112,6 +131,8 @@ async fn listed(visit: &Visit, selection: &Selection) -> Answer<Markup> {
         fill(visit, &mut scan, &mut decoder, &mut top, true).await?;
     }
     let rows = top.into_rows();
+    let origins = rows.iter().filter_map(|(_, row)| row.origin).collect();
+    let outcomes = scan.outcomes(origins, outcomes::PAGE_PATIENCE).await;
     for (place, _) in &rows {
         let range = scan.ranges.entry(place.partition);
         range.and_modify(
@@ -125,7 +146,9 @@ async fn listed(visit: &Visit, selection: &Selection) -> Answer<Markup> {
         (scan.offline_notice())
         @if let Some(problem) = &decoder.problem { (problem) }
         @if !rows.is_empty() {
-            div.records { (ui::table("Records", &COLUMNS, html! { @for (_, row) in &rows { (row) } })) }
+            div.records {
+                (ui::table("Records", &COLUMNS, html! { @for (_, row) in &rows { (row.render(&outcomes)) } }))
+            }
         }
         @else if is_newest && selection.cursor.0.is_empty() && scan.offline.is_empty() {
             (ui::empty("No records", ui::with_code(&hint)))
@@ -144,7 +167,7 @@ async fn listed(visit: &Visit, selection: &Selection) -> Answer<Markup> {
 /// Reads the last `size` unread offsets of each partition that can still add to the page. Returns false if none can.
 fn open_windows(
     scan: &mut Scan,
-    top: &mut Top<Markup>,
+    top: &mut Top<Row>,
     unread: &mut BTreeMap<i32, Range<i64>>,
     size: i64,
 ) -> bool {
@@ -162,7 +185,7 @@ async fn fill(
     visit: &Visit,
     scan: &mut Scan,
     decoder: &mut Decoder,
-    top: &mut Top<Markup>,
+    top: &mut Top<Row>,
     is_forwards: bool,
 ) -> Answer<()> {
     while !scan.is_finished() {
@@ -172,7 +195,8 @@ async fn fill(
             let record = record?;
             match top.offer(partition, record.offset.0, record.timestamp.0) {
                 Some(place) => {
-                    top.insert(place, row(&visit.name, partition, &decoder.decode(record).await, None))
+                    let origin = scan.origin(&fetched, record.offset);
+                    top.insert(place, Row::new(visit, partition, &decoder.decode(record).await, origin));
                 }
                 None if is_forwards => {
                     scan.read(partition, 0..0);

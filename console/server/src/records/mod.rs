@@ -1,10 +1,13 @@
 //! The records of a topic: pages, search, live view, export and new records.
 
+pub mod again;
 mod decoder;
 pub mod export;
 pub mod list;
+mod outcomes;
 pub mod produce;
 mod row;
 mod scan;
+mod sieve;
 pub mod single;
 pub mod stream;

@@ -62,7 +62,7 @@ pub async fn send(visit: Visit) -> Answer<Redirect> {
         ..NewRecord::default()
     };
     let (partition, offset) = visit.cluster().produce(&visit.name, &record).await?;
-    Done::Produced.at(&row::address(&visit.name, partition.0, offset.0))
+    Done::Produced.at(&row::link_in(&visit, &visit.name, partition.0, offset.0))
 }
 
 /// Encodes JSON with the latest version of the topic's subject for `part`.

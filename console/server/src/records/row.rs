@@ -1,64 +1,151 @@
 //! A record as a row of a table.
 
-use super::decoder::{Decoded, Part};
-use crate::ui::{self, Tone};
-use klamm_console_core::{text, units, url};
+use super::{
+    decoder::{Decoded, Part, View},
+    outcomes::{Origin, Outcome, Outcomes},
+};
+use crate::{
+    ui::{self, Tone},
+    visit::Visit,
+};
+use klamm_console_core::{colour, form::Form, json, selection::CODEC_FIELDS, text, units, url};
 use maud::{Markup, html};
 
 pub const COLUMNS: [&str; 6] = ["Time (UTC)", ">Partition", ">Offset", "Key", "Value", ">Size"];
 
 const KEY_BYTES: usize = 60;
+/// A key of JSON spends much on its names.
+const JSON_KEY_BYTES: usize = 120;
 const VALUE_BYTES: usize = 200;
 const HEADER_BYTES: usize = 40;
 const HEADERS_MAX: usize = 3;
 
-pub fn address(topic: &str, partition: i32, offset: i64) -> String {
-    format!("{}/record?partition={partition}&offset={offset}", url::page("topics", topic))
+/// Returns the address of a record of the page's topic.
+pub fn link(visit: &Visit, partition: i32, offset: i64) -> String {
+    link_in(visit, &visit.name, partition, offset)
 }
 
-pub fn row(topic: &str, partition: i32, decoded: &Decoded, search: Option<&str>) -> Markup {
-    let record = &decoded.record;
-    let cell = |part: Part, limit| {
-        html! {
-            @if let Some(schema) = &decoded.schemas[part as usize] { (ui::badge(Tone::Plain, schema)) " " }
-            @match decoded.part(part) {
-                Some(bytes) => (preview(bytes, limit, search)),
-                None if part == Part::Key => { span.muted { (ui::UNKNOWN) } }
-                None => (ui::badge(Tone::Plain, "tombstone")),
+pub fn link_in(visit: &Visit, topic: &str, partition: i32, offset: i64) -> String {
+    let path = url::page("topics", topic) + "/record";
+    with_codecs(visit, &path, &[("partition", &partition.to_string()), ("offset", &offset.to_string())])
+}
+
+/// The choice of decoders goes from page to page.
+pub fn with_codecs(visit: &Visit, path: &str, fields: &[(&str, &str)]) -> String {
+    let codecs = CODEC_FIELDS.map(|field| (field, visit.form.text(field)));
+    Form::default().link(path, &[fields, &codecs[..]].concat())
+}
+
+/// The cells of a row, which wait for the outcome of its transaction. The record would keep its batch in memory.
+pub struct Row {
+    pub offset: i64,
+    pub origin: Option<Origin>,
+    /// The cells before that of the value.
+    cells: Markup,
+    value: Markup,
+    size: f64,
+}
+
+impl Row {
+    pub fn new(visit: &Visit, partition: i32, decoded: &Decoded, origin: Option<Origin>) -> Self {
+        let record = &decoded.record;
+        let search = Some(visit.form.text("search")).filter(|search| !search.is_empty());
+        let cell = |part: Part, limit| {
+            html! {
+                (decoder_badge(decoded.view(part)))
+                @match decoded.shown(part) {
+                    Some(bytes) => (preview(bytes, limit, search)),
+                    None if part == Part::Key => { span.muted { (ui::UNKNOWN) } }
+                    None => (ui::badge(Tone::Plain, "tombstone")),
+                }
             }
-        }
-    };
-    html! { tr {
-        td { a href=(address(topic, partition, record.offset.0)) { (units::time(record.timestamp.0)) } }
-        td.number { (partition) }
-        td.number { (units::count(record.offset.0)) }
-        td.key.code { (cell(Part::Key, KEY_BYTES)) }
-        td.value.code {
+        };
+
+        let is_json_key = decoded.shown(Part::Key).is_some_and(|key| key.starts_with(b"{"));
+        let cells = html! {
+            td { a href=(link(visit, partition, record.offset.0)) { (units::time(record.timestamp.0)) } }
+            td.number { (partition) }
+            td.number { (units::count(record.offset.0)) }
+            td.key.code { (cell(Part::Key, if is_json_key { JSON_KEY_BYTES } else { KEY_BYTES })) }
+        };
+        let value = html! {
             (cell(Part::Value, VALUE_BYTES))
             @if !record.headers.is_empty() {
                 div.muted {
                     @for header in record.headers.iter().take(HEADERS_MAX) {
-                        (preview(&header.key, HEADER_BYTES, search)) "="
-                        (preview(header.value.as_deref().unwrap_or_default(), HEADER_BYTES, search)) "  "
+                        (plain_preview(&header.key, HEADER_BYTES, search))
+                        @if let Some(value) = &header.value { "=" (plain_preview(value, HEADER_BYTES, search)) }
+                        "  "
                     }
                     @if record.headers.len() > HEADERS_MAX { "…" }
                 }
             }
-        }
-        td.number { (units::bytes(decoded.size(Part::Key) + decoded.size(Part::Value))) }
-    } }
+        };
+
+        let size = decoded.size(Part::Key) + decoded.size(Part::Value);
+        Self { offset: record.offset.0, origin, cells, value, size }
+    }
+
+    pub fn render(&self, outcomes: &Outcomes) -> Markup {
+        html! { tr {
+            (self.cells)
+            td.value.code {
+                @if let Some(origin) = self.origin { (mark(origin.partition, self.offset, outcomes.of(origin))) }
+                (self.value)
+            }
+            td.number { (units::bytes(self.size)) }
+        } }
+    }
 }
 
-pub fn preview(bytes: &[u8], limit: usize, search: Option<&str>) -> Markup {
+/// The live view replaces it by its id when the transaction ends.
+pub fn mark(partition: i32, offset: i64, outcome: Outcome) -> Markup {
+    html! {
+        span id={ "outcome-" (partition) "-" (offset) } {
+            @match outcome {
+                Outcome::Committed => {}
+                Outcome::Aborted => { (ui::badge(Tone::Bad, "aborted")) " " }
+                Outcome::Open => { (ui::badge(Tone::Warn, "open transaction")) " " }
+                Outcome::Unknown => { (ui::badge(Tone::Warn, "outcome unknown")) " " }
+            }
+        }
+    }
+}
+
+pub fn decoder_badge(view: &View) -> Markup {
+    html! {
+        @match view {
+            View::Schema(shown) => { (ui::badge(Tone::Plain, &shown.label)) " " }
+            View::Chosen(codec, shown) if !shown.text.starts_with('{') => { (ui::badge(Tone::Plain, codec.name())) " " }
+            View::Misfit(codec, _) => { (ui::badge(Tone::Warn, &format!("no {}", codec.name()))) " " }
+            _ => {}
+        }
+    }
+}
+
+fn preview(bytes: &[u8], limit: usize, search: Option<&str>) -> Markup {
+    if !text::head(bytes, limit).is_some_and(|head| json::is_document(head, bytes.len() > limit)) {
+        return plain_preview(bytes, limit, search);
+    }
+
+    let text = text::preview(bytes, limit).text;
+    html! { span.json { (colour::line(&text, find(&text, search).unwrap_or_default())) } }
+}
+
+pub fn plain_preview(bytes: &[u8], limit: usize, search: Option<&str>) -> Markup {
     let text::Preview { text, is_binary } = text::preview(bytes, limit);
-    let hit = search.and_then(|search| {
-        let start = text.to_lowercase().find(&search.to_lowercase())?;
-        // a few letters change their length with their case
-        Some(start..start + search.len()).filter(|hit| text.get(hit.clone()).is_some())
-    });
     html! {
         @if is_binary { (ui::badge(Tone::Plain, "hex")) " " (text) }
-        @else if let Some(hit) = hit { (&text[..hit.start]) mark { (&text[hit.clone()]) } (&text[hit.end..]) }
+        @else if let Some(hit) = find(&text, search) {
+            (&text[..hit.start]) mark { (&text[hit.clone()]) } (&text[hit.end..])
+        }
         @else { (text) }
     }
+}
+
+fn find(text: &str, search: Option<&str>) -> Option<std::ops::Range<usize>> {
+    let search = search?;
+    let start = text.to_lowercase().find(&search.to_lowercase())?;
+    // a few letters change their length with their case
+    Some(start..start + search.len()).filter(|hit| text.get(hit.clone()).is_some())
 }

@@ -1,10 +1,11 @@
 //! Reads the offsets that a selection covers, and keeps track of those that remain.
 
+use super::outcomes::{self, Origin, Outcomes};
 use crate::{layout::Answer, problem::Problem, visit::Visit};
 use klamm_client::Position;
 use klamm_console_core::selection::{Cursor, Selection, Start};
-use klamm_sdk::{Fetched, PartitionKey, Reader, ReaderSettings};
-use klamm_types::{Offset, PartitionIndex, Str};
+use klamm_sdk::{Cluster, Fetched, PartitionKey, Reader, ReaderSettings};
+use klamm_types::{Offset, PartitionIndex, Str, TopicId};
 use maud::{Markup, html};
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
@@ -26,7 +27,10 @@ pub enum Extent {
 }
 
 pub struct Scan {
+    cluster: Cluster,
     topic: Str,
+    pub topic_id: TopicId,
+    only_committed: bool,
     reader: Reader,
     /// The unread offsets of each partition whose leader has answered.
     pub ranges: BTreeMap<i32, Range<i64>>,
@@ -77,7 +81,10 @@ impl Scan {
         };
         Ok(Self {
             reader: Reader::new(cluster, settings),
+            cluster: cluster.clone(),
             topic: topic.name,
+            topic_id: topic.id,
+            only_committed: selection.only_committed,
             ranges,
             offline: offline.into_iter().map(|(_, index)| index.0).collect(),
             bytes: 0,
@@ -104,6 +111,20 @@ impl Scan {
         let fetched = self.reader.next().await?;
         self.bytes += fetched.as_ref().map_or(0, |fetched| fetched.bytes);
         Ok(fetched)
+    }
+
+    /// Returns the batch of a record, if its transaction may be aborted or open.
+    pub fn origin(&self, fetched: &Fetched, offset: Offset) -> Option<Origin> {
+        Origin::of(fetched, offset).filter(|_| !self.only_committed)
+    }
+
+    /// It holds no reference to the scan, whose reader two threads cannot share.
+    pub fn outcomes(
+        &self,
+        origins: Vec<Origin>,
+        patience: Duration,
+    ) -> impl Future<Output = Outcomes> + use<> {
+        outcomes::look_up(self.cluster.clone(), self.topic.clone(), self.topic_id, origins, patience)
     }
 
     /// Notes that the caller is done with the records before `offset`.

@@ -5,8 +5,10 @@
 
 use super::{
     decoder::Decoder,
-    row::row,
+    outcomes::{self, Origin, Outcome},
+    row::{self, Row},
     scan::{Extent, Scan},
+    sieve::Sieve,
 };
 use crate::{
     events::{self, Event, Sink},
@@ -18,9 +20,9 @@ use crate::{
 use axum::response::Response;
 use hyper::HeaderMap;
 use klamm_console_core::{
-    search::Search,
+    filter::Undecided,
     selection::{Selection, Start},
-    units, url,
+    text, units, url,
 };
 use klamm_sdk::Fetched;
 use maud::{Markup, html};
@@ -35,6 +37,13 @@ const MATCHES_MAX: u64 = 100;
 /// The live view shows at most this many of the records that arrive between two events.
 const LIVE_ROWS_MAX: usize = 50;
 
+/// The live view follows the transactions of as many rows as a browser keeps.
+const UNSETTLED_MAX: usize = 200;
+const UNSETTLED_EVERY: Duration = Duration::from_secs(1);
+
+/// Of the records on which the filter cannot decide, this many are named.
+const NAMED_MAX: usize = 5;
+
 const EVENT_EVERY: Duration = Duration::from_millis(200);
 
 /// Proxies close a connection that is silent for long.
@@ -45,14 +54,19 @@ struct Stream {
     selection: Selection,
     scan: Scan,
     decoder: Decoder,
-    search: Option<Search>,
+    sieve: Sieve,
     /// The offsets that a search had to read at its start.
     total: i64,
     read: u64,
     matches: u64,
     left_out: u64,
     /// The matches for the next event. A record would keep its whole fetch response in memory.
-    rows: VecDeque<Markup>,
+    rows: VecDeque<Row>,
+    /// The offsets of the rows of a live view whose transactions were not known to have ended.
+    unsettled: VecDeque<(i64, Origin)>,
+    undecided: u64,
+    /// The first of those, with their partitions and offsets.
+    named: Vec<(i32, i64, Undecided)>,
 }
 
 pub async fn start(visit: Visit, headers: HeaderMap) -> Response {
@@ -78,9 +92,22 @@ impl Stream {
         }
         let mut scan = Scan::open(&visit, &selection, Extent::All).await?;
         scan.read_all();
-        let (decoder, search) = (Decoder::new(&visit)?, selection.search.as_deref().map(Search::new));
-        let (total, rows) = (scan.remaining(), VecDeque::new());
-        Ok(Self { visit, selection, scan, decoder, search, total, read: 0, matches: 0, left_out: 0, rows })
+
+        Ok(Self {
+            decoder: Decoder::new(&visit)?,
+            sieve: Sieve::new(&visit.name, &selection),
+            total: scan.remaining(),
+            visit,
+            selection,
+            scan,
+            read: 0,
+            matches: 0,
+            left_out: 0,
+            rows: VecDeque::new(),
+            unsettled: VecDeque::new(),
+            undecided: 0,
+            named: Vec::new(),
+        })
     }
 
     fn is_live(&self) -> bool {
@@ -93,17 +120,18 @@ impl Stream {
 
     async fn run(mut self, sink: &Sink) -> Result<(), Problem> {
         let (mut sent_at, mut sent_bytes) = (Instant::now(), 0);
-        sink.send(self.event(false)).await;
+        sink.send(self.event(false).await).await;
         while !self.is_full() && !self.scan.is_finished() {
             if let Some(fetched) = self.scan.next().await? {
                 self.take(&fetched).await?;
             }
-            if sent_at.elapsed() >= if self.scan.bytes > sent_bytes { EVENT_EVERY } else { SILENCE_MAX } {
-                sink.send(self.event(false)).await;
+            let idle = if self.unsettled.is_empty() { SILENCE_MAX } else { UNSETTLED_EVERY };
+            if sent_at.elapsed() >= if self.scan.bytes > sent_bytes { EVENT_EVERY } else { idle } {
+                sink.send(self.event(false).await).await;
                 (sent_at, sent_bytes) = (Instant::now(), self.scan.bytes);
             }
         }
-        sink.send(self.event(true)).await;
+        sink.send(self.event(true).await).await;
         Ok(())
     }
 
@@ -113,10 +141,19 @@ impl Stream {
         for record in fetched.records() {
             let decoded = self.decoder.decode(record?).await;
             self.read += 1;
-            if decoded.matches(&mut self.search) {
-                self.matches += 1;
-                found.push_back(decoded);
-                found.drain(..found.len().saturating_sub(kept));
+            match self.sieve.passes(partition, &decoded) {
+                Ok(true) => {
+                    self.matches += 1;
+                    found.push_back(decoded);
+                    found.drain(..found.len().saturating_sub(kept));
+                }
+                Ok(false) => {}
+                Err(reason) => {
+                    self.undecided += 1;
+                    if self.named.len() < NAMED_MAX {
+                        self.named.push((partition, decoded.record.offset.0, reason));
+                    }
+                }
             }
             if let Some(last) = found.back().filter(|_| self.is_full()) {
                 next = last.record.offset.0 + 1;
@@ -124,16 +161,41 @@ impl Stream {
             }
         }
         self.scan.advance(partition, next);
-        let (topic, search) = (&self.visit.name, self.selection.search.as_deref());
         let offered = self.rows.len() as u64 + self.matches - before;
-        self.rows.extend(found.iter().map(|decoded| row(topic, partition, decoded, search)));
+        for decoded in &found {
+            let origin = self.scan.origin(fetched, decoded.record.offset);
+            self.rows.push_back(Row::new(&self.visit, partition, decoded, origin));
+        }
         self.rows.drain(..self.rows.len().saturating_sub(kept));
         self.left_out += offered - self.rows.len() as u64;
         Ok(())
     }
 
-    fn event(&mut self, is_last: bool) -> Event {
-        let (topic, rows) = (&self.visit.name, html! { @for row in self.rows.drain(..) { (row) } });
+    /// Returns the new rows, and new marks for those of earlier events whose transactions have ended.
+    async fn rows_and_marks(&mut self) -> (Markup, Markup) {
+        let new: Vec<_> = self.rows.iter().filter_map(|row| Some((row.offset, row.origin?))).collect();
+        let origins = self.unsettled.iter().chain(&new).map(|(_, origin)| *origin).collect();
+        let outcomes = self.scan.outcomes(origins, outcomes::PAGE_PATIENCE).await;
+        let has_ended = |origin: Origin| matches!(outcomes.of(origin), Outcome::Committed | Outcome::Aborted);
+
+        let rows = html! { @for row in self.rows.drain(..) { (row.render(&outcomes)) } };
+        let marks = html! {
+            @for (offset, origin) in self.unsettled.iter().filter(|(_, origin)| has_ended(*origin)) {
+                (row::mark(origin.partition, *offset, outcomes.of(*origin)))
+            }
+        };
+
+        if self.is_live() {
+            self.unsettled.extend(new);
+            self.unsettled.retain(|(_, origin)| !has_ended(*origin));
+            self.unsettled.drain(..self.unsettled.len().saturating_sub(UNSETTLED_MAX));
+        }
+        (rows, marks)
+    }
+
+    async fn event(&mut self, is_last: bool) -> Event {
+        let (rows, marks) = self.rows_and_marks().await;
+        let topic = &self.visit.name;
         let resume = self.scan.cursor(&self.selection.cursor, |range| range.start).to_string();
         let rest = self.visit.form.link(&(url::page("topics", topic) + "/records"), &[("cursor", &resume)]);
         let is_complete = is_last && (!self.is_full() || self.scan.remaining() == 0);
@@ -142,9 +204,35 @@ impl Stream {
                 (self.progress(is_complete))
                 @if !is_complete { a.button.rest href=(rest) { "Continue" } }
             }
-            div #notices { (self.scan.offline_notice()) @if let Some(problem) = &self.decoder.problem { (problem) } }
+            div #notices {
+                (self.scan.offline_notice())
+                @if let Some(problem) = &self.decoder.problem { (problem) }
+                (self.undecided_notice())
+            }
+            (marks)
         };
         Event { parts, rows, resume, is_last }
+    }
+
+    fn undecided_notice(&self) -> Markup {
+        html! {
+            @if self.undecided > 0 {
+                div.notice.warn.undecided {
+                    b { "The filter cannot decide on " (units::counted(self.undecided, "record")) "." }
+                    ul {
+                        @for (partition, offset, reason) in &self.named {
+                            li {
+                                a href=(row::link(&self.visit, *partition, *offset)) {
+                                    "Offset " (offset) " of partition " (partition)
+                                }
+                                ": " (text::line(&reason.to_string()))
+                            }
+                        }
+                        @if self.undecided > self.named.len() as u64 { li { "An export names all." } }
+                    }
+                }
+            }
+        }
     }
 
     fn progress(&self, is_complete: bool) -> Markup {
@@ -157,7 +245,7 @@ impl Stream {
             @if self.is_live() { span.badge.good.running { "Live" } }
             @else { progress aria-label="Progress" max="100" value=(done) {} b { (done) "%" } }
             span {
-                @if self.search.is_some() {
+                @if self.selection.is_search() {
                     b { (units::count(self.matches)) @if self.matches == 1 { " match" } @else { " matches" } } " in "
                 }
                 (units::counted(self.read, "record")) " (" (units::bytes(self.scan.bytes as f64)) ")"

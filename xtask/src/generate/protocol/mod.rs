@@ -1,11 +1,12 @@
 //! Kafka's messages: from common/kafka/protocol/schema to Rust (common/kafka/protocol/src/generated).
 //!
 //! klamm-schema reads the schema. `fields`, `structure` and `message` generate Rust for one message, `api` the lists of all messages,
-//! `docs` the page.
+//! `docs` the page, and `json` the JSON of the records of internal topics.
 
 mod api;
 pub(super) mod docs;
 mod fields;
+mod json;
 mod message;
 mod names;
 mod structure;
@@ -35,6 +36,11 @@ pub fn generate() -> Result<Generated> {
     };
     let files = rust.into_iter().map(formatted).collect::<Result<Vec<_>>>()?;
     Ok(Generated { files, folder: Some(folder.to_owned()) })
+}
+
+pub fn generate_json() -> Result<Generated> {
+    let text = rustfmt(&json::rust(&read_schema()?))?;
+    Ok(Generated { files: vec![("console/core/src/decoders/generated.rs".into(), text)], folder: None })
 }
 
 fn rustfmt(text: &str) -> Result<String> {
