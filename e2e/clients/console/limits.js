@@ -177,6 +177,9 @@ const ofPlainCluster = {
         assert.equal(await browser.page.locator('form[method=post], [data-fills]').count(), 0)
       }
       await browser.finds(`${url}/topics/customers/records`, '"name":"Ann"')
+      for (const page of ['new-schema', 'schemas/parcel/new', 'new-connector?class=a', 'connectors/a/edit']) {
+        await browser.finds(`${url}/${page}`, 'This console is read-only')
+      }
       assert.equal((await request(`${url}/topics`, {}, 'name=refused')).statusCode, 403)
       assert.equal((await request(`${url}/topics`, { host: 'console.example' })).statusCode, 200)
     })
@@ -260,11 +263,7 @@ const ofSecuredCluster = {
     await browser.press('Produce')
     await browser.sees('AUTHORIZATION_FAILED')
     await browser.open('/topics/orders')
-    await browser.press('Delete topic')
-    await browser.fill({ 'Type its name': 'orders' })
-    await browser.press('Delete')
-    await browser.sees('AUTHORIZATION_FAILED')
-    assert((await cluster.admin.listTopics()).includes('orders'))
+    assert.doesNotMatch(await browser.text(), /Delete topic|Add partitions/)
     await browser.logIn('admin', cluster.password)
   },
 

@@ -1,4 +1,4 @@
-//! Tells the console which file an object is from. The record of `klamm up` has passwords, so this is a file of its own.
+//! Tells the console which file an object is from. The record of `klamm up` has passwords, so this has its own file.
 
 use super::deployment::Deployment;
 use crate::local::{Folder, replace_secret};

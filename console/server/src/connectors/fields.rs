@@ -113,7 +113,10 @@ impl Sheet<'_> {
                 section.card {
                     h2 { "Transformations" }
                     @for step in &steps { (step) }
-                    div.fields { (self.step_choice(STEPS[0].1)) @if !steps.is_empty() { (self.step_choice(STEPS[1].1)) } }
+                    div.fields {
+                        (self.step_choice(STEPS[0].1))
+                        @if !steps.is_empty() { (self.step_choice(STEPS[1].1)) }
+                    }
                 }
             }
         }
@@ -258,8 +261,8 @@ impl Sheet<'_> {
                     (options(&choices, text, is_class))
                 }
             } @else {
-                input id=(id) name=(field) value=(text) placeholder=[default.or(hints::example(name))] spellcheck="false"
-                    data-keep[is_withheld] data-refresh[is_class] data-focus[name == self.added()]
+                input id=(id) name=(field) value=(text) placeholder=[default.or(hints::example(name))]
+                    spellcheck="false" data-keep[is_withheld] data-refresh[is_class] data-focus[name == self.added()]
                     aria-describedby=(help) aria-invalid=[invalid];
             }
         }

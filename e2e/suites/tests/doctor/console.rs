@@ -80,7 +80,9 @@ fn start_worker() -> String {
     let url = format!("http://{}", listener.local_addr().unwrap());
     let task = json!({"id": 0, "state": "FAILED", "trace": "Duplicate entry PRIVATE-record"});
     let status = json!({"connector": {"state": "RUNNING"}, "tasks": [task], "type": "sink"});
-    let info = json!({"config": {"connector.class": "a.JdbcSink", "harmless.name": "PRIVATE-setting"}});
+    let config =
+        json!({"connector.class": "a.JdbcSink", "harmless.name": "PRIVATE-setting", "pin": "PRIVATE-pin"});
+    let info = json!({"config": config});
 
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
@@ -89,6 +91,7 @@ fn start_worker() -> String {
             let (code, body) = match head.first().and_then(|line| line.split(' ').nth(1)).unwrap_or_default()
             {
                 "/connectors/wages" => (200, info.clone()),
+                "/connector-plugins/a.JdbcSink/config" => (200, json!([{"name": "pin", "type": "PASSWORD"}])),
                 "/connectors/wages/status" => (200, status.clone()),
                 "/connectors?expand=status&expand=info" => {
                     (200, json!({"wages": {"status": status, "info": info}}))
@@ -127,6 +130,7 @@ fn settings_and_errors_of_connectors_need_alter() {
         ("/connectors", "wages Failed 0 of 1 running", ""),
         ("/connectors/wages", "State Failed", "PRIVATE-record Settings Setting Value"),
         ("/connectors/wages", "JdbcSink", "PRIVATE-setting"),
+        ("/connectors/wages", "JdbcSink", "pin hidden"),
         ("/connectors/other", "Kafka Connect", "PRIVATE-refusal"),
         ("/", "Degraded: Connector wages has failed", "PRIVATE-record"),
     ] {
