@@ -7,6 +7,7 @@
 const { Browser } = require('./browser')
 const { Cluster } = require('./cluster')
 const { editing, ofMonitor } = require('./editing')
+const { ofFlow, ofFlowRights } = require('./flow')
 const { ofPlainCluster, ofSecuredCluster } = require('./limits')
 const { tasks } = require('./tasks')
 
@@ -42,8 +43,8 @@ async function run(kind, checks) {
 async function main() {
   // The handlers of `exit` stop the clusters.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-  const plain = await run('plain', { ...tasks, ...editing, ...ofPlainCluster })
-  const secured = await run('secured', { ...tasks, ...editing, ...ofMonitor, ...ofSecuredCluster })
+  const plain = await run('plain', { ...tasks, ...ofFlow, ...editing, ...ofPlainCluster })
+  const secured = await run('secured', { ...tasks, ...ofFlowRights, ...editing, ...ofMonitor, ...ofSecuredCluster })
   console.log(`1..${plain + secured}`)
   process.exit()
 }

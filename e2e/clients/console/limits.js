@@ -7,6 +7,7 @@ const { once } = require('node:events')
 const fs = require('node:fs')
 const http = require('node:http')
 const { eventually, listen } = require('./cluster')
+const { expectFoldedFlow, expectUnknownFlow } = require('./flow')
 
 const MARKUP = '"><img src=x onerror=alert(1)><script>alert(2)</script>'
 const ESCAPES = '\x1b[2J\x1b]0;title\x07\u009b\u202e'
@@ -176,6 +177,8 @@ const ofPlainCluster = {
         await browser.finds(`${url}/${page}`, 'Read-only', /orders|alice/)
         assert.equal(await browser.page.locator('form[method=post], [data-fills]').count(), 0)
       }
+      await browser.finds(`${url}/topics/orders/empty`, 'Read-only', 'This deletes')
+      assert.equal(await browser.page.locator('form[method=post]').count(), 0)
       await browser.finds(`${url}/topics/customers/records`, '"name":"Ann"')
       for (const page of ['new-schema', 'schemas/parcel/new', 'new-connector?class=a', 'connectors/a/edit']) {
         await browser.finds(`${url}/${page}`, 'This console is read-only')
@@ -208,6 +211,7 @@ const ofPlainCluster = {
     await browser.finds('/topics/spread/records', 'on broker 0', 'on broker 1', 'for these partitions: 2')
     await browser.finds('/groups/audit', 'Lag in records ≥ 1', 'No leader answers')
     await browser.finds('/topics/spread/records/export', 'would be incomplete')
+    await expectUnknownFlow(browser)
     for (const id of [0, 1]) cluster.stopBroker(id)
     for (const page of ['/topics', '/']) await browser.finds(page, 'No answer', 'can be reached')
     await browser.inspect('overview-unreachable')
@@ -231,8 +235,8 @@ const ofSecuredCluster = {
       (await request(cluster.url + page, { cookie, host: new URL(cluster.url).host })).statusCode
     assert.equal(await status('/topics'), 200)
     await browser.follow('Log out')
-    const pages = ['/topics', '/stream', '/topics/orders/records/export']
-    assert.deepEqual(await Promise.all(pages.map(status)), [303, 401, 401])
+    const pages = ['/topics', '/stream', '/topics/orders/records/export', '/flow', '/flow/picture/stream']
+    assert.deepEqual(await Promise.all(pages.map(status)), [303, 401, 401, 303, 401])
     await browser.open('/topics/orders/records?search=Oslo')
     await browser.fill({ User: 'alice', Password: 'wrong' })
     await browser.press('Log in')
@@ -282,6 +286,7 @@ const ofSecuredCluster = {
     await eventually(async () => assert.equal((await browser.column(0)).length, 10))
     await browser.open('/')
     await browser.sees(/Topics 10,00\d/, /checks? passed/)
+    await expectFoldedFlow(browser, cluster)
   },
 
   async 'the console of klamm up needs no route to the advertised host'(browser, cluster) {
