@@ -11,6 +11,9 @@ const TABLE_CLASSES: [&str; 2] = ["klamm.TableSink", "TableSink"];
 /// The name of a container that does not run can take seconds to fail, and nothing should wait for that.
 pub const OPTIONAL_CONNECT_MAX: Duration = Duration::from_millis(250);
 
+/// The default of `table.commit.interval.ms`.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(10);
+
 /// An error stands in one line.
 const CAUSE_BYTES_MAX: usize = 200;
 
@@ -71,17 +74,27 @@ impl Worker {
     fn connector(&self, status: &Status, info: &Info) -> Connector {
         let activity = activity_of_all(status);
         let class = info.config.get("connector.class");
+        let is_table = class.is_some_and(|class| TABLE_CLASSES.contains(&class.trim()));
         let topics = info.config.get("topics").into_iter().flat_map(|list| list.split(','));
 
         let mut jobs = std::iter::once(&status.connector).chain(&status.tasks);
         let trace = jobs.find_map(|job| job.trace.as_deref().filter(|_| self::activity(job) == activity));
         Connector {
-            is_table: class.is_some_and(|class| TABLE_CLASSES.contains(&class.trim())),
+            is_table,
+            commit_interval: commit_interval(info).filter(|_| is_table),
             is_source: status.kind == "source",
             topics: topics.filter(|_| status.kind != "source").map(|topic| topic.trim().to_owned()).collect(),
             activity,
             error: trace.filter(|_| self.shows_details).map(|trace| cause(&without_secrets(trace, info))),
         }
+    }
+}
+
+/// Returns `None` for a reference to a provider.
+fn commit_interval(info: &Info) -> Option<Duration> {
+    match info.config.get("table.commit.interval.ms") {
+        Some(millis) => millis.trim().parse().ok().map(Duration::from_millis),
+        None => Some(COMMIT_INTERVAL),
     }
 }
 

@@ -255,6 +255,8 @@ pub struct Connect {
 pub struct Connector {
     pub is_table: bool,
     pub is_source: bool,
+    /// The time for which a table may hold a record before it commits, if its settings tell that.
+    pub commit_interval: Option<Duration>,
     /// The topics that a sink names, or that a source has written. They can include some that the user may not see.
     pub topics: BTreeSet<String>,
     pub activity: Activity,

@@ -60,6 +60,7 @@ fn add_connector(state: &mut State, name: &str, kind: Kind, topics: &[&str], act
     let connector = Connector {
         is_table: kind == Kind::Table,
         is_source: kind == Kind::Source,
+        commit_interval: None,
         topics: topics.iter().map(ToString::to_string).collect(),
         activity,
         error: None,

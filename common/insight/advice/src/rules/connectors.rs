@@ -1,7 +1,7 @@
 //! Rules about the workers of Kafka Connect, their connectors, and the tables that those write.
 
-use super::{Check, Rule};
-use crate::{Activity, Severity::Warning, Subject, text::capital};
+use super::{Check, Rule, groups::WAIT_OF_WARNING};
+use crate::{Activity, Connector, Severity::Warning, Subject, text::capital};
 
 pub(super) const RULES: &[Rule] = &[
     Rule {
@@ -58,6 +58,13 @@ fn failing(check: &mut Check<'_>, of_tables: bool) {
                 check.doubt(format!("{} does not run yet.", capital(&title)));
                 continue;
             }
+            Activity::Running if is_late(check, name, connector) => {
+                check.doubt(format!(
+                    "{} may stand still: its commit is more than a minute late.",
+                    capital(&title)
+                ));
+                continue;
+            }
             Activity::Running | Activity::Paused | Activity::Stopped => continue,
         };
 
@@ -66,6 +73,27 @@ fn failing(check: &mut Check<'_>, of_tables: bool) {
         check.fault(Warning, sentence.clone(), [format!("{name} {state}")]);
         check.report(Warning, Subject::Connector(name.clone()), sentence, change);
     }
+}
+
+/// A worker gives a task a cause when a call fails or hangs. This finds a table that stands still without one, such as
+/// one whose task has ended with its worker. It proves nothing, because a table that catches up has old records too.
+fn is_late(check: &Check<'_>, name: &str, connector: &Connector) -> bool {
+    let id = format!("connect-{name}");
+    let (Some(interval), Some(group)) = (connector.commit_interval, check.state.groups.get(&id)) else {
+        return false;
+    };
+
+    let before = check.earlier.and_then(|earlier| earlier.groups.get(&id));
+    let has_committed = group.progress.iter().any(|(partition, now)| {
+        before
+            .and_then(|before| before.progress.get(partition))
+            .is_some_and(|one| one.committed != now.committed)
+    });
+
+    // The group keeps the offsets of a topic that the connector has had before.
+    let own = group.progress.iter().filter(|((topic, _), _)| connector.topics.contains(topic));
+    let oldest = own.filter_map(|(_, progress)| progress.age).max();
+    !has_committed && oldest.is_some_and(|age| age > interval.saturating_add(WAIT_OF_WARNING))
 }
 
 /// A sink has a group, so the brokers show that it runs even if its worker is not known.

@@ -188,6 +188,7 @@ fn connectors_and_tables_count_unless_they_are_paused() {
         let connector = Connector {
             is_table,
             is_source: false,
+            commit_interval: None,
             topics: [].into(),
             activity,
             error: error.map(Into::into),
@@ -198,6 +199,37 @@ fn connectors_and_tables_count_unless_they_are_paused() {
     with(true, Activity::Retrying, None, "Degraded: The table of connector c makes no progress.");
     with(false, Activity::Starting, None, "Unknown: Connector c does not run yet.");
     with(false, Activity::Paused, None, HEALTHY);
+}
+
+#[test]
+fn a_table_that_stands_still_behind_a_running_task_is_named() {
+    let with = |pace: i64, interval: u64, expected| {
+        let change = |state: &mut State, second: i64| {
+            let committed = pace * second;
+            let age = Some(Duration::from_secs(90));
+            set_progress(
+                state,
+                Progress { committed, end: 900, lag: 900 - committed, age, ..Progress::default() },
+            );
+            state.groups = [("connect-c".into(), state.groups["g"].clone())].into();
+
+            let table = Connector {
+                is_table: true,
+                is_source: false,
+                commit_interval: Some(Duration::from_secs(interval)),
+                topics: state.topics.keys().cloned().collect(),
+                activity: Activity::Running,
+                error: None,
+            };
+            state.connect.connectors = [("c".into(), table)].into();
+        };
+        check_both(change, expected);
+    };
+
+    let doubt = "Unknown: The table of connector c may stand still: its commit is more than a minute late.";
+    with(0, 10, [doubt, doubt]);
+    with(5, 10, [doubt, HEALTHY]);
+    with(0, 3600, [HEALTHY, HEALTHY]);
 }
 
 #[test]
