@@ -16,9 +16,12 @@ from pathlib import Path
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 SEARCHED_BYTES = 1_000_000_000
 LOADS = 20
+MANY_TOPICS = 1000
+PAGES_OF_MANY = ["/flow", "/flow?more=on", "/topics?sort=size", "/topics?sort=traffic", "/topics/small"]
 PAGES = ["/", "/topics", "/topics/small", "/topics/small/settings", "/topics/small/records", "/topics/large/records",
          "/topics/large/records?from=oldest", "/topics/large/record?partition=0&offset=7", "/groups", "/groups/readers",
-         "/schemas", "/transactions", "/users", "/quotas"]
+         "/schemas", "/transactions", "/users", "/quotas", "/flow", "/flow?more=on", "/flow?focus=topic:small",
+         "/topics?sort=size", "/topics?sort=traffic", "/groups?sort=lag", "/topics/small/empty"]
 
 
 def free_port() -> int:
@@ -70,6 +73,19 @@ def memory_mib(pid: str, field: str) -> float:
     return int(re.findall(rf"{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) / 1024
 
 
+def with_many_topics(url: str) -> list[tuple[str, str, str, bool]]:
+    for index in range(MANY_TOPICS):
+        get(f"{url}/topics", f"name=tenant-{index}&partitions=1&replicas=1")
+    get(f"{url}/topics?sort=traffic")  # the first load waits a second for its rates
+
+    ms, slowest = max((page_ms(url + page), page) for page in PAGES_OF_MANY)
+    size, largest = max((len(get(url + page)), page) for page in PAGES_OF_MANY)
+    return [
+        (f"slowest page with {MANY_TOPICS:,} topics", f"{ms:.1f} ms (`{slowest}`)", "100 ms", ms <= 100),
+        (f"largest page with {MANY_TOPICS:,} topics", f"{size / 1000:.0f} KB (`{largest}`)", "100 KB", size <= 100_000),
+    ]
+
+
 def measure(klamm: list[str], url: str, pid: str) -> list[tuple[str, str, str, bool]]:
     for topic, size in {"small": 200, "large": 1024}.items():
         get(f"{url}/topics", f"name={topic}&partitions=12&replicas=1")
@@ -90,6 +106,7 @@ def measure(klamm: list[str], url: str, pid: str) -> list[tuple[str, str, str, b
         ("memory at its peak, with the searches", f"{peak:.1f} MiB", "30 MiB", peak <= 30),
         *((f"search in 1 GB of records of {size} B", f"{speed:.0f} MB/s", "300 MB/s", speed >= 300)
           for size, speed in speeds.items()),
+        *with_many_topics(url),
     ]
 
 
