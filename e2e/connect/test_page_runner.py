@@ -6,6 +6,7 @@ from harness.pages import Bash, commands
 CASES = [
     ("", "$ echo 'a   b'  # a remark\na b", None),
     ("", "$ echo a\nb", "other output"),
+    ("", "$ echo a\n\n$ echo b", None),
     ("", "$ seq 2\n1", "other output"),
     ("", "$ seq 10 14\n10\n…\n…4", None),
     ("", "$ seq 10 14\n…\n15", "other output"),

@@ -117,7 +117,7 @@ def screen(raw):
 
 
 def matches(command, printed):
-    if not command.output:
+    if not any(line.strip() for line in command.output):
         return True
 
     def clean(lines):
