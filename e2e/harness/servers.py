@@ -97,8 +97,8 @@ class Database(Process):
 class MySql(Database):
     """MySQL from conda-forge, or Debian's MariaDB."""
 
-    def __init__(self, folder, mariadb=False):
-        [self.port] = ports(1)
+    def __init__(self, folder, mariadb=False, port=None):
+        self.port = port or ports(1)[0]
         self.url = f"jdbc:{'mariadb' if mariadb else 'mysql'}://127.0.0.1:{self.port}/test"
         (folder / "init.sql").write_text(
             "create database if not exists test;\n"
@@ -122,8 +122,9 @@ class MySql(Database):
 
 
 class Postgres(Database):
-    def __init__(self, folder):
-        [self.port], programs = ports(1), install.conda("postgresql") / "bin"
+    def __init__(self, folder, port=None):
+        self.port = port or ports(1)[0]
+        programs = install.conda("postgresql") / "bin"
         self.url = f"jdbc:postgresql://127.0.0.1:{self.port}/test"
         (folder / "password").write_text(self.password)
         data = ["-D", folder / "data"]
@@ -143,8 +144,10 @@ class Postgres(Database):
 
 
 class OpenSearch(Process):
-    def __init__(self, folder):
-        (self.port, transport), installed = ports(2), install.conda("opensearch")
+    def __init__(self, folder, port=None):
+        self.port = port or ports(1)[0]
+        [transport] = ports(1)
+        installed = install.conda("opensearch")
         self.url, home = f"http://127.0.0.1:{self.port}", installed / "libexec/opensearch"
         for name in ("plugins", "logs"):
             (home / name).mkdir(exist_ok=True)
