@@ -12,6 +12,8 @@ mod bucket;
 mod cluster;
 #[path = "command_line/copies.rs"]
 mod copies;
+#[path = "command_line/filters.rs"]
+mod filters;
 #[path = "command_line/members.rs"]
 mod members;
 #[path = "command_line/profiles.rs"]

@@ -117,7 +117,7 @@ fn consume_starts_and_stops_anywhere() {
 }
 
 /// Writes one record to `lines` in a transaction, and returns when its marker is there.
-async fn transact(home: &Home, value: &str, committed: bool) {
+pub async fn transact(home: &Home, value: &str, committed: bool) {
     let cluster = home.cluster(120);
     let find =
         FindCoordinatorRequest { key_type: 1, coordinator_keys: vec![value.into()], ..Default::default() };
