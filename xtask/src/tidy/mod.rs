@@ -1,5 +1,6 @@
 //! `cargo xtask tidy`: rules that no compiler checks. All complaints of all checks are printed; one is enough to fail.
 
+mod anchors;
 mod cycles;
 mod features;
 mod imports;
@@ -36,6 +37,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("formatting", formatting),
     ("file sizes", sizes::check),
     ("references to files", references::check),
+    ("links to headings", anchors::check),
     ("wording of comments", wording::check),
 ];
 

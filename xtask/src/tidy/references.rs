@@ -126,7 +126,7 @@ fn links(line: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The path from the root of a link on a page.
-fn from_page(page: &str, link: &str) -> String {
+pub fn from_page(page: &str, link: &str) -> String {
     let mut parts: Vec<&str> = page.split('/').collect();
     parts.pop();
     for part in Path::new(link).components() {
