@@ -9,6 +9,7 @@ const { Cluster } = require('./cluster')
 const { editing, ofMonitor } = require('./editing')
 const { ofFlow, ofFlowRights } = require('./flow')
 const { ofPlainCluster, ofSecuredCluster } = require('./limits')
+const { ofRecordRights, ofRecords } = require('./records')
 const { tasks } = require('./tasks')
 
 /** @typedef {Record<string, (browser: Browser, cluster: Cluster) => Promise<void>>} Checks */
@@ -43,8 +44,9 @@ async function run(kind, checks) {
 async function main() {
   // The handlers of `exit` stop the clusters.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-  const plain = await run('plain', { ...tasks, ...ofFlow, ...editing, ...ofPlainCluster })
-  const secured = await run('secured', { ...tasks, ...ofFlowRights, ...editing, ...ofMonitor, ...ofSecuredCluster })
+  const plain = await run('plain', { ...tasks, ...ofFlow, ...editing, ...ofRecords, ...ofPlainCluster })
+  const ofRights = { ...ofFlowRights, ...editing, ...ofMonitor, ...ofRecordRights }
+  const secured = await run('secured', { ...tasks, ...ofRights, ...ofSecuredCluster })
   console.log(`1..${plain + secured}`)
   process.exit()
 }

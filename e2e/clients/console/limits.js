@@ -261,11 +261,10 @@ const ofSecuredCluster = {
       await browser.finds(`/${page}`, 'Not permitted')
     }
     await browser.finds('/schemas', 'No schemas')
-    await browser.open('/topics/orders/records')
-    await browser.press('Produce a record')
-    await browser.fill({ Key: 'k' })
-    await browser.press('Produce')
-    await browser.sees('AUTHORIZATION_FAILED')
+    await browser.finds('/topics/orders/records', 'Export JSON')
+    assert.doesNotMatch(await browser.text(), /Produce a record/)
+    const produce = "fetch(location.href, { method: 'POST', body: 'key=k' }).then((response) => response.text())"
+    assert.match(await browser.page.evaluate(produce), /AUTHORIZATION_FAILED/)
     await browser.open('/topics/orders')
     assert.doesNotMatch(await browser.text(), /Delete topic|Add partitions/)
     await browser.logIn('admin', cluster.password)
