@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 
 from guides.cluster import UP, start_other_cluster
 from guides.reader import save_files
@@ -84,10 +85,12 @@ def databases(reader):
 
 
 def debezium(reader):
-    start_postgres(reader, "debezium", "shop")
+    server = start_postgres(reader, "debezium", "shop")
     reader.run("psql shop -c \"create table orders (product text primary key); insert into orders values ('spoon')\"")
 
     page = open_after_first_connector(reader, "docs/guides/debezium.md")
+    [publication] = re.findall("`(CREATE PUBLICATION .*?)`", page.text)
+    reader.run(f"PGPASSWORD={server.password} psql shop -U {server.user} -c '{publication}'")
     reader.run("sed -i s/schemas.enable=false/schemas.enable=true/ worker.properties")
     page.start("klamm connect", WORKER_READY)
     page.start("klamm consume", "spoon")
