@@ -86,10 +86,11 @@ pub enum Done {
     Reset,
     Requested,
     Aborted,
+    Emptied,
 }
 
 impl Done {
-    const TEXTS: [&str; 7] = [
+    const TEXTS: [&str; 8] = [
         "Created.",
         "Saved.",
         "Deleted.",
@@ -97,6 +98,7 @@ impl Done {
         "The offsets are reset.",
         "Kafka Connect has accepted the request.",
         "The transaction is aborted, and its producer is fenced.",
+        "The records are deleted.",
     ];
 
     pub fn at(self, address: &str) -> Answer<Redirect> {

@@ -133,7 +133,7 @@ const ofFlow = {
       await eventually(async () => assert.deepEqual(await names(browser, 'Topics'), ['orders']))
 
       await browser.open('/topics/views')
-      await browser.sees(/Records per second in [1-9]/, /Bytes per second in [1-9]/, `${SHOWN} No consumers group`)
+      await browser.sees(/Records per second in [1-9]/, /Bytes per second in [1-9]/, `${SHOWN} group No consumers`)
       await browser.sees('This topic has no table.', 'keeps no backup')
       await browser.open('/topics/views/empty')
       await browser.sees(`Behind now: group ${SHOWN}`)
@@ -141,7 +141,7 @@ const ofFlow = {
 
       await browser.open('/topics/orders')
       await browser.sees('Format Iceberg Rows 1,234 Bad records 2', 'Connector lake No progress', LOCATION)
-      await browser.sees('billing No consumers group 0 210')
+      await browser.sees('billing group No consumers 0 210')
       await browser.inspect('topic-uses')
     }
     await withConnectors(cluster, () => withLoad(producer, 'views', watch))
@@ -212,7 +212,7 @@ const ofFlow = {
     await browser.sees('This is not the name of the topic.')
     await fill(0, 3)
     await confirm('drafts')
-    await browser.sees('Deleted.', 'Records 3')
+    await browser.sees('The records are deleted.', 'Records 3')
     assert.deepEqual(await ranges(cluster, 'drafts'), ['5-8', '2-2'])
 
     await browser.follow('Empty topic')

@@ -64,10 +64,9 @@ impl Graph {
             // Its tasks can have other client ids, so their absence does not show that it is idle.
             let rate = if rate == Amount::Absent { Amount::Unknown } else { rate };
             let mut node = node(Kind::Source, name, rate, connector_mark(connector));
-            node.links = self.links_to(&connector.topics, Figures::default());
-            if node.links.len() == 1 {
-                node.links.values_mut().for_each(|link| link.rate = rate);
-            }
+            let is_shared = connector.topics.len() > 1 && rate != Amount::Exact(0.0);
+            let link = Figures { rate: if is_shared { Amount::Unknown } else { rate }, ..Figures::default() };
+            node.links = self.links_to(&connector.topics, link);
             self.writers.push(node);
         }
 

@@ -22,7 +22,7 @@ const MIDDLE: usize = 28;
 /// The width of a gap in the coordinates of its lines. The drawing stretches to the real one.
 const WIDTH: usize = 100;
 
-/// Lines are this many steps thick: one for an idle link, and one more for each factor of 100.
+/// Lines have the weight 0 if their rate is unknown, 1 if it is 0, and from 2 on one more for each factor of 100.
 const WEIGHT_MAX: u8 = 4;
 
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +42,8 @@ pub struct Picture<'a> {
     pub readers: Column<'a>,
     pub inflow: Vec<Lines>,
     pub outflow: Vec<Lines>,
+    /// The common point of the producers' lines.
+    pub meeting: Option<Point>,
     /// The size of a gap.
     pub width: usize,
     pub height: usize,
@@ -115,12 +117,21 @@ pub fn lay_out<'a>(graph: &'a Graph, choice: Choice<'_>) -> Picture<'a> {
     let (readers, all_readers) = side(&graph.readers);
 
     let mut inflow = links(&writers, &all_writers, &rows, |side, topic| (side, topic));
-    pool(&mut inflow, &writers, &topics, &all_writers, choice.rows);
+    let meeting = pool(&mut inflow, &writers, &topics, &all_writers, choice.rows);
     let outflow = links(&readers, &all_readers, &rows, |side, topic| (topic, side));
 
     let topics = fold(&topics, choice.rows);
     let height = [&writers, &topics, &readers].map(Column::len).into_iter().max().unwrap_or(0) * PITCH;
-    Picture { writers, topics, readers, inflow: inflow.draw(), outflow: outflow.draw(), width: WIDTH, height }
+    Picture {
+        writers,
+        topics,
+        readers,
+        meeting,
+        inflow: inflow.draw(),
+        outflow: outflow.draw(),
+        width: WIDTH,
+        height,
+    }
 }
 
 /// The row of each topic in the picture. The folded ones share the last.
@@ -130,9 +141,9 @@ fn rows_of(node: &Node, rows: &Rows<'_>) -> impl Iterator<Item = usize> {
     node.links.keys().filter_map(|topic| rows.get(topic.as_str()).copied())
 }
 
-/// Returns the mean height of a node's topics. Producers come before all others, and the rest without a topic last.
+/// Returns the mean height of a node's topics. Active producers come first, and other nodes without a topic last.
 fn height_of(node: &Node, rows: &Rows<'_>) -> usize {
-    if node.kind == Kind::Producer {
+    if node.kind == Kind::Producer && node.figures.rate != Amount::Exact(0.0) {
         return 0;
     }
     let sum: usize = rows_of(node, rows).map(middle).sum();
@@ -183,7 +194,7 @@ impl Column<'_> {
 }
 
 /// A point in a gap.
-type Point = (usize, usize);
+pub type Point = (usize, usize);
 
 /// The lines of a gap by their ends. Links between the same rows become one line.
 #[derive(Default)]
@@ -213,7 +224,7 @@ impl Gap {
 
 fn weight(rate: Amount) -> u8 {
     match rate.least() {
-        0.0 => 1,
+        0.0 => u8::from(rate.is_known()),
         rate => ((rate.max(1.0).log10() / 2.0) as u8 + 2).min(WEIGHT_MAX),
     }
 }
@@ -239,7 +250,13 @@ fn links(
 }
 
 /// Leaves out idle producers and idle topics, and the topics whose records a source explains.
-fn pool(gap: &mut Gap, writers: &Column<'_>, topics: &[&Node], all_writers: &[&Node], rows: usize) {
+fn pool(
+    gap: &mut Gap,
+    writers: &Column<'_>,
+    topics: &[&Node],
+    all_writers: &[&Node],
+    rows: usize,
+) -> Option<Point> {
     let is_active = |node: &Node| node.figures.rate.least() > 0.0;
     let of_sources: BTreeSet<_> = all_writers.iter().flat_map(|writer| writer.links.keys()).collect();
 
@@ -249,7 +266,7 @@ fn pool(gap: &mut Gap, writers: &Column<'_>, topics: &[&Node], all_writers: &[&N
         topics.iter().enumerate().filter(|(_, node)| is_active(node) && !of_sources.contains(&node.name));
     let ends: Vec<_> = targets.map(|(rank, node)| (middle(rank.min(rows)), node.figures.rate)).collect();
     if starts.is_empty() || ends.is_empty() {
-        return;
+        return None;
     }
 
     let heights: BTreeSet<usize> = starts.iter().map(|(height, _)| *height).collect();
@@ -260,4 +277,5 @@ fn pool(gap: &mut Gap, writers: &Column<'_>, topics: &[&Node], all_writers: &[&N
     for (height, rate) in ends {
         gap.add(point, (WIDTH, height), Level::Plain, rate);
     }
+    Some(point)
 }

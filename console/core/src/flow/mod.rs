@@ -8,7 +8,7 @@ mod layout;
 #[cfg(test)]
 mod tests;
 
-pub use layout::{Choice, Column, Folded, Lines, Picture, lay_out};
+pub use layout::{Choice, Column, Folded, Lines, Picture, Point, lay_out};
 
 use crate::amount::Amount;
 use std::{collections::BTreeMap, time::Duration};

@@ -163,6 +163,8 @@ fn lines_join_the_rows_of_their_nodes() {
     let inflow =
         [(false, "M0 92C50 92 50 92 100 92"), (true, "M0 28C25 28 25 28 50 28M50 28C75 28 75 28 100 28")];
     let outflow = ["M0 92C50 92 50 92 100 92", "M0 92C50 92 50 156 100 156", "M0 28C50 28 50 28 100 28"];
+    assert_eq!(picture.meeting, Some((50, 28)));
+    assert_eq!(Vec::from_iter(picture.outflow.iter().map(|lines| lines.weight)), [0, 2, 3]);
     assert_eq!(paths(&picture.inflow), inflow.map(|(is_pooled, path)| (is_pooled, path.to_owned())));
     assert_eq!(paths(&picture.outflow), outflow.map(|path| (false, path.to_owned())));
 }

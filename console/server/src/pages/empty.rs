@@ -73,7 +73,7 @@ pub async fn page(visit: Visit) -> Answer {
             div.card.effects {
                 p {
                     "This deletes " b { (units::counted(records, "record")) } " of " b { (Name(&topic.name)) }
-                    ", up to the offsets below. Later records stay, and so do the topic's settings and offsets."
+                    ", up to the offsets below. Records that arrive meanwhile stay, and so do the settings."
                 }
                 (effects(&visit, policy, &look))
                 @if visit.may_change() && rights.allow(Operation::Delete) { (form(&visit, &topic, &ranges)) }
@@ -98,15 +98,17 @@ fn effects(visit: &Visit, policy: Policy, look: &Answer<Look>) -> Markup {
             }
             li {
                 b { "Groups: " } "they keep their offsets. One that is behind never gets these records, and continues "
-                "where its " code { "auto.offset.reset" } " says. "
-                @for (index, (node, link)) in behind.iter().take(READERS_MAX).enumerate() {
-                    @if index == 0 { "Behind now: " } @else { ", " }
-                    (node.kind.name()) " " (cells::name(node)) " (lag " (cells::count(link.lag)) ")"
+                "where its " code { "auto.offset.reset" } " says."
+                div {
+                    @for (index, (node, link)) in behind.iter().take(READERS_MAX).enumerate() {
+                        @if index == 0 { "Behind now: " } @else { ", " }
+                        (node.kind.name()) " " (cells::name(node)) " (lag " (cells::count(link.lag)) ")"
+                    }
+                    @if behind.len() > READERS_MAX { " and " (units::count(behind.len() - READERS_MAX)) " more" }
+                    @if !behind.is_empty() { ". " }
+                    @if !are_all_known { "Not all groups could be read." }
+                    @else if behind.is_empty() { "None that you may see is behind." }
                 }
-                @if behind.len() > READERS_MAX { " and " (units::count(behind.len() - READERS_MAX)) " more" }
-                @if !behind.is_empty() { ". " }
-                @if !are_all_known { "Not all groups could be read." }
-                @else if behind.is_empty() { "None that you may see is behind." }
             }
             li {
                 b { "Table: " } @if has_table { "it keeps" } @else { "if the topic has one, it keeps" }
@@ -170,7 +172,7 @@ pub async fn apply(visit: Visit) -> Answer<Redirect> {
 
     let before: Offsets = topic.keys().into_iter().zip(ends).collect();
     match visit.cluster().delete_records(&before).await {
-        Ok(_) => Done::Deleted.at(&url::page("topics", &visit.name)),
+        Ok(_) => Done::Emptied.at(&url::page("topics", &visit.name)),
         Err(error) if error.code() == Some(ErrorCode::PolicyViolation) => {
             Err(Problem::invalid(ONLY_COMPACTED))
         }

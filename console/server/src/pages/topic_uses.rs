@@ -89,8 +89,8 @@ fn consumers(visit: &Visit, look: &Look) -> Markup {
     let all = readers(visit, look);
     let missing = look.state.groups_missing.as_deref();
     let rows = html! { @for (node, link) in all.iter().take(CONSUMERS_MAX) { tr {
-        td.name { (cells::name(node)) " " (cells::mark(node)) }
-        td { (node.kind.name()) }
+        td.name { (cells::name(node)) }
+        td { (node.kind.name()) " " (cells::mark(node)) }
         td.number { (cells::rate(link.rate)) }
         td.number { (cells::count(link.lag)) }
         td.number { (ui::or_unknown(link.age.map(units::duration))) }

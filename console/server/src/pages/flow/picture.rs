@@ -5,7 +5,7 @@ use super::cells;
 use crate::{ui, visit::Visit};
 use klamm_console_core::{
     amount::Amount,
-    flow::{Column, Folded, Graph, Kind, Level, Lines, Node, Picture},
+    flow::{Column, Folded, Graph, Kind, Level, Lines, Node, Picture, Point},
     text::Name,
     units,
 };
@@ -19,15 +19,15 @@ pub fn show(visit: &Visit, graph: &Graph, picture: &Picture<'_>) -> Markup {
     html! {
         div.flow {
             (column("Producers and sources", &picture.writers))
-            (gap(picture, &picture.inflow))
+            (gap(picture, &picture.inflow, picture.meeting))
             (column("Topics", &picture.topics))
-            (gap(picture, &picture.outflow))
+            (gap(picture, &picture.outflow, None))
             (column("Groups, sinks and tables", &picture.readers))
         }
         p.gap {
             "Rates are records per second; those of groups, sinks and tables count their commits. "
-            (ui::UNKNOWN) " is unknown."
-            @if picture.inflow.iter().any(|lines| lines.is_pooled) {
+            "A dash or a dotted line means unknown."
+            @if picture.meeting.is_some() {
                 " The dashed lines meet in one point, because brokers do not count which producer writes which topic."
             }
         }
@@ -42,13 +42,14 @@ fn class_of(level: Level) -> &'static str {
     }
 }
 
-fn gap(picture: &Picture<'_>, all: &[Lines]) -> Markup {
+fn gap(picture: &Picture<'_>, all: &[Lines], meeting: Option<Point>) -> Markup {
     html! {
         svg aria-hidden="true" height=(picture.height) viewBox={ "0 0 " (picture.width) " " (picture.height) }
             preserveAspectRatio="none" {
             @for Lines { level, weight, is_pooled, path } in all {
                 path class={ (class_of(*level)) " weight" (weight) @if *is_pooled { " pooled" } } d=(path) {}
             }
+            @if let Some((x, y)) = meeting { path.meeting d={ "M" (x) " " (y) "h0" } {} }
         }
     }
 }
