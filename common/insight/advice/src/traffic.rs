@@ -71,12 +71,13 @@ impl Traffic {
 }
 
 impl Rates {
-    /// Returns `None` unless the leader of each partition is in both readings. A topic that no broker lists is idle,
-    /// except for the internal ones, whose traffic nobody reports.
+    /// Returns `None` unless the leader of each partition is in both readings. Klamm lists neither idle topics
+    /// nor internal ones. Other brokers have end offsets of idle topics too, so there a missing one is unknown.
     #[must_use]
     pub fn of_topic(&self, name: &str, mut leaders: impl Iterator<Item = Option<i32>>) -> Option<Rate> {
         let is_counted = leaders.all(|leader| leader.is_some_and(|id| self.by_broker.contains_key(&id)));
-        (is_counted && !is_internal(name)).then(|| self.by_topic.get(name).copied().unwrap_or_default())
+        let rate = self.by_topic.get(name).copied().or(self.complete.then(Rate::default));
+        rate.filter(|_| is_counted && !is_internal(name))
     }
 }
 
@@ -154,6 +155,9 @@ mod tests {
         assert_eq!(of("a", &[Some(1), Some(2)]), None);
         assert_eq!(of("a", &[Some(1), None]), None);
         assert_eq!(of("_schemas", &[Some(1)]), None);
+
+        let unread = |second| reading(second, Counters::EndOffsets(BTreeMap::new()));
+        assert_eq!(unread(3).rates_since(&unread(1)).of_topic("a", [Some(1)].into_iter()), None);
     }
 
     #[test]

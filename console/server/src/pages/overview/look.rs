@@ -3,7 +3,7 @@
 use crate::{connect, events::Sink, layout::Answer, problem::soon, visit::Visit, workers::Worker};
 use futures::future::join_all;
 use hyper::StatusCode;
-use klamm_advice::{Advice, Connect, DENIED, Recent, State};
+use klamm_advice::{Advice, Connect, Counters, DENIED, Recent, State};
 use klamm_console_core::flow::Graph;
 use klamm_security::acl::Operation;
 use maud::Markup;
@@ -135,6 +135,13 @@ async fn take(visit: &Visit, brief: Duration) -> Answer<Look> {
     let observed = Box::pin(klamm_observer::observe_briefly(visit.cluster(), brief));
     let (mut state, connect) = tokio::try_join!(observed, async { Ok(connectors(visit).await) })?;
     state.connect = connect;
+
+    // The observation reads no end offsets, which are all that Apache Kafka tells about traffic.
+    let lacks_counters =
+        state.traffic.brokers.values().any(|one| matches!(one.counters, Counters::EndOffsets(_)));
+    if lacks_counters && let Ok(traffic) = soon(klamm_observer::traffic(visit.cluster())).await {
+        state.traffic = traffic;
+    }
 
     let state = Arc::new(state);
     let advice = Arc::new(visit.user.looks.recent.lock().advise(&state));
