@@ -128,6 +128,8 @@ impl Users {
         if self.0.as_object().is_none_or(|owners| owners.is_empty()) {
             return html! {};
         }
-        notice(html! { "Change the marked rows in their User resources: the operator undoes a change here." })
+        notice(html! {
+            "Change the marked rows in their User resources. The operator undoes a change here, except a new password."
+        })
     }
 }

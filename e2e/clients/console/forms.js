@@ -21,7 +21,7 @@ const { MARKUP, send, settled } = require('./editing')
  * @param {string} setting
  */
 function field(browser, setting) {
-  return browser.page.getByLabel(new RegExp(`^${setting.replace(/[.$]/g, '\\$&')}\\s*(required)?$`))
+  return browser.page.getByLabel(new RegExp(`^${setting.replace(/[.$]/g, '\\$&')}\\s*(required|Choose.*)?$`))
 }
 
 /**
@@ -141,17 +141,6 @@ async function startIn(browser, kind, name) {
 }
 
 /**
- * Presses a button that saves. The native worker warns of settings that it does not know.
- * @param {Browser} browser
- * @param {boolean} expectsWarning
- */
-async function save(browser, expectsWarning) {
-  if (expectsWarning) await send(browser, 'Save')
-  await browser.follow(expectsWarning ? 'Save anyway' : 'Save')
-  await browser.sees('Saved.')
-}
-
-/**
  * @param {Browser} browser
  * @param {Given} given
  */
@@ -194,7 +183,8 @@ async function inBothPools(browser, { workers, folder }) {
     await send(browser, 'Add field')
     await set(browser, { 'new.url': 'x://bob:fourth-secret@host' })
     await send(browser, 'Check')
-    await save(browser, kind === 'Native')
+    // The native worker warns of settings that it does not know.
+    await browser.follow(kind === 'Native' ? 'Save anyway' : 'Save')
     const { 'b.password': _, ...kept } = stored
     assert.deepEqual(await rest(config), { ...kept, topic: 'moved', 'new.url': 'x://bob:fourth-secret@host' })
 

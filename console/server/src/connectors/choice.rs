@@ -12,6 +12,7 @@ use futures::future::join_all;
 use klamm_connect_client::Plugin;
 use klamm_console_core::text::Name;
 use maud::{Markup, html};
+use std::collections::BTreeSet;
 
 const TITLE: &str = "Create connector";
 
@@ -41,11 +42,13 @@ pub async fn page(visit: Visit) -> Answer {
 
 fn classes(visit: &Visit, pool: usize, mut plugins: Vec<Plugin>) -> Markup {
     let is_native = plugins.iter().any(|plugin| hints::is_table(&plugin.class));
-    if is_native {
-        // The native worker has a connector under the names of several vendors, and lists the usual one first.
-        plugins.dedup_by(|later, first| short(&later.class) == short(&first.class));
-    }
-    plugins.dedup_by(|later, first| later.class == first.class); // Java lists each version
+
+    // The native worker has a connector under the names of several vendors, and lists the usual one first. Java's
+    // lists each version of a class.
+    let mut seen = BTreeSet::new();
+    plugins.retain(|one| {
+        seen.insert(if is_native { short(&one.class).to_lowercase() } else { one.class.clone() })
+    });
     plugins.sort_by_key(|plugin| hints::purpose(&plugin.class).map_or(usize::MAX, |(rank, _)| rank));
 
     let pool_field = pool.to_string();

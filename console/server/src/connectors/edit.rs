@@ -209,8 +209,11 @@ impl<'a> Editor<'a> {
         }
 
         let may_save = match action {
-            "save" => remarks.is_empty(),
-            "insist" => remarks.iter().all(|remark| !remark.is_error),
+            // The person has seen the warnings only if the settings are still the same.
+            "insist" if self.visit.form.text("checked") == drafts::stamp(&self.draft) => {
+                remarks.iter().all(|remark| !remark.is_error)
+            }
+            "save" | "insist" => remarks.is_empty(),
             _ => false,
         };
         Ok((!may_save).then(|| self.page(Some(&remarks), html! {})))
@@ -280,8 +283,10 @@ impl<'a> Editor<'a> {
             div.bar.pager.decision {
                 a.button href=(back) { "Cancel" }
                 button name="do" value="check" { "Check" }
-                @if has_only_warnings { button.primary name="do" value="insist" { (verb) " anyway" } }
-                @else { button.primary name="do" value="save" { (verb) } }
+                @if has_only_warnings {
+                    input type="hidden" name="checked" value=(drafts::stamp(&self.draft));
+                    button.primary name="do" value="insist" { (verb) " anyway" }
+                } @else { button.primary name="do" value="save" { (verb) } }
             }
         };
         let pool = self.pool.to_string();

@@ -144,7 +144,7 @@ impl Sheet<'_> {
         html! {
             div.fields { @for name in &first { (self.field(name)) } }
             details id=(id) open[is_open] {
-                summary { (folded.len()) " more" @if set > 0 { ", " (set) " set" } }
+                summary { (units::counted(folded.len(), "more setting")) @if set > 0 { " (" (set) " with a value)" } }
                 div.fields { @for name in &folded { (self.field(name)) } }
                 (more)
             }

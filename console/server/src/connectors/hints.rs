@@ -7,11 +7,12 @@ use klamm_security::redaction::is_secret;
 
 pub const REGISTRY: &str = "schema.registry.url";
 
-const PURPOSES: [(&str, &str); 15] = [
+const PURPOSES: [(&str, &str); 16] = [
     ("JdbcSourceConnector", "Reads the rows of a database into topics."),
     ("TableSink", "Keeps a topic as an Iceberg, Delta or Hudi table."),
     ("JdbcSinkConnector", "Writes the records of topics into a database."),
     ("DatagenConnector", "Fills a topic with sample records."),
+    ("BucketSink", "Writes topics as files into any bucket or folder."),
     ("S3SinkConnector", "Writes topics as files into a bucket of S3."),
     ("GcsSinkConnector", "Writes topics as files into Google Cloud Storage."),
     ("AzureBlobStorageSinkConnector", "Writes topics as files into Azure Blob Storage."),
