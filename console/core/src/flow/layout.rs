@@ -97,10 +97,13 @@ pub fn lay_out<'a>(graph: &'a Graph, choice: Choice<'_>) -> Picture<'a> {
         graph.topics.values().filter(|topic| is_named(topic) || of_named.contains(topic.name.as_str()));
     let topics = ranked(topics, |topic| {
         let level = levels.get(topic.name.as_str()).copied().unwrap_or_default();
-        (!is_named(topic), Reverse(level.max(topic.level())))
+        // Tools keep their own state in topics that begin with an underscore.
+        (!is_named(topic), Reverse(level.max(topic.level())), topic.name.starts_with('_'))
     });
     let rows: Rows<'_> =
         topics.iter().enumerate().map(|(rank, topic)| (topic.name.as_str(), rank.min(choice.rows))).collect();
+
+    let pooled = topics_of_producers(graph, &topics, choice.rows);
 
     let side = |nodes: &'a [Node]| {
         let wanted = nodes.iter().filter(|node| is_named(node) || rows_of(node, &rows).next().is_some());
@@ -110,14 +113,14 @@ pub fn lay_out<'a>(graph: &'a Graph, choice: Choice<'_>) -> Picture<'a> {
         });
 
         let mut column = fold(&nodes, choice.rows);
-        column.nodes.sort_by_cached_key(|node| height_of(node, &rows));
+        column.nodes.sort_by_cached_key(|node| height_of(node, &rows, mean(pooled.keys().copied())));
         (column, nodes)
     };
     let (writers, all_writers) = side(&graph.writers);
     let (readers, all_readers) = side(&graph.readers);
 
     let mut inflow = links(&writers, &all_writers, &rows, |side, topic| (side, topic));
-    let meeting = pool(&mut inflow, &writers, &topics, &all_writers, choice.rows);
+    let meeting = pool(&mut inflow, &writers, &all_writers, &pooled);
     let outflow = links(&readers, &all_readers, &rows, |side, topic| (topic, side));
 
     let topics = fold(&topics, choice.rows);
@@ -141,13 +144,20 @@ fn rows_of(node: &Node, rows: &Rows<'_>) -> impl Iterator<Item = usize> {
     node.links.keys().filter_map(|topic| rows.get(topic.as_str()).copied())
 }
 
-/// Returns the mean height of a node's topics. Active producers come first, and other nodes without a topic last.
-fn height_of(node: &Node, rows: &Rows<'_>) -> usize {
-    if node.kind == Kind::Producer && node.figures.rate != Amount::Exact(0.0) {
-        return 0;
-    }
-    let sum: usize = rows_of(node, rows).map(middle).sum();
-    sum.checked_div(rows_of(node, rows).count()).unwrap_or(usize::MAX)
+/// Returns the mean height of a node's topics. `pooled` is that of the topics of all active producers.
+fn height_of(node: &Node, rows: &Rows<'_>, pooled: Option<usize>) -> usize {
+    let is_pooled = node.kind == Kind::Producer && is_active(node);
+    let height = if is_pooled { pooled } else { mean(rows_of(node, rows).map(middle)) };
+    height.unwrap_or(usize::MAX)
+}
+
+fn mean(heights: impl Iterator<Item = usize>) -> Option<usize> {
+    let (sum, count) = heights.fold((0_usize, 0), |(sum, count), height| (sum + height, count + 1));
+    sum.checked_div(count)
+}
+
+fn is_active(node: &Node) -> bool {
+    node.figures.rate.least() > 0.0
 }
 
 fn middle(row: usize) -> usize {
@@ -167,7 +177,7 @@ fn busier(one: &Node, other: &Node) -> Ordering {
     let by_lag = || one.figures.lag.coarse().descending(&other.figures.lag.coarse());
 
     // The lag of a reader that keeps up swings with each commit, and would shuffle the busy nodes.
-    let is_busy = one.figures.rate.least() > 0.0;
+    let is_busy = is_active(one);
     by_rate
         .then_with(|| if is_busy { Ordering::Equal } else { by_lag() })
         .then_with(|| one.name.cmp(&other.name))
@@ -249,33 +259,37 @@ fn links(
     gap
 }
 
-/// Leaves out idle producers and idle topics, and the topics whose records a source explains.
-fn pool(
-    gap: &mut Gap,
-    writers: &Column<'_>,
-    topics: &[&Node],
-    all_writers: &[&Node],
-    rows: usize,
-) -> Option<Point> {
-    let is_active = |node: &Node| node.figures.rate.least() > 0.0;
-    let of_sources: BTreeSet<_> = all_writers.iter().flat_map(|writer| writer.links.keys()).collect();
+/// The ends of lines on one side of a gap: their rates by their heights.
+type Ends = BTreeMap<usize, Amount>;
 
-    let producers = all_writers.iter().filter(|node| node.kind == Kind::Producer && is_active(node));
-    let starts: Vec<_> = producers.map(|node| (middle(writers.row_of(node)), node.figures.rate)).collect();
-    let targets =
-        topics.iter().enumerate().filter(|(_, node)| is_active(node) && !of_sources.contains(&node.name));
-    let ends: Vec<_> = targets.map(|(rank, node)| (middle(rank.min(rows)), node.figures.rate)).collect();
-    if starts.is_empty() || ends.is_empty() {
-        return None;
+fn ends_of<'a>(nodes: impl Iterator<Item = (usize, &'a Node)>) -> Ends {
+    let mut ends = Ends::new();
+    for (row, node) in nodes.filter(|(_, node)| is_active(node)) {
+        let rate = ends.entry(middle(row)).or_default();
+        *rate = rate.plus(node.figures.rate);
     }
+    ends
+}
 
-    let heights: BTreeSet<usize> = starts.iter().map(|(height, _)| *height).collect();
-    let point = (WIDTH / 2, heights.iter().sum::<usize>() / heights.len());
-    for (height, rate) in starts {
-        gap.add((0, height), point, Level::Plain, rate);
+/// Leaves out idle topics, and those whose records a source explains.
+fn topics_of_producers(graph: &Graph, ranked: &[&Node], rows: usize) -> Ends {
+    let of_sources: BTreeSet<_> = graph.writers.iter().flat_map(|writer| writer.links.keys()).collect();
+    let topics = ranked.iter().enumerate().map(|(rank, topic)| (rank.min(rows), *topic));
+    ends_of(topics.filter(|(_, topic)| !of_sources.contains(&topic.name)))
+}
+
+/// Joins all producers with all their topics through one point, and returns that.
+fn pool(gap: &mut Gap, writers: &Column<'_>, all_writers: &[&Node], topics: &Ends) -> Option<Point> {
+    let producers = all_writers.iter().filter(|node| node.kind == Kind::Producer);
+    let producers = ends_of(producers.map(|node| (writers.row_of(node), *node)));
+    let height = mean(producers.keys().copied())?.midpoint(mean(topics.keys().copied())?);
+
+    let point = (WIDTH / 2, height);
+    for (height, rate) in &producers {
+        gap.add((0, *height), point, Level::Plain, *rate);
     }
-    for (height, rate) in ends {
-        gap.add(point, (WIDTH, height), Level::Plain, rate);
+    for (height, rate) in topics {
+        gap.add(point, (WIDTH, *height), Level::Plain, *rate);
     }
     Some(point)
 }
