@@ -935,6 +935,13 @@ spec:
                   A change restarts no broker.
                 nullable: true
                 properties:
+                  basePath:
+                    description: |-
+                      Path below which the Ingress or the Gateway publishes the console, such as /kafka. It may pass the path on or
+                      remove it. Default: none.
+                    maxLength: 253
+                    nullable: true
+                    type: string
                   hosts:
                     description: |-
                       Host names under which an Ingress or a Gateway publishes the console. With them, all namespaces can reach its
