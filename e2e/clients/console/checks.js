@@ -6,7 +6,7 @@
 
 const { Browser } = require('./browser')
 const { Cluster } = require('./cluster')
-const { editing, ofMonitor } = require('./editing')
+const { editing, ofMonitor, ofProxy } = require('./editing')
 const { ofFlow, ofFlowRights } = require('./flow')
 const { ofPlainCluster, ofSecuredCluster } = require('./limits')
 const { ofRecordRights, ofRecords } = require('./records')
@@ -45,7 +45,7 @@ async function main() {
   // The handlers of `exit` stop the clusters.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
   const plain = await run('plain', { ...tasks, ...ofFlow, ...editing, ...ofRecords, ...ofPlainCluster })
-  const ofRights = { ...ofFlowRights, ...editing, ...ofMonitor, ...ofRecordRights }
+  const ofRights = { ...ofFlowRights, ...ofProxy, ...ofMonitor, ...ofRecordRights }
   const secured = await run('secured', { ...tasks, ...ofRights, ...ofSecuredCluster })
   console.log(`1..${plain + secured}`)
   process.exit()

@@ -95,7 +95,7 @@ const editing = {
     await browser.fill({ Subject: 'parcel', 'Type or file': 'Place', 'Its subject': 'place' })
     assert.equal(await buttons(), 0)
     await check(browser, record())
-    await browser.inspectOnce('schema-new')
+    await browser.inspect('schema-new')
     await browser.follow('Register')
 
     await browser.follow('New version')
@@ -105,7 +105,7 @@ const editing = {
     await browser.sees('Not compatible at the level BACKWARD', 'Changes from version 1', /\+ +"name": "grams"/)
     assert.equal(await buttons(), 0)
     assert.equal(await browser.page.locator('main :is(img, script)').count(), 0)
-    await browser.inspectOnce('schema-refused')
+    await browser.inspect('schema-refused')
 
     await check(browser, record({ name: 'grams', type: 'int', default: 0 }))
     await browser.sees('Compatible at the level BACKWARD')
@@ -117,8 +117,8 @@ const editing = {
 
     await browser.submit('Change compatibility', { Level: 'NONE: any schema is accepted' }, 'Save')
     await browser.sees('Compatibility NONE')
-    await browser.inspectOnce('schema-evolved')
-    assert.match(await cluster.klamm('schemas', 'get', 'parcel'), /kilos/)
+    await browser.inspect('schema-evolved')
+    assert.match(await cluster.klamm('schemas', 'show', 'parcel'), /kilos/)
   },
 
   async 'objects of a file name it'(browser, cluster) {
@@ -126,7 +126,7 @@ const editing = {
     const topic = { apiVersion: 'klamm.dev/v1alpha1', kind: 'Topic', metadata: { name: 'declared' }, spec }
     await cluster.klamm('up', '--detach', '--file', cluster.write('more.yaml', topic))
     await browser.finds('/topics/declared/settings', /Managed\. This topic is from \S+more\.yaml/)
-    await browser.inspectOnce('topic-managed')
+    await browser.inspect('topic-managed')
     await browser.finds('/topics/orders/settings', 'retention.ms')
     assert.doesNotMatch(await browser.text(), /Managed/)
 
@@ -138,18 +138,19 @@ const editing = {
     await cluster.admin.deleteTopics({ topics: ['declared'] })
     await cluster.connect() // KafkaJS would ask for the deleted topic
   },
+}
 
+/** @type {import('./checks').Checks} */
+const ofProxy = {
   async 'the console works below the path of a proxy'(browser, cluster) {
     await cluster.withConsole(['--base-path', BASE], async (direct) => {
       for (const strips of [true, false]) {
         await withProxy(direct, strips, async (url) => {
           await browser.open(`${url}/topics?filter=ord`)
-          if (cluster.kind === 'secured') {
-            await browser.fill({ User: 'admin', Password: cluster.password })
-            await browser.follow('Log in')
-            const cookies = await browser.page.context().cookies()
-            assert.equal(cookies.find(({ name }) => name.endsWith(new URL(url).port))?.path, BASE)
-          }
+          await browser.fill({ User: 'admin', Password: cluster.password })
+          await browser.follow('Log in')
+          const cookies = await browser.page.context().cookies()
+          assert.equal(cookies.find(({ name }) => name.endsWith(new URL(url).port))?.path, BASE)
           assert.equal(browser.page.url(), `${url}/topics?filter=ord`)
 
           const Name = `proxied-${strips}`
@@ -166,10 +167,11 @@ const editing = {
           for (const section of await browser.page.locator('header nav a').allInnerTexts()) {
             await browser.follow(section)
             const addresses = [...(await browser.page.content()).matchAll(/ ([\w-]+)="(\/[^"]*)"/g)]
-            const missed = addresses.filter(([, name, value]) => name !== 'value' && !value.startsWith(`${BASE}/`))
+            const links = addresses.filter(([, name]) => !['value', 'title'].includes(name)).map(([, , value]) => value)
+            const missed = links.filter((link) => !link.startsWith(`${BASE}/`))
             assert.deepEqual(missed, [])
           }
-          if (cluster.kind === 'secured') await browser.follow('Log out')
+          await browser.follow('Log out')
         })
       }
     })
@@ -236,4 +238,4 @@ const ofMonitor = {
   },
 }
 
-module.exports = { MARKUP, editing, ofMonitor, send, settled }
+module.exports = { MARKUP, editing, ofMonitor, ofProxy, send, settled }

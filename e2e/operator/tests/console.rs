@@ -35,6 +35,12 @@ fn the_console_acts_as_its_user_and_restarts_no_broker() -> Result<()> {
         let cookie = log_in(&url, &ann).await?;
         check(&format!("{url}/topics"), &[], "HTTP/1.1 303").await?;
         check(&format!("{url}/topics"), &["-b", &cookie], "payments").await?;
+        // The kubelet brings a new record of an owner into a running pod within a minute.
+        poll::until("the topic is marked as managed", async || {
+            let page = format!("{url}/topics/payments");
+            Ok(check(&page, &["-b", &cookie], "A Topic resource manages").await.is_ok())
+        })
+        .await?;
         check(&format!("{url}/schemas"), &["-b", &cookie], "payments-value").await?;
         check(&format!("{url}/topics"), &["-b", &cookie, "--data", "name=salaries"], "HTTP/1.1 403").await?;
         check(&format!("{url}/login"), &["-H", "Host: kafka.example.com"], "--allow-host").await?;
