@@ -114,10 +114,7 @@ enum Command {
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse_from(spellings::translate(std::env::args_os().collect()));
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    let result =
-        runtime.map_err(anyhow::Error::from).and_then(|runtime| runtime.block_on(run(arguments.command)));
-    match result {
+    match complete(run(arguments.command)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if error.is::<output::Closed>() => ExitCode::SUCCESS,
         Err(error) => {
@@ -125,6 +122,18 @@ pub fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Runs a command, and waits only briefly for work that it has given up.
+///
+/// A name lookup cannot be cancelled, and takes ten seconds or more if the resolver is silent. Dropping the runtime
+/// would wait for it.
+fn complete(command: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    let result = runtime.block_on(command);
+
+    runtime.shutdown_timeout(std::time::Duration::from_secs(1));
+    result
 }
 
 async fn run(command: Command) -> anyhow::Result<()> {
@@ -164,5 +173,22 @@ mod tests {
     #[test]
     fn options_do_not_collide() {
         <super::Arguments as clap::CommandFactory>::command().debug_assert();
+    }
+
+    #[test]
+    fn a_command_ends_before_a_lookup_that_it_has_given_up() {
+        let (answer, answered) = std::sync::mpsc::channel::<()>();
+        let (begin, begun) = tokio::sync::oneshot::channel();
+
+        let result = super::complete(async {
+            tokio::task::spawn_blocking(move || {
+                begin.send(()).unwrap();
+                answered.recv_timeout(std::time::Duration::from_secs(60))
+            });
+            Ok(begun.await?)
+        });
+
+        assert!(result.is_ok());
+        assert!(answer.send(()).is_ok(), "the command has waited for the end of the lookup");
     }
 }
