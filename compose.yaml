@@ -8,6 +8,7 @@
 #   tables        ./klamm-lake/tables      /lake/tables
 #
 # `docker compose --profile NAME up` adds mysql, logins or java: docs/guides/containers.md.
+# The services course-… run the programs of docs/start/course.
 # The cluster asks for no login, so the ports are published on the loopback interface only.
 name: klamm
 
@@ -16,6 +17,14 @@ x-stack: &stack
   pull_policy: never
 
 x-lake: &lake ./${COMPOSE_PROJECT_NAME:-klamm}-lake:/lake:z
+
+x-course-files: &course-files ./docs/start/course/files:/course:ro,z
+
+x-course: &course
+  profiles: [course]
+  pull_policy: never
+  working_dir: /course
+  init: true
 
 x-after-brokers: &after-brokers
   depends_on: {klamm: {condition: service_healthy}}
@@ -27,7 +36,7 @@ x-healthcheck: &healthcheck
   timeout: 20s
   start_period: 2m
 
-# Files that include or override this one have their own mysql, so further services begin with klamm-.
+# Files that include or override this one have their own mysql, so further services begin with klamm- or course-.
 services:
   klamm-lake:
     <<: *stack
@@ -54,6 +63,7 @@ services:
       KLAMM_UP_NO_CONSOLE: "true"
       KLAMM_UP_SAMPLE_DATA: ${KLAMM_UP_SAMPLE_DATA:-true}
       KLAMM_CONNECT: http://connect:8083
+      KLAMM_CONNECT_IF_UP: http://klamm-java:8083
     ports:
     - 127.0.0.1:9092:9092
     - 127.0.0.1:9192:9192
@@ -61,7 +71,7 @@ services:
     - 127.0.0.1:8081:8081
     - 127.0.0.1:8181:8181
     - 127.0.0.1:8281:8281
-    volumes: [data:/data, *lake, "./containers:/containers:ro,z"]
+    volumes: [data:/data, *lake, "./containers:/containers:ro,z", *course-files]
     healthcheck: *healthcheck
     stop_grace_period: 1m
     depends_on: {klamm-lake: {condition: service_completed_successfully}}
@@ -84,6 +94,9 @@ services:
       KLAMM_BOOTSTRAP: klamm:19092,klamm:19192,klamm:19292
       KLAMM_REGISTRY: http://klamm:8081,http://klamm:8181,http://klamm:8281
       KLAMM_CONNECT: http://connect:8083
+      KLAMM_CONNECT_IF_UP: http://klamm-java:8083
+      KLAMM_CONSOLE_APPLIED: /data/quickstart/managed.json
+    volumes: ["data:/data:ro"]
     ports: [127.0.0.1:3030:3030]
 
   # A database with the table shop.orders. containers/shop.yaml brings its rows into a topic and a table.
@@ -113,7 +126,7 @@ services:
       KLAMM_BOOTSTRAP: localhost:9094
       KLAMM_COMMAND_CONFIG: /data/secure/client.properties
     ports: [127.0.0.1:9094:9094, 127.0.0.1:8082:8082, 127.0.0.1:3031:3031]
-    volumes: [klamm-secure:/data, "./containers:/containers:ro,z"]
+    volumes: [klamm-secure:/data, "./containers:/containers:ro,z", *course-files]
     healthcheck: *healthcheck
     stop_grace_period: 1m
 
@@ -128,7 +141,26 @@ services:
     extra_hosts: [host.docker.internal:host-gateway]
     ports: [127.0.0.1:8084:8083]
 
+  course-python:
+    <<: *course
+    image: localhost/klamm-course-python
+    build: {context: containers/course, target: python}
+    volumes: [*course-files, *lake]
+
+  course-java:
+    <<: *course
+    image: localhost/klamm-course-java
+    build: {context: containers/course, target: java}
+    volumes: [*course-files]
+
+  course-spark:
+    <<: *course
+    image: localhost/klamm-course-spark
+    build: {context: containers/course, target: spark}
+    volumes: [*course-files, course-checkpoints:/checkpoints]
+
 volumes:
+  course-checkpoints:
   data:
   klamm-mysql:
   klamm-secure:

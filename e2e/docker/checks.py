@@ -13,7 +13,9 @@ import traceback
 import urllib.request
 from pathlib import Path
 
+import course
 import shop
+from harness.pages import Bash
 
 HERE = Path(__file__).parent.resolve()
 ROOT = HERE.parent.parent
@@ -196,6 +198,18 @@ def compose_has_both_workers():
         assert http("http://localhost:8083/connectors") == "[]"
 
 
+def course_is_the_same_in_all_shells():
+    course.compare_shells(clone())
+
+
+def course_in_bash():
+    course.follow(Bash, compose_file().parent)
+
+
+def course_in_powershell():
+    course.follow(course.PowerShell, compose_file().parent)
+
+
 def sources_compile_in_each_dockerfile():
     for name in ["worker", "broker", "operator", "broker-gssapi"]:
         run(f"{BUILD} --file Dockerfile.{name} -t localhost/klamm-trial .", clone())
@@ -271,6 +285,9 @@ CHECKS = [
     compose_has_a_cluster_with_logins,
     compose_continues_the_connectors_of_javas_worker,
     compose_has_both_workers,
+    course_is_the_same_in_all_shells,
+    course_in_bash,
+    course_in_powershell,
     sources_compile_in_each_dockerfile,
     replaces_the_images_of_others,
     replaces_apaches_image_without_variables,
@@ -288,6 +305,7 @@ def main(words):
         os.environ["DOCKER_CONFIG"] = str(WORK)
         (WORK / "cli-plugins").mkdir()
         (WORK / "cli-plugins/docker-buildx").symlink_to(os.environ["BUILDX"])
+        (WORK / "cli-plugins/docker-compose").symlink_to(os.environ["COMPOSE"])
     selected = [check for check in CHECKS if not words or check.__name__.startswith(tuple(words))]
     failed = 0
     for check in selected:

@@ -35,13 +35,16 @@ MARKS = {
     "background": "runs in a second terminal: it prints the lines that are shown, and gets Ctrl-C at the end",
 }
 
+# A page that is wrong should fail soon, also in a shell that gives single commands much time.
+REPEAT_SECONDS = 180
+
 VARYING = [
     (re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d[:-]\d\d[:-]\d\d(\.\d+)?Z?"), "TIME"),
     (re.compile(r"\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b"), "UUID"),
     # Kafka's ids are 16 bytes in Base64, which leaves four letters for the last place.
     (re.compile(r"(?<![\w-])(?=[\w-]*[A-Z])[\w-]{21}[AQgw](?![\w-])"), "ID"),
 ]
-NUMBER = re.compile(r"\d+([.,]\d+)*")
+NUMBER = re.compile(r"\d+(,\d{3})*(\.\d+)?")
 ESCAPE = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07]*\x07|[=>])")
 
 
@@ -208,7 +211,7 @@ class Bash(contextlib.ExitStack):
         if "skip" in command.marks:
             return ""
 
-        deadline = time.monotonic() + (self.seconds if "repeats" in command.marks else 0)
+        deadline = time.monotonic() + (min(self.seconds, REPEAT_SECONDS) if "repeats" in command.marks else 0)
         while True:
             printed, fault = self._attempt(command)
             if fault is None:

@@ -13,7 +13,7 @@ const ENGINE: &str = "e2e/kind/engine.sh";
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Run only checks whose name begins with one of these: compose, sources, replaces, testcontainers, deploy
+    /// Run only checks whose name begins with one of these: compose, course, sources, replaces, testcontainers, deploy
     checks: Vec<String>,
     /// Folder with the four programs and local-kubernetes. On a machine without an engine the images take these, and
     /// compile nothing
@@ -57,6 +57,9 @@ fn check(args: &Args, programs: &Path, mut checks: Command, own: Option<&Path>) 
     if is_selected("testcontainers") {
         checks.env("TESTCONTAINERS", install_testcontainers()?);
     }
+    if is_selected("course") {
+        checks.env("POWERSHELL", pinned::POWERSHELL.command()?.get_program());
+    }
     if let Some(folder) = own {
         checks.env("BUILDX", pinned::BUILDX.command()?.get_program());
         images::connect::download_jars()?;
@@ -67,8 +70,11 @@ fn check(args: &Args, programs: &Path, mut checks: Command, own: Option<&Path>) 
         }
         shell::run(&mut stand_in)?;
 
-        if is_selected("compose") {
+        if is_selected("compose") || is_selected("course") {
             shell::run(shell::command(format!("{FOLDER}/mysql-image.sh")).arg(folder))?;
+        }
+        if is_selected("course") {
+            shell::run(shell::command(format!("{FOLDER}/course-images.sh")).arg(folder))?;
         }
     }
     let path = std::env::split_paths(&shell::path_with(path)?).chain(last).collect::<Vec<_>>();

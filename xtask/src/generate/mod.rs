@@ -4,13 +4,13 @@ mod chart;
 mod cli;
 mod connectors;
 mod control;
+mod course;
 mod crds;
 mod custom_resources;
 mod dashboards;
 mod metrics;
 pub mod protocol;
 mod settings;
-mod tutorial;
 
 use std::path::PathBuf;
 
@@ -45,6 +45,7 @@ const GENERATORS: &[(&str, Generator)] = &[
     ("cli", cli::generate),
     ("connectors", connectors::generate),
     ("control", control::generate),
+    ("course", course::generate),
     ("crds", crds::generate),
     ("custom-resources", custom_resources::generate),
     ("dashboards", dashboards::generate),
@@ -53,7 +54,6 @@ const GENERATORS: &[(&str, Generator)] = &[
     ("protocol-json", protocol::generate_json),
     ("protocol-page", protocol::docs::generate),
     ("settings", settings::generate),
-    ("tutorial", tutorial::generate),
 ];
 
 /// One complaint for each stale file.

@@ -1,4 +1,4 @@
-//! The first steps of the README and the tutorial give no false finding.
+//! The first steps of the README and the course give no false finding.
 
 use crate::patient::{Patient, findings};
 use std::process::Command;
