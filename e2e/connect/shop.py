@@ -1,6 +1,8 @@
 """The way of containers/shop.yaml from a database to a table, as `klamm up` and compose.yaml both run it."""
 
+import html
 import json
+import re
 from decimal import Decimal
 
 import duckdb
@@ -27,7 +29,8 @@ def check_rows(rows, klamm, console, lake):
 
     # The bytes of an Avro record lack the names of its fields.
     page = http("GET", f"{console}/topics/shop-orders/records")[1]
-    assert all(f"&quot;product&quot;:&quot;{product}&quot;" in page for product in products), page
+    text = html.unescape(re.sub("<[^>]*>", "", page))
+    assert all(f'"product":"{product}"' in text for product in products), text
     assert "AVRO" in klamm("schemas").upper()
 
 
