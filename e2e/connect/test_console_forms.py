@@ -2,14 +2,16 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 from decimal import Decimal
 from pathlib import Path
+from urllib.parse import urlencode
 
 import pytest
 import table_readers
-from harness import Process, Worker, install, ports, program
+from harness import Process, Worker, http, install, ports, program
 from test_worker_group import java_worker
 
 ROOT = Path(__file__).parents[2]
@@ -26,17 +28,41 @@ def node_modules():
     return install.once("console", (SCRIPTS / "package-lock.json").read_text(), make) / "node_modules"
 
 
-def browse(check, folder, cluster, workers, options=(), **given):
+def start_console(folder, cluster, workers, options):
     [port] = ports(1)
     command = [program("klamm"), "console", f"--listen=127.0.0.1:{port}", f"--bootstrap={cluster.bootstrap}"]
     command += [f"--registry={cluster.registry}", "--name=shop", *(f"--connect={one.url}" for one in workers)]
     console = Process([*command, *options], folder / "console.log")
     console.start()
     console.wait_for_port(port)
+    return f"http://localhost:{port}"
 
-    given |= {"url": f"http://localhost:{port}", "workers": [one.url for one in workers], "folder": str(folder)}
+
+def browse(check, folder, cluster, workers, options=(), **given):
+    url = start_console(folder, cluster, workers, options)
+    given |= {"url": url, "workers": [one.url for one in workers], "folder": str(folder)}
     env = os.environ | {"NODE_PATH": str(node_modules())}
     subprocess.run(["node", SCRIPTS / "forms.js", check, json.dumps(given)], env=env, check=True)
+
+
+def test_a_new_version_gets_the_metadata_with_its_own_number(tmp_path, cluster):
+    versions = f"{cluster.registry}/subjects/weights/versions"
+    properties = {"owner": "ann", "confluent:version": "1"}
+    assert http("POST", versions, {"schema": '"int"', "metadata": {"properties": properties}})[0] == 200
+
+    (tmp_path / "applied.json").write_text(json.dumps({"subjects": {"weights": "weights.yaml"}}))
+    url = start_console(tmp_path, cluster, [], [f"--applied={tmp_path}/applied.json"])
+
+    def send(**fields):
+        body = urlencode({"subject": "weights", "format": "AVRO", "schema": '"long"', **fields})
+        return http("POST", f"{url}/new-schema", body.encode(), {"Accept": "text/plain"})
+
+    # The script takes only the form from the answer.
+    form = send(do="check")[1].partition("data-draft")[2]
+    assert "weights.yaml" in form
+
+    assert send(do="save", stamp=re.search(r'name="stamp" value="(\w+)"', form)[1]) == (204, "")
+    assert http("GET", f"{versions}/latest")[1]["metadata"] == {"properties": properties | {"confluent:version": "2"}}
 
 
 @pytest.mark.long

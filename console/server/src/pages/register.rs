@@ -20,6 +20,9 @@ use serde_json::json;
 
 const FORMATS: [&str; 3] = ["AVRO", "PROTOBUF", "JSON"];
 
+/// Longer reasons are folded. Those of Confluent's registry repeat the whole earlier schema.
+const OPEN_REASONS_BYTES_MAX: usize = 600;
+
 /// The levels of compatibility, with what each promises.
 pub const LEVELS: [(&str, &str); 7] = [
     ("BACKWARD", "BACKWARD: reads the version before"),
@@ -121,13 +124,12 @@ async fn review(registry: &mut Registry, subject: &str, typed: Definition) -> An
     let level = registry.level(subject).await.ok();
     let mut definition = registry.pin(subject, typed).await?;
 
-    // The form has no fields for these, and has indented the text.
-    if let Some(Registered { definition: before, .. }) = &latest {
-        definition.metadata = before.metadata.clone();
-        definition.rule_set = before.rule_set.clone();
-        if draft::is_untouched(&schemas::source(before), &definition.schema) {
-            definition.schema = before.schema.clone();
-        }
+    // The form has indented the text. It sends no metadata and no rules, because a registry then takes those of the
+    // latest version. A copy would have that version's number in `confluent:version`.
+    let before = latest.as_ref().map(|latest| &latest.definition);
+    if let Some(before) = before.filter(|old| draft::is_untouched(&schemas::source(old), &definition.schema))
+    {
+        definition.schema = before.schema.clone();
     }
 
     let verdict = if latest.is_none() {
@@ -148,14 +150,14 @@ fn verdict(review: &Review) -> Markup {
     html! {
         @match &review.verdict {
             Verdict::Accepted if review.latest.is_none() => {
-                p.notice.good { b { "Valid." } " It will be the first version of a new subject." }
+                p.notice.good { b { "Valid." } " The subject has no version to compare it with." }
             }
             Verdict::Accepted => { p.notice.good { b { "Compatible" } (level) "." } }
             Verdict::Known(version) => { p.notice.plain { b { "Not new." } " This is version " (version) "." } }
             Verdict::Incompatible(reasons) => {
                 div.notice.bad {
                     b { "Not compatible" } (level) "."
-                    details #reasons {
+                    details #reasons open[reasons.iter().map(String::len).sum::<usize>() <= OPEN_REASONS_BYTES_MAX] {
                         summary { "The registry's reasons" }
                         ul { @for reason in reasons { li { (Name(reason)) } } }
                     }
@@ -174,6 +176,8 @@ fn form(visit: &Visit, subject: &str, definition: &Definition, outcome: Markup, 
     let references = definition.references.as_deref().unwrap_or_default();
 
     let content = html! {
+        // A check replaces only the form, and the subject may have been typed into it.
+        (managed::subject(visit, subject))
         div #outcome tabindex="-1" { (outcome) }
         section.card {
             div.fields {
@@ -205,7 +209,6 @@ fn form(visit: &Visit, subject: &str, definition: &Definition, outcome: Markup, 
     };
     let body = html! {
         (ui::heading(Some((if is_new { "Schemas" } else { subject }, &back)), title, html! {}))
-        (managed::subject(visit, subject))
         (drafts::form(&visit.path, &[("stamp", stamp.unwrap_or_default())], content))
     };
     Page::new(title, body)
