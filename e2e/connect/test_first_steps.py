@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 import shop
-from harness import klamm, ports
+from harness import http, klamm, ports
 
 CONTAINERS = Path(__file__).parents[2] / "containers"
 
@@ -35,6 +35,13 @@ def test_rows_reach_topic_console_and_table_without_any_one_broker(tmp_path, mys
     try:
         own_ports = f"--registry-port {registry} --console-port {console} --connect-port {connect}"
         run(f"up --detach -f shop.yaml --bucket lake {own_ports}")
-        shop.check_without_each_broker(run, mysql.query, f"http://localhost:{console}", tmp_path / "lake")
+        pages = f"http://localhost:{console}"
+        shop.check_without_each_broker(run, mysql.query, pages, tmp_path / "lake")
+
+        # The worker forgets a connector that no file has.
+        assert "Not kept." in http("GET", f"{pages}/new-connector?class=klamm.TableSink")[1]
+        name = http("GET", f"http://localhost:{connect}/connectors")[1][0]
+        of_file = http("GET", f"{pages}/connectors/{name}")[1]
+        assert "Managed." in of_file and "Not kept." not in of_file
     finally:
         run("down")

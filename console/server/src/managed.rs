@@ -37,6 +37,8 @@ pub struct Applied {
     pub connectors: BTreeMap<String, String>,
     /// The URL of the cluster's bucket, which the form of a table suggests.
     pub bucket: Option<String>,
+    /// True if `klamm up` runs the worker itself. That one is standalone, and starts with the files' connectors alone.
+    pub has_own_worker: bool,
 }
 
 fn read<T: DeserializeOwned>(file: &Path) -> Option<T> {
@@ -99,12 +101,33 @@ pub fn subject(visit: &Visit, name: &str) -> Markup {
 
 pub fn connector(visit: &Visit, name: &str) -> Markup {
     if !has_operator(visit) {
-        return of_file(applied(visit).connectors.get(name), "connector");
+        let applied = applied(visit);
+        let file = applied.connectors.get(name);
+        return html! { (of_file(file, "connector")) @if file.is_none() { (not_kept(&applied)) } };
     }
     notice(html! {
         "Make changes in the Connector resource " code { (Name(name)) } ". The operator undoes a change here "
         "within seconds, unless the resource has the annotation " code { "klamm.dev/pause" } "."
     })
+}
+
+/// Returns what speaks against a connector that a form creates, or nothing.
+pub fn new_connector(visit: &Visit) -> Markup {
+    if !has_operator(visit) {
+        return not_kept(&applied(visit));
+    }
+    html! { p.notice.managed { "The operator deletes a connector without a resource, so this form writes one." } }
+}
+
+fn not_kept(applied: &Applied) -> Markup {
+    html! {
+        @if applied.has_own_worker {
+            p.notice.managed {
+                b { "Not kept. " } "This connector lasts until the cluster stops. To keep it, add it to the file of "
+                code { "klamm up -f" } "."
+            }
+        }
+    }
 }
 
 /// The Kafka users of User resources.

@@ -77,7 +77,7 @@ impl Deployment {
             sample::start(&self.folder).await?;
         }
         let workers = connect::apply(self).await?;
-        managed::write(self)?;
+        managed::write(self, &workers)?;
 
         let spec = &self.wanted.manifest.cluster.spec;
         let hosts = self.access.addresses.bootstrap(&self.wanted.cluster)?;

@@ -1,6 +1,6 @@
 //! Tells the console which file an object is from. The record of `klamm up` has passwords, so this has its own file.
 
-use super::deployment::Deployment;
+use super::{connect::Outcome, deployment::Deployment};
 use crate::local::{Folder, replace_secret};
 use klamm_console::Applied;
 use klamm_plan::{schema, table, topic::kafka_name};
@@ -11,12 +11,14 @@ pub fn file(folder: &Folder) -> PathBuf {
 }
 
 /// Takes in the file of this call. As for connectors, one with the Cluster replaces all earlier files.
-pub fn write(deployment: &Deployment) -> anyhow::Result<()> {
+pub fn write(deployment: &Deployment, workers: &Outcome) -> anyhow::Result<()> {
     let manifest = &deployment.wanted.manifest;
     let file = file(&deployment.folder);
     let earlier = std::fs::read(&file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
     let mut applied: Applied = earlier.unwrap_or_default();
     applied.bucket = manifest.cluster.spec.bucket.as_ref().map(|bucket| bucket.url.clone());
+    applied.has_own_worker =
+        workers.connectors.is_some() && deployment.record.options.connect.url().is_none();
 
     if deployment.wanted.is_new && manifest.text.is_some() {
         let update = |files: &mut BTreeMap<String, String>, names: Vec<String>| {

@@ -295,9 +295,7 @@ impl<'a> Editor<'a> {
         let body = html! {
             (ui::heading(Some((parent, &back)), title, html! {}))
             @if self.stored.is_some() { (managed::connector(visit, &visit.name)) }
-            @else if managed::has_operator(visit) {
-                p.notice.managed { "The operator deletes a connector without a resource, so this form writes one." }
-            }
+            @else { (managed::new_connector(visit)) }
             (drafts::form(&visit.path, &hidden, content))
         };
         Page::new(title, body)
