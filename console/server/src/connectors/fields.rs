@@ -54,12 +54,12 @@ impl Sheet<'_> {
         }
 
         let errors = self.remarks.iter().filter(|remark| remark.is_error).count();
+        let counts = [(errors, "error"), (self.remarks.len() - errors, "warning")];
+        let counts = counts.into_iter().filter(|(count, _)| *count > 0);
+        let found = Vec::from_iter(counts.map(|(count, noun)| units::counted(count, noun))).join(" and ");
         html! {
             div.notice.bad[errors > 0].warn[errors == 0] {
-                b {
-                    @if errors > 0 { "Nothing is saved: the check has found " (units::counted(errors, "error")) "." }
-                    @else { "Nothing is saved yet: the worker has a warning." }
-                }
+                b { "Nothing is saved" @if errors == 0 { " yet" } ": the check has found " (found) "." }
                 ul { @for remark in self.remarks { li {
                     a href={ "#" (id(&remark.setting)) } { (Name(&remark.setting)) }
                     ": " (ui::with_code(&clip(&remark.message, MESSAGE_BYTES_MAX)))
