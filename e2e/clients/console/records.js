@@ -248,6 +248,11 @@ const ofRecords = {
     await browser.follow('Send')
     const edited = { partition: 0, key: null, value: 'new\ntext', headers: [...headers, { key: 'try', value: '2' }] }
     assert.deepEqual(await stored(cluster, 'retried'), [edited])
+
+    // Java's partitioner gives this key the first of two partitions.
+    await edit(browser, 'failed', 'partition=1&offset=4', { Key: 'bob' })
+    await browser.follow('Send')
+    await browser.sees('The record is written', 'Offset 0 of partition 0')
   },
 
   async 'records: only the one that was seen is sent again'(browser, cluster) {

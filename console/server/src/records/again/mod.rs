@@ -70,7 +70,7 @@ pub async fn page(visit: Visit) -> Answer {
             div.part {
                 label { span { "Topic" } input name="topic" value=(visit.name.as_str()) required; }
                 label { span { "Partition" } input type="number" name="target" min="0" placeholder="automatic"; }
-                p.hint { "Without a partition, the record keeps its own in this topic. In another, the key decides." }
+                p.hint { "Without a partition, the key decides. With its own topic and key, the record keeps its own." }
             }
             @for part in PARTS { (Draft::of(part, &decoded).fields()) }
             (header_fields(&decoded.record))
@@ -129,8 +129,11 @@ pub async fn send(visit: Visit) -> Answer<Redirect> {
             str::from_utf8(&header.key).map_err(|_| Problem::invalid("A header's name is no UTF-8."))?;
         headers.push((name, header.value.as_deref()));
     }
+
+    // Another key belongs to another partition: only there it keeps its order, and compaction replaces its value.
+    let keeps_partition = target == visit.name && new.key == old.record.key;
     let record = NewRecord {
-        partition: form.number("target")?.or((target == visit.name).then_some(partition)).map(PartitionIndex),
+        partition: form.number("target")?.or(keeps_partition.then_some(partition)).map(PartitionIndex),
         timestamp: None,
         key: new.key.as_deref(),
         value: new.value.as_deref(),
