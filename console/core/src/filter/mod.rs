@@ -131,7 +131,18 @@ impl<'a> Judge<'a> {
             Condition::Any(conditions) => self.settle(conditions, true),
             Condition::All(conditions) => self.settle(conditions, false),
             Condition::Not(inner) => Ok(!self.holds(inner)?),
-            Condition::Test(field, test) => Ok(test.passes(&self.values(field, test)?)),
+            Condition::Test(field, test) => {
+                let values = self.values(field, test)?;
+                if let (Field::Content(part, _), Test::Ordered(_, literal)) = (field, test)
+                    && literal.number.is_none()
+                    && matches!(values[..], [Value::Number(_)])
+                {
+                    // "No" would hide all records from `> 1,000`, and from a date beside a field of milliseconds.
+                    let reason = "has a number where the filter has none".to_owned();
+                    return Err(Undecided { part: *part, reason });
+                }
+                Ok(test.passes(&values))
+            }
         }
     }
 

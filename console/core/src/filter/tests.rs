@@ -109,6 +109,14 @@ fn an_unreadable_field_is_no_answer() {
 }
 
 #[test]
+fn a_number_has_no_order_with_a_text() {
+    for filter in ["value.id > 1,000", "value.id < 10k", "value.id > 2026-01-01", "not value.id > 01"] {
+        let expected = Err("the value has a number where the filter has none".to_owned());
+        assert_eq!(judge(filter, Some(ORDER.as_bytes()), Reading::Raw), expected, "{filter}");
+    }
+}
+
+#[test]
 fn mistakes_are_named() {
     for (filter, expected) in [
         ("total > 1", "or timestamp at `total > 1`"),
