@@ -136,6 +136,9 @@ fn a_throttle_holds_a_move_back_and_is_removed() {
     assert!(refusal.contains("there is a throttle already, for all brokers"), "{refusal}");
     assert_eq!(column(&home.json("cluster reassignments"), "adding"), json!([[1]]));
 
+    let notes = String::from_utf8(home.run("cluster reassignments", b"").stderr).unwrap();
+    assert!(notes.contains("There is a throttle for topic t, which can slow its moves."), "{notes}");
+
     home.succeed("cluster reassignments --unthrottle", b"");
     eventually(&json!([[1]]), || home.details("replicas"));
     eventually(&json!(0), throttles);

@@ -67,7 +67,7 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
     }
     output::rows(format, &["TOPIC", "PARTITION", "NEW", "ADDING", "REMOVING", "COPIED", "TOTAL"], &rows)?;
     if arguments.cancel {
-        cluster.reassign(&targets.into_keys().map(|key| (key, None)).collect()).await?;
+        cluster.reassign(&targets.keys().map(|key| (key.clone(), None)).collect()).await?;
         output::progress(format_args!("{} cancelled", output::counted(rows.len(), "reassignment")));
     } else if arguments.watch {
         wait(cluster, &targets).await?;
@@ -82,6 +82,8 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
             "{} of throttles removed",
             output::counted(throttled.len(), "setting")
         ));
+    } else if !targets.is_empty() {
+        throttle::tell(cluster, &[targets]).await;
     }
     Ok(())
 }

@@ -117,6 +117,8 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
             "If this command ends early, the throttle stays. \
              `klamm cluster reassignments --watch --unthrottle` then removes it after the moves.",
         );
+    } else {
+        throttle::tell(cluster, &rounds).await;
     }
     for round in &rounds {
         cluster

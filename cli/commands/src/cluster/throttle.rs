@@ -2,6 +2,7 @@
 //! replicas, so that replicas which are in sync never wait for it.
 
 use super::moves::Replicas;
+use crate::output;
 use anyhow::ensure;
 use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource};
 use klamm_types::Str;
@@ -70,6 +71,20 @@ pub async fn find(cluster: &Cluster, topics: &[Str]) -> anyhow::Result<Vec<Confi
         }
     }
     Ok(found)
+}
+
+/// Tells of a throttle on the topics of these moves. It is only a note, so a refusal is no failure.
+pub async fn tell(cluster: &Cluster, rounds: &[Replicas]) {
+    let topics: BTreeSet<_> =
+        rounds.iter().flat_map(Replicas::keys).map(|(topic, _)| topic.clone()).collect();
+    let found = find(cluster, &Vec::from_iter(topics)).await.unwrap_or_default();
+
+    if let Some(topic) = found.iter().find(|resource| matches!(resource, ConfigResource::Topic(_))) {
+        output::progress(format_args!(
+            "There is a throttle for {topic}, which can slow its moves. \
+             `klamm cluster reassignments --unthrottle` removes it."
+        ));
+    }
 }
 
 pub async fn remove(cluster: &Cluster, resources: &[ConfigResource]) -> anyhow::Result<()> {
