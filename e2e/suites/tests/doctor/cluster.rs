@@ -57,6 +57,7 @@ async fn topics_are_risky_and_a_broker_is_overloaded_and_fails() {
     let mut patient = Patient::running("three", 3, "min.insync.replicas=2").await;
     let cluster = patient.cluster("test");
     create(&cluster, "good", 3, 3, &[]).await;
+    create(&cluster, "counter-words-repartition", 3, 3, &[("retention.ms", "-1")]).await;
     patient.assert_none_of(SETTINGS);
     create(&cluster, "single", 1, 1, &[]).await;
     create(&cluster, "low", 1, 3, &[("min.insync.replicas", "1")]).await;

@@ -257,7 +257,10 @@ fn unclean_election(check: &mut Check<'_>) {
 
 fn endless_retention(check: &mut Check<'_>) {
     for (name, topic, settings) in with_settings(check) {
-        if !settings.expires && !settings.compacts && !topic.is_internal {
+        // Kafka Streams deletes the records of these when it has handled them. A retention could take them before.
+        let is_purged = name.ends_with("-repartition");
+
+        if !settings.expires && !settings.compacts && !topic.is_internal && !is_purged {
             let evidence = "Neither retention by time or size nor compaction removes its records.".to_owned();
             let change =
                 "If that is not intended, set retention.ms or retention.bytes, with cleanup.policy=delete.";
