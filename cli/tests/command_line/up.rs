@@ -82,7 +82,7 @@ fn sample_data_keeps_arriving_until_down() {
     wait_for("the groups", || {
         let groups: Vec<Value> = serde_json::from_str(&home.succeed("groups -o json", b"")).unwrap();
         let members = groups.iter().filter(|group| group["state"] == "Stable").count();
-        let behind = groups.iter().filter(|group| group["lag"].as_i64() > Some(500)).count();
+        let behind = groups.iter().filter(|group| group["lag"].as_i64() > Some(50)).count();
         (groups.len(), members, behind) == (3, 2, 2)
     });
     let file = std::fs::read_to_string(home.path.join(".klamm/small/sample-data.pid")).unwrap();

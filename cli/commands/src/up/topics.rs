@@ -125,7 +125,8 @@ async fn execute(client: &mut Client, name: &Str, step: Step) -> anyhow::Result<
                 Err(ClientError::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
                 created => {
                     created?;
-                    output::progress(format_args!("topic {name} created, {partitions} partitions"));
+                    let partitions = output::counted(partitions, "partition");
+                    output::progress(format_args!("topic {name} created, {partitions}"));
                 }
             }
         }

@@ -128,7 +128,8 @@ fn changes(visit: &Visit, topic: &Topic, rights: Rights) -> Markup {
         @if rights.allow(Operation::Delete) {
             @if visit.may_change() { a.button.danger href={ (visit.path) "/empty" } { "Empty topic" } }
             (Dialog { label: "Delete topic", class: "danger", action: &delete, submit: "Delete" }.with(visit, html! {
-                p { "This deletes " b { (Name(&topic.name)) } " with all its records, for good." }
+                p { "This deletes " b { (Name(&topic.name)) } " with all its records." }
+                p.muted { "Only a backup, if the cluster keeps one, can bring them back." }
                 input type="hidden" name="id" value=(topic.id.to_string());
                 label { span { "Type its name to confirm" } input name="name" required; }
             }))

@@ -15,7 +15,8 @@ pub struct Group {
 
 pub static GROUPS: [Group; 3] = [
     Group { name: "sample-billing", topic: records::ORDERS, delay_ms: 0, has_member: true },
-    Group { name: "sample-analytics", topic: records::PAGE_VIEWS, delay_ms: 300_000, has_member: true },
+    // From a minute on, the health of a new cluster would say that this group may be stuck.
+    Group { name: "sample-analytics", topic: records::PAGE_VIEWS, delay_ms: 30_000, has_member: true },
     Group { name: "sample-archive", topic: records::ORDERS, delay_ms: 1_800_000, has_member: false },
 ];
 
