@@ -41,6 +41,7 @@ REPEAT_SECONDS = 180
 VARYING = [
     (re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d[:-]\d\d[:-]\d\d(\.\d+)?Z?"), "TIME"),
     (re.compile(r"\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b"), "UUID"),
+    (re.compile(r"\b\d+\.\d\d(?= s\b)"), "0"),
     # Kafka's ids are 16 bytes in Base64, which leaves four letters for the last place.
     (re.compile(r"(?<![\w-])(?=[\w-]*[A-Z])[\w-]{21}[AQgw](?![\w-])"), "ID"),
 ]
