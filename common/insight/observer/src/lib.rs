@@ -94,6 +94,17 @@ pub async fn observe_brokers(cluster: &Cluster) -> Result<State, ClientError> {
     );
 
     let brokers = BTreeMap::from_iter(brokers);
+    let is_silent = |voter: &&Voter| brokers.get(&voter.id).is_none_or(|one| one.unreachable.is_some());
+    let mut quorum = quorum_of(quorum);
+
+    // The answer is as old as the wait for the silent brokers. A leader that has just lost them did not know it yet.
+    if let Quorum::Led { voters, .. } = &quorum
+        && brokers.values().any(|broker| broker.unreachable.is_some())
+        && voters.iter().filter(is_silent).count() * 2 >= voters.len()
+    {
+        quorum = quorum_of(within(patience, anybody(), "DescribeQuorum", cluster.quorum()).await);
+    }
+
     let registered = registered?;
     let place = |broker: &klamm_sdk::Broker| {
         let rack = broker.rack.as_ref().map(ToString::to_string);
@@ -108,7 +119,7 @@ pub async fn observe_brokers(cluster: &Cluster) -> Result<State, ClientError> {
         fenced: places.keys().copied().filter(|id| !brokers.contains_key(id)).collect(),
         brokers,
         places,
-        quorum: quorum_of(quorum),
+        quorum,
         topics: BTreeMap::new(),
         groups: BTreeMap::new(),
         groups_missing: unobserved(),

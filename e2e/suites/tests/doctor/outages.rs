@@ -166,7 +166,10 @@ async fn long_test_of_brokers_that_freeze_and_stop() {
     views.until("Failing: Broker 2 is down. 1 partition is offline.");
 
     views.patient.nodes[2].process().unwrap().signal(Signal::STOP).unwrap();
-    views.until("Failing: The metadata quorum has no majority: start brokers 2, 3.");
+    let no_majority = "Failing: The metadata quorum has no majority: start brokers 2, 3.";
+    let first_look = views.line(&["cluster"], true);
+    assert!(first_look.starts_with(no_majority), "{first_look}");
+    views.until(no_majority);
 
     for index in [0, 2] {
         views.patient.nodes[index].stop(Signal::KILL).unwrap();
