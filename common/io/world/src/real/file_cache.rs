@@ -11,6 +11,7 @@
 use super::{
     cached_file::{CachedFile, Closing, FileSystem},
     limits::{open_files_max, syncfs_reports_errors},
+    path_key::PathKey,
 };
 use crate::OutOfFiles;
 use parking_lot::{Condvar, Mutex};
@@ -40,20 +41,21 @@ struct Table {
     /// The files that have a name, and can be opened again.
     named: HashMap<u64, Entry>,
     /// A directory is followed by its contents.
-    by_path: BTreeSet<(PathBuf, u64)>,
+    by_path: BTreeSet<(PathKey, u64)>,
     /// The named files that are open.
     open: BTreeMap<u64, Arc<CachedFile>>,
     /// The files that have lost their name, and stay open.
     unnamed: HashMap<u64, Entry>,
     /// The id at which the search for a file to close continues.
     hand: u64,
-    locked_paths: Vec<PathBuf>,
+    locked_paths: Vec<PathKey>,
     file_systems: HashMap<u64, Weak<FileSystem>>,
 }
 
 #[derive(Debug)]
 struct Entry {
     path: PathBuf,
+    key: PathKey,
     /// Device and inode.
     identity: (u64, u64),
     file: Arc<CachedFile>,
@@ -70,7 +72,7 @@ pub(super) struct Handle {
 
 struct PathLock<'a> {
     cache: &'a FileCache,
-    paths: &'a [&'a Path],
+    paths: &'a [PathKey],
 }
 
 /// Removes a path when the last handle below it is dropped.
@@ -92,16 +94,17 @@ impl FileCache {
 
     /// Opens a file for reading and writing.
     pub(super) fn open(self: &Arc<Self>, path: &Path, create: bool) -> io::Result<Handle> {
-        let paths = [path];
+        let paths = [PathKey::of(path)];
         let _lock = self.lock_paths(&paths);
         let (descriptor, identity) = self.open_descriptor(path, create)?;
         let file = Arc::new(CachedFile::new(descriptor, self.file_system(path, identity.0)));
         let mut table = self.table.lock();
         let id = table.next_id;
         table.next_id += 1;
-        let named = Entry { path: path.to_owned(), identity, file: file.clone(), removals: Vec::new() };
+        let key = paths[0].clone();
+        table.by_path.insert((key.clone(), id));
+        let named = Entry { path: path.to_owned(), key, identity, file: file.clone(), removals: Vec::new() };
         table.named.insert(id, named);
-        table.by_path.insert((path.to_owned(), id));
         table.open.insert(id, file.clone());
         Ok(Handle { cache: self.clone(), id, file })
     }
@@ -121,28 +124,31 @@ impl FileCache {
     }
 
     pub(super) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let paths = [from, to];
+        let paths = [PathKey::of(from), PathKey::of(to)];
         let _lock = self.lock_paths(&paths);
         if from == to {
             return fs::rename(from, to);
         }
-        self.unlink(to, || fs::rename(from, to))?;
+        self.unlink(&paths[1], || fs::rename(from, to))?;
         let mut table = self.table.lock();
-        for (old, id) in table.below(from) {
-            let inner = old.components().skip(from.components().count());
-            let new: PathBuf = to.components().chain(inner).collect();
+        for id in table.below(&paths[0]) {
+            let named = table.named.get_mut(&id).expect("each path belongs to a named file");
+            let inner = named.path.components().skip(from.components().count());
+            named.path = to.components().chain(inner).collect();
+
+            let new = PathKey::of(&named.path);
+            let old = std::mem::replace(&mut named.key, new.clone());
             table.by_path.remove(&(old, id));
-            table.by_path.insert((new.clone(), id));
-            table.named.get_mut(&id).expect("each path belongs to a named file").path = new;
+            table.by_path.insert((new, id));
         }
         Ok(())
     }
 
     /// Removes a file or directory with `remove`.
     pub(super) fn remove(&self, path: &Path, remove: impl Fn() -> io::Result<()>) -> io::Result<()> {
-        let paths = [path];
+        let paths = [PathKey::of(path)];
         let _lock = self.lock_paths(&paths);
-        self.unlink(path, || self.with_room(&remove))
+        self.unlink(&paths[0], || self.with_room(&remove))
     }
 
     /// Leaves `path` until its handles are dropped, if they would take more than half of the cache. A response may hold
@@ -150,12 +156,12 @@ impl FileCache {
     pub(super) fn defer_removal(self: &Arc<Self>, path: &Path) -> bool {
         let capacity = self.capacity();
         let mut table = self.table.lock();
-        let held = table.below(path);
+        let held = table.below(&PathKey::of(path));
         if held.is_empty() || table.unnamed.len() + held.len() <= capacity / 2 {
             return false;
         }
         let removal = Arc::new(DeferredRemoval { cache: Arc::downgrade(self), path: path.into() });
-        for (_, id) in held {
+        for id in held {
             let named = table.named.get_mut(&id).expect("each path belongs to a named file");
             named.removals.push(removal.clone());
         }
@@ -164,14 +170,14 @@ impl FileCache {
     }
 
     /// Runs `change`, after which the files at and below the locked `path` have no name.
-    fn unlink(&self, path: &Path, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    fn unlink(&self, path: &PathKey, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let held = self.table.lock().below(path);
         // a descriptor in use is not closed
-        let descriptors: io::Result<Vec<_>> = held.iter().map(|(_, id)| self.reopen(*id)).collect();
+        let descriptors: io::Result<Vec<_>> = held.iter().map(|id| self.reopen(*id)).collect();
         let _descriptors = descriptors?;
         change()?;
         let mut table = self.table.lock();
-        for (_, id) in held {
+        for id in held {
             if let Some(entry) = table.forget(id) {
                 table.unnamed.insert(id, entry);
             }
@@ -244,14 +250,13 @@ impl FileCache {
     }
 
     /// Waits until no other thread has locked one of the paths, or a path above or below it.
-    fn lock_paths<'a>(&'a self, paths: &'a [&'a Path]) -> PathLock<'a> {
-        let overlaps =
-            |other: &PathBuf| paths.iter().any(|one| one.starts_with(other) || other.starts_with(one));
+    fn lock_paths<'a>(&'a self, paths: &'a [PathKey]) -> PathLock<'a> {
+        let overlaps = |other: &PathKey| paths.iter().any(|one| one.contains(other) || other.contains(one));
         let mut table = self.table.lock();
         while table.locked_paths.iter().any(overlaps) {
             self.path_unlocked.wait(&mut table);
         }
-        table.locked_paths.extend(paths.iter().map(|path| path.to_path_buf()));
+        table.locked_paths.extend_from_slice(paths);
         PathLock { cache: self, paths }
     }
 }
@@ -262,14 +267,14 @@ impl Table {
     }
 
     /// The files at and below `path`.
-    fn below(&self, path: &Path) -> Vec<(PathBuf, u64)> {
-        let from = self.by_path.range((path.to_owned(), 0)..);
-        from.take_while(|(other, _)| other.starts_with(path)).cloned().collect()
+    fn below(&self, path: &PathKey) -> Vec<u64> {
+        let from = self.by_path.range((path.clone(), 0)..);
+        from.take_while(|(other, _)| path.contains(other)).map(|(_, id)| *id).collect()
     }
 
     fn forget(&mut self, id: u64) -> Option<Entry> {
         let named = self.named.remove(&id)?;
-        self.by_path.remove(&(named.path.clone(), id));
+        self.by_path.remove(&(named.key.clone(), id));
         self.open.remove(&id);
         Some(named)
     }
@@ -297,9 +302,9 @@ impl Handle {
             }
             // a file without a name has got its descriptor meanwhile
             let Some(path) = self.path() else { continue };
-            let paths = [path.as_path()];
+            let paths = [path];
             let _lock = self.cache.lock_paths(&paths);
-            if self.path().as_ref() == Some(&path)
+            if self.path().as_ref() == Some(&paths[0])
                 && let Some(descriptor) = self.cache.reopen(self.id)?
             {
                 return Ok(descriptor);
@@ -307,8 +312,8 @@ impl Handle {
         }
     }
 
-    fn path(&self) -> Option<PathBuf> {
-        self.cache.table.lock().named.get(&self.id).map(|named| named.path.clone())
+    fn path(&self) -> Option<PathKey> {
+        self.cache.table.lock().named.get(&self.id).map(|named| named.key.clone())
     }
 }
 
@@ -323,7 +328,7 @@ impl Drop for Handle {
 
 impl Drop for PathLock<'_> {
     fn drop(&mut self) {
-        self.cache.table.lock().locked_paths.retain(|path| !self.paths.contains(&path.as_path()));
+        self.cache.table.lock().locked_paths.retain(|path| !self.paths.contains(path));
         self.cache.path_unlocked.notify_all();
     }
 }

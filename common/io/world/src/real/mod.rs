@@ -6,6 +6,7 @@ mod file_cache;
 mod limits;
 mod network;
 pub mod panics;
+mod path_key;
 mod ports;
 mod runtime;
 mod unused_port;
