@@ -61,7 +61,7 @@ impl Log {
                 .map_err(|error| self.device.handle_error(&self.directory, &error))?;
         }
         self.write_snapshot()?;
-        if self.epochs_dirty {
+        if self.epochs_dirty || self.last_epoch_unwritten {
             self.write_epochs(files::Sync::Later)?;
         }
         // no error may follow, because the files are marked as clean from here on
@@ -79,6 +79,7 @@ impl Log {
         let written = files::replace(self.device.disk().as_ref(), &path, text.as_bytes(), sync);
         written.map_err(|error| self.handle_error(&error))?;
         self.epochs_dirty = false;
+        self.last_epoch_unwritten = false;
         self.epochs_unsynced = sync == files::Sync::Later;
         self.directory_dirty = true;
         Ok(())

@@ -76,7 +76,11 @@ pub struct Log {
     recovery_point: Offset,
     durable_end: Offset,
     epochs: LeaderEpochCache,
+    /// The file lacks a change that concerns records.
     epochs_dirty: bool,
+    /// The file differs in an epoch without records, at the end. The next start drops such an epoch, so it is written
+    /// only with the records that follow. An idle log then needs no write after a change of its leader.
+    last_epoch_unwritten: bool,
     /// The epochs file was replaced and not synced yet. It must be synced before its name is.
     epochs_unsynced: bool,
     producers: ProducerState,
@@ -249,11 +253,15 @@ impl Log {
         self.epochs.epoch_of(offset)
     }
 
-    /// Starts a leader epoch at the log end, because this broker is the leader. The next flush round writes the file.
-    /// Recovery reads epochs that were not flushed from the batches.
+    /// Starts a leader epoch at the log end, because this broker is the leader. The flush of its first records writes
+    /// the file. Recovery reads epochs that were not flushed from the batches.
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) {
         let before = self.before();
-        self.assign_epoch_at(epoch, self.end);
+        if self.epochs.latest().is_none_or(|latest| latest.epoch < epoch) {
+            self.last_epoch_unwritten |= self.epochs.assign(epoch, self.end);
+        } else {
+            self.assign_epoch_at(epoch, self.end);
+        }
         self.check_invariants(before, Change::Forward);
     }
 

@@ -4,7 +4,7 @@
 
 use super::{
     Change, EPOCHS_FILE, Log,
-    compact::recover_replacement,
+    compact::list_after_replacement,
     tail::{Mark, Tail},
 };
 use crate::{
@@ -95,6 +95,7 @@ impl Log {
             durable_end: start,
             epochs: LeaderEpochCache::default(),
             epochs_dirty: false,
+            last_epoch_unwritten: false,
             epochs_unsynced: false,
             producers: ProducerState::default(),
             transactions: Default::default(),
@@ -161,9 +162,8 @@ impl Log {
     /// Lists the segments, removes temporary files, and creates the first segment if there is none.
     fn load_segments(&mut self, now: Wall) -> io::Result<()> {
         let disk = self.device.disk().clone();
-        recover_replacement(disk.as_ref(), &self.directory)?;
         let mut found: BTreeMap<Offset, Lengths> = BTreeMap::new();
-        for entry in disk.list(&self.directory)? {
+        for entry in list_after_replacement(disk.as_ref(), &self.directory)? {
             if is_temporary_file(&entry.name) {
                 disk.remove_file(&self.directory.join(&entry.name))?;
                 continue;

@@ -96,7 +96,7 @@ impl Log {
         }
         // a recovery could not read these epochs from the batches any more
         let is_flushed = self.epochs.latest().is_none_or(|latest| latest.start < self.recovery_point);
-        if self.epochs_dirty || self.epochs_unsynced || !is_flushed {
+        if self.epochs_dirty || self.last_epoch_unwritten || self.epochs_unsynced || !is_flushed {
             self.write_epochs(files::Sync::Now)?;
         }
         let removal = self.remove_oldest(count, now)?;

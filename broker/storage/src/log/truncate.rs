@@ -10,7 +10,7 @@ impl Log {
     pub fn truncate_to(&mut self, offset: Offset, now: Now) -> Result<Removal, StorageError> {
         if offset >= self.end {
             // an epoch without records may still differ from the leader's log
-            self.epochs_dirty |= self.epochs.truncate_from_end(offset);
+            self.last_epoch_unwritten |= self.epochs.truncate_from_end(offset);
             return Ok(self.removal());
         }
         if offset < self.segments[0].base {

@@ -100,6 +100,23 @@ fn all_records_survive_a_shutdown_and_a_kill() {
 }
 
 #[test]
+fn a_new_leader_without_new_records_writes_nothing() {
+    let (broker, dir, mut log) = Broker::new(small_segments());
+    fill(&mut log, 10);
+    broker.flush(&mut log);
+
+    log.assign_epoch(LeaderEpoch(3));
+    log.truncate_to(log.end(), now(0)).expect("drops the epoch").run();
+    log.assign_epoch(LeaderEpoch(5));
+    assert!(log.begin_flush(FlushDepth::RecoveryPoint).expect("works").is_none());
+
+    append_in(&mut log, 5, batch(1, 1, 0)).expect("appends");
+    let (_dir, log) = broker.restart(dir, log, true);
+    assert_eq!(log.recovery_point(), Offset(21), "no recovery has read the batches");
+    assert_eq!([19, 20].map(|at| log.epoch_of(Offset(at))), [Some(LeaderEpoch(0)), Some(LeaderEpoch(5))]);
+}
+
+#[test]
 fn an_unflushed_log_is_recovered_after_a_clean_shutdown() {
     let (broker, dir, mut log) = Broker::new(small_segments());
     fill(&mut log, 100);

@@ -11,7 +11,7 @@ mod repair;
 mod target;
 
 pub use job::{Compaction, CompactionEnd, CompactionLimits, CompactionStats, CompactionStep};
-pub(super) use names::recover_replacement;
+pub(super) use names::list_after_replacement;
 pub(super) use permission::Permission;
 pub use repair::{Offer, Repair, RepairStep};
 pub use target::CompactedSegment;

@@ -13,7 +13,7 @@ use crate::{
 };
 use klamm_log::{FileKind, file_name, parse_file_name};
 use klamm_types::Offset;
-use klamm_world::Disk;
+use klamm_world::{Disk, Entry};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -55,15 +55,15 @@ pub(super) fn unfinished_paths(directory: &Path, base: Offset) -> Vec<PathBuf> {
     KINDS.iter().map(|kind| path(directory, base, *kind, CLEANED)).collect()
 }
 
-/// Completes or cancels a replacement that a crash interrupted. The caller removes the files with the suffixes `.cleaned` and
-/// `.deleted` afterwards.
-pub(in crate::log) fn recover_replacement(disk: &dyn Disk, directory: &Path) -> io::Result<()> {
-    let names: Vec<String> = disk.list(directory)?.into_iter().map(|entry| entry.name).collect();
+/// Completes or cancels a replacement that a crash interrupted, and lists the directory. The caller removes the files
+/// with the suffixes `.cleaned` and `.deleted` afterwards.
+pub(in crate::log) fn list_after_replacement(disk: &dyn Disk, directory: &Path) -> io::Result<Vec<Entry>> {
+    let entries = disk.list(directory)?;
     let with_suffix = |suffix: &'static str| {
-        names.iter().filter_map(move |name| parse_file_name(name.strip_suffix(suffix)?))
+        entries.iter().filter_map(move |entry| parse_file_name(entry.name.strip_suffix(suffix)?))
     };
     if with_suffix(SWAP).next().is_none() {
-        return Ok(());
+        return Ok(entries);
     }
     // a file that still has its first suffix means that step 2 is incomplete
     let is_complete = |base: Offset| {
@@ -93,7 +93,8 @@ pub(in crate::log) fn recover_replacement(disk: &dyn Disk, directory: &Path) -> 
             }
         }
     }
-    disk.sync_directory(directory)
+    disk.sync_directory(directory)?;
+    disk.list(directory)
 }
 
 /// Returns the offset after the last batch of a segment's file.
