@@ -98,7 +98,8 @@ pub struct Shard {
     world: World,
     me: BrokerId,
     dirs: Arc<LogDirs>,
-    partitions: BTreeMap<TopicIdPartition, Partition>,
+    /// Boxed, because the nodes of the map are half empty, and a search would touch a page for each node.
+    partitions: BTreeMap<TopicIdPartition, Box<Partition>>,
     /// The partitions whose log could not be created for lack of disk space.
     without_space: BTreeMap<TopicIdPartition, ReplicaSpec>,
     queued: Vec<TopicIdPartition>,
@@ -175,7 +176,7 @@ impl Shard {
     /// The positions from which these partitions are fetched next. `None` for those that are not fetched.
     #[must_use]
     pub fn positions(&self, ids: &[TopicIdPartition]) -> Vec<(TopicIdPartition, Option<FetchPosition>)> {
-        ids.iter().map(|id| (*id, self.partitions.get(id).and_then(Partition::position))).collect()
+        ids.iter().map(|id| (*id, self.partitions.get(id).and_then(|one| one.position()))).collect()
     }
 
     /// Applies fetch responses. Returns the next positions.

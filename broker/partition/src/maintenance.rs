@@ -113,7 +113,7 @@ impl Shard {
             }
             (removal, one.log.name().clone())
         };
-        let removals: Vec<_> = self.partitions.values_mut().map(retain).collect();
+        let removals: Vec<_> = self.partitions.values_mut().map(Box::as_mut).map(retain).collect();
         for (removal, partition) in removals {
             match removal {
                 Ok(removal) => self.unlink(removal),
@@ -136,6 +136,6 @@ impl Shard {
             bytes: one.log.size_bytes(),
             offsets: (one.log.end().0 - one.log.start().0) as u64,
         };
-        self.partitions.values().map(size).collect()
+        self.partitions.values().map(Box::as_ref).map(size).collect()
     }
 }

@@ -137,7 +137,7 @@ impl Shard {
 
     #[must_use]
     pub fn short_log(&self, id: TopicIdPartition) -> Option<ShortLog> {
-        let Partition { log, deferred, .. } = self.partitions.get(&id)?;
+        let Partition { log, deferred, .. } = self.partitions.get(&id)?.as_ref();
         Some(ShortLog {
             epoch: deferred.as_ref()?.0.epoch,
             end: log.batch_order(),
@@ -149,7 +149,7 @@ impl Shard {
     /// The partition, if its state is still that of `short`.
     pub(super) fn still_short(&mut self, id: TopicIdPartition, short: &ShortLog) -> Option<&mut Partition> {
         self.short_log(id).filter(|now| (now.epoch, now.end) == (short.epoch, short.end))?;
-        self.partitions.get_mut(&id)
+        self.partitions.get_mut(&id).map(Box::as_mut)
     }
 
     /// Appends batches of another replica to a short log. Returns false if it has not grown.

@@ -98,7 +98,7 @@ impl Shard {
     /// The partitions that this broker leads.
     #[must_use]
     pub fn led_logs(&self) -> Vec<LogView> {
-        self.partitions.values().filter(|one| one.replica.is_leader()).map(Partition::view).collect()
+        self.partitions.values().filter(|one| one.replica.is_leader()).map(|one| one.view()).collect()
     }
 
     /// The partitions with segments beyond their local retention, and the offsets of these.

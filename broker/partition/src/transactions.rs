@@ -81,7 +81,7 @@ impl Partition {
 
 impl Shard {
     fn led(&self) -> impl Iterator<Item = &Partition> {
-        self.partitions.values().filter(|one| one.replica.is_leader())
+        self.partitions.values().map(Box::as_ref).filter(|one| one.replica.is_leader())
     }
 
     /// The open transactions of the partitions that this broker leads.

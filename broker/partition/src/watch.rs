@@ -29,12 +29,15 @@ pub struct PartitionKey {
 
 impl PartitionKey {
     /// Leaves out an empty name. Its pointer dangles, and `memcmp` with AVX-512 is very slow for such a pointer, even for zero bytes.
-    fn sort_key(&self) -> (TopicId, Option<&Str>, PartitionIndex) {
-        (self.id, (!self.name.bytes().is_empty()).then_some(&self.name), self.partition)
+    #[inline]
+    fn sort_key(&self) -> (u128, Option<&Str>, PartitionIndex) {
+        let name = (!self.name.bytes().is_empty()).then_some(&self.name);
+        (u128::from_be_bytes(self.id.0.0), name, self.partition)
     }
 }
 
 impl Ord for PartitionKey {
+    #[inline]
     fn cmp(&self, other: &Self) -> cmp::Ordering {
         self.sort_key().cmp(&other.sort_key())
     }
@@ -158,9 +161,14 @@ pub enum PartitionEvent {
 pub struct Watchers(Vec<Weak<Interest>>);
 
 impl Watchers {
-    /// Adds an interest if it is not there yet. Removes those whose owners are gone.
+    /// Adds an interest if it is not there yet, and then removes those whose owners are gone.
     pub fn add(&mut self, interest: &Arc<Interest>) {
-        self.0.retain(|one| one.strong_count() > 0 && !std::ptr::eq(one.as_ptr(), Arc::as_ptr(interest)));
+        // Each read adds its interest again. The addresses tell that without a look at the other interests.
+        if self.0.iter().any(|one| std::ptr::eq(one.as_ptr(), Arc::as_ptr(interest))) {
+            return;
+        }
+
+        self.0.retain(|one| one.strong_count() > 0);
         self.0.push(Arc::downgrade(interest));
     }
 

@@ -206,7 +206,7 @@ impl Shard {
                 Ok(mut log) => {
                     self.begin_restored(&mut log, now)?;
                     let partition = Partition::new(self.me, replica.id, log, Arc::clone(&self.outbox));
-                    self.partitions.insert(replica.id, partition);
+                    self.partitions.insert(replica.id, Box::new(partition));
                 }
                 Err(error) => {
                     if error.is_temporary() {

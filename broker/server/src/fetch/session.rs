@@ -199,6 +199,17 @@ impl FetchSessions {
         self.sessions.get_mut(&session).map(Session::due)
     }
 
+    /// Leaves a partition out of the further reads of a waiting request, until it changes. The last read must have
+    /// found the client at the end, and these offsets. If they are news, the partition stays due for the response.
+    pub fn settle(&mut self, session: i32, key: &PartitionKey, offsets: ReportedOffsets) {
+        let Some(session) = self.sessions.get_mut(&session) else { return };
+        if let Some(partition) = session.partitions.get(key)
+            && partition.reported == Some(offsets)
+        {
+            session.due.remove(&partition.turn);
+        }
+    }
+
     /// Records the time of a response.
     pub fn record_response(&mut self, session: i32, now: Mono) {
         if let Some(session) = self.sessions.get_mut(&session) {

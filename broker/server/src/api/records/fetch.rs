@@ -264,8 +264,25 @@ async fn read_enough(
             return due.into_iter().zip(outcomes).collect();
         }
         // a fetch without a session reads all its partitions again
-        due = call.broker.fetches.sessions().due(session).unwrap_or(due);
+        due = due_again(call, session, &due, &outcomes).unwrap_or(due);
     }
+}
+
+/// The partitions that a session reads after a change. A step of the sweep has thousands, which need no second read.
+fn due_again(
+    call: &Call,
+    session: i32,
+    due: &[DuePartition],
+    outcomes: &[Outcome],
+) -> Option<Vec<DuePartition>> {
+    let mut sessions = call.broker.fetches.sessions();
+    for (due, outcome) in due.iter().zip(outcomes) {
+        if let (offsets, ReadOutcome::Empty) = summary_of(outcome) {
+            sessions.settle(session, &due.key, offsets);
+        }
+    }
+
+    sessions.due(session)
 }
 
 /// Returns true if a follower must get a response at once because of a new offset:
@@ -380,7 +397,12 @@ async fn read(
 }
 
 fn record_result(call: &Call, session: i32, key: &PartitionKey, outcome: &Outcome) -> bool {
-    let (offsets, kind) = match outcome {
+    let (offsets, kind) = summary_of(outcome);
+    call.broker.fetches.sessions().record_result(session, key, offsets, kind)
+}
+
+fn summary_of(outcome: &Outcome) -> (ReportedOffsets, ReadOutcome) {
+    match outcome {
         Ok(read) => {
             let kind = match read {
                 _ if read.preferred.is_some() => ReadOutcome::PreferredReplica,
@@ -393,8 +415,7 @@ fn record_result(call: &Call, session: i32, key: &PartitionKey, outcome: &Outcom
         Err(_) => {
             (ReportedOffsets { high_watermark: Offset::NONE, log_start: Offset::NONE }, ReadOutcome::Error)
         }
-    };
-    call.broker.fetches.sessions().record_result(session, key, offsets, kind)
+    }
 }
 
 /// Adds the aborted transactions to a read for a read-committed consumer. If they are unknown, the response has no records, and the consumer

@@ -128,6 +128,28 @@ fn only_changed_partitions_are_due() {
 }
 
 #[test]
+fn a_waiting_request_reads_settled_partitions_again_only_after_a_change() {
+    let mut sessions = FetchSessions::new(10);
+    let all = [(0, 9), (1, 9), (2, 9)];
+    let first = sessions.resolve(Mono(0), request(0, 0, &all, &[]), || 7).expect("new");
+    let mut changing = Watchers::default();
+    changing.add(&first.due[2].interest);
+    for (partition, _) in all {
+        sessions.record_result(7, &key(partition), REPORTED, ReadOutcome::Empty);
+    }
+
+    let waiting = sessions.resolve(Mono(1), request(7, 1, &all, &[]), || 0).expect("known");
+    assert_eq!(order(&waiting), all);
+    changing.notify(PartitionEvent::Committed);
+    sessions.settle(7, &key(0), REPORTED);
+    sessions.settle(7, &key(1), ReportedOffsets { high_watermark: Offset(10), ..REPORTED });
+    sessions.settle(7, &key(2), REPORTED);
+
+    let due = sessions.due(7).expect("known");
+    assert!(due.iter().map(|due| due.key.partition.0).eq([1, 2]), "1 has news, and 2 changed after its read");
+}
+
+#[test]
 fn a_session_keeps_the_reported_high_watermark() {
     let mut sessions = FetchSessions::new(10);
     sessions.resolve(Mono(0), request(0, 0, &[(0, 0), (1, 0)], &[]), || 7).expect("new");
