@@ -1,7 +1,7 @@
 //! The stores of `klamm.bucket.url` and `klamm.restore.url`.
 
 use crate::{OpenStore, Stores};
-use klamm_bucket::Options;
+use klamm_bucket::{OnOwnThreads, Options};
 use klamm_settings::{Key, Settings, keys};
 use klamm_types::Str;
 use std::sync::Arc;
@@ -26,6 +26,8 @@ fn opener(settings: &Settings, url: Key<Option<Str>>, folder: Key<Option<Str>>) 
             }
             options = options.with_folder(folder.as_str())?;
         }
-        klamm_bucket::open(&url, &options).map_err(|cause| format!("{setting}: {cause}"))
+
+        let store = klamm_bucket::open(&url, &options).map_err(|cause| format!("{setting}: {cause}"))?;
+        Ok(Arc::new(OnOwnThreads(store)) as _)
     }))
 }

@@ -6,11 +6,13 @@ mod cloud;
 mod errors;
 mod folder;
 mod options;
+mod own_threads;
 mod profile;
 mod signer;
 mod spacing;
 
 pub use options::Options;
+pub use own_threads::OnOwnThreads;
 pub use signer::Signer;
 
 use cloud::{Cloud, Service};
