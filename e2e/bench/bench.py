@@ -20,10 +20,12 @@ import phases
 import scale_phases
 from cluster import IDS, Cluster
 from machine import BASELINE, Broker, congestion_control, launcher
+from production_phase import production
 from tls_phase import tls
 
 BROKERS = ["Kafka", "Klamm"]
 CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS | {"many_partitions": scale_phases.many_partitions}
+CLUSTER_PHASES |= {"production": production}
 PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | coordinator_phases.ONE_BROKER | CLUSTER_PHASES
 PHASES |= {"many_connections": scale_phases.many_connections}
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
@@ -38,6 +40,7 @@ AIMS = {
     "scrubber: ack p99 beside it, relative to without": 1.1,
     "TLS: memory, 5,000 idle connections, MiB": 150,
     "1,000 partitions on three brokers: memory of the largest broker, idle, MiB": 80,
+    "production with the backup, ack p99 relative to without": 1.2,
     "fixed3s, shutdown of all brokers, s": 10,
     f"second member {coordinator_phases.SOON_S} s after the first: time to its first record, s": 0.5,
 }

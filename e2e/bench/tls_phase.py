@@ -4,6 +4,7 @@ import ssl
 import subprocess
 import time
 from contextlib import ExitStack
+from pathlib import Path
 
 from machine import wait_until_quiet
 from phases import rates, read, warm_peak, write
@@ -28,11 +29,18 @@ def tls(broker, scale):
     broker.stop()
 
 
+def write_key_store(file: Path) -> str:
+    """Writes a key and its self-signed certificate for loopback into one file. Returns its path."""
+    file.parent.mkdir(parents=True, exist_ok=True)
+    key = "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", file
+    names = "-subj", "/CN=broker", "-addext", "subjectAltName=IP:127.0.0.1"
+    subprocess.run(["openssl", "req", "-x509", *key, *names, "-out", file], check=True, capture_output=True)
+    return str(file)
+
+
 def start(broker):
     """Starts a new broker with an additional listener. Returns its port and the file with its key and certificate."""
-    port, store = broker.ports[2], f"{broker.folder}.pem"
-    key = "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", store
-    subprocess.run(["openssl", "req", "-x509", *key, "-subj", "/CN=broker", "-addext", "subjectAltName=IP:127.0.0.1", "-out", store], check=True, capture_output=True)
+    port, store = broker.ports[2], write_key_store(Path(f"{broker.folder}.pem"))
     listeners = f"PLAINTEXT://{broker.bootstrap()},SSL://127.0.0.1:{port}"
     broker.fresh(
         f"listeners={listeners},CONTROLLER://127.0.0.1:{broker.ports[1]}",

@@ -31,7 +31,7 @@ pub struct Args {
     out: PathBuf,
     /// Phases: start peak wide fixed recovery compaction tls java compressed cold scrub transactions
     /// second_member share many_connections, and with three brokers failover fixed3s fencings partitions3 transactions3
-    /// many_partitions (default: all).
+    /// production many_partitions (default: all).
     /// `registry`, `console`, `connect` and `bucket`, each alone, measure that part. `all` measures everything
     phases: Vec<String>,
 }
@@ -65,7 +65,8 @@ pub fn run(args: &Args) -> Result<()> {
     let settings = [format!("LIBRDKAFKA={}", librdkafka.display()), format!("OUT={}", lat.display())];
     shell::run(shell::command("make").arg("-s").arg("-C").arg(bench.join("lat")).args(settings))?;
     build_release(&["klamm-broker"])?;
-    let mut driver = shell::command("python3");
+    let mut driver = crate::counterparts::python()?;
+    driver.env("KLAMM_PROGRAMS", shell::target().join("release"));
     driver.arg(bench.join("bench.py")).arg("--out").arg(&args.out).args(["--runs", &args.runs.to_string()]);
     driver.args(args.quick.then_some("--quick")).args(args.table.then_some("--table"));
     driver.args(args.kills.iter().flat_map(|kills| ["--kills".to_owned(), kills.to_string()]));
