@@ -7,6 +7,7 @@ import statistics
 import subprocess
 import tempfile
 import time
+from typing import BinaryIO
 
 COLUMN = "floor"
 WRITE, SEND = "socket to page cache, CPU-s/GB", "page cache to socket, CPU-s/GB"
@@ -14,11 +15,14 @@ WRITE, SEND = "socket to page cache, CPU-s/GB", "page cache to socket, CPU-s/GB"
 PIECE_BYTES = 1 << 20
 PIECES = 1000
 ROUNDS = 3
-# Replicas, bytes of a batch and batches per second of the fixed loads. `hops.c` moves the same batches.
+# The file begins again after this many pieces. Its pages are then reused before a virtual machine returns them to its
+# host, after which their next use would cost more than the copy.
+FILE_PIECES = 50
+# Replicas, bytes of a burst, bursts per second and batches of a burst in the fixed loads. `hops.c` moves the same.
 HOPS = {
-    "batches of 20 KiB through 1 replica, CPU-s/GB": (1, 20 << 10, 1000),
-    "batches of 1.25 KiB through 1 replica, CPU-s/GB": (1, 1280, 16000),
-    "batches of 20 KiB through 3 replicas, CPU-s/GB": (3, 20 << 10, 1000),
+    "batches of 20 KiB through 1 replica, CPU-s/GB": (1, 20 << 10, 1000, 1),
+    "batches of 1.25 KiB through 1 replica, CPU-s/GB": (1, 20 << 10, 1000, 16),
+    "batches of 20 KiB through 3 replicas, CPU-s/GB": (3, 20 << 10, 1000, 1),
 }
 FIXED1S, FIXED1, FIXED3S = HOPS
 HOPS_SECONDS = 3
@@ -60,18 +64,33 @@ def round_trip(folder):
         peer = multiprocessing.Process(target=client, args=[listener.getsockname()], daemon=True)
         peer.start()
         with listener.accept()[0] as connection:
-            began = time.process_time()
-            for piece in receive(connection):
-                file.write(piece)
-            file.flush()
+            writing_s = store(connection, file)
+            size, position = PIECES * PIECE_BYTES, 0
             written = time.process_time()
-            size, position = file.tell(), 0
             while position < size:
-                position += os.sendfile(connection.fileno(), file.fileno(), position, PIECE_BYTES)
+                start = position % (FILE_PIECES * PIECE_BYTES)
+                count = min(PIECE_BYTES, size - position)
+                position += os.sendfile(connection.fileno(), file.fileno(), start, count)
             sent = time.process_time()
         peer.join()
     assert peer.exitcode == 0, "the client of the floor has failed"
-    return {WRITE: (written - began) / size * 1e9, SEND: (sent - written) / size * 1e9}
+    return {WRITE: writing_s / size * 1e9, SEND: (sent - written) / size * 1e9}
+
+
+def store(connection: socket.socket, file: BinaryIO) -> float:
+    """Appends all that arrives. Returns the CPU time without that of the truncations, which a broker has later."""
+    began = time.process_time()
+    truncating_s = 0.0
+    for piece in receive(connection):
+        if file.tell() >= FILE_PIECES * PIECE_BYTES:
+            before = time.process_time()
+            file.seek(0)
+            file.truncate()
+            truncating_s += time.process_time() - before
+        file.write(piece)
+
+    file.flush()
+    return time.process_time() - began - truncating_s
 
 
 def client(address):
