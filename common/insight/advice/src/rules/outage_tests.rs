@@ -291,6 +291,23 @@ fn a_group_without_consumers_is_named_and_is_no_fault() {
     };
     let advice = check(abandon, &format!("{HEALTHY} Group g has no consumers, and records wait for it."));
     assert_eq!(rules(&advice), ["abandoned-group"]);
+
+    let pause = |state: &mut State| {
+        abandon(state);
+        let group = state.groups.remove("g").unwrap();
+        state.groups.insert("connect-c".into(), group);
+        let connector = Connector {
+            is_table: true,
+            is_source: false,
+            commit_interval: None,
+            topics: [].into(),
+            activity: Activity::Paused,
+            error: None,
+        };
+        state.connect.connectors = [("c".into(), connector)].into();
+    };
+    let advice = check(pause, &format!("{HEALTHY} Connector c is paused, and records wait for it."));
+    assert_eq!(advice.findings[0].change, "Resume the connector c.");
 }
 
 #[test]

@@ -2,10 +2,11 @@
 
 use super::{
     Check, Rule,
+    connectors::sink_of,
     groups::{LAG_MIN, WAIT_OF_WARNING, fault, groups, names, note_doubt, watched},
 };
 use crate::{
-    Group, PartitionName, Progress,
+    Activity, Connect, Group, PartitionName, Progress,
     Severity::{Hint, Warning},
     Subject, Transaction,
     text::{argument, time},
@@ -161,15 +162,26 @@ fn abandoned_group(check: &mut Check<'_>) {
             continue;
         }
 
-        check
-            .signs
-            .remark
-            .get_or_insert_with(|| format!("Group {id} has no consumers, and records wait for it."));
+        let (cause, change) = why_empty(&check.state.connect, id);
+        check.signs.remark.get_or_insert_with(|| format!("{cause}, and records wait for it."));
+
         let evidence = format!("{lag} records wait, the oldest for at least {}.", time(wait));
-        let change = format!(
-            "Start its consumers. If it is not used any more: `klamm groups delete {}`.",
-            argument(id, "GROUP")
-        );
         check.report(Hint, Subject::Group(id.clone()), evidence, change);
     }
+}
+
+/// Returns the cause and the remedy. The group of a sink has its offsets, so nobody is told to delete it.
+fn why_empty(connect: &Connect, id: &str) -> (String, String) {
+    let Some((name, sink)) = sink_of(id).and_then(|name| connect.connectors.get_key_value(name)) else {
+        let delete = format!("klamm groups delete {}", argument(id, "GROUP"));
+        let change = format!("Start its consumers. If it is not used any more: `{delete}`.");
+        return (format!("Group {id} has no consumers"), change);
+    };
+
+    let (state, change) = match sink.activity {
+        Activity::Paused => ("is paused", "Resume"),
+        Activity::Stopped => ("is stopped", "Resume"),
+        _ => ("does not read", "Look at the tasks of"),
+    };
+    (format!("Connector {name} {state}"), format!("{change} the connector {name}."))
 }
