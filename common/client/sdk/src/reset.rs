@@ -221,14 +221,24 @@ impl Cluster {
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let what = || format!("delete offsets of group {group}");
-            let (coordinator, group_id) = (self.reach_coordinator(group).await?, group.clone());
             let partitions = partitions
                 .iter()
                 .map(|key| (&key.0, OffsetDeleteRequestPartition { partition_index: key.1.0 }));
             let topics =
                 by_topic(partitions, |name, partitions| OffsetDeleteRequestTopic { name, partitions });
-            let response = self.ask_broker(coordinator, &OffsetDeleteRequest { group_id, topics }).await?;
-            check_error_code(response.error_code, None, what)?;
+            let request = OffsetDeleteRequest { group_id: group.clone(), topics };
+
+            // A coordinator that has just moved refuses the whole request, so that it may be repeated.
+            let deadline = self.deadline();
+            let response = loop {
+                let response = self.ask_broker(self.reach_coordinator(group).await?, &request).await?;
+                match check_error_code(response.error_code, None, what) {
+                    Ok(()) => break response,
+                    Err(error) if self.wait_for_retry(deadline, &error).await => {}
+                    Err(error) => return Err(error),
+                }
+            };
+
             let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
             results.try_for_each(|one| check_error_code(one.error_code, None, what))
         })
