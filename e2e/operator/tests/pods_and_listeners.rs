@@ -101,7 +101,10 @@ async fn check_authorities(space: &Space, servers: &Company, clients: &Company) 
     let carrier =
         client().with("ssl.certificate.pem", &certificate.pem()).with("ssl.key.pem", &key.serialize_pem());
     ensure!(carrier.consume("deliveries").await? == records(0..3));
-    ensure!(carrier.produce("deliveries", &records(0..1)).await.is_err(), "the carrier may only read");
+
+    // The topic shows whether the write was refused. The exit code of kcat does not always.
+    let written = carrier.produce("deliveries", &records(0..1)).await;
+    ensure!(carrier.consume("deliveries").await? == records(0..3), "the carrier may only read: {written:?}");
     Ok(())
 }
 
