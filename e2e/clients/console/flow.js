@@ -119,8 +119,11 @@ const ofFlow = {
       await browser.sees(/ views Focus on topic views [1-9][\d.]* \/s/, `group ${SHOWN}`, 'No consumers')
       await browser.sees('table lake', 'No progress Reads orders', 'Writes customers, orders')
       await eventually(async () => assert((await browser.page.locator('path.pooled').count()) > 0))
-      assert.deepEqual((await names(browser, 'Topics')).slice(0, 2), ['orders', 'views'])
-      assert.deepEqual((await names(browser, 'Producers')).slice(0, 2), ['database', SHOWN])
+      // Rates below ten rank alike, and the first measurement may cover only the beginning of the load.
+      await eventually(async () => {
+        assert.deepEqual((await names(browser, 'Topics')).slice(0, 2), ['orders', 'views'])
+        assert.deepEqual((await names(browser, 'Producers')).slice(0, 2), ['database', SHOWN])
+      })
       assert.equal(await browser.page.locator('main :is(img, script)').count(), 0)
       await browser.inspect('flow')
 
