@@ -188,7 +188,8 @@ impl Outcome {
     /// Adds the counts of a summary line: cargo's `test result: ok. 3 passed; 0 failed; 1 ignored; …` or `3 passed, 0 failed, 1 skipped`.
     fn add_line(&mut self, line: &str) {
         self.in_failures = !line.starts_with("test result: ") && (self.in_failures || line == "failures:");
-        if self.in_failures && self.messages.len() < MESSAGES_MAX {
+        let names_failure = FAILURE_PREFIXES.iter().any(|prefix| line.starts_with(prefix));
+        if (self.in_failures || names_failure) && self.messages.len() < MESSAGES_MAX {
             self.messages.push(line.to_owned());
         }
         let cargos = line.strip_prefix("test result: ").and_then(|rest| rest.split_once(". "));
@@ -215,6 +216,8 @@ impl Display for Outcome {
 
 /// Maximum number of lines of failed tests that are repeated for a part.
 const MESSAGES_MAX: usize = 100;
+/// The suite of clients and pytest name their failed tests in lines that begin so.
+const FAILURE_PREFIXES: [&str; 3] = ["  failed: ", "FAILED ", "ERROR "];
 /// Number of lines that are repeated of a command that fails without naming a test.
 const LAST_LINES: usize = 30;
 
@@ -433,5 +436,16 @@ mod tests {
         outcome.add_line("test result: FAILED. 3 passed; 1 failed; 0 ignored; 0 measured; 0 filtered out");
         outcome.add_line("more");
         assert_eq!(outcome.messages, ["failures:", "---- a stdout ----", "too late"]);
+    }
+
+    #[test]
+    fn failed_tests_of_other_suites_are_named() {
+        let mut outcome = Outcome::default();
+        let named = ["  failed: console: the flow has rates", "FAILED connect/test_jdbc.py::test_kill"];
+
+        for line in ["ok - the broker failed: as it should", named[0], named[1], "1 passed, 2 failed"] {
+            outcome.add_line(line);
+        }
+        assert_eq!(outcome.messages, named);
     }
 }
