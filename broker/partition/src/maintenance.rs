@@ -2,7 +2,7 @@
 
 use super::{Shard, watch::PartitionEvent};
 use klamm_replication::{Durability, Event};
-use klamm_storage::{Checkpoint, FlushDepth, FlushWork, Flushed, Log};
+use klamm_storage::{Checkpoint, FlushDepth, FlushWork, Flushed, Log, SmallLog};
 use klamm_types::{Offset, TopicIdPartition, TopicPartition};
 use std::path::PathBuf;
 
@@ -78,6 +78,12 @@ impl Shard {
     pub fn is_flushed(&self, path: &std::path::Path) -> bool {
         let mut logs = self.partitions.values().map(|one| &one.log).filter(|log| log.device().path() == path);
         self.without_space.is_empty() && logs.all(|log| log.recovery_point() == log.end())
+    }
+
+    /// The small logs in the directory at `path`, after the last flush.
+    pub fn small_logs(&mut self, path: &std::path::Path) -> Vec<(TopicIdPartition, SmallLog)> {
+        let logs = self.partitions.iter_mut().filter(|(_, one)| one.log.device().path() == path);
+        logs.filter_map(|(id, one)| Some((*id, one.log.small_log()?))).collect()
     }
 
     /// Applies the results of flushes.

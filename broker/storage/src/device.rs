@@ -6,9 +6,12 @@ use crate::{
     error::is_no_space,
     write_back::{DirtyRange, WriteBackQueue},
 };
+use klamm_log::SmallLog;
+use klamm_types::TopicIdPartition;
 use klamm_world::{Disk, File, OutOfFiles};
 use parking_lot::Mutex;
 use std::{
+    collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
     sync::{
@@ -32,6 +35,8 @@ pub struct Device {
     low: AtomicBool,
     unflushed_bytes: AtomicU64,
     pub(crate) checkpoints: Checkpoints,
+    /// The entries of the last stop whose logs are not open yet.
+    pub(crate) small_logs: Mutex<BTreeMap<TopicIdPartition, SmallLog>>,
     pub(crate) write_back: WriteBackQueue,
 }
 
@@ -61,6 +66,7 @@ impl Device {
         path: PathBuf,
         lock: Arc<dyn File>,
         checkpoints: Checkpoints,
+        small_logs: BTreeMap<TopicIdPartition, SmallLog>,
     ) -> Self {
         Self {
             disk,
@@ -70,6 +76,7 @@ impl Device {
             low: AtomicBool::new(false),
             unflushed_bytes: AtomicU64::new(0),
             checkpoints,
+            small_logs: Mutex::new(small_logs),
             write_back: WriteBackQueue::default(),
         }
     }

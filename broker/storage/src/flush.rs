@@ -29,6 +29,8 @@ pub enum FlushDepth {
     Log,
     /// Includes indexes, epochs and producer state, and moves the recovery point too.
     RecoveryPoint,
+    /// As `RecoveryPoint`, but a small log writes no other file. [`Device::write_small_logs`] must follow.
+    Stop,
 }
 
 /// Identifies a log between two truncations. Values of different logs always differ, because a partition may be moved
@@ -52,6 +54,8 @@ pub struct FlushWork {
     generation: Generation,
     pub(crate) bytes: u64,
     pub(crate) files: Vec<Arc<dyn File>>,
+    /// Opened only if it needs a sync of its own. A round with many files does without.
+    pub(crate) closed_file: Option<PathBuf>,
     pub(crate) directories: Vec<PathBuf>,
 }
 
@@ -87,7 +91,17 @@ impl FlushWork {
         up_to: Offset,
         generation: Generation,
     ) -> Self {
-        Self { name, device, depth, up_to, generation, bytes: 0, files: Vec::new(), directories: Vec::new() }
+        Self {
+            name,
+            device,
+            depth,
+            up_to,
+            generation,
+            bytes: 0,
+            files: Vec::new(),
+            closed_file: None,
+            directories: Vec::new(),
+        }
     }
 
     #[must_use]
@@ -100,6 +114,9 @@ impl FlushWork {
     pub fn run(self) -> Flushed {
         for file in &self.files {
             sync_file(&self.device, file.as_ref());
+        }
+        if let Some(path) = &self.closed_file {
+            sync_closed_file(&self.device, path);
         }
         for directory in &self.directories {
             sync_directory(&self.device, directory);
@@ -125,6 +142,13 @@ fn sync_file(device: &Device, file: &dyn File) {
     }
 }
 
+/// Ignores a file that cannot be opened: the log was deleted or renamed, or the next start writes the file again.
+fn sync_closed_file(device: &Device, path: &Path) {
+    if let Ok(file) = device.disk().open(path) {
+        sync_file(device, file.as_ref());
+    }
+}
+
 /// Ignores a missing directory: the log was deleted or renamed after the round began.
 fn sync_directory(device: &Device, directory: &Path) {
     if device.failure().is_none()
@@ -139,7 +163,7 @@ fn sync_directory(device: &Device, directory: &Path) {
 /// device.
 pub async fn flush_round(world: &World, work: Vec<FlushWork>) -> Vec<Flushed> {
     let Some(device) = work.first().map(|first| first.device.clone()) else { return Vec::new() };
-    let count: usize = work.iter().map(|work| work.files.len()).sum();
+    let count: usize = work.iter().map(|work| work.files.len() + work.closed_file.iter().len()).sum();
     let all = device.clone();
     if count > SINGLE_SYNCS_MAX && world.blocking(move || all.sync_all()).await {
         return work.into_iter().map(FlushWork::finish).collect();
@@ -147,6 +171,8 @@ pub async fn flush_round(world: &World, work: Vec<FlushWork>) -> Vec<Flushed> {
     let files = work.iter().flat_map(|work| work.files.iter().cloned()).collect();
     sync_in_parallel(world, &device, files, |device, file: &Arc<dyn File>| sync_file(device, file.as_ref()))
         .await;
+    let closed = work.iter().filter_map(|work| work.closed_file.clone()).collect();
+    sync_in_parallel(world, &device, closed, |device, path: &PathBuf| sync_closed_file(device, path)).await;
     let directories: BTreeSet<PathBuf> =
         work.iter().flat_map(|work| work.directories.iter().cloned()).collect();
     let directories = directories.into_iter().collect();

@@ -29,7 +29,7 @@ pub use error::{AppendError, ReadError, StorageError, is_no_space};
 pub use files::{Sync, read as read_file, read_slice, replace as replace_file};
 pub use flush::{FlushDepth, FlushWork, Flushed, flush_round, pick_for_round};
 pub use klamm_log::{
-    CleanupPolicy, DirtyPart, EpochEnd, EpochEntry, LogConfig, MetaProperties, RemovalLimit,
+    CleanupPolicy, DirtyPart, EpochEnd, EpochEntry, LogConfig, MetaProperties, RemovalLimit, SmallLog,
 };
 pub use log::{
     AbortedRebuild, CompactedSegment, Compaction, CompactionEnd, CompactionLimits, CompactionStats,

@@ -4,7 +4,7 @@ use crate::{
     Checkpoint, Device, Log, LogConfig, Removal, StorageError,
     checkpoints::Checkpoints,
     files,
-    log::{METADATA_FILE, OpenParameters},
+    log::{METADATA_FILE, OpenParameters, read_small_logs},
 };
 use klamm_log::{
     FileKind, MetaProperties, deleted_directory_name, find_spare_copy, format_partition_metadata,
@@ -124,6 +124,7 @@ impl LogDir {
         }
         let clean = consume_clean_marker(disk.as_ref(), path).map_err(io)?;
         let checkpoints = Checkpoints::read(disk.as_ref(), path).map_err(io)?;
+        let small_logs = read_small_logs(disk.as_ref(), path).map_err(io)?;
         let (mut partitions, mut deleted) = (Vec::new(), Vec::new());
         for entry in disk.list(path).map_err(io)?.into_iter().filter(|entry| entry.directory) {
             if is_deleted_directory(&entry.name) {
@@ -133,7 +134,7 @@ impl LogDir {
             }
         }
         Ok(Self {
-            device: Arc::new(Device::new(disk, path.to_owned(), lock, checkpoints)),
+            device: Arc::new(Device::new(disk, path.to_owned(), lock, checkpoints, small_logs)),
             meta,
             clean,
             partitions,

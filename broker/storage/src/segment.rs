@@ -203,6 +203,13 @@ impl Segment {
         self.write_indexes(place, true)
     }
 
+    /// Like [`Segment::settle_indexes`] for a segment without index files, and without a write. Returns the last entry
+    /// of the time index.
+    pub(crate) fn settle_buffered_time(&mut self) -> Option<TimeEntry> {
+        self.push_time();
+        self.times.last_known()
+    }
+
     /// Writes the buffered index entries: `all` of them, or only if there are enough.
     pub(crate) fn write_indexes(&mut self, place: Place<'_>, all: bool) -> io::Result<()> {
         if all || self.index.wants_write() || self.times.wants_write() {

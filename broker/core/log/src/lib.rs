@@ -16,6 +16,7 @@ mod producer_snapshot;
 mod retention;
 mod roll;
 mod sequence_refusals;
+mod small_logs;
 mod spare_copy;
 mod tiering;
 mod transaction;
@@ -39,6 +40,7 @@ pub use producer_snapshot::{BadSnapshot, Snapshot, decode_snapshot, encode_snaps
 pub use retention::{SegmentFacts, segments_to_delete};
 pub use roll::{RollFacts, RollReason, should_roll};
 pub use sequence_refusals::SequenceRefusals;
+pub use small_logs::{BadSmallLogs, SMALL_LOGS_FILE, SmallLog, decode_small_logs, encode_small_logs};
 pub use spare_copy::{find_spare_copy, format_spare_copy};
 pub use tiering::{RestoredLog, Tiering};
 pub use transaction::{

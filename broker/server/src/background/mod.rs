@@ -170,7 +170,8 @@ async fn flush_beyond_target(broker: Arc<Broker>) {
         let bytes: Vec<u64> = logs.iter().map(|(_, _, bytes)| *bytes).collect();
         let picked: Vec<_> =
             pick_for_round(&bytes, unflushed_target(&broker)).into_iter().map(|at| logs[at]).collect();
-        flush(&broker, picked.into_iter().map(|(shard, id, _)| (shard, id)).collect()).await;
+        let picked = picked.into_iter().map(|(shard, id, _)| (shard, id)).collect();
+        flush(&broker, picked, FlushDepth::RecoveryPoint).await;
         checkpoint_device(&broker, &device, Checkpoint::RecoveryPoints).await;
     }
 }
@@ -181,7 +182,7 @@ pub(crate) async fn flush_log(broker: &Arc<Broker>, shard: usize, id: TopicIdPar
     let (shared, (done, has_ended)) = (Arc::clone(broker), tokio::sync::oneshot::channel());
     let task = async move {
         let _round = shared.shards.flush_rounds.read().await;
-        flush(&shared, vec![(shard, id)]).await;
+        flush(&shared, vec![(shard, id)], FlushDepth::RecoveryPoint).await;
         let _ = done.send(());
     };
     broker.node.world.spawn.spawn("flush of a log", Box::pin(task));
@@ -189,7 +190,7 @@ pub(crate) async fn flush_log(broker: &Arc<Broker>, shard: usize, id: TopicIdPar
 }
 
 /// Flushes logs to their ends, and moves their recovery points there.
-async fn flush(broker: &Broker, logs: Vec<(usize, TopicIdPartition)>) {
+async fn flush(broker: &Broker, logs: Vec<(usize, TopicIdPartition)>, depth: FlushDepth) {
     let mut by_shard: BTreeMap<usize, Vec<TopicIdPartition>> = BTreeMap::new();
     for (shard, id) in logs {
         by_shard.entry(shard).or_default().push(id);
@@ -197,7 +198,7 @@ async fn flush(broker: &Broker, logs: Vec<(usize, TopicIdPartition)>) {
     let mut work = Vec::new();
     for (index, ids) in by_shard {
         let shard = broker.shards.get(index);
-        let started = shard.ask(move |shard| shard.begin_flush(&ids, FlushDepth::RecoveryPoint)).await;
+        let started = shard.ask(move |shard| shard.begin_flush(&ids, depth)).await;
         work.extend(started.unwrap_or_default().into_iter().map(|(id, flush)| (index, id, flush)));
     }
     run_round(broker, work).await;
@@ -277,7 +278,7 @@ pub async fn shut_down(broker: &Broker) -> bool {
             let partitions = shard.ask(move |shard| shard.partitions_in(&path)).await.unwrap_or_default();
             logs.extend(partitions.into_iter().map(|id| (index, id)));
         }
-        flush(broker, logs).await;
+        flush(broker, logs, FlushDepth::Stop).await;
         if let Err(error) = mark_clean(broker, &device).await {
             tracing::error!(directory = %device.path().display(), %error, "the shutdown is not clean");
             clean = false;
@@ -299,11 +300,21 @@ async fn mark_clean(broker: &Broker, device: &Arc<Device>) -> Result<(), Storage
     if flushed.contains(&false) && !Mutant::StopDuringFlush.active() {
         return Err(StorageError::NoSpace { path: device.path().to_owned() });
     }
+    write_small_logs(broker, device).await?;
     for which in [Checkpoint::RecoveryPoints, Checkpoint::LogStarts, Checkpoint::HighWatermarks] {
         write_checkpoint(broker, device, which).await?;
     }
     let (device, epoch) = (Arc::clone(device), broker.session.epoch());
     broker.node.world.blocking(move || device.mark_clean_shutdown(epoch)).await
+}
+
+async fn write_small_logs(broker: &Broker, device: &Arc<Device>) -> Result<(), StorageError> {
+    let path = device.path().to_owned();
+    let logs = broker.shards.ask_all(move |shard| shard.small_logs(&path)).await;
+    let logs: Vec<_> = logs.into_iter().flatten().collect();
+
+    let device = Arc::clone(device);
+    broker.node.world.blocking(move || device.write_small_logs(&logs)).await
 }
 
 fn devices(broker: &Broker) -> Vec<Arc<Device>> {

@@ -127,6 +127,7 @@ impl Log {
         let before = self.before();
         let (place, end) = (place!(self), self.end);
         let active = self.segments.last_mut().expect("a log has at least one segment");
+        self.has_side_files = true;
         let next = active.finish(place).and_then(|()| Segment::create(place, end, now.wall));
         let next = next.map_err(|error| self.handle_error(&error))?;
         self.segments.push(next);

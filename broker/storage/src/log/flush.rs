@@ -15,18 +15,25 @@ impl Log {
         }
         let done = match depth {
             FlushDepth::Log => self.durable_end,
-            FlushDepth::RecoveryPoint => self.recovery_point,
+            FlushDepth::RecoveryPoint | FlushDepth::Stop => self.recovery_point,
+        };
+        let writes_side_files = match depth {
+            FlushDepth::Log => false,
+            FlushDepth::RecoveryPoint => true,
+            FlushDepth::Stop => !self.is_small(),
         };
         // an empty log gets its epoch again with the next record
-        let epochs_matter = self.epochs_dirty && self.start < self.end && depth == FlushDepth::RecoveryPoint;
+        let epochs_matter = self.epochs_dirty && self.start < self.end && writes_side_files;
         let cut = self.segments.iter().any(Segment::is_dirty); // truncated, without new records
         if done == self.end && !epochs_matter && !cut {
             return Ok(None);
         }
         let mut work =
             FlushWork::new(self.name.clone(), self.device.clone(), depth, self.end, self.generation.clone());
-        if depth == FlushDepth::RecoveryPoint {
+        if writes_side_files {
             self.write_buffered(&mut work)?;
+        }
+        if depth != FlushDepth::Log {
             work.bytes = self.unflushed_bytes;
         }
         if self.epochs_unsynced {
@@ -38,9 +45,7 @@ impl Log {
             work.files.extend(segment.take_dirty());
         }
         if std::mem::take(&mut self.new) {
-            if let Ok(file) = self.device.disk().open(&self.directory.join(METADATA_FILE)) {
-                work.files.push(file);
-            }
+            work.closed_file = Some(self.directory.join(METADATA_FILE));
             work.directories.push(self.device.path().to_owned());
         }
         if std::mem::take(&mut self.directory_dirty) {
@@ -76,6 +81,7 @@ impl Log {
     pub(super) fn write_epochs(&mut self, sync: files::Sync) -> Result<(), StorageError> {
         let path = self.directory.join(EPOCHS_FILE);
         let text = self.epochs.format();
+        self.has_side_files = true;
         let written = files::replace(self.device.disk().as_ref(), &path, text.as_bytes(), sync);
         written.map_err(|error| self.handle_error(&error))?;
         self.epochs_dirty = false;
@@ -99,7 +105,7 @@ impl Log {
         let before = self.before();
         self.durable_end = self.durable_end.max(flushed.up_to);
         let mut moved = false;
-        if flushed.depth == FlushDepth::RecoveryPoint {
+        if flushed.depth != FlushDepth::Log {
             self.unflushed_bytes -= flushed.bytes;
             self.device.sub_unflushed(flushed.bytes);
             moved = flushed.up_to > self.recovery_point;

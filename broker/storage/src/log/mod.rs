@@ -18,6 +18,7 @@ mod relocate;
 mod retain;
 mod scrub;
 mod set_aside;
+mod small;
 mod tail;
 mod tiered;
 mod timestamps;
@@ -35,6 +36,7 @@ pub(crate) use open::OpenParameters;
 pub use read::{FirstBatch, Limit, LogReadInfo};
 pub use relocate::Relocation;
 pub use scrub::Scrub;
+pub(crate) use small::read_small_logs;
 pub use timestamps::TimestampOffset;
 
 use crate::{Device, StorageError, files, flush::Generation, index_file::Place, segment::Segment};
@@ -97,6 +99,8 @@ pub struct Log {
     directory_dirty: bool,
     /// The directory is new. Its name and `partition.metadata` are not synced yet.
     new: bool,
+    /// The directory has, or may have, other files than one segment and `partition.metadata`.
+    has_side_files: bool,
     /// Changes with each truncation. A flush that began earlier does not apply to the log after it.
     generation: Generation,
     unflushed_bytes: u64,

@@ -17,15 +17,15 @@ use crate::{
     segment::{Segment, cut_durably},
 };
 use klamm_log::{
-    AbortedSeal, BadCheckpoint, FileKind, LeaderEpochCache, LogConfig, Marker, ProducerState, TimeEntry,
-    is_snapshot_of_kafka, is_temporary_file, parse_file_name,
+    AbortedSeal, BadCheckpoint, FileKind, LeaderEpochCache, LogConfig, Marker, ProducerState, SmallLog,
+    TimeEntry, is_snapshot_of_kafka, is_temporary_file, parse_file_name,
 };
 use klamm_records::{BatchHeader, NO_TIMESTAMP};
 use klamm_types::{LeaderEpoch, Now, Offset, TopicId, TopicPartition, Wall};
 use klamm_world::Mutant;
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
-/// Parameters for parameters or creating a log.
+/// Parameters for opening or creating a log.
 pub(crate) struct OpenParameters {
     pub(crate) device: Arc<Device>,
     pub(crate) directory: PathBuf,
@@ -106,6 +106,7 @@ impl Log {
             torn: false,
             directory_dirty: false,
             new: false,
+            has_side_files: false,
             generation: Generation::default(),
             unflushed_bytes: 0,
             flushing: None,
@@ -121,7 +122,14 @@ impl Log {
         // not up to the log start: records that were deleted before they were flushed may be corrupt, and producer
         // state needs them
         self.recovery_point = self.recovery_point.max(first);
-        let epochs_known = self.load_epochs()?;
+        let small = self.take_small_log();
+        let epochs_known = match &small {
+            Some(small) => {
+                self.load_small_log(small);
+                true
+            }
+            None => self.load_epochs()?,
+        };
         let tail = match clean_up_to {
             Some(flushed) => self.clean_end()?.filter(|end| *end <= flushed),
             None => None,
@@ -130,17 +138,17 @@ impl Log {
             Some(end) => {
                 self.end = end;
                 self.recovery_point = end;
-                self.load_producers(end)?;
+                self.load_producers(end, small.as_ref())?;
                 // a shutdown does not flush an empty log, so that its file names may not be durable
                 self.new = end == self.start;
                 self.directory_dirty |= self.new;
             }
             None => {
-                self.recover()?;
+                self.recover(small.as_ref())?;
                 // file names and epochs that were written before the crash may not be durable
                 self.new = true;
                 self.directory_dirty = true;
-                self.epochs_dirty = true;
+                self.epochs_dirty |= self.end != self.recovery_point;
             }
         }
         if self.start > self.end {
@@ -168,7 +176,9 @@ impl Log {
                 disk.remove_file(&self.directory.join(&entry.name))?;
                 continue;
             }
+            self.has_side_files |= entry.name == EPOCHS_FILE;
             let Some((base, kind)) = parse_file_name(&entry.name) else { continue };
+            self.has_side_files |= kind != FileKind::Log;
             match kind {
                 FileKind::Log => found.entry(base).or_default().log = Some((entry.length, entry.modified)),
                 FileKind::Index => found.entry(base).or_default().index = Some(entry.length),
@@ -190,6 +200,14 @@ impl Log {
             self.directory_dirty = true;
         }
         Ok(())
+    }
+
+    fn load_small_log(&mut self, small: &SmallLog) {
+        self.epochs = small.epochs.clone();
+        self.epochs_dirty = true; // the first flush before the next stop writes the log's own file
+        if let Some(largest) = small.largest {
+            self.active().times.push(largest);
+        }
     }
 
     /// Loads the leader epochs. Returns false if they must be rebuilt.
@@ -240,7 +258,7 @@ impl Log {
         Ok(Some(end))
     }
 
-    fn recover(&mut self) -> io::Result<()> {
+    fn recover(&mut self, small: Option<&SmallLog>) -> io::Result<()> {
         let place = super::place!(self);
         // an index may end in zeros after a power loss; Apache Kafka also leaves them in the index of an active
         // segment
@@ -251,14 +269,14 @@ impl Log {
             }
         }
         let from = self.recovery_point;
-        self.epochs.truncate_from_end(from);
+        self.epochs_dirty |= self.epochs.truncate_from_end(from);
         let mut first = self.segment_of(from);
         if first > 0 && self.segments[first].base == from {
             first -= 1; // bytes of a failed write after its end may have been removed, but not durably
         }
         self.end = self.segments[first].base;
         let gaps_end = self.end_of_gaps(from)?;
-        self.load_producers(from)?;
+        self.load_producers(from, small)?;
         let total: u64 = self.segments.iter().map(|segment| segment.size).sum();
         let mut at = first;
         while at < self.segments.len() {
@@ -280,7 +298,7 @@ impl Log {
         }
         if self.end < from && !Mutant::KeepTruncatedProducers.active() {
             // the disk has lost synced records, and the loaded state includes them
-            self.load_producers(self.end)?;
+            self.load_producers(self.end, small)?;
         }
         let lost: Vec<Segment> = self.segments.drain(at..).collect();
         if !lost.is_empty() {

@@ -6,8 +6,8 @@ use crate::{
     scan::{FAR_BYTES, Scan, Step},
 };
 use klamm_log::{
-    AbortedIndexState, FileKind, Marker, OpenTransaction, ProducerEntry, ProducerState, decode_snapshot,
-    encode_snapshot, file_name,
+    AbortedIndexState, FileKind, Marker, OpenTransaction, ProducerEntry, ProducerState, SmallLog,
+    decode_snapshot, encode_snapshot, file_name,
 };
 use klamm_records::crc_of;
 use klamm_types::{Mutant, Now, Offset, ProducerId};
@@ -63,6 +63,7 @@ impl Log {
         }
         let path = self.directory.join(file_name(self.end, FileKind::Snapshot));
         let bytes = encode_snapshot(&self.producers, &self.aborted_state());
+        self.has_side_files = true;
         match files::replace(self.device.disk().as_ref(), &path, &bytes, files::Sync::Later) {
             Ok(()) if self.snapshots.last() == Some(&self.end) => {}
             Ok(()) => self.snapshots.push(self.end),
@@ -95,12 +96,20 @@ impl Log {
     }
 
     /// Restores the producer state below `until` from the latest valid snapshot and the batches after it. Removes
-    /// snapshots after `until`, because they belong to records that the log no longer has.
-    pub(super) fn load_producers(&mut self, until: Offset) -> io::Result<()> {
+    /// snapshots after `until`, because they belong to records that the log no longer has. A small log has its
+    /// snapshot in `small`.
+    pub(super) fn load_producers(&mut self, until: Offset, small: Option<&SmallLog>) -> io::Result<()> {
         self.remove_snapshots(|offset| offset > until);
         let mut from = self.segments[0].base; // records before the log start count too
         self.producers = ProducerState::default();
         let mut aborted = Some(AbortedIndexState::default());
+        if let Some(small) = small.filter(|small| small.end <= until)
+            && let Ok(snapshot) = decode_snapshot(&small.producers)
+        {
+            self.producers = snapshot.producers;
+            aborted = snapshot.aborted;
+            from = small.end;
+        }
         while let Some(offset) = self.snapshots.last().copied() {
             let path = self.directory.join(file_name(offset, FileKind::Snapshot));
             match files::read(self.device.disk().as_ref(), &path)?.as_deref().map(decode_snapshot) {

@@ -38,7 +38,7 @@ impl Log {
         self.torn = false;
         self.cut_end(offset);
         self.epochs_dirty |= self.epochs.truncate_from_end(offset);
-        self.load_producers(offset).map_err(|error| self.handle_error(&error))?;
+        self.load_producers(offset, None).map_err(|error| self.handle_error(&error))?;
         self.check_invariants(before, Change::Truncation);
         Ok(removal)
     }
@@ -109,6 +109,7 @@ impl Log {
         self.high_watermark = self.mark(self.high_watermark.offset.min(offset));
         self.generation = Generation::default();
         self.directory_dirty = true;
+        self.has_side_files = true; // an index may have lost all its entries
         self.device.sub_unflushed(self.unflushed_bytes);
         self.unflushed_bytes = 0;
     }

@@ -10,4 +10,5 @@ mod model;
 mod page_cache;
 mod power;
 mod recovery;
+mod small_logs;
 mod transactions;

@@ -51,10 +51,11 @@ struct Run {
 
 impl Run {
     fn new(seed: u64) -> Self {
+        let begins_small = seed % 3 == 2;
         let disk = formatted();
         let config = Arc::new(LogConfig {
             segment_bytes: 3000,
-            index_interval_bytes: 200,
+            index_interval_bytes: if begins_small { 2000 } else { 200 },
             retention_bytes: 9000,
             ..small_segments()
         });
@@ -80,7 +81,11 @@ impl Run {
             lost: 0,
             emptied: 0,
         };
-        run.flush(FlushDepth::RecoveryPoint);
+        if begins_small {
+            run.stop(false)
+        } else {
+            run.flush(FlushDepth::RecoveryPoint)
+        }
         run
     }
 
@@ -110,7 +115,7 @@ impl Run {
     }
 
     fn step(&mut self) {
-        match self.random.below(24) {
+        match self.random.below(26) {
             0..10 => {
                 let records = 1 + self.random.below(3) as usize;
                 let (epoch, sequence) = (self.epoch, self.sequence);
@@ -129,8 +134,25 @@ impl Run {
             17 => self.restart(false),
             18 | 19 => self.restart(true),
             20 | 21 => self.delete(),
-            _ => self.truncate(),
+            22 | 23 => self.truncate(),
+            24 => self.stop(false),
+            _ => self.stop(true),
         }
+    }
+
+    /// Stops and starts. With `dies` the power fails at any moment of the stop.
+    fn stop(&mut self, dies: bool) {
+        if dies {
+            self.disk.fail_after(self.random.below(16));
+        }
+
+        if stop(self.log()).is_ok() {
+            self.durable = self.end;
+            self.undone.clear();
+        } else {
+            assert!(dies, "a stop has failed without a fault");
+        }
+        self.restart(true);
     }
 
     /// Truncates the log, because that of another leader differs.

@@ -5,10 +5,13 @@ pub mod faults;
 pub mod memory;
 
 use klamm_records::{BatchBuilder, Compression, Producer, ValidatedBatch};
-use klamm_storage::{AppendError, FlushDepth, Log, LogAppendInfo, LogConfig, LogDir, MetaProperties, Origin};
+use klamm_storage::{
+    AppendError, Checkpoint, FlushDepth, Log, LogAppendInfo, LogConfig, LogDir, MetaProperties, Origin,
+    StorageError,
+};
 use klamm_types::{
     BrokerId, DirectoryId, LeaderEpoch, Mono, Now, Offset, PartitionIndex, ProducerEpoch, ProducerId,
-    Sequence, TopicId, TopicPartition, Uuid, Wall,
+    Sequence, TopicId, TopicIdPartition, TopicPartition, Uuid, Wall,
 };
 use klamm_world::Disk;
 use std::{
@@ -109,6 +112,26 @@ pub fn flush(log: &mut Log) {
         let flushed = work.run();
         log.flushed(&flushed).unwrap();
     }
+}
+
+pub fn write_recovery_point(log: &Log) -> Result<(), StorageError> {
+    let device = log.device();
+    let points = [(log.name().clone(), log.recovery_point())];
+    device.write_checkpoint(Checkpoint::RecoveryPoints, device.start_checkpoint(), points.into())
+}
+
+/// The steps of a broker's stop, for a directory with one log.
+pub fn stop(log: &mut Log) -> Result<(), StorageError> {
+    if let Some(work) = log.begin_flush(FlushDepth::Stop)? {
+        log.flushed(&work.run())?;
+    }
+
+    let id = TopicIdPartition { topic: topic(), partition: log.name().partition };
+    let entry = log.small_log().map(|small| (id, small));
+    log.device().write_small_logs(entry.as_slice())?;
+
+    write_recovery_point(log)?;
+    log.device().mark_clean_shutdown(None)
 }
 
 /// Base offsets and epochs of all batches that a follower reads from `offset` on.

@@ -222,7 +222,6 @@ impl File for RealFile {
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.change(|file| {
             // After a truncation to zero, ext4 writes a file to the device when it is closed, even if it was empty.
-            // With many small files that takes most of the time of a flush round.
             let stays_empty = length == 0 && file.metadata()?.len() == 0;
             if stays_empty { Ok(()) } else { file.set_len(length) }
         })
