@@ -235,7 +235,7 @@ impl Controller {
         let (answer, records) = heartbeat(self.context.rules(&image), request, handed_over)?;
         broker_sessions.record_heartbeat((request.id, request.epoch), request.applied, from);
         if records.is_empty() {
-            // a new active controller learns here of controlled shutdowns that are in progress
+            // the last step of a controlled shutdown is committed, maybe by an earlier active controller
             if request.want_shut_down && !answer.should_shut_down {
                 broker_sessions.start_hand_over(request.id, image.offset());
             }
@@ -250,14 +250,9 @@ impl Controller {
         let (context, owned) = (self.context.clone(), request.clone());
         let decided = self.try_decide(move |image| {
             let (answer, records) = heartbeat(context.rules(image), &owned, handed_over)?;
-            let last = image.position.end.plus(records.len() as i64 - 1);
-            Ok(Decision { records, answer: (answer, last) })
+            Ok(Decision { records, answer })
         });
-        let (answer, last) = decided.await?;
-        if request.want_shut_down && !answer.should_shut_down {
-            broker_sessions.start_hand_over(request.id, last);
-        }
-        Ok(answer)
+        decided.await
     }
 
     /// Like [`Controller::decide`], for a decision that needs more than the image.

@@ -1,13 +1,12 @@
 //! Fencing of dead brokers by the active controller. The state machine [`Sessions`] tracks the heartbeats, and the code here executes its
 //! effects: it probes the address of a broker whose heartbeats have stopped, and fences dead brokers.
 //!
-//! A broker is fenced by a normal decision on the newest image. It is refused if the broker has registered again meanwhile.
+//! A broker is fenced by normal decisions on the newest image. They are refused if the broker has registered again meanwhile.
 
 use super::{Controller, Decision, Leadership};
 use klamm_metadata::{
     Image,
-    decide::Heartbeat,
-    decide::fence_broker,
+    decide::{FencingStep, Heartbeat, Refused, fence_in_steps},
     sessions::{SessionEffect, SessionEvent, SessionSettings, Sessions},
 };
 use klamm_net::ShutdownSignal;
@@ -304,12 +303,7 @@ impl BrokerSessions {
 impl Controller {
     /// Fences a broker whose session has expired or whose process is dead.
     async fn fence(&self, id: BrokerId, epoch: BrokerEpoch) {
-        let context = self.context.clone();
-        let fenced = self.try_decide(move |image| {
-            let records = fence_broker(context.rules(image), id, epoch)?;
-            Ok(Decision { records, answer: () })
-        });
-        match fenced.await {
+        match self.take_fencing_steps(id, epoch).await {
             Ok(()) => {
                 tracing::warn!(broker = %id, %epoch, "a broker was fenced because its heartbeats have stopped")
             }
@@ -318,5 +312,22 @@ impl Controller {
                 tracing::info!(broker = %id, %epoch, %refused, "a broker without heartbeats was not fenced")
             }
         }
+    }
+
+    /// Each step waits for the commit of the one before, so that no node gets several at once.
+    async fn take_fencing_steps(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<(), Refused> {
+        for taken in 0.. {
+            let context = self.context.clone();
+            let is_fenced = self.try_decide(move |image| {
+                let FencingStep { records, is_last } =
+                    fence_in_steps(context.rules(image), id, epoch, taken)?;
+                Ok(Decision { records, answer: is_last })
+            });
+
+            if is_fenced.await? {
+                break;
+            }
+        }
+        Ok(())
     }
 }

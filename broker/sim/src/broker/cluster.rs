@@ -39,6 +39,8 @@ pub struct Layout {
     pub lag_ms_max: u64,
     /// `metadata.log.max.record.bytes.between.snapshots`
     pub snapshot_bytes: u64,
+    /// `klamm.controller.step.partitions`
+    pub step_partitions: u32,
     /// Each broker has its own rack, and consumers read from the replica in their rack (KIP-392).
     pub racks: bool,
     /// All brokers begin with an older release, and are upgraded one after the other.
@@ -68,6 +70,7 @@ impl Layout {
             durability,
             lag_ms_max: 30_000,
             snapshot_bytes: 20 << 20,
+            step_partitions: 5000,
             racks: false,
             mixed: false,
             extra_faults: &[],
@@ -89,6 +92,7 @@ impl Layout {
             durability,
             lag_ms_max: random.by_magnitude(1_000..30_000),
             snapshot_bytes: random.by_magnitude(2_000..200_000),
+            step_partitions: if random.fork(0).once_in(4) { 2 } else { 5000 },
             racks: false,
             mixed: false,
             extra_faults: &[],

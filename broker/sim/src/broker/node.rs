@@ -101,6 +101,7 @@ pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeSt
     state.clean.store(false, Ordering::Relaxed);
     *state.broker.lock().expect("nothing panics under it") = Weak::new();
     let mut text = settings(&layout, id) + &transaction_settings(&layout);
+    text += &format!("klamm.controller.step.partitions={}\n", layout.step_partitions);
     if layout.registry {
         text += &format!("klamm.registry.listener=0.0.0.0:{}\n", super::schemas::PORT);
     }

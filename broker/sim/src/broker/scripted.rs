@@ -8,6 +8,7 @@ mod metadata_damage;
 mod operations;
 mod producers;
 mod slow_election;
+mod steps;
 mod topics;
 
 use super::{

@@ -214,6 +214,8 @@ pub const KLAMM_CHECK_RECORDS: Key<bool> =
     Key::new("klamm.check.records", Some("true"));
 pub const KLAMM_CONTROL_LISTENER: Key<Option<Str>> =
     Key::new("klamm.control.listener", None);
+pub const KLAMM_CONTROLLER_STEP_PARTITIONS: Key<u32> =
+    Key::new("klamm.controller.step.partitions", Some("5000"));
 pub const KLAMM_DURABILITY: Key<Str> =
     Key::new("klamm.durability", Some("replicated"));
 pub const KLAMM_HTTP_LISTENER: Key<Option<Str>> =
@@ -682,6 +684,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_BUCKET_URL);
     let _ = settings.read(KLAMM_CHECK_RECORDS);
     let _ = settings.read(KLAMM_CONTROL_LISTENER);
+    let _ = settings.read(KLAMM_CONTROLLER_STEP_PARTITIONS);
     let _ = settings.read(KLAMM_DURABILITY);
     let _ = settings.read(KLAMM_HTTP_LISTENER);
     let _ = settings.read(KLAMM_MEMORY_BUDGET_BYTES);

@@ -88,6 +88,8 @@ mutants! {
     KeepCleanShutdownMarker,
     /// A broker reports a clean shutdown although its last flush has not ended.
     StopDuringFlush,
+    /// A step before the fence leaves partitions without a leader. Only the end of a fence would elect one.
+    LeaveLeaderlessBeforeFence,
     /// A follower keeps records that its leader has deleted.
     IgnoreLeaderLogStart,
     /// A follower cannot begin its log at an offset within a batch.

@@ -1,6 +1,6 @@
 //! Registration of brokers and controllers.
 
-use super::{Change, DataLoss, Refused, Rules};
+use super::{Change, DataLoss, Refused, Rules, change::TopicRules};
 use crate::{Endpoint, FeatureRange, Image, Partition, Record, Release};
 use klamm_protocol::{ErrorCode, RegisterBrokerRecord, RegisterControllerRecord, UnregisterControllerRecord};
 use klamm_types::{BrokerEpoch, BrokerId, DirectoryId, Mutant, Offset, Str, Uuid};
@@ -147,14 +147,30 @@ fn replace_process(rules: Rules<'_>, new: &Registration, is_clean: bool) -> Vec<
 pub(super) fn change_each(
     rules: Rules<'_>,
     concerned: impl Fn(&Partition) -> bool,
+    change: impl FnMut(&mut Change<'_>),
+) -> Vec<Record> {
+    change_first(rules, usize::MAX, concerned, change)
+}
+
+/// Like [`change_each`], but ends after `most` records.
+pub(super) fn change_first(
+    rules: Rules<'_>,
+    most: usize,
+    concerned: impl Fn(&Partition) -> bool,
     mut change: impl FnMut(&mut Change<'_>),
 ) -> Vec<Record> {
     let mut records = Vec::new();
     for topic in rules.image.topics() {
+        let mut topic_rules = None;
         for (index, partition) in topic.indexed().filter(|(_, partition)| concerned(partition)) {
-            let mut one = Change::of(rules, topic, index, partition);
+            let topic_rules = *topic_rules.get_or_insert_with(|| TopicRules::of(rules, topic));
+            let mut one = Change::within(rules, topic_rules, index, partition);
             change(&mut one);
+
             records.extend(one.finish());
+            if records.len() == most {
+                return records;
+            }
         }
     }
     records

@@ -28,6 +28,21 @@ pub(super) struct DataLoss {
     pub volume: bool,
 }
 
+/// The settings of a topic that its changes need. They take longer to look up than a change takes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TopicRules {
+    id: TopicId,
+    min_in_sync: usize,
+    election: Election,
+}
+
+impl TopicRules {
+    pub fn of(rules: Rules<'_>, topic: &Topic) -> Self {
+        let election = if rules.allows_unclean(&topic.name) { Election::Unclean } else { Election::Clean };
+        Self { id: topic.id, min_in_sync: rules.min_in_sync(&topic.name), election }
+    }
+}
+
 /// A change of a partition. The caller edits `to`. [`Change::finish`] then completes the reassignment, determines the eligible
 /// leader replicas, elects the leader and returns the record.
 pub(super) struct Change<'a> {
@@ -47,15 +62,18 @@ pub(super) struct Change<'a> {
 
 impl<'a> Change<'a> {
     pub fn of(rules: Rules<'a>, topic: &Topic, index: PartitionIndex, from: &'a Partition) -> Self {
-        let unclean = rules.allows_unclean(&topic.name);
+        Self::within(rules, TopicRules::of(rules, topic), index, from)
+    }
+
+    pub fn within(rules: Rules<'a>, topic: TopicRules, index: PartitionIndex, from: &'a Partition) -> Self {
         Self {
             rules,
             topic: topic.id,
             index,
-            min_in_sync: rules.min_in_sync(&topic.name),
+            min_in_sync: topic.min_in_sync,
             from,
             to: from.clone(),
-            election: if unclean { Election::Unclean } else { Election::Clean },
+            election: topic.election,
             coming: None,
             going: None,
             data_loss: None,

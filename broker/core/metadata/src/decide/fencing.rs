@@ -1,9 +1,14 @@
 //! Fencing and unfencing of brokers, controlled shutdown, failed log directories and unregistration.
+//!
+//! While a node decides or applies a change, it answers no request of the quorum. So a broker that is fenced or stops
+//! loses its partitions in steps (ADR 84).
 
-use super::{DataLoss, Load, Refused, Rules, apply, change_each, missing_replicas::add_missing_replicas};
-use crate::{Broker, Image, Record};
+use super::{
+    DataLoss, Load, Refused, Rules, apply, change_each, change_first, missing_replicas::add_missing_replicas,
+};
+use crate::{Broker, Image, Partition, Record};
 use klamm_protocol::{BrokerRegistrationChangeRecord, ErrorCode, UnregisterBrokerRecord};
-use klamm_types::{BrokerEpoch, BrokerId, DirectoryId, Offset};
+use klamm_types::{BrokerEpoch, BrokerId, DirectoryId, Mutant, Offset};
 use std::sync::Arc;
 
 /// The registration of a broker in `epoch`.
@@ -73,11 +78,58 @@ pub fn heartbeat(
         (false, true) if beat.want_fence || (broker.in_controlled_shutdown && handed_over) => {
             (answer(true, true), fence_broker(rules, beat.id, beat.epoch)?)
         }
-        (false, true) if broker.in_controlled_shutdown => (answer(false, false), Vec::new()),
-        (false, true) => {
-            (answer(false, false), leave(rules, broker, |change| change.in_controlled_shutdown = 1))
-        }
+        (false, true) => (answer(false, false), shutdown_step(rules, broker)),
     })
+}
+
+/// The next records of a controlled shutdown. Each heartbeat takes a step, until there are none.
+///
+/// The first one marks the broker. It still fetches, and its leaders would otherwise add it to the ISRs again.
+fn shutdown_step(rules: Rules<'_>, broker: &Broker) -> Vec<Record> {
+    let mark = BrokerRegistrationChangeRecord { in_controlled_shutdown: 1, ..registration_change(broker) };
+    let mark = (!broker.in_controlled_shutdown).then(|| Record::from(mark));
+
+    let changes = remove_from_isrs(rules, broker.id, rules.step_partitions(), |_| true);
+    mark.into_iter().chain(changes).collect()
+}
+
+/// One decision of [`fence_in_steps`].
+#[derive(Clone, Debug)]
+pub struct FencingStep {
+    pub records: Vec<Record>,
+    /// The broker is fenced after these records.
+    pub is_last: bool,
+}
+
+/// The next decision that fences a broker, after `taken` earlier ones.
+///
+/// Only the last step fences the broker, and only that one leaves partitions without a leader. So each image in between
+/// is an ordinary one: another controller need not know of the steps, and may find that the broker is alive.
+///
+/// # Errors
+/// The errors of [`registered`].
+pub fn fence_in_steps(
+    rules: Rules<'_>,
+    id: BrokerId,
+    epoch: BrokerEpoch,
+    taken: usize,
+) -> Result<FencingStep, Refused> {
+    let step = rules.step_partitions();
+    let partitions: usize = rules.image.topics().map(|topic| topic.partitions.len()).sum();
+
+    // the limit ends the steps for a broker that is alive after all, and joins the ISRs again
+    if !registered(rules.image, id, epoch)?.fenced && (taken + 1) * step < partitions {
+        let has_successor = |one: &Partition| {
+            one.isr.iter().any(|other| *other != id && rules.is_active(*other))
+                || Mutant::LeaveLeaderlessBeforeFence.active()
+        };
+        let records = remove_from_isrs(rules, id, step, has_successor);
+        if records.len() == step {
+            return Ok(FencingStep { records, is_last: false });
+        }
+    }
+
+    Ok(FencingStep { records: fence_broker(rules, id, epoch)?, is_last: true })
 }
 
 /// Records that fence a broker. It loses its leaderships and leaves all ISRs.
@@ -89,26 +141,22 @@ pub fn fence_broker(rules: Rules<'_>, id: BrokerId, epoch: BrokerEpoch) -> Resul
     if broker.fenced {
         return Ok(Vec::new());
     }
-    Ok(leave(rules, broker, |change| change.fenced = 1))
-}
-
-fn leave(
-    rules: Rules<'_>,
-    broker: &Broker,
-    change: impl Fn(&mut BrokerRegistrationChangeRecord),
-) -> Vec<Record> {
-    let id = broker.id;
-    let mut record = registration_change(broker);
-    change(&mut record);
+    let record = BrokerRegistrationChangeRecord { fenced: 1, ..registration_change(broker) };
     let mut records = vec![Record::from(record)];
-    records.extend(remove_from_isrs(rules, id));
-    records
+    records.extend(remove_from_isrs(rules, id, usize::MAX, |_| true));
+    Ok(records)
 }
 
-/// Partition changes after which the broker neither leads nor is in sync. It stays a replica.
-fn remove_from_isrs(rules: Rules<'_>, id: BrokerId) -> Vec<Record> {
-    let concerned = |one: &crate::Partition| one.isr.contains(&id) || one.leader == id;
-    change_each(rules, concerned, |change| {
+/// Changes of up to `most` `chosen` partitions, after which the broker neither leads them nor is in sync. It stays a
+/// replica.
+fn remove_from_isrs(
+    rules: Rules<'_>,
+    id: BrokerId,
+    most: usize,
+    chosen: impl Fn(&Partition) -> bool,
+) -> Vec<Record> {
+    let concerned = |one: &Partition| (one.isr.contains(&id) || one.leader == id) && chosen(one);
+    change_first(rules, most, concerned, |change| {
         change.going = Some(id);
         change.to.isr.retain(|one| *one != id);
     })
@@ -131,7 +179,7 @@ pub fn unfence_broker(rules: Rules<'_>, id: BrokerId, epoch: BrokerEpoch) -> Res
     let broker = registered(rules.image, id, epoch)?;
     let record = BrokerRegistrationChangeRecord { fenced: -1, ..registration_change(broker) };
     let mut records = vec![Record::from(record)];
-    let leaderless = |one: &crate::Partition| !one.has_leader() && one.replicas.contains(&id);
+    let leaderless = |one: &Partition| !one.has_leader() && one.replicas.contains(&id);
     records.extend(change_each(rules, leaderless, |change| change.coming = Some(id)));
     let mut next = rules.image.clone();
     apply(&mut next, &records)?;
@@ -152,8 +200,7 @@ fn directories_offline(rules: Rules<'_>, broker: &Broker, offline: &[DirectoryId
     }
     record.log_dirs = left;
     let mut records = vec![Record::from(record)];
-    let concerned =
-        |one: &crate::Partition| one.directory_of(broker.id).is_some_and(|id| offline.contains(&id));
+    let concerned = |one: &Partition| one.directory_of(broker.id).is_some_and(|id| offline.contains(&id));
     records.extend(change_each(rules, concerned, |change| {
         change.going = Some(broker.id);
         change.to.isr.retain(|one| *one != broker.id);
@@ -168,7 +215,7 @@ fn directories_offline(rules: Rules<'_>, broker: &Broker, offline: &[DirectoryId
 /// `BROKER_ID_NOT_REGISTERED`.
 pub fn unregister_broker(rules: Rules<'_>, id: BrokerId) -> Result<Vec<Record>, Refused> {
     let broker = rules.image.broker(id).ok_or_else(|| not_registered(id))?;
-    let mut records = remove_from_isrs(rules, id);
+    let mut records = remove_from_isrs(rules, id, usize::MAX, |_| true);
     records.push(UnregisterBrokerRecord { broker_id: id.0, broker_epoch: broker.epoch.0 }.into());
     Ok(records)
 }

@@ -53,7 +53,8 @@ pub use delete_topics::{check_deletion_is_enabled, delete_topic};
 pub use directories::assign_directory;
 pub use elect::{ElectionResult, ElectionType, elect_leaders, elect_where_leaderless, rebalance_leaders};
 pub use fencing::{
-    Heartbeat, HeartbeatAnswer, fence_broker, heartbeat, registered, unfence_broker, unregister_broker,
+    FencingStep, Heartbeat, HeartbeatAnswer, fence_broker, fence_in_steps, heartbeat, registered,
+    unfence_broker, unregister_broker,
 };
 pub use format::bootstrap_records;
 pub use hand_over::{LedPartition, hand_overs};
@@ -81,7 +82,7 @@ pub use topic_name::{
 pub use topic_name::SCHEMAS;
 pub use update_features::{FeatureChange, FeatureUpdate, update_features};
 
-use brokers::change_each;
+use brokers::{change_each, change_first};
 use change::{Change, DataLoss, Election};
 
 use crate::{Image, Record};

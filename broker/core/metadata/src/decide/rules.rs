@@ -2,7 +2,7 @@
 
 use super::minimum::MIN_IN_SYNC;
 use crate::{ELR_VERSION, Image, Resource};
-use klamm_settings::{Layers, Values, topic_def};
+use klamm_settings::{Layers, Values, keys, topic_def};
 use klamm_types::BrokerId;
 
 /// The image, and the settings of the active controller.
@@ -29,6 +29,12 @@ impl<'a> Rules<'a> {
     #[must_use]
     pub fn layers(&self) -> Layers<'a> {
         self.image.layers(self.me, self.file)
+    }
+
+    /// The number of partitions that one decision takes from a broker that is fenced or stops.
+    #[must_use]
+    pub fn step_partitions(&self) -> usize {
+        self.layers().read(keys::KLAMM_CONTROLLER_STEP_PARTITIONS) as usize
     }
 
     /// Eligible leader replicas are enabled (KIP-966).

@@ -182,6 +182,12 @@ pub(super) const QUORUM: &[ConfigDef] = &[
     ),
     int("broker.heartbeat.interval.ms", "150", From(1), "Interval between the heartbeats that a broker sends to the active controller."),
     int("broker.session.timeout.ms", "600", From(1), "Time without a heartbeat after which the controller fences a broker. A broker whose process has died is fenced earlier, and one with long round trips later."),
+    int(
+        "klamm.controller.step.partitions",
+        "5000",
+        From(1),
+        "Number of partitions that one decision of the active controller takes from a broker that is fenced or stops. Each step waits for a commit, and the quorum answers between two steps.",
+    ),
     flag("controlled.shutdown.enable", "true", "Hands over partition leadership before the broker stops."),
     list("controller.listener.names", "CONTROLLER", Normal(upper_case, "a comma-separated list"), "Listeners of the controllers. Only nodes of the cluster use them."),
     int(

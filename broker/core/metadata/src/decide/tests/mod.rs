@@ -6,6 +6,7 @@ mod operations;
 mod partitions;
 mod registration;
 mod security;
+mod steps;
 
 use super::*;
 use crate::{Endpoint, Image, Position, Record, Release, Resource};

@@ -1,0 +1,99 @@
+//! A second fault between two steps in which a broker loses its partitions (ADR 84).
+
+use super::{Cluster, Durability, Layout, Node, SETTLE, Setup, check, require};
+use crate::{Simulation, Violation, run_once};
+use klamm_protocol::{CreateTopicsRequest, create_topics_request::CreatableTopic};
+use klamm_types::{BrokerId, Mutant};
+use std::time::Duration;
+
+const PARTITIONS: usize = 9;
+
+/// Three brokers whose steps have one partition. The first topic has one replica, and the second three.
+async fn start(simulation: &Simulation) -> Setup {
+    let layout = Layout { brokers: 3, step_partitions: 1, ..Layout::single(Durability::Replicated) };
+    let cluster = Cluster::start(simulation, layout);
+    simulation.sleep(SETTLE).await;
+    let setup = Setup { cluster, world: simulation.host("clients").boot() };
+
+    let topics = [("alone", 1), ("replicated", 3)].map(|(name, replication_factor)| CreatableTopic {
+        name: name.into(),
+        num_partitions: PARTITIONS as i32,
+        replication_factor,
+        ..Default::default()
+    });
+    let request = CreateTopicsRequest { topics: topics.into(), timeout_ms: 10_000, validate_only: false };
+    setup.call(setup.node(1), 5, &request).await;
+
+    simulation.sleep(SETTLE).await;
+    setup
+}
+
+/// The number of partitions in whose ISR `victim` is, and of those without a leader, according to `witness`.
+fn count(witness: &Node, victim: &Node) -> (usize, usize) {
+    let image = witness.broker().expect("it runs").metadata.image();
+    let partitions = || image.topics().flat_map(|topic| &topic.partitions);
+
+    let in_sync = partitions().filter(|one| one.isr.contains(&BrokerId(victim.id)));
+    (in_sync.count(), partitions().filter(|one| !one.has_leader()).count())
+}
+
+/// Returns after some steps, and before the last one.
+async fn until_steps_are_taken(simulation: &Simulation, witness: &Node, victim: &Node) {
+    let (all, _) = count(witness, victim);
+    while count(witness, victim).0 + PARTITIONS / 2 > all {
+        simulation.sleep(Duration::from_micros(100)).await;
+    }
+
+    assert!(count(witness, victim).0 > PARTITIONS / 3, "the broker has lost all partitions at once");
+}
+
+/// A broker freezes. The active controller dies while it takes the partitions away, and the broker goes on.
+async fn controller_dies_during_a_fence(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start(&simulation).await;
+    let (controller, _) = setup.quorum().await;
+    let [victim, witness] = setup.others(controller)[..] else { unreachable!("there are three nodes") };
+    let (all, _) = count(witness, victim);
+
+    victim.host.pause();
+    until_steps_are_taken(&simulation, controller, victim).await;
+    controller.host.kill();
+    victim.host.resume();
+    simulation.sleep(SETTLE).await;
+
+    controller.host.restart();
+    simulation.sleep(SETTLE).await;
+    require(count(witness, victim) == (all, 0), "a running broker has not got its partitions back")
+}
+
+/// The active controller restarts while a broker stops, or that broker dies.
+async fn shutdown_is_interrupted(simulation: Simulation, by_its_death: bool) -> Result<(), Violation> {
+    let setup = start(&simulation).await;
+    let (controller, _) = setup.quorum().await;
+    let [victim, witness] = setup.others(controller)[..] else { unreachable!("there are three nodes") };
+
+    victim.stop();
+    until_steps_are_taken(&simulation, controller, victim).await;
+    if by_its_death {
+        victim.host.kill();
+    } else {
+        controller.host.kill();
+        controller.host.restart();
+    }
+
+    simulation.sleep(SETTLE).await;
+    require(count(witness, victim) == (0, PARTITIONS / 3), "a broker that has ended keeps partitions")
+}
+
+#[test]
+fn another_controller_finds_ordinary_metadata_between_the_steps_of_a_fence() {
+    check(controller_dies_during_a_fence, Mutant::LeaveLeaderlessBeforeFence);
+}
+
+#[test]
+fn an_interrupted_shutdown_is_completed() {
+    for seed in 0..3 {
+        let by_its_death = run_once(seed, |simulation| shutdown_is_interrupted(simulation, true), false);
+        let by_an_election = run_once(seed, |simulation| shutdown_is_interrupted(simulation, false), false);
+        assert_eq!((by_its_death.result, by_an_election.result), (Ok(()), Ok(())), "seed {seed}");
+    }
+}
