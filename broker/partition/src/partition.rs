@@ -141,9 +141,13 @@ impl Partition {
             self.log.assign_epoch(leadership.epoch);
             self.traffic = TrafficMeter::new(now.mono);
         }
+        let may_grow = leadership.may_grow_from(self.replica.in_sync());
         self.configure(now, settings);
         self.apply_replica_event(now, Event::Lead(leadership));
         self.execute_effects(now);
+        if may_grow {
+            self.watchers.notify(PartitionEvent::FollowerMayJoin);
+        }
         if news {
             self.report_open_transactions();
             self.reject_waiting(); // these requests belong to an earlier leadership

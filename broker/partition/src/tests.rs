@@ -434,3 +434,20 @@ async fn a_throttled_follower_waits_unless_it_is_in_sync() {
     two.fetch_from(&mut one);
     assert_eq!(two.ends().0, 3, "neither does a replica that is not named in the setting");
 }
+
+#[tokio::test]
+async fn an_idle_follower_is_read_again_as_soon_as_it_may_join() {
+    let mut leader = Node::new("may-join", 1);
+    leader.lead(0, 0, &[1, 2]);
+
+    let watch = Arc::<Watch>::default();
+    let key = PartitionKey { id: TOPIC, name: "".into(), partition: PARTITION.partition };
+    let interest = Interest::new(&watch, key, Reader::Follower);
+    leader.shard.leader(PARTITION, LeaderEpoch(0)).expect("it leads").watch(&interest);
+
+    leader.lead(0, 1, &[1]);
+    assert!(watch.wait().now_or_never().is_none(), "the controller has just removed the follower");
+
+    leader.lead(0, 1, &[1]); // its broker has changed
+    assert!(watch.wait().now_or_never().is_some());
+}

@@ -152,6 +152,8 @@ pub enum PartitionEvent {
     RecordsDeleted,
     /// The log start of a follower has moved, or the set of live replicas has changed.
     LowWatermarkMoved,
+    /// A follower outside of the ISR may join it. Only a read of its fetch finds out, even if it has no new records.
+    FollowerMayJoin,
     /// This broker does not lead the partition any more, or leads it in another epoch.
     LeadershipEnded,
 }
@@ -186,9 +188,11 @@ impl Watchers {
                 | (PartitionEvent::LeadershipEnded, _) => interest.mark(true),
                 (_, Reader::Deleter)
                 | (PartitionEvent::LowWatermarkMoved, _)
-                | (PartitionEvent::Appended, Reader::Consumer) => {}
+                | (PartitionEvent::Appended | PartitionEvent::FollowerMayJoin, Reader::Consumer) => {}
                 (
-                    PartitionEvent::Appended | PartitionEvent::RecordsDeleted,
+                    PartitionEvent::Appended
+                    | PartitionEvent::RecordsDeleted
+                    | PartitionEvent::FollowerMayJoin,
                     Reader::Follower | Reader::FollowerWithConsumers,
                 )
                 | (PartitionEvent::Committed, Reader::Consumer | Reader::FollowerWithConsumers) => {
@@ -244,6 +248,8 @@ mod tests {
         check(Reader::Consumer, PartitionEvent::RecordsDeleted, (false, true));
         check(Reader::Follower, PartitionEvent::RecordsDeleted, (true, true));
         check(Reader::FollowerWithConsumers, PartitionEvent::RecordsDeleted, (true, true));
+        check(Reader::Follower, PartitionEvent::FollowerMayJoin, (true, true));
+        check(Reader::Consumer, PartitionEvent::FollowerMayJoin, (false, false));
         check(Reader::Follower, PartitionEvent::LowWatermarkMoved, (false, false));
         check(Reader::Deleter, PartitionEvent::LowWatermarkMoved, (true, true));
         check(Reader::Deleter, PartitionEvent::Appended, (false, false));

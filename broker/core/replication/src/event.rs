@@ -83,6 +83,17 @@ pub struct Leadership {
     pub in_sync: Vec<BrokerId>,
 }
 
+impl Leadership {
+    /// Returns true if a replica outside of the ISR may join it, unless the ISR has just lost a member since `before`.
+    /// That may be a dead broker whose last fetch still waits, and whose fence is yet to come.
+    #[must_use]
+    pub fn may_grow_from(&self, before: &[BrokerId]) -> bool {
+        let is_missing = |member: &Member| member.eligible && !self.in_sync.contains(&member.id);
+
+        self.replicas.iter().any(is_missing) && before.iter().all(|id| self.in_sync.contains(id))
+    }
+}
+
 /// A member of a proposed ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {

@@ -132,8 +132,11 @@ impl InSync {
             && knows_start
             && !follower.is_stuck(leader_end)
             && follower.may_join();
-        let now = self.candidates(|follower| self.committed.contains(&follower.id) || follower.id == id);
-        if joins { self.propose(now) } else { None }
+        if !joins {
+            return None;
+        }
+
+        self.propose(self.candidates(|follower| self.committed.contains(&follower.id) || follower.id == id))
     }
 
     /// Proposes an ISR without the followers that have been behind for longer than `lag_max`.
