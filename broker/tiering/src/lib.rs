@@ -51,7 +51,7 @@ pub use store::{OpenStore, Stores};
 use cache::Cache;
 use error::{BucketError, Result};
 use futures::{StreamExt, stream};
-use klamm_archive::Limits;
+use klamm_archive::{Limits, Pace};
 use klamm_broker_controller::Decision;
 use klamm_metadata::Image;
 use klamm_net::ShutdownSignal;
@@ -61,6 +61,7 @@ use klamm_settings::{Settings, keys};
 use klamm_types::{TopicIdPartition, Wall};
 use klamm_world::{BoxFuture, World};
 use leaders::Requests;
+use parking_lot::Mutex;
 use points::Board;
 use replicas::LateFollowers;
 use source::Sources;
@@ -83,6 +84,7 @@ pub struct Bucket {
     status: Status,
     late_followers: LateFollowers,
     limits: Limits,
+    pace: Mutex<Pace>,
     /// `klamm.backup.interval.ms`
     tick: Duration,
 }
@@ -108,6 +110,7 @@ impl Bucket {
             cache: Cache::new(world.clone(), cache_bytes),
             status: Status::new(world.clone()),
             late_followers: LateFollowers::default(),
+            pace: Mutex::default(),
         }
     }
 

@@ -50,7 +50,11 @@ pub(super) async fn content_within(
     let local = LocalPartition { id: log.id, shard: broker.shards().index_of(log.id), internal: false };
     while content.end < offsets.end && content.bytes <= bytes_max - bytes_max / 8 {
         let (from, limit) = (content.end, offsets.end);
-        let read = read(broker, log, from, visible, (bytes_max - content.bytes) as u32).await?;
+        let bytes_before = content.bytes;
+        let is_paced = is_paced(broker);
+        let step_bytes = if is_paced { broker.bucket().limits.block_bytes() } else { usize::MAX };
+
+        let read = read(broker, log, from, visible, step_bytes.min(bytes_max - content.bytes) as u32).await?;
         let aborted = match visible {
             Limit::HighWatermark => Vec::new(),
             _ => broker.aborted_of(local, &read).await?.ok_or(BucketError::Outdated)?,
@@ -66,6 +70,11 @@ pub(super) async fn content_within(
             on_leader(broker, log, move |leader| leader.suspect(from)).await?;
             break;
         }
+
+        if is_paced {
+            let turn = broker.bucket().pace.lock().take_turn(broker.now(), content.bytes - bytes_before);
+            broker.world().clock.sleep_until(turn).await;
+        }
     }
     if content.bytes == 0 {
         let name = on_leader(broker, log, |leader| leader.log().name().clone()).await?;
@@ -74,6 +83,12 @@ pub(super) async fn content_within(
         )));
     }
     Ok(content)
+}
+
+/// A broker that stops has no time to lose, and soon no producers.
+fn is_paced(broker: &dyn Host) -> bool {
+    let bucket = broker.bucket();
+    !bucket.status.lacks_last_point() && bucket.pace.lock().applies(broker.now())
 }
 
 async fn read(

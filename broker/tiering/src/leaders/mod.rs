@@ -213,6 +213,7 @@ impl<'a> Leaders<'a> {
         self.sampled_at = now;
         if is_tick {
             self.journal_at = Some(now);
+            bucket.pace.lock().begin_round(now, bucket.tick);
         }
         self.settle_all();
         self.publish();

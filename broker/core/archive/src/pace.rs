@@ -1,0 +1,66 @@
+//! The pace at which a broker reads its logs for uploads.
+//!
+//! All uploads of a round become due at the same moment, and all brokers have their rounds together. At full speed
+//! they would take every core for a while, and producers would wait. So they take turns at a low rate, but only in the
+//! first part of the round. A broker with more to upload does the rest at full speed.
+
+use klamm_types::Mono;
+use std::time::Duration;
+
+/// Reading, checking and sending this much takes about a tenth of a core.
+const BYTES_PER_SECOND: f64 = (32 << 20) as f64;
+
+/// One part in this many of a round is paced. The backup gets older by that time at most.
+const PARTS: u32 = 5;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Pace {
+    until: Mono,
+    next_turn: Mono,
+}
+
+impl Pace {
+    pub fn begin_round(&mut self, now: Mono, interval: Duration) {
+        *self = Self { until: now.plus(interval / PARTS), next_turn: now };
+    }
+
+    #[must_use]
+    pub fn applies(&self, now: Mono) -> bool {
+        now < self.until
+    }
+
+    /// Counts a read. Returns the time at which its reader may go on.
+    pub fn take_turn(&mut self, now: Mono, bytes: usize) -> Mono {
+        let turn = self.next_turn.max(now);
+        self.next_turn = turn.plus(Duration::from_secs_f64(bytes as f64 / BYTES_PER_SECOND));
+
+        turn.min(self.until)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EIGHTH: usize = 4 << 20;
+
+    fn at(millis: u64) -> Mono {
+        Mono(0).plus(Duration::from_millis(millis))
+    }
+
+    #[test]
+    fn readers_take_turns_only_in_the_first_part_of_a_round() {
+        let mut pace = Pace::default();
+        assert!(!pace.applies(at(0)));
+
+        pace.begin_round(at(1000), Duration::from_secs(2));
+        let turns = [1000, 1000, 1300, 1300, 1300].map(|now| pace.take_turn(at(now), EIGHTH));
+        assert_eq!(turns, [1000, 1125, 1300, 1400, 1400].map(at));
+        assert_eq!([1399, 1400].map(|now| pace.applies(at(now))), [true, false]);
+
+        // the next round inherits no debt
+        pace.take_turn(at(1400), 1 << 30);
+        pace.begin_round(at(3000), Duration::from_secs(2));
+        assert_eq!(pace.take_turn(at(3000), EIGHTH), at(3000));
+    }
+}
