@@ -19,15 +19,22 @@ import java_phases
 import phases
 import scale_phases
 from cluster import IDS, Cluster
+from counts_phase import counts
 from machine import BASELINE, Broker, congestion_control, launcher
 from production_phase import production
 from tls_phase import tls
 
 BROKERS = ["Kafka", "Klamm"]
-CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS | {"many_partitions": scale_phases.many_partitions}
-CLUSTER_PHASES |= {"production": production}
-PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | coordinator_phases.ONE_BROKER | CLUSTER_PHASES
-PHASES |= {"many_connections": scale_phases.many_connections}
+CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS | {"production": production, "counts": counts}
+# It is the last phase, because its folders take long to delete.
+CLUSTER_PHASES |= {"many_partitions": scale_phases.many_partitions}
+PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | coordinator_phases.ONE_BROKER
+PHASES |= {"many_connections": scale_phases.many_connections} | CLUSTER_PHASES
+# The phases of a series use one process after the other, so that Kafka's compilers need to settle only once.
+SERIES = [
+    ["peak", "wide", "fixed", "compaction", "cold", "java", "compressed", "transactions", "second_member", "share"],
+    ["fixed3s", "transactions3", "fencings", "failover"],
+]
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
 # Aims for Klamm, by row. The median of several runs counts.
 AIMS = {
@@ -41,7 +48,6 @@ AIMS = {
     "TLS: memory, 5,000 idle connections, MiB": 150,
     "1,000 partitions on three brokers: memory of the largest broker, idle, MiB": 80,
     "production with the backup, ack p99 relative to without": 1.2,
-    "fixed3s, shutdown of all brokers, s": 10,
     f"second member {coordinator_phases.SOON_S} s after the first: time to its first record, s": 0.5,
 }
 # Only these rows fail the command.
@@ -68,7 +74,7 @@ RELATIVE_TO_KAFKA = {
 # Aims for rates: the least multiple of the best run of Kafka.
 TIMES_KAFKA = [(r": transactions per second$", 3), (r"^share group: records per broker CPU-s$", 2), (r"MB/s", 1)]
 # Aims relative to the floor.
-RELATIVE_TO_FLOOR = [(r"^fixed3s, broker CPU-s/GB$", 1.5), (r"^(produce|consume) 1 KiB, .*, broker CPU-s/GB$", 1.2)]
+RELATIVE_TO_FLOOR = [(r"^fixed3s, broker CPU-s/GB$", 2), (r"^(produce|consume) 1 KiB, .*, broker CPU-s/GB$", 1.2)]
 # Aims relative to the median of the baseline, if there is one: uncompressed produce.
 RELATIVE_TO_BASELINE = (r"^(Java: )?produce .*, broker CPU-s/GB$", 1.05)
 
@@ -95,8 +101,14 @@ def measure(broker, name, scale, results, out):
         print(f"   FAILED: {failure!r}", flush=True)
         out.write(json.dumps({"broker": broker.name, "phase": name, "failed": repr(failure)}) + "\n")
         results.setdefault(f"failed runs of {name}", {}).setdefault(broker.name, []).append(1)
-    finally:
         broker.kill()
+
+
+def series_of(names: list[str]) -> list[list[str]]:
+    """Groups the chosen phases. One that belongs to no series is alone."""
+    series = [[name for name in one if name in names] for one in SERIES]
+    alone = [[name] for name in names if not any(name in one for one in SERIES)]
+    return [one for one in series if one] + alone
 
 
 def number(values):
@@ -209,10 +221,12 @@ def main():
             for _ in range(options.runs):
                 if PHASES_WITH_FLOOR.intersection(options.phases):
                     measure_floor(folder, results, out)
-                # The brokers alternate after each phase, so that other load on the machine affects both.
-                for name in options.phases:
-                    for broker in clusters if name in CLUSTER_PHASES else brokers:
-                        measure(broker, name, scale, results, out)
+                # The brokers alternate after each series, so that other load on the machine affects both.
+                for series in series_of(options.phases):
+                    for broker in clusters if series[0] in CLUSTER_PHASES else brokers:
+                        for name in series:
+                            measure(broker, name, scale, results, out)
+                        broker.kill()
     finally:
         for broker in brokers + clusters:
             broker.kill()

@@ -7,6 +7,7 @@ import subprocess
 import time
 
 from machine import Broker, poll
+from wire import Client
 
 IDS = (1, 2, 3)
 # Records of a fenced broker in the metadata log, as Kafka's dump tool prints them. Klamm writes the same records.
@@ -33,6 +34,13 @@ class Cluster:
             node.start()
         for node in self.nodes.values():
             node.wait_up()
+
+    def reuse(self) -> None:
+        """Deletes the topics of running brokers, which stay warm. Starts new ones unless all run."""
+        if len(self.pids()) < len(IDS):
+            return self.fresh()
+        for topic in self.ask(Client.topics):
+            self.delete(topic)
 
     def kill(self):
         for node in self.nodes.values():

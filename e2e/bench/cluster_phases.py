@@ -7,7 +7,7 @@ import time
 
 from cluster import Cluster
 from machine import Meter, wait_until_quiet
-from phases import LATENCY, Rows, Scale, fixed_shape, warm_fixed, warm_topics
+from phases import HEADLINE_RUNS, LATENCY, Rows, Scale, fixed_shape, warm_fixed, warm_topics
 from wire import one_record_batch
 
 # Load of the phase failover: 5,000 records of 1 KiB per second to 16 partitions, from an idempotent producer with acks=all.
@@ -77,21 +77,25 @@ def failover(cluster, scale):
         ("leader stopped silently", signal.SIGSTOP, SILENT_CLIENT, "broker"),
     ]
     for label, session in sessions.items():
-        cluster.fresh(session)
+        if session:
+            cluster.fresh(session)
+        else:
+            cluster.reuse()
         yield from warm_fixed(cluster, scale, f"failover{label}")
-        for number in range(scale.kills):
-            for kind, how, properties, target in kinds:
+        for kind, how, properties, target in kinds:
+            least = HEADLINE_RUNS if kind + label == "leader killed" else 1
+            for number in range(max(scale.kills, least)):
                 wait_until_quiet(scale.quiet_s)
                 yield from failure(cluster, kind + label, how, properties, target, number)
-        cluster.kill()
+    cluster.kill()
 
 
 def fixed3s(cluster, scale):
     """Produces 20,000 records of 1 KiB per second with three replicas. The CPU time is that of all brokers."""
-    cluster.fresh()
+    cluster.reuse()
     yield from warm_fixed(cluster, scale, "fixed3s")
-    yield from fixed_shape(cluster, scale, "fixed3s", "--sticky")
-    yield "fixed3s, shutdown of all brokers, s", cluster.stop()
+    for _ in range(HEADLINE_RUNS):
+        yield from fixed_shape(cluster, scale, "fixed3s", "--sticky")
 
 
 def fence_one(cluster, topic):
@@ -110,7 +114,7 @@ def fence_one(cluster, topic):
 def fencings(cluster, scale):
     """Saturates the CPU with two busy loops per core, beside a producer. No broker may be fenced, because all are running."""
     row = f"cores saturated for {scale.saturated_s} s"
-    cluster.fresh()
+    cluster.reuse()
     yield from warm_fixed(cluster, scale, "fencings")
     cluster.create("fencings", PARTITIONS)
     fence_one(cluster, "fencings")
@@ -129,7 +133,6 @@ def fencings(cluster, scale):
     yield f"{row}: brokers fenced", fenced_after - fenced
     yield f"{row}: controllers elected", elected_after - elected
     yield f"{row}: CPU of the brokers, cores", usage["broker_s"] / usage["wall_s"]
-    cluster.kill()
 
 
 def warm_creation(cluster: Cluster, scale: Scale, label: str) -> Rows:

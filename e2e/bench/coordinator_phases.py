@@ -16,8 +16,6 @@ PRODUCERS = {"1 producer": 1, "8 producers": 8}
 # Seconds between the first and the second member. Klamm's heartbeat interval grows with this time (ADR 39).
 SOON_S, LATER_S = 2, 10
 SHARE_MEMBERS = 4
-# Kafka's default server.properties has these values for one broker.
-ONE_SHARE_REPLICA = "share.coordinator.state.topic.replication.factor=1\nshare.coordinator.state.topic.min.isr=1"
 
 
 def measurements(brokers: Broker | Cluster, load: str, *arguments: object) -> list[dict[str, Any]]:
@@ -37,7 +35,7 @@ def measurements(brokers: Broker | Cluster, load: str, *arguments: object) -> li
 
 
 def commit(brokers: Broker | Cluster, scale: Scale, label: str) -> Rows:
-    brokers.fresh()
+    brokers.reuse()
     times = (scale.warm_s, scale.fixed_warm_s)
 
     def warm(topic: str) -> None:
@@ -55,7 +53,6 @@ def commit(brokers: Broker | Cluster, scale: Scale, label: str) -> Rows:
         yield f"{row}: transaction p50, ms", run["p50_ms"]
         yield f"{row}: transaction p99, ms", run["p99_ms"]
         yield f"{row}: broker CPU per transaction, ms", 1000 * run["broker_s"] / run["count"]
-    brokers.kill()
 
 
 def end_offsets(brokers: Broker | Cluster, topic: str) -> int:
@@ -82,7 +79,7 @@ def transactions3(cluster: Cluster, scale: Scale) -> Rows:
 
 def second_member(broker: Broker, scale: Scale) -> Rows:
     """Starts a second member in groups with the consumer protocol: soon after the first, and in a stable group."""
-    broker.fresh()
+    broker.reuse()
     yield from warm_fixed(broker, scale, "second member")
     broker.create("members", PARTITIONS)
     wait_until_quiet(scale.quiet_s)
@@ -90,14 +87,13 @@ def second_member(broker: Broker, scale: Scale) -> Rows:
     [run] = measurements(broker, "SecondMember", "members", PARTITIONS, *sorted(delays * groups, reverse=True))
     for delay, seconds in zip(delays, (run["seconds"][groups:], run["seconds"][:groups]), strict=True):
         yield f"second member {delay} s after the first: time to its first record, s", statistics.median(seconds)
-    broker.kill()
 
 
 def share(broker: Broker, scale: Scale) -> Rows:
     """Reads records of 100 B with share groups. The last group counts; the others warm the clients up."""
-    broker.fresh(ONE_SHARE_REPLICA)
+    broker.reuse()
     broker.create("queue", PARTITIONS)
-    records, *_ = write(broker, "queue", 100, scale.small_records // 2, "-X", "batch.size=16384", *UNSTICKY)
+    records, *_ = write(broker, "queue", 100, scale.small_records // 6, "-X", "batch.size=16384", *UNSTICKY)
 
     def consume() -> dict[str, Any]:
         return measurements(broker, "ShareConsumers", "queue", records, SHARE_MEMBERS, 3)[-1]
@@ -107,7 +103,6 @@ def share(broker: Broker, scale: Scale) -> Rows:
     run = consume()
     yield "share group: records per second", run["count"] / run["seconds"]
     yield "share group: records per broker CPU-s", run["count"] / run["broker_s"]
-    broker.kill()
 
 
 ONE_BROKER = {phase.__name__: phase for phase in (transactions, second_member, share)}

@@ -12,7 +12,7 @@ OLD, OLD_PARTITIONS = "old", 4
 
 def cold(broker: Broker, scale: Scale) -> Rows:
     """A consumer reads a topic that is not in the page cache as fast as it can, beside the fixed load."""
-    broker.fresh()
+    broker.reuse()
     yield from warm_fixed(broker, scale, "cold consumer")
     count = prepare(broker, scale)
     before = steady_p99(broker, scale)
@@ -25,7 +25,6 @@ def cold(broker: Broker, scale: Scale) -> Rows:
     yield "cold consumer: ack p99 of producers before it, ms", before
     yield "cold consumer: ack p99 of producers beside it, ms", during
     yield "cold consumer: ack p99 beside it, relative to before", during / before
-    broker.stop()
 
 
 def scrub(broker: Broker, scale: Scale) -> Rows:

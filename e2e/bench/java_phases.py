@@ -30,20 +30,18 @@ class Events:
 
 def java(broker: Broker, scale: Scale) -> Rows:
     """Produces and consumes with the default settings of the clients, as fast as they can."""
-    broker.fresh()
+    broker.reuse()
     yield from measure(broker, scale, write_events(broker), "Java", "JSON")
-    broker.stop()
 
 
 def compressed(broker: Broker, scale: Scale) -> Rows:
     """Like `java`, with compressed batches. The broker decompresses them to check their records."""
-    broker.fresh()
+    broker.reuse()
     events = write_events(broker)
     for codec in CODECS:
         for size, settings in BATCHES.items():
             load = f"JSON in batches of {size}"
             yield from measure(broker, scale, events, codec, load, f"compression.type={codec}", *settings)
-    broker.stop()
 
 
 def measure(broker: Broker, scale: Scale, events: Events, label: str, load: str, *settings: str) -> Rows:

@@ -3,16 +3,18 @@ import glob
 import os
 import re
 import resource
+import shlex
 import shutil
 import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 from wire import Client
 
 TICK = os.sysconf("SC_CLK_TCK")
-# Both brokers have the values of Kafka's default server.properties.
+# Both brokers have the values of Kafka's default server.properties, except that the cleaner begins soon.
 SETTINGS = """listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
 num.partitions=1
 log.retention.hours=168
@@ -23,8 +25,13 @@ transaction.state.log.replication.factor={replicas}
 transaction.state.log.min.isr={least}
 default.replication.factor={replicas}
 min.insync.replicas={least}
-group.initial.rebalance.delay.ms=0"""
+share.coordinator.state.topic.replication.factor={replicas}
+share.coordinator.state.topic.min.isr={least}
+group.initial.rebalance.delay.ms=0
+log.cleaner.backoff.ms=500"""
 KAFKA_SETTINGS = ["num.network.threads=3", "num.io.threads=8", "socket.send.buffer.bytes=102400", "socket.receive.buffer.bytes=102400"]
+# Kafka would otherwise delete the topics of a warm-up a minute later, during the measurement.
+KAFKA_SETTINGS += ["log.segment.delete.delay.ms=100"]
 # Defaults of Kafka's kafka-run-class.sh and kafka-server-start.sh.
 JVM = [
     *"-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35".split(),
@@ -129,15 +136,30 @@ class Broker:
         options = [*members, *quorum, "--more", more]
         launcher("format", self.kind, self.folder, str(self.node), *options, program=self.program)
 
-    def start(self):
+    def start(self, *wrapper: str) -> None:
+        """`wrapper` is a command that runs Klamm's program in its own process."""
+        program = self.program
+        if wrapper:
+            script = Path(self.folder, "wrapper")
+            script.write_text(f'#!/bin/sh\nexec {shlex.join([*wrapper, self.program])} "$@"\n')
+            script.chmod(0o755)
+            program = str(script)
+
         # As a child of this program, the broker would count in the CPU time of the clients.
-        self.pid = int(launcher("start", self.kind, self.folder, "--detach", "--", *JVM, program=self.program))
+        self.pid = int(launcher("start", self.kind, self.folder, "--detach", "--", *JVM, program=program))
 
     def fresh(self, *settings):
         """Formats and starts the broker with additional lines of settings, and waits until it answers."""
         self.format(*settings)
         self.start()
         self.wait_up()
+
+    def reuse(self) -> None:
+        """Deletes the topics of a running broker, which stays warm. Starts a new one if none runs."""
+        if not self.pid:
+            return self.fresh()
+        for topic in self.ask(Client.topics):
+            self.delete(topic)
 
     def _alive(self):
         try:
@@ -163,6 +185,7 @@ class Broker:
     def kill(self):
         if self.pid and self._alive():
             self.stop(signal.SIGKILL)
+        self.pid = None
 
     def pids(self):
         return [self.pid] if self.pid else []

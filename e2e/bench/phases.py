@@ -9,6 +9,7 @@ import uuid
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import product
 
 from cluster import Cluster
 from machine import Broker, Meter, poll, wait_until_quiet
@@ -43,21 +44,26 @@ class Scale:
 
 
 FULL = Scale(10, 12_000_000, 4_000_000, 60, 15, 10, 240, 10, 10, 300, 10, 600, 10_000_000, 100_000, 20_000)
-QUICK = Scale(5, 2_000_000, 600_000, 15, 5, 5, 20, 1, 1, 10, 2, 120, 1_000_000, 10_000, 5_000)
+QUICK = Scale(5, 6_000_000, 2_000_000, 15, 5, 5, 150, 1, 1, 10, 1, 60, 2_000_000, 50_000, 5_000)
+# The rows that the project's README shows are measured this many times in each run.
+HEADLINE_RUNS = 3
+# The number of records of each size in one round of a warm-up at full speed.
+WARM_RECORDS = {100: 600_000, 1024: 250_000}
 
 
 def start(broker, scale):
     """Starts a new broker, then measures it idle with 1 and 1,000 partitions, and after a restart."""
-    broker.format()
-    wait_until_quiet(scale.quiet_s)
-    began = time.monotonic()
-    broker.start()
-    poll(lambda: broker.ask(lambda client: client.api_versions() == 0, 2))
-    yield "start to first answer, s", time.monotonic() - began
-    broker.wait_up()
-    broker.create("one", 1)
-    time.sleep(scale.idle_s)
-    yield "memory, 1 partition, idle, MiB", broker.memory_mib()
+    for _ in range(HEADLINE_RUNS):
+        broker.format()
+        wait_until_quiet(scale.quiet_s)
+        began = time.monotonic()
+        broker.start()
+        poll(lambda: broker.ask(lambda client: client.api_versions() == 0, 2))
+        yield "start to first answer, s", time.monotonic() - began
+        broker.wait_up()
+        broker.create("one", 1)
+        time.sleep(scale.idle_s)
+        yield "memory, 1 partition, idle, MiB", broker.memory_mib()
     meter = Meter(broker)
     time.sleep(scale.idle_s)
     usage = meter.stop()
@@ -121,10 +127,9 @@ def warm_topics(
 
 def warm_peak(broker: Broker, scale: Scale, label: str, *options: str) -> Rows:
     def load(topic: str) -> None:
-        counts = {100: scale.small_records // 6, 1024: scale.large_records // 4}
-        for size, count in counts.items():
+        for size, count in WARM_RECORDS.items():
             write(broker, topic, size, count, *options)
-        read(broker, topic, 16, sum(counts.values()), *options)
+        read(broker, topic, 16, sum(WARM_RECORDS.values()), *options)
     return warm_topics(broker, scale, label, 16, load)
 
 
@@ -138,31 +143,28 @@ def warm_creation(broker: Broker, scale: Scale, label: str) -> Rows:
 
 def peak(broker, scale):
     """Produces as fast as librdkafka can, and consumes the same records from the page cache."""
-    broker.fresh()
+    broker.reuse()
     yield from warm_peak(broker, scale, "peak")
     for size, label, count in ((100, "100 B", scale.small_records), (1024, "1 KiB", scale.large_records)):
-        for partitions in (3, 16):
-            topic = f"peak-{size}-{partitions}"
+        for run, partitions in product(range(HEADLINE_RUNS), (3, 16)):
+            topic = f"peak-{size}-{partitions}-{run}"
             broker.create(topic, partitions)
             wait_until_quiet(scale.quiet_s)
             yield from rates(f"produce {label}, {partitions} partitions", size, write(broker, topic, size, count))
             yield from rates(f"consume {label}, {partitions} partitions", size, read(broker, topic, partitions, count))
             broker.delete(topic)
-            time.sleep(1)
     yield "memory after the peak, MiB", broker.memory_mib()
-    broker.stop()
 
 
 def wide(broker, scale):
     """Like `peak`, with 200 partitions. Each record goes to a random partition."""
-    broker.fresh()
+    broker.reuse()
     yield from warm_peak(broker, scale, "wide")
     broker.create("wide", 200)
     wait_until_quiet(scale.quiet_s)
     yield from rates("produce 1 KiB, 200 partitions", 1024, write(broker, "wide", 1024, scale.large_records, *UNSTICKY))
     # With the offset "beginning", librdkafka sometimes starts a part of the partitions half a second late.
     yield from rates("consume 1 KiB, 200 partitions", 1024, read(broker, "wide", 200, scale.large_records, "-o", 0))
-    broker.stop()
 
 
 def rates(row, size, outcome):
@@ -182,18 +184,19 @@ def latency(broker, topic, seconds, *options):
 
 def fixed(broker, scale):
     """Produces 20,000 records of 1 KiB per second. The latency begins at the scheduled time of a record."""
-    broker.fresh()
+    broker.reuse()
     yield from warm_fixed(broker, scale, "fixed")
-    for shape, options in (("fixed1s", ["--sticky"]), ("fixed1", [])):
-        yield from fixed_shape(broker, scale, shape, *options)
+    for _ in range(HEADLINE_RUNS):
+        yield from fixed_shape(broker, scale, "fixed1s", "--sticky")
+    yield from fixed_shape(broker, scale, "fixed1")
     yield "memory after the fixed load, MiB", broker.memory_mib()
-    broker.stop()
 
 
 def fixed_shape(broker, scale, shape, *options):
-    broker.create(shape, 16)
+    topic = f"{shape}-{uuid.uuid4()}"
+    broker.create(topic, 16)
     wait_until_quiet(scale.quiet_s)
-    load = latency(broker, shape, scale.fixed_s, "--warmup", str(scale.fixed_warm_s), *options)
+    load = latency(broker, topic, scale.fixed_s, "--warmup", str(scale.fixed_warm_s), *options)
     time.sleep(scale.fixed_warm_s + 0.8)
     meter = Meter(broker)
     time.sleep(scale.fixed_s - scale.fixed_warm_s - 1)
@@ -207,21 +210,25 @@ def fixed_shape(broker, scale, shape, *options):
     yield f"{shape}, CPU-s/GB of the machine without the client", (usage["broker_s"] + usage["others_s"]) / gigabytes
     yield f"{shape}, CPU time stolen by the hypervisor, ms", 1000 * usage["stolen_s"]
     yield f"{shape}, records not acknowledged", found["sent"] - found["acked"]
-    broker.delete(shape)
+    broker.delete(topic)
 
 
 def recovery(broker, scale):
     """Kills a broker after many writes, and measures the time until all partitions can be written and read again."""
+    for _ in range(HEADLINE_RUNS):
+        yield from recover_once(broker, scale)
+
+
+def recover_once(broker: Broker, scale: Scale) -> Rows:
+    """Needs no warm-up, because it measures a new process."""
     broker.fresh()
-    yield from warm_peak(broker, scale, "recovery")
     partitions = range(16)
     broker.create("recovery", 16)
     wait_until_quiet(scale.quiet_s)
     count = int(scale.recovery_gb * 1e9 / 1024)
-    written, seconds, _ = write(broker, "recovery", 1024, count)
+    write(broker, "recovery", 1024, count)
     last_write = time.monotonic()
     stored = sum(broker.ask(lambda client: client.end_offsets("recovery", partitions), 20).values())
-    yield f"written before SIGKILL, MB/s ({scale.recovery_gb:g} GB)", written * 1024 / 1e6 / seconds
     yield "last write to SIGKILL, s", time.monotonic() - last_write
     broker.stop(signal.SIGKILL)
     began = time.monotonic()
@@ -251,7 +258,7 @@ DIRTY, DIRTY_PARTITIONS = "dirty", 4
 
 def compaction(broker, scale):
     """Compacts a topic beside the fixed load, and compares with the load alone. The topic has the policy `delete` while it is filled."""
-    broker.fresh("log.cleaner.backoff.ms=500")
+    broker.reuse()
     broker.create(DIRTY, DIRTY_PARTITIONS, {"cleanup.policy": "delete", "segment.bytes": str(int(scale.dirty_gb * 1e7))})
     fill(broker, int(scale.dirty_gb * 1e9 / 1024))
     broker.create("load", 16)
@@ -273,7 +280,6 @@ def compaction(broker, scale):
     yield "compaction: ack p99 during it, relative to before", during / before
     yield "compaction: additional broker CPU-s/GB", cleaner_s / gigabytes
     yield "compaction: remaining share of the bytes", dirty_gb(broker) / gigabytes
-    broker.stop()
 
 
 def fill(broker, count):

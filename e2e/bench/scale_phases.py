@@ -19,7 +19,9 @@ SPARE_CONNECTIONS = 100
 
 
 def many_partitions(cluster: Cluster, scale: Scale) -> Rows:
-    for count in (scale.many_partitions // 10, scale.many_partitions):
+    """Kafka gets only the tenth: the whole would take it longer than all other phases."""
+    counts = (scale.many_partitions // 10, scale.many_partitions)
+    for count in counts[:1] if cluster.name == "Kafka" else counts:
         row, topics = f"{count:,} partitions in topics of 1,000", [f"t{n}" for n in range(count // TOPIC_PARTITIONS)]
         cluster.fresh()
         yield from warm_creation(cluster, scale, row)
@@ -29,7 +31,9 @@ def many_partitions(cluster: Cluster, scale: Scale) -> Rows:
         yield f"{row}: creation until all are writable, s", writable_after(began, cluster, topics)
         yield f"{row}: CPU idle, all three, % of a core", idle_cpu(cluster, scale)
         yield f"{row}: memory of the largest broker, MiB", max(node.memory_mib() for node in cluster.nodes.values())
-        victim = next(node for node in cluster.nodes if node != cluster.controller())
+        yield f"{row}: a write to each without a fault, s", writable_after(time.monotonic(), cluster, topics)
+        controller, epoch = cluster.ask(Client.quorum)
+        victim = next(node for node in cluster.nodes if node != controller)
         began = time.monotonic()
         cluster.nodes[victim].stop(signal.SIGKILL)
         yield f"{row}: SIGKILL until all are writable, s", writable_after(began, cluster, topics, victim)
@@ -38,6 +42,7 @@ def many_partitions(cluster: Cluster, scale: Scale) -> Rows:
         for topic in topics:
             cluster.wait_in_sync(topic, TOPIC_PARTITIONS)
         yield f"{row}: restart until all replicas are in sync, s", time.monotonic() - began
+        yield f"{row}: elections of a controller since the kill", cluster.ask(Client.quorum)[1] - epoch
         yield f"{row}: shutdown of all brokers, s", cluster.stop()
 
 

@@ -127,6 +127,10 @@ class Client:
 
         return len(brokers), dict(answer.array(topic))
 
+    def topics(self) -> list[str]:
+        """Returns the names of all topics except for the brokers' own."""
+        return [name for name in self.metadata(None)[1] if not name.startswith("_")]
+
     def create(self, topic, partitions, replicas=1, settings=None):
         """Returns the error code."""
         configs = array([string(name) + string(value) for name, value in (settings or {}).items()])
@@ -186,6 +190,10 @@ class Client:
 
     def controller(self):
         """Returns the leader of the metadata quorum, or -1 if there is none."""
+        return self.quorum()[0]
+
+    def quorum(self) -> tuple[int, int]:
+        """Returns the leader of the metadata quorum and its epoch."""
         name = b"__cluster_metadata"
         topic = bytes([2, len(name) + 1]) + name + bytes([2]) + struct.pack(">i", 0) + b"\0\0\0"
         answer = self._call(55, 0, topic, flexible=True)
@@ -195,4 +203,4 @@ class Client:
         answer.raw(answer.take("b") - 1)
         assert answer.take("b") == 2, "one partition"
         answer.take("i")
-        return -1 if answer.take("h") else answer.take("i")
+        return (-1, -1) if answer.take("h") else (answer.take("i"), answer.take("i"))
