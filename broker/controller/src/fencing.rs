@@ -6,7 +6,7 @@
 use super::{Controller, Decision, Leadership};
 use klamm_metadata::{
     Image,
-    decide::{FencingStep, Heartbeat, Refused, fence_in_steps},
+    decide::{FencingStep, Heartbeat, Refused, fence_broker, fence_in_steps},
     sessions::{SessionEffect, SessionEvent, SessionSettings, Sessions},
 };
 use klamm_net::ShutdownSignal;
@@ -315,12 +315,21 @@ impl Controller {
     }
 
     /// Each step waits for the commit of the one before, so that no node gets several at once.
+    ///
+    /// A broker that is back accepts records for the partitions that it still leads, and each step would lose those
+    /// with `acks=1`. So it loses the rest at once.
     async fn take_fencing_steps(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<(), Refused> {
         for taken in 0.. {
             let context = self.context.clone();
             let is_fenced = self.try_decide(move |image| {
-                let FencingStep { records, is_last } =
-                    fence_in_steps(context.rules(image), id, epoch, taken)?;
+                let rules = context.rules(image);
+                let is_silent = context.broker_sessions.state().sessions.is_silent_since_fence(id);
+
+                let FencingStep { records, is_last } = if is_silent {
+                    fence_in_steps(rules, id, epoch, taken)?
+                } else {
+                    FencingStep { records: fence_broker(rules, id, epoch)?, is_last: true }
+                };
                 Ok(Decision { records, answer: is_last })
             });
 

@@ -22,8 +22,11 @@ use tokio::sync::mpsc;
 /// the ISR.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
-/// The longest wait until other brokers lead the partitions of this one.
+/// The longest wait for a step in which other brokers take over partitions of this one.
 const HAND_OVER_MAX: Duration = Duration::from_secs(10);
+
+/// Outlasts any stop. Records that the broker accepted after its hand-over had begun would reach no other replica.
+const DRAIN_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The longest wait until connections have their last responses.
 const CLOSE_MAX: Duration = Duration::from_secs(2);
@@ -95,17 +98,34 @@ impl Running {
 async fn hand_over(broker: &Broker, registration: &mut RegistrationHandle) {
     let now = broker.node.now();
     let catch_up_max = broker.controller.stretch(CATCH_UP_MAX);
-    let deadline = now.plus(broker.controller.stretch(HAND_OVER_MAX) + catch_up_max - CATCH_UP_MAX);
+    let mut deadline = now.plus(broker.controller.stretch(HAND_OVER_MAX) + catch_up_max - CATCH_UP_MAX);
+
     // After this every in-sync replica can lead at once, and no acknowledged record is lost.
-    let drained = broker.node.world.deadline(now.plus(catch_up_max), broker.drain(|_| true, deadline)).await;
+    let drain = broker.drain(|_| true, now.plus(DRAIN_FOR));
+    let drained = broker.node.world.deadline(now.plus(catch_up_max), drain).await;
     if drained != Ok(true) {
         tracing::warn!(
             "some in-sync replicas lack records: those that only this broker has acknowledged may be lost"
         );
     }
-    if !registration.leave(broker, deadline).await {
-        tracing::warn!("the broker stops before the active controller has moved all its leaderships");
+
+    let mut left = count_in_sync(broker);
+    while !registration.leave(broker, deadline).await {
+        let before = std::mem::replace(&mut left, count_in_sync(broker));
+        if left == 0 || left >= before {
+            tracing::warn!("the broker stops before the active controller has moved all its leaderships");
+            return;
+        }
+        deadline = broker.node.now().plus(broker.controller.stretch(HAND_OVER_MAX));
     }
+}
+
+/// The number of partitions that the steps of the controlled shutdown have not reached.
+fn count_in_sync(broker: &Broker) -> usize {
+    let image = broker.metadata.image();
+    let partitions = image.topics().flat_map(|topic| &topic.partitions);
+
+    partitions.filter(|partition| partition.isr.contains(&broker.node.id)).count()
 }
 
 async fn wait_for_connections(broker: &Broker) {

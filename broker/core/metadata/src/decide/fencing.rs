@@ -117,7 +117,7 @@ pub fn fence_in_steps(
     let step = rules.step_partitions();
     let partitions: usize = rules.image.topics().map(|topic| topic.partitions.len()).sum();
 
-    // the limit ends the steps for a broker that is alive after all, and joins the ISRs again
+    // the limit ends the steps for a broker that still reaches its leaders, and joins the ISRs again
     if !registered(rules.image, id, epoch)?.fenced && (taken + 1) * step < partitions {
         let has_successor = |one: &Partition| {
             one.isr.iter().any(|other| *other != id && rules.is_active(*other))

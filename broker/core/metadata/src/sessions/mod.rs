@@ -210,6 +210,12 @@ impl Sessions {
         self.brokers.get(&id).is_some_and(|one| !one.is_over(now, self.settings))
     }
 
+    /// The broker has sent no heartbeat since a [`SessionEffect::Fence`] that no image shows yet.
+    #[must_use]
+    pub fn is_silent_since_fence(&self, id: BrokerId) -> bool {
+        self.brokers.get(&id).is_some_and(|one| one.fence_issued)
+    }
+
     /// A broker that has applied the metadata up to `applied` knows whether it is fenced. A fenced broker is unfenced only then:
     /// otherwise it would continue to lead the partitions that it has lost.
     #[must_use]

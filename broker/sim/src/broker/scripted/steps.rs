@@ -7,9 +7,11 @@ use klamm_types::{BrokerId, Mutant};
 use std::time::Duration;
 
 const PARTITIONS: usize = 9;
+/// With a heartbeat each 30 ms, a shutdown takes longer than the limit for one step.
+const MANY_PARTITIONS: usize = 300;
 
 /// Three brokers whose steps have one partition. The first topic has one replica, and the second three.
-async fn start(simulation: &Simulation) -> Setup {
+async fn start(simulation: &Simulation, partitions: usize) -> Setup {
     let layout = Layout { brokers: 3, step_partitions: 1, ..Layout::single(Durability::Replicated) };
     let cluster = Cluster::start(simulation, layout);
     simulation.sleep(SETTLE).await;
@@ -17,7 +19,7 @@ async fn start(simulation: &Simulation) -> Setup {
 
     let topics = [("alone", 1), ("replicated", 3)].map(|(name, replication_factor)| CreatableTopic {
         name: name.into(),
-        num_partitions: PARTITIONS as i32,
+        num_partitions: partitions as i32,
         replication_factor,
         ..Default::default()
     });
@@ -49,7 +51,7 @@ async fn until_steps_are_taken(simulation: &Simulation, witness: &Node, victim: 
 
 /// A broker freezes. The active controller dies while it takes the partitions away, and the broker goes on.
 async fn controller_dies_during_a_fence(simulation: Simulation) -> Result<(), Violation> {
-    let setup = start(&simulation).await;
+    let setup = start(&simulation, PARTITIONS).await;
     let (controller, _) = setup.quorum().await;
     let [victim, witness] = setup.others(controller)[..] else { unreachable!("there are three nodes") };
     let (all, _) = count(witness, victim);
@@ -67,7 +69,7 @@ async fn controller_dies_during_a_fence(simulation: Simulation) -> Result<(), Vi
 
 /// The active controller restarts while a broker stops, or that broker dies.
 async fn shutdown_is_interrupted(simulation: Simulation, by_its_death: bool) -> Result<(), Violation> {
-    let setup = start(&simulation).await;
+    let setup = start(&simulation, PARTITIONS).await;
     let (controller, _) = setup.quorum().await;
     let [victim, witness] = setup.others(controller)[..] else { unreachable!("there are three nodes") };
 
@@ -82,6 +84,51 @@ async fn shutdown_is_interrupted(simulation: Simulation, by_its_death: bool) -> 
 
     simulation.sleep(SETTLE).await;
     require(count(witness, victim) == (0, PARTITIONS / 3), "a broker that has ended keeps partitions")
+}
+
+/// A broker freezes, and goes on between two steps.
+async fn broker_returns_during_its_fence(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start(&simulation, 100).await;
+    let (controller, _) = setup.quorum().await;
+    let victim = setup.others(controller)[0];
+    let is_fenced =
+        || !controller.broker().unwrap().metadata.image().broker(BrokerId(victim.id)).unwrap().is_active();
+
+    victim.host.pause();
+    until_steps_are_taken(&simulation, controller, victim).await;
+    victim.host.resume();
+
+    let mut left_before_fence = 0;
+    while !is_fenced() {
+        left_before_fence = count(controller, victim).0;
+        simulation.sleep(Duration::from_micros(100)).await;
+    }
+    require(left_before_fence > 80, "the steps have gone on although the broker is back")
+}
+
+async fn shutdown_has_many_steps(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start(&simulation, MANY_PARTITIONS).await;
+    let (controller, _) = setup.quorum().await;
+    let victim = setup.others(controller)[0];
+
+    let began = simulation.elapsed();
+    victim.stop();
+    while count(controller, victim).0 > 0 && victim.host.is_running() {
+        simulation.sleep(Duration::from_millis(10)).await;
+    }
+
+    assert!(simulation.elapsed() - began > Duration::from_secs(10), "the steps are too few for this test");
+    require(count(controller, victim).0 == 0, "the broker has ended although its hand-over went on")
+}
+
+#[test]
+fn a_broker_that_is_back_loses_the_rest_at_once() {
+    assert_eq!(run_once(0, broker_returns_during_its_fence, false).result, Ok(()));
+}
+
+#[test]
+fn a_shutdown_lasts_as_long_as_its_steps_go_on() {
+    assert_eq!(run_once(0, shutdown_has_many_steps, false).result, Ok(()));
 }
 
 #[test]
