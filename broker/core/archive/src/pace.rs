@@ -13,15 +13,23 @@ const BYTES_PER_SECOND: f64 = (32 << 20) as f64;
 /// One part in this many of a round is paced. The backup gets older by that time at most.
 const PARTS: u32 = 5;
 
+/// A broker that stops waits seven seconds for its last restore point, and that needs the uploads of all brokers.
+const PACED_MAX: Duration = Duration::from_secs(2);
+
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Pace {
+    began: Option<Mono>,
     until: Mono,
     next_turn: Mono,
 }
 
 impl Pace {
+    /// Somebody waits for a round that comes early, so that one has no pace.
     pub fn begin_round(&mut self, now: Mono, interval: Duration) {
-        *self = Self { until: now.plus(interval / PARTS), next_turn: now };
+        let is_early = self.began.is_some_and(|began| now.since(began) < interval / 2);
+        let paced = if is_early { Duration::ZERO } else { PACED_MAX.min(interval / PARTS) };
+
+        *self = Self { began: Some(now), until: now.plus(paced), next_turn: now };
     }
 
     #[must_use]
@@ -62,5 +70,17 @@ mod tests {
         pace.take_turn(at(1400), 1 << 30);
         pace.begin_round(at(3000), Duration::from_secs(2));
         assert_eq!(pace.take_turn(at(3000), EIGHTH), at(3000));
+    }
+
+    #[test]
+    fn a_long_interval_does_not_delay_the_last_point_of_a_broker() {
+        let interval = Duration::from_secs(60);
+        let mut pace = Pace::default();
+
+        pace.begin_round(at(0), interval);
+        assert_eq!([1999, 2000].map(|now| pace.applies(at(now))), [true, false]);
+
+        pace.begin_round(at(1000), interval);
+        assert!(!pace.applies(at(1000)));
     }
 }
