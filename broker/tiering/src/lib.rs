@@ -120,6 +120,12 @@ impl Bucket {
         self.late_followers.add(id, position);
     }
 
+    /// Has the leader check the head, to which it has sent a follower. If the head is older than the local log, the
+    /// follower can never catch up, and an idle leader has no other reason to look.
+    pub fn check_head_for_follower(&self, id: TopicIdPartition) {
+        self.requests.doubt(id);
+    }
+
     /// The pause after a failure of something that clients wait for.
     fn retry_after(&self) -> Duration {
         self.tick.min(Duration::from_secs(1))

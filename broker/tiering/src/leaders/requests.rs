@@ -38,8 +38,12 @@ impl Requests {
     /// An idle leader does not notice by itself that its head is lost or older.
     pub fn doubt_after(&self, id: TopicIdPartition, error: &BucketError) {
         if matches!(error, BucketError::Missing(_) | BucketError::NotCovered { .. }) {
-            self.doubted.lock().insert(id);
+            self.doubt(id);
         }
+    }
+
+    pub fn doubt(&self, id: TopicIdPartition) {
+        self.doubted.lock().insert(id);
     }
 
     /// Has the next round upload the records of these objects again.

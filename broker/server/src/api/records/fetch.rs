@@ -387,8 +387,12 @@ async fn read(
         let items = by_shard.remove(&shard).unwrap_or_default();
         let results = call.broker.shards.get(shard).ask_quick(move |shard| shard.read_all(items, room)).await;
         for (slot, outcome) in results.unwrap_or_default() {
-            if let Ok(read) = &outcome {
-                room.take(read.counted_bytes());
+            match (&outcome, &partitions[slot]) {
+                (Ok(read), _) => room.take(read.counted_bytes()),
+                (Err(ErrorCode::OffsetMovedToTieredStorage), Ok(partition)) => {
+                    call.broker.bucket.check_head_for_follower(partition.id);
+                }
+                (Err(_), _) => {}
             }
             outcomes[slot] = outcome;
         }
