@@ -55,6 +55,7 @@ jobs:
         for name in broker broker-gssapi connect operator worker; do
           image=$REGISTRY/klamm-$name:$VERSION-$ARCHITECTURE
           docker build --file "Dockerfile.$name" --tag "$image" --build-arg VERSION --build-arg "REVISION=$GITHUB_SHA" \
+            --build-arg CARGO_PROFILE_RELEASE_LTO=fat \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
           docker push "$image"
         done
