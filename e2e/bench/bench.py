@@ -33,7 +33,7 @@ PHASES |= {"many_connections": scale_phases.many_connections} | CLUSTER_PHASES
 # The phases of a series use one process after the other, so that Kafka's compilers need to settle only once.
 SERIES = [
     ["peak", "wide", "fixed", "compaction", "cold", "java", "compressed", "transactions", "second_member", "share"],
-    ["fixed3s", "transactions3", "fencings", "failover"],
+    ["fixed3s", "fencings", "failover"],
 ]
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
 # Aims for Klamm, by row. The median of several runs counts.

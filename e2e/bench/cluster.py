@@ -70,13 +70,17 @@ class Cluster:
 
     def controller(self):
         """Returns the id of the active controller."""
+        return self.quorum()[0]
+
+    def quorum(self) -> tuple[int, int]:
+        """Waits for an active controller. Returns its id and its epoch."""
         found = []
 
         def known(client):
-            found[:] = [client.controller()]
+            found[:] = client.quorum()
             return found[0] in IDS
         poll(lambda: self.ask(known, 2))
-        return found[0]
+        return found[0], found[1]
 
     def create(self, topic, partitions):
         error = self.ask(lambda client: client.create(topic, partitions, len(IDS)), 60)

@@ -39,6 +39,7 @@ def counts(cluster: Cluster, _: Scale) -> Rows:
     load.terminate()
     found = json.loads(load.communicate()[0])
     assert found["acked"] == found["sent"] and found["e2e_ms"]["n"] > 0, found
+    assert found["ack_ms"]["p50"] < 1000 / RATE, f"the machine is too slow, so batches have several records: {found}"
 
     # heartbeats and timers go on without a load
     idle = count_for(cluster, SECONDS / 2)

@@ -14,7 +14,7 @@ from pathlib import Path
 from wire import Client
 
 TICK = os.sysconf("SC_CLK_TCK")
-# Both brokers have the values of Kafka's default server.properties, except that the cleaner begins soon.
+# Both brokers have the values of Kafka's default server.properties.
 SETTINGS = """listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
 num.partitions=1
 log.retention.hours=168
@@ -27,8 +27,7 @@ default.replication.factor={replicas}
 min.insync.replicas={least}
 share.coordinator.state.topic.replication.factor={replicas}
 share.coordinator.state.topic.min.isr={least}
-group.initial.rebalance.delay.ms=0
-log.cleaner.backoff.ms=500"""
+group.initial.rebalance.delay.ms=0"""
 KAFKA_SETTINGS = ["num.network.threads=3", "num.io.threads=8", "socket.send.buffer.bytes=102400", "socket.receive.buffer.bytes=102400"]
 # Kafka would otherwise delete the topics of a warm-up a minute later, during the measurement.
 KAFKA_SETTINGS += ["log.segment.delete.delay.ms=100"]
@@ -157,7 +156,7 @@ class Broker:
     def reuse(self) -> None:
         """Deletes the topics of a running broker, which stays warm. Starts a new one if none runs."""
         if not self.pid:
-            return self.fresh()
+            return self.fresh("log.cleaner.backoff.ms=500")  # for the phase compaction
         for topic in self.ask(Client.topics):
             self.delete(topic)
 

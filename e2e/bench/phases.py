@@ -173,6 +173,7 @@ def rates(row, size, outcome):
     yield f"{row}, MB/s", 1000 * gigabytes / seconds
     yield f"{row}, broker CPU-s/GB", usage["broker_s"] / gigabytes
     yield f"{row}, CPU-s/GB of the machine without the client", (usage["broker_s"] + usage["others_s"]) / gigabytes
+    yield f"{row}, cores that the client uses", usage["client_s"] / usage["wall_s"]
 
 
 def latency(broker, topic, seconds, *options):
@@ -189,7 +190,6 @@ def fixed(broker, scale):
     for _ in range(HEADLINE_RUNS):
         yield from fixed_shape(broker, scale, "fixed1s", "--sticky")
     yield from fixed_shape(broker, scale, "fixed1")
-    yield "memory after the fixed load, MiB", broker.memory_mib()
 
 
 def fixed_shape(broker, scale, shape, *options):

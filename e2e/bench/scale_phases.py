@@ -32,7 +32,7 @@ def many_partitions(cluster: Cluster, scale: Scale) -> Rows:
         yield f"{row}: CPU idle, all three, % of a core", idle_cpu(cluster, scale)
         yield f"{row}: memory of the largest broker, MiB", max(node.memory_mib() for node in cluster.nodes.values())
         yield f"{row}: a write to each without a fault, s", writable_after(time.monotonic(), cluster, topics)
-        controller, epoch = cluster.ask(Client.quorum)
+        controller, epoch = cluster.quorum()
         victim = next(node for node in cluster.nodes if node != controller)
         began = time.monotonic()
         cluster.nodes[victim].stop(signal.SIGKILL)
@@ -42,7 +42,7 @@ def many_partitions(cluster: Cluster, scale: Scale) -> Rows:
         for topic in topics:
             cluster.wait_in_sync(topic, TOPIC_PARTITIONS)
         yield f"{row}: restart until all replicas are in sync, s", time.monotonic() - began
-        yield f"{row}: elections of a controller since the kill", cluster.ask(Client.quorum)[1] - epoch
+        yield f"{row}: elections of a controller since the kill", cluster.quorum()[1] - epoch
         yield f"{row}: shutdown of all brokers, s", cluster.stop()
 
 

@@ -188,12 +188,8 @@ class Client:
 
         return dict(sum(answer.array(lambda: (answer.string(), answer.array(partition))[1]), []))
 
-    def controller(self):
-        """Returns the leader of the metadata quorum, or -1 if there is none."""
-        return self.quorum()[0]
-
     def quorum(self) -> tuple[int, int]:
-        """Returns the leader of the metadata quorum and its epoch."""
+        """Returns the leader of the metadata quorum and its epoch, or -1 if there is none."""
         name = b"__cluster_metadata"
         topic = bytes([2, len(name) + 1]) + name + bytes([2]) + struct.pack(">i", 0) + b"\0\0\0"
         answer = self._call(55, 0, topic, flexible=True)
