@@ -3,6 +3,7 @@ transaction until its input ends, and leaves the last transaction open. e2e/oper
 
 transaction_writer.py write BOOTSTRAP TOPIC PARTITIONS NAME FIRST     FIRST is the number of its first transaction
 """
+import faulthandler
 import json
 import os
 import random
@@ -72,6 +73,8 @@ def main() -> None:
     threading.Thread(target=watch_input, daemon=True).start()
     producer: Producer | None = None
     for number in range(FIRST, sys.maxsize):
+        # a turn has five calls that wait up to LIMIT_S each; if it takes much longer, this prints where it hangs
+        faulthandler.dump_traceback_later(7 * LIMIT_S)
         try:
             producer = start_session() if producer is None else producer
             began = time.monotonic()
