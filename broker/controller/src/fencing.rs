@@ -1,7 +1,8 @@
 //! Fencing of dead brokers by the active controller. The state machine [`Sessions`] tracks the heartbeats, and the code here executes its
 //! effects: it probes the address of a broker whose heartbeats have stopped, and fences dead brokers.
 //!
-//! A broker is fenced by normal decisions on the newest image. They are refused if the broker has registered again meanwhile.
+//! A broker is fenced by normal decisions on the newest image. They are refused if the broker has registered again
+//! meanwhile.
 
 use super::{Controller, Decision, Leadership};
 use klamm_metadata::{
