@@ -21,6 +21,7 @@ use klamm_world::real;
 use std::time::{Duration, Instant};
 
 const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 
 /// A broker with the topic `t` of one partition with ten records, and the group `g` at its start.
@@ -187,10 +188,13 @@ async fn finished_and_deleted_records_are_no_lag_and_stay_finished_after_a_resta
     let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: 3 }];
     let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
     setup.ask(&DeleteRecordsRequest { topics, timeout_ms: 60_000 }).await;
+
+    // The stop releases them too, but does not wait until their deliveries are stored.
+    a.acknowledge(&[3, 6, 7, 8, 9].map(|offset| (offset, RELEASE))).await;
     setup.running.stop().await;
     setup.home.wait_until_stopped();
     setup.running = setup.home.start(real::world()).await;
-    assert_eq!(setup.member("b").await.fetch(10).await, [(3, 3, 1), (6, 9, 1)]);
+    assert_eq!(setup.member("b").await.fetch(10).await, [(3, 3, 2), (6, 9, 2)]);
     setup.running.stop().await;
 }
 
