@@ -1,50 +1,30 @@
 //! One partition with a replica on this broker: its log, its replication state, and the requests that wait for it.
 
+mod append;
+mod search;
+
+pub(super) use append::QueuedBatch;
+pub use search::TimestampAndOffset;
+
 use super::{
-    AppendInfo, Outbox, PendingProduce, ProduceError, TopicCounters,
-    produce_errors::{error_after_append, error_before_append, error_of_unexpected_sequence},
+    AppendInfo, Outbox, PendingProduce, TopicCounters,
+    produce_errors::error_after_append,
     produce_gap::GapTimer,
     repair::RepeatedFetches,
     traffic::TrafficMeter,
     watch::{Interest, PartitionEvent, Watchers},
 };
-use crate::trace::{Milestone, UncommittedBatches};
+use crate::trace::UncommittedBatches;
 use klamm_group::AppendTimes;
-use klamm_log::{MarkerOffsets, SequenceRefusals, TransactionGuard};
+use klamm_log::{MarkerOffsets, SequenceRefusals};
 use klamm_metadata::decide::is_internal;
-use klamm_net::Reservation;
 use klamm_protocol::ErrorCode;
-use klamm_records::{BatchHeader, ValidatedBatch};
-use klamm_replication::{Acks, Durability, Effect, Event, Leadership, Refusal, Replica, ReplicaSettings};
-use klamm_storage::{AppendError, Limit, Log, LogAppendInfo, Origin, ReadError, Removal, StorageError};
+use klamm_replication::{Durability, Effect, Event, Leadership, Replica, ReplicaSettings};
+use klamm_storage::{Log, ReadError, Removal, StorageError};
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset, TopicIdPartition, Wall};
 use klamm_world::Mutant;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::oneshot;
-
-/// Timestamps of ListOffsets with a special meaning.
-const LATEST: Wall = Wall(-1);
-const EARLIEST: Wall = Wall(-2);
-const MAX_TIMESTAMP: Wall = Wall(-3);
-const EARLIEST_LOCAL: Wall = Wall(-4);
-
-/// A batch that waits for the next write.
-pub(super) struct QueuedBatch {
-    pub batch: ValidatedBatch,
-    pub guard: Option<TransactionGuard>,
-    pub origin: Origin,
-    pub slot: usize,
-    pub wait_for_all: bool,
-    pub cut_off: bool,
-    pub pending: PendingProduce,
-    pub _reservation: Option<Arc<Reservation>>,
-}
-
-impl QueuedBatch {
-    pub(super) fn header(&self) -> &BatchHeader {
-        self.batch.batch().header()
-    }
-}
 
 /// The acknowledgement of a batch that is not committed yet.
 #[derive(Clone)]
@@ -52,22 +32,6 @@ pub(crate) struct PendingAck {
     slot: usize,
     pending: PendingProduce,
     produced: AppendInfo,
-}
-
-/// The result of a search for an offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimestampAndOffset {
-    /// The record's timestamp. −1 for the start or end of the log.
-    pub timestamp: Wall,
-    /// The record's offset. −1 if no record was found.
-    pub offset: Offset,
-    /// The leader epoch of the record.
-    pub epoch: LeaderEpoch,
-}
-
-impl TimestampAndOffset {
-    pub const NOTHING: TimestampAndOffset =
-        TimestampAndOffset { timestamp: Wall(-1), offset: Offset::NONE, epoch: LeaderEpoch::NONE };
 }
 
 /// One partition with a replica on this broker.
@@ -309,91 +273,6 @@ impl Partition {
         }
     }
 
-    /// Queues a batch for the next write. Returns true if the queue was empty.
-    pub(super) fn enqueue(&mut self, now: Now, queued: QueuedBatch) -> bool {
-        let acks = if queued.wait_for_all { Acks::All } else { Acks::Leader };
-        if let Err(refusal) = self.replica.check_append(acks) {
-            if refusal == Refusal::Draining {
-                self.held.push(queued); // rejected when the next leader is known, so that the response can name it
-                return false;
-            }
-            self.sequence_refusals.clear();
-            self.refuse(now, &queued, error_before_append(refusal));
-            return false;
-        }
-        let producer = queued.header().producer_id;
-        let is_known = || {
-            self.log.producer(producer).is_some()
-                || self.queued.iter().any(|other| other.header().producer_id == producer)
-        };
-        // idempotent producers use acks=all
-        if queued.wait_for_all && self.sequence_refusals.refuse_first_batch(queued.header(), is_known) {
-            self.refuse(now, &queued, error_of_unexpected_sequence(queued.header()));
-            return false;
-        }
-        let starts_at_zero = queued.guard.is_some_and(|guard| guard.starts_at_zero);
-        if starts_at_zero && queued.header().base_sequence.0 > 0 && !is_known() {
-            // the producer's state cannot have expired within its transaction, so a batch is lost
-            let is_deposed = self.may_be_deposed(now, queued.cut_off);
-            let code =
-                if is_deposed { ErrorCode::NotLeaderOrFollower } else { ErrorCode::OutOfOrderSequenceNumber };
-            self.refuse(now, &queued, code.into());
-            return false;
-        }
-        if Mutant::AcknowledgeBeforeAppend.active() && self.queued.is_empty() {
-            let (base_offset, log_start) = (self.log.end(), self.log.earliest());
-            let info = AppendInfo { base_offset, append_time: Wall(-1), log_start };
-            queued.pending.complete(queued.slot, Ok(info));
-        }
-        self.queued.push(queued);
-        self.queued.len() == 1
-    }
-
-    fn refuse(&mut self, now: Now, queued: &QueuedBatch, error: ProduceError) {
-        self.gap.record_delay(now.mono, now.mono);
-        queued.pending.complete(queued.slot, Err(error));
-    }
-
-    /// Appends the queued batches. Batches with acks=1 are acknowledged at once.
-    pub(super) fn write_queued(&mut self, now: Now) {
-        let queued = std::mem::take(&mut self.queued);
-        // markers have their own origin, so a run has either markers or guards
-        for run in queued.chunk_by(|one, next| one.origin == next.origin) {
-            if run.iter().any(|queued| queued.guard.is_some()) {
-                let passed: Vec<_> = run.iter().filter(|queued| self.passes_guard(now, queued)).collect();
-                self.write_run(now, run[0].origin, passed.into_iter());
-                self.report_open_transactions();
-            } else {
-                self.write_run(now, run[0].origin, run.iter());
-            }
-        }
-        self.append_times.record(now.mono, self.log.end(), true);
-        self.apply_event(now, Event::Appended { end: self.log.end() });
-        self.execute_effects(now);
-        // after the effects: a batch that needs no followers is acknowledged by now, and cannot time out
-        queued.iter().filter(|queued| queued.wait_for_all).for_each(|one| one.pending.mark_written(one.slot));
-        self.watchers.notify(PartitionEvent::Appended);
-        self.request_flush();
-    }
-
-    fn write_run<'a>(
-        &mut self,
-        now: Now,
-        origin: Origin,
-        run: impl Iterator<Item = &'a QueuedBatch> + Clone,
-    ) {
-        let batches: Vec<_> = run.clone().map(|queued| queued.batch.clone()).collect();
-        run.clone().for_each(|queued| queued.pending.trace(queued.slot, Milestone::WriteStart));
-        let results = self.log.append(now, self.epoch(), origin, &batches);
-        for (queued, result) in run.zip(results) {
-            self.finish_append(now, queued, result);
-        }
-    }
-
-    fn passes_guard(&mut self, now: Now, queued: &QueuedBatch) -> bool {
-        self.check_guard(queued).map_err(|error| self.refuse(now, queued, error)).is_ok()
-    }
-
     /// Completes when all records before `end` are committed. Fails if this leadership ends before.
     pub fn wait_for_commit(&mut self, now: Now, end: Offset) -> PendingProduce {
         let pending = PendingProduce::new(1);
@@ -419,113 +298,9 @@ impl Partition {
         (self.replica.rivals(cut_off), self.replica.silence_max())
     }
 
-    fn finish_append(&mut self, now: Now, queued: &QueuedBatch, result: Result<LogAppendInfo, AppendError>) {
-        queued.pending.trace(queued.slot, Milestone::WriteEnd);
-        let appended = match result {
-            Ok(appended) => appended,
-            Err(error) => {
-                let error = self.produce_error(now, queued, &error);
-                return self.refuse(now, queued, error);
-            }
-        };
-        self.sequence_refusals.remove(queued.header().producer_id);
-        if let Origin::Marker(rule) = queued.origin {
-            self.marker_offsets.add(queued.header().producer_id, appended.base_offset, rule);
-        }
-        if !appended.duplicate {
-            self.gap.record_append(now.mono); // no commit follows a duplicate, so it would hide a pause of its producer
-        }
-        let bytes = queued.batch.batch().bytes().len() as u64;
-        self.traffic.window.produced += bytes;
-        if queued.origin == Origin::Client && !appended.duplicate {
-            self.counters.count_batch(bytes, u64::try_from(queued.header().record_count).unwrap_or(0));
-        }
-        let produced = AppendInfo {
-            base_offset: appended.base_offset,
-            append_time: appended.append_time.unwrap_or(Wall(-1)),
-            log_start: self.log.earliest(),
-        };
-        if queued.wait_for_all {
-            let end = appended.last_offset.plus(1);
-            // a repeated batch may be committed already
-            if let Some(timeline) = queued.pending.timeline()
-                && end > self.log.high_watermark()
-            {
-                self.traced.add(end, timeline, queued.slot);
-            }
-            let token = PendingAck { slot: queued.slot, pending: queued.pending.clone(), produced };
-            self.apply_event(now, Event::Await { end, token });
-        } else {
-            queued.pending.complete(queued.slot, Ok(produced));
-        }
-    }
-
-    fn produce_error(&mut self, now: Now, queued: &QueuedBatch, error: &AppendError) -> ProduceError {
-        if let AppendError::Producer(error) = error
-            && queued.wait_for_all
-        {
-            if self.may_be_deposed(now, queued.cut_off) {
-                return ErrorCode::NotLeaderOrFollower.into();
-            }
-            if self.sequence_refusals.refuse_overtaking_batch(queued.header(), error) {
-                return error_of_unexpected_sequence(queued.header());
-            }
-        }
-        let refusal = ProduceError::from(error);
-        if refusal.code == ErrorCode::KafkaStorageError {
-            self.sequence_refusals.clear();
-            tracing::warn!(partition = %self.log.name(), %error, "a batch cannot be appended");
-        }
-        refusal
-    }
-
     /// Notifies `interest` of all later changes.
     pub(super) fn watch(&mut self, interest: &Arc<Interest>) {
         self.watchers.add(interest);
-    }
-
-    /// The largest epoch up to `epoch`, and its end offset (KIP-279). `NONE` if there is none.
-    #[must_use]
-    pub fn end_of_epoch(&self, epoch: LeaderEpoch) -> (LeaderEpoch, Offset) {
-        self.log
-            .end_of_epoch(epoch)
-            .map_or((LeaderEpoch::NONE, Offset::NONE), |found| (found.epoch, found.end))
-    }
-
-    /// Finds the first offset at or after a timestamp, or the start or end of the log. `limit` is the end of the log for the client.
-    ///
-    /// # Errors
-    /// `KAFKA_STORAGE_ERROR`, `OFFSET_NOT_AVAILABLE`.
-    pub fn find_offset(&mut self, timestamp: Wall, limit: Limit) -> Result<TimestampAndOffset, ErrorCode> {
-        let end = match limit {
-            Limit::HighWatermark => self.log.high_watermark(),
-            Limit::LastStable => self.log.last_stable_offset(),
-            Limit::End => self.log.end(),
-        };
-        let end_is_known = limit == Limit::End || self.replica.high_watermark_is_known();
-        let at = |offset, epoch| TimestampAndOffset { timestamp: Wall(-1), offset, epoch };
-        let found = match timestamp {
-            LATEST if !end_is_known => return Err(ErrorCode::OffsetNotAvailable),
-            LATEST => return Ok(at(end, self.epoch())),
-            EARLIEST | EARLIEST_LOCAL => {
-                let start = if timestamp == EARLIEST { self.log.earliest() } else { self.log.start() };
-                return Ok(at(start, self.log.epoch_of(start).unwrap_or(self.epoch())));
-            }
-            MAX_TIMESTAMP => self.log.offset_of_max_timestamp(),
-            Wall(time) if time < 0 => return Ok(TimestampAndOffset::NOTHING), // the bucket answers these
-            time => self.log.offset_for_timestamp(time),
-        };
-        let found = found.map_err(|error| self.read_error(&ReadError::Storage(error)))?;
-        match found {
-            Some(found) if found.offset < end => Ok(TimestampAndOffset {
-                timestamp: found.timestamp,
-                offset: found.offset,
-                epoch: found.leader_epoch,
-            }),
-            // The record may be committed. A consumer that gets no offset would skip it and read from the end of the log.
-            Some(_) if !end_is_known => Err(ErrorCode::OffsetNotAvailable),
-            _ => Ok(TimestampAndOffset::NOTHING),
-        }
     }
 
     pub(super) fn read_error(&self, error: &ReadError) -> ErrorCode {

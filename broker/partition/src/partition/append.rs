@@ -1,0 +1,183 @@
+//! A producer's batch from the queue to the log.
+
+use super::{Partition, PendingAck};
+use crate::{
+    AppendInfo, PendingProduce, ProduceError,
+    produce_errors::{error_before_append, error_of_unexpected_sequence},
+    trace::Milestone,
+    watch::PartitionEvent,
+};
+use klamm_log::TransactionGuard;
+use klamm_net::Reservation;
+use klamm_protocol::ErrorCode;
+use klamm_records::{BatchHeader, ValidatedBatch};
+use klamm_replication::{Acks, Event, Refusal};
+use klamm_storage::{AppendError, LogAppendInfo, Origin};
+use klamm_types::{Now, Wall};
+use klamm_world::Mutant;
+use std::sync::Arc;
+
+/// A batch that waits for the next write.
+pub(crate) struct QueuedBatch {
+    pub batch: ValidatedBatch,
+    pub guard: Option<TransactionGuard>,
+    pub origin: Origin,
+    pub slot: usize,
+    pub wait_for_all: bool,
+    pub cut_off: bool,
+    pub pending: PendingProduce,
+    pub _reservation: Option<Arc<Reservation>>,
+}
+
+impl QueuedBatch {
+    pub(crate) fn header(&self) -> &BatchHeader {
+        self.batch.batch().header()
+    }
+}
+
+impl Partition {
+    /// Queues a batch for the next write. Returns true if the queue was empty.
+    pub(crate) fn enqueue(&mut self, now: Now, queued: QueuedBatch) -> bool {
+        let acks = if queued.wait_for_all { Acks::All } else { Acks::Leader };
+        if let Err(refusal) = self.replica.check_append(acks) {
+            if refusal == Refusal::Draining {
+                self.held.push(queued); // rejected when the next leader is known, so that the response can name it
+                return false;
+            }
+            self.sequence_refusals.clear();
+            self.refuse(now, &queued, error_before_append(refusal));
+            return false;
+        }
+        let producer = queued.header().producer_id;
+        let is_known = || {
+            self.log.producer(producer).is_some()
+                || self.queued.iter().any(|other| other.header().producer_id == producer)
+        };
+        // idempotent producers use acks=all
+        if queued.wait_for_all && self.sequence_refusals.refuse_first_batch(queued.header(), is_known) {
+            self.refuse(now, &queued, error_of_unexpected_sequence(queued.header()));
+            return false;
+        }
+        let starts_at_zero = queued.guard.is_some_and(|guard| guard.starts_at_zero);
+        if starts_at_zero && queued.header().base_sequence.0 > 0 && !is_known() {
+            // the producer's state cannot have expired within its transaction, so a batch is lost
+            let is_deposed = self.may_be_deposed(now, queued.cut_off);
+            let code =
+                if is_deposed { ErrorCode::NotLeaderOrFollower } else { ErrorCode::OutOfOrderSequenceNumber };
+            self.refuse(now, &queued, code.into());
+            return false;
+        }
+        if Mutant::AcknowledgeBeforeAppend.active() && self.queued.is_empty() {
+            let (base_offset, log_start) = (self.log.end(), self.log.earliest());
+            let info = AppendInfo { base_offset, append_time: Wall(-1), log_start };
+            queued.pending.complete(queued.slot, Ok(info));
+        }
+        self.queued.push(queued);
+        self.queued.len() == 1
+    }
+
+    fn refuse(&mut self, now: Now, queued: &QueuedBatch, error: ProduceError) {
+        self.gap.record_delay(now.mono, now.mono);
+        queued.pending.complete(queued.slot, Err(error));
+    }
+
+    /// Appends the queued batches. Batches with acks=1 are acknowledged at once.
+    pub(crate) fn write_queued(&mut self, now: Now) {
+        let queued = std::mem::take(&mut self.queued);
+        // markers have their own origin, so a run has either markers or guards
+        for run in queued.chunk_by(|one, next| one.origin == next.origin) {
+            if run.iter().any(|queued| queued.guard.is_some()) {
+                let passed: Vec<_> = run.iter().filter(|queued| self.passes_guard(now, queued)).collect();
+                self.write_run(now, run[0].origin, passed.into_iter());
+                self.report_open_transactions();
+            } else {
+                self.write_run(now, run[0].origin, run.iter());
+            }
+        }
+        self.append_times.record(now.mono, self.log.end(), true);
+        self.apply_event(now, Event::Appended { end: self.log.end() });
+        self.execute_effects(now);
+        // after the effects: a batch that needs no followers is acknowledged by now, and cannot time out
+        queued.iter().filter(|queued| queued.wait_for_all).for_each(|one| one.pending.mark_written(one.slot));
+        self.watchers.notify(PartitionEvent::Appended);
+        self.request_flush();
+    }
+
+    fn write_run<'a>(
+        &mut self,
+        now: Now,
+        origin: Origin,
+        run: impl Iterator<Item = &'a QueuedBatch> + Clone,
+    ) {
+        let batches: Vec<_> = run.clone().map(|queued| queued.batch.clone()).collect();
+        run.clone().for_each(|queued| queued.pending.trace(queued.slot, Milestone::WriteStart));
+        let results = self.log.append(now, self.epoch(), origin, &batches);
+        for (queued, result) in run.zip(results) {
+            self.finish_append(now, queued, result);
+        }
+    }
+
+    fn passes_guard(&mut self, now: Now, queued: &QueuedBatch) -> bool {
+        self.check_guard(queued).map_err(|error| self.refuse(now, queued, error)).is_ok()
+    }
+
+    fn finish_append(&mut self, now: Now, queued: &QueuedBatch, result: Result<LogAppendInfo, AppendError>) {
+        queued.pending.trace(queued.slot, Milestone::WriteEnd);
+        let appended = match result {
+            Ok(appended) => appended,
+            Err(error) => {
+                let error = self.produce_error(now, queued, &error);
+                return self.refuse(now, queued, error);
+            }
+        };
+        self.sequence_refusals.remove(queued.header().producer_id);
+        if let Origin::Marker(rule) = queued.origin {
+            self.marker_offsets.add(queued.header().producer_id, appended.base_offset, rule);
+        }
+        if !appended.duplicate {
+            self.gap.record_append(now.mono); // no commit follows a duplicate, so it would hide a pause of its producer
+        }
+        let bytes = queued.batch.batch().bytes().len() as u64;
+        self.traffic.window.produced += bytes;
+        if queued.origin == Origin::Client && !appended.duplicate {
+            self.counters.count_batch(bytes, u64::try_from(queued.header().record_count).unwrap_or(0));
+        }
+        let produced = AppendInfo {
+            base_offset: appended.base_offset,
+            append_time: appended.append_time.unwrap_or(Wall(-1)),
+            log_start: self.log.earliest(),
+        };
+        if queued.wait_for_all {
+            let end = appended.last_offset.plus(1);
+            // a repeated batch may be committed already
+            if let Some(timeline) = queued.pending.timeline()
+                && end > self.log.high_watermark()
+            {
+                self.traced.add(end, timeline, queued.slot);
+            }
+            let token = PendingAck { slot: queued.slot, pending: queued.pending.clone(), produced };
+            self.apply_event(now, Event::Await { end, token });
+        } else {
+            queued.pending.complete(queued.slot, Ok(produced));
+        }
+    }
+
+    fn produce_error(&mut self, now: Now, queued: &QueuedBatch, error: &AppendError) -> ProduceError {
+        if let AppendError::Producer(error) = error
+            && queued.wait_for_all
+        {
+            if self.may_be_deposed(now, queued.cut_off) {
+                return ErrorCode::NotLeaderOrFollower.into();
+            }
+            if self.sequence_refusals.refuse_overtaking_batch(queued.header(), error) {
+                return error_of_unexpected_sequence(queued.header());
+            }
+        }
+        let refusal = ProduceError::from(error);
+        if refusal.code == ErrorCode::KafkaStorageError {
+            self.sequence_refusals.clear();
+            tracing::warn!(partition = %self.log.name(), %error, "a batch cannot be appended");
+        }
+        refusal
+    }
+}
