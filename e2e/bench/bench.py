@@ -10,6 +10,9 @@ import statistics
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from itertools import zip_longest
+from typing import TextIO
 
 import cluster_phases
 import coordinator_phases
@@ -24,15 +27,21 @@ from machine import BASELINE, Broker, congestion_control, launcher
 from production_phase import production
 from tls_phase import tls
 
+# The values of each row, by column.
+Results = dict[str, dict[str, list[float]]]
+
 BROKERS = ["Kafka", "Klamm"]
 CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS | {"production": production, "counts": counts}
 # It is the last phase, because its folders take long to delete.
 CLUSTER_PHASES |= {"many_partitions": scale_phases.many_partitions}
 PHASES = phases.ALL | {"tls": tls} | java_phases.ALL | disk_phases.ALL | coordinator_phases.ONE_BROKER
 PHASES |= {"many_connections": scale_phases.many_connections} | CLUSTER_PHASES
+# Their clients' speed can change by a factor of two within minutes. So all brokers run, and take turns with each load.
+IN_TURNS = ["peak", "wide", "java", "compressed"]
 # The phases of a series use one process after the other, so that Kafka's compilers need to settle only once.
 SERIES = [
-    ["peak", "wide", "fixed", "compaction", "cold", "java", "compressed", "transactions", "second_member", "share"],
+    IN_TURNS,
+    ["fixed", "compaction", "cold", "transactions", "second_member", "share"],
     ["fixed3s", "fencings", "failover"],
 ]
 PHASES_WITH_FLOOR = {"peak", "wide", "fixed", "tls", "fixed3s"}
@@ -80,7 +89,7 @@ RELATIVE_TO_BASELINE = (r"^(Java: )?produce .*, broker CPU-s/GB$", 1.05)
 
 
 def record(column, row, value, results, out):
-    print(f"   {row}: {value:.4g}", flush=True)
+    print(f"   {column}: {row}: {value:.4g}", flush=True)
     results.setdefault(row, {}).setdefault(column, []).append(value)
     out.write(json.dumps({"broker": column, "row": row, "value": value}) + "\n")
     out.flush()
@@ -92,15 +101,29 @@ def measure_floor(folder, results, out):
         record(floor.COLUMN, row, value, results, out)
 
 
-def measure(broker, name, scale, results, out):
+def measure(broker: Broker | Cluster, name: str, scale: phases.Scale, results: Results, out: TextIO) -> Iterator[None]:
+    """Runs a phase, and pauses after each row."""
     print(f"-- {broker.name}: {name}", flush=True)
     try:
         for row, value in PHASES[name](broker, scale):
             record(broker.name, row, value, results, out)
+            yield
     except Exception as failure:
         print(f"   FAILED: {failure!r}", flush=True)
         out.write(json.dumps({"broker": broker.name, "phase": name, "failed": repr(failure)}) + "\n")
         results.setdefault(f"failed runs of {name}", {}).setdefault(broker.name, []).append(1)
+        broker.kill()
+
+
+def measure_series(
+    together: list[Broker | Cluster], series: list[str], scale: phases.Scale, results: Results, out: TextIO
+) -> None:
+    """The brokers take turns after each row."""
+    for name in series:
+        for _ in zip_longest(*(measure(broker, name, scale, results, out) for broker in together)):
+            pass
+
+    for broker in together:
         broker.kill()
 
 
@@ -142,7 +165,7 @@ def verdict(row, by_broker):
     return f"≤ {most:.3g} {'met' if value <= most else 'MISSED'}"
 
 
-def floor_verdict(row: str, results: dict[str, dict[str, list[float]]]) -> str:
+def floor_verdict(row: str, results: Results) -> str:
     times = next((times for pattern, times in RELATIVE_TO_FLOOR if re.search(pattern, row)), None)
     klamm, least = results[row].get("Klamm"), floor.of(row, results)
     if not (times and klamm and least):
@@ -151,7 +174,7 @@ def floor_verdict(row: str, results: dict[str, dict[str, list[float]]]) -> str:
     return f"≤ {most:.3g} {'met' if statistics.median(klamm) <= most else 'MISSED'}"
 
 
-def verdicts(row: str, results: dict[str, dict[str, list[float]]]) -> str:
+def verdicts(row: str, results: Results) -> str:
     return "; ".join(filter(None, [verdict(row, results[row]), floor_verdict(row, results)]))
 
 
@@ -213,7 +236,7 @@ def main():
         scale = dataclasses.replace(scale, kills=options.kills)
     names = [name for name in BROKERS if options.only in (None, name.lower())]
     names += [BASELINE] if "KLAMM_BASELINE" in os.environ else []
-    brokers = [Broker(name, ports, f"{folder}/{name}") for name in names]
+    brokers = [Broker(name, ports[2 * at:] + ports, f"{folder}/{name}") for at, name in enumerate(names)]
     clusters = [Cluster(name, ports, f"{folder}/{name}") for name in names]
     try:
         with open(options.out, "a") as out:
@@ -223,10 +246,9 @@ def main():
                     measure_floor(folder, results, out)
                 # The brokers alternate after each series, so that other load on the machine affects both.
                 for series in series_of(options.phases):
-                    for broker in clusters if series[0] in CLUSTER_PHASES else brokers:
-                        for name in series:
-                            measure(broker, name, scale, results, out)
-                        broker.kill()
+                    measured = clusters if series[0] in CLUSTER_PHASES else brokers
+                    for together in [measured] if series[0] in IN_TURNS else [[one] for one in measured]:
+                        measure_series(together, series, scale, results, out)
     finally:
         for broker in brokers + clusters:
             broker.kill()

@@ -54,11 +54,14 @@ def measure(broker: Broker, scale: Scale, events: Events, label: str, load: str,
     yield from warm_topics(broker, scale, f"{label}: {load}", PARTITIONS, warm)
     broker.create(topic, PARTITIONS)
     wait_until_quiet(scale.quiet_s)
-    yield from rates(f"{label}: produce {load}", events.mean_bytes, produce(broker, topic, events, count, settings))
+    written = produce(broker, topic, events, count, settings)
     stored = sum(map(os.path.getsize, broker.segments(topic)))
-    yield f"{label}: {load}, stored bytes per byte of values", stored / (count * events.mean_bytes)
-    yield from rates(f"{label}: consume {load}", events.mean_bytes, consume(broker, topic, count))
+    consumed = consume(broker, topic, count)
+
     broker.delete(topic)
+    yield from rates(f"{label}: produce {load}", events.mean_bytes, written)
+    yield f"{label}: {load}, stored bytes per byte of values", stored / (count * events.mean_bytes)
+    yield from rates(f"{label}: consume {load}", events.mean_bytes, consumed)
 
 
 def write_events(broker: Broker) -> Events:

@@ -150,9 +150,13 @@ def peak(broker, scale):
             topic = f"peak-{size}-{partitions}-{run}"
             broker.create(topic, partitions)
             wait_until_quiet(scale.quiet_s)
-            yield from rates(f"produce {label}, {partitions} partitions", size, write(broker, topic, size, count))
-            yield from rates(f"consume {label}, {partitions} partitions", size, read(broker, topic, partitions, count))
+            written = write(broker, topic, size, count)
+            consumed = read(broker, topic, partitions, count)
+
+            # The next broker has its turn at the first row, and must not find these pages in the cache.
             broker.delete(topic)
+            yield from rates(f"produce {label}, {partitions} partitions", size, written)
+            yield from rates(f"consume {label}, {partitions} partitions", size, consumed)
     yield "memory after the peak, MiB", broker.memory_mib()
 
 
@@ -160,11 +164,17 @@ def wide(broker, scale):
     """Like `peak`, with 200 partitions. Each record goes to a random partition."""
     broker.reuse()
     yield from warm_peak(broker, scale, "wide")
-    broker.create("wide", 200)
-    wait_until_quiet(scale.quiet_s)
-    yield from rates("produce 1 KiB, 200 partitions", 1024, write(broker, "wide", 1024, scale.large_records, *UNSTICKY))
-    # With the offset "beginning", librdkafka sometimes starts a part of the partitions half a second late.
-    yield from rates("consume 1 KiB, 200 partitions", 1024, read(broker, "wide", 200, scale.large_records, "-o", 0))
+    for run in range(HEADLINE_RUNS):
+        topic = f"wide-{run}"
+        broker.create(topic, 200)
+        wait_until_quiet(scale.quiet_s)
+        written = write(broker, topic, 1024, scale.large_records, *UNSTICKY)
+        # With the offset "beginning", librdkafka sometimes starts a part of the partitions half a second late.
+        consumed = read(broker, topic, 200, scale.large_records, "-o", 0)
+
+        broker.delete(topic)
+        yield from rates("produce 1 KiB, 200 partitions", 1024, written)
+        yield from rates("consume 1 KiB, 200 partitions", 1024, consumed)
 
 
 def rates(row, size, outcome):

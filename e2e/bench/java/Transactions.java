@@ -60,11 +60,13 @@ public class Transactions {
         return times;
     }
 
-    static List<Long> commitUntil(KafkaProducer<byte[], byte[]> producer, long end) {
+    static List<Long> commitUntil(KafkaProducer<byte[], byte[]> producer, long end) throws Exception {
         var times = new ArrayList<Long>();
         for (long began = System.nanoTime(); began < end; began = System.nanoTime()) {
             producer.beginTransaction();
-            producer.send(new ProducerRecord<>(topic, times.size() % partitions, null, new byte[1024]));
+            // The client's sender looks for unsent batches, and only then for a commit. If both arrive in between, the
+            // commit overtakes its batch, and the coordinator refuses it.
+            producer.send(new ProducerRecord<>(topic, times.size() % partitions, null, new byte[1024])).get();
             producer.commitTransaction();
             times.add(System.nanoTime() - began);
         }
