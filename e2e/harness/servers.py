@@ -43,12 +43,14 @@ class Seaweed(Process):
         self.wait_until("SeaweedFS stores objects", stores)
         return self
 
-    def client(self):
-        """A client of boto3."""
+    def client(self, timeout_s=None):
+        """A client of boto3. With a timeout it makes only one attempt."""
         import boto3
+        from botocore.config import Config
 
+        config = Config(read_timeout=timeout_s, retries={"total_max_attempts": 1}) if timeout_s else None
         keys = {name.lower(): self.variables[name] for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")}
-        return boto3.client("s3", endpoint_url=self.endpoint, region_name="us-east-1", **keys)
+        return boto3.client("s3", endpoint_url=self.endpoint, region_name="us-east-1", config=config, **keys)
 
     def create_bucket(self, name):
         self.client().create_bucket(Bucket=name)

@@ -1,13 +1,13 @@
 //! `cargo xtask connectors` and `cargo xtask bucket`: the tests with servers and readers of other projects.
 
-use std::{ffi::OsString, process::Command};
+use std::{ffi::OsString, path::PathBuf, process::Command};
 
 use anyhow::Result;
 
 use crate::{bench, images::programs, installed, profile::Profile, revision, shell};
 
 /// The last release whose bucket has no history, and whose JDBC connectors have only the legacy mapping.
-const EARLIER: &str = "309b13e5";
+pub const EARLIER: &str = "309b13e5";
 
 /// They name the programs of that release, which saves their build.
 const EARLIER_BROKER: &str = "KLAMM_EARLIER_BROKER";
@@ -56,16 +56,12 @@ fn run_with_earlier(folder: &str, args: &Args, program: &str, variable: &str) ->
 fn pytest(folder: &str, args: &Args) -> Result<Command> {
     let mut pytest = python()?;
     let jars = installed::kafka_jars(&shell::cache(), &shell::root().join("e2e/clients"))?;
-    let programs = ["klamm", "klamm-broker", "klamm-worker", "launch-broker"];
-    let mut targets = programs.map(|name| ["--bin", name]).concat();
-    targets.extend(["--example", "convert"]);
-    shell::build(&targets)?;
+    let debug = build_debug()?;
     pytest.args(["-m", "pytest", "--verbose", folder]);
     if !args.long {
         pytest.args(["-m", if args.only_long { "long" } else { "not long" }]);
     }
 
-    let debug = shell::target().join("debug");
     pytest.env("LAUNCHER", debug.join("launch-broker"));
 
     let tested = if args.release { programs::build(&programs::ALL, Profile::Release)? } else { debug };
@@ -73,6 +69,16 @@ fn pytest(folder: &str, args: &Args) -> Result<Command> {
     pytest.args(&args.options);
 
     Ok(pytest)
+}
+
+/// Builds the programs that the tests in Python run, and returns their folder.
+pub fn build_debug() -> Result<PathBuf> {
+    let programs = ["klamm", "klamm-broker", "klamm-worker", "launch-broker"];
+    let mut targets = programs.map(|name| ["--bin", name]).concat();
+    targets.extend(["--example", "convert"]);
+    shell::build(&targets)?;
+
+    Ok(shell::target().join("debug"))
 }
 
 /// `cargo xtask bench connect`: measures the native worker beside Kafka's.

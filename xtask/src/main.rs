@@ -11,6 +11,7 @@ mod package;
 mod profile;
 mod revision;
 mod sim;
+mod soak;
 mod suites;
 mod test;
 mod tidy;
@@ -53,6 +54,8 @@ enum Command {
     Package(package::Args),
     /// Run the deterministic simulation
     Sim(sim::Args),
+    /// Run all features together under faults, and compare each destination with its source
+    Soak(soak::Args),
     /// Run the tests and print a table of the results
     Test(test::Args),
     /// Check imports, licences, formatting and generated files
@@ -78,6 +81,7 @@ fn main() -> anyhow::Result<()> {
         Command::Images(args) => images::run(&args),
         Command::Package(args) => package::run(&args),
         Command::Sim(args) => sim::run(&args),
+        Command::Soak(args) => soak::run(&args),
         Command::Test(args) => test::run(&args),
         Command::Tidy(args) => tidy::run(&args),
         Command::Up(args) => up::run(&args),

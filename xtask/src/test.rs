@@ -135,6 +135,7 @@ impl Part {
                     xtask(&["connectors", "--release", "-k", "panics or first_steps"])?,
                     xtask(&["bucket", "--only-long"])?,
                     xtask(&["exchange", "--only-long"])?,
+                    xtask(&["soak"])?,
                 ]
             }
             Part::E2e => {

@@ -1,0 +1,247 @@
+"""What can happen to the shop. An event returns when its fault is over."""
+
+import errno
+import os
+import random
+import signal
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import orders
+from brokers import HISTORY
+from buckets import configure
+from harness import Process, eventually, http
+from harness.processes import PROGRAMS
+from running_shop import Shop
+
+BROKER_RULES = ("broker-down", "broker-unreachable", "under-min-isr", "offline-partitions")
+BUCKET_RULES = ("backup-failing", "connector-failing", "table-failing")
+EVERYTHING = ("brokers", "workers", "applications", "bucket", "database", "topics", "schema")
+# A batch of Kafka has this many bytes before its records.
+BATCH_HEADER = 61
+
+
+@dataclass(frozen=True)
+class Turn:
+    """The choices of the seed for one event."""
+
+    seconds: int
+    chance: random.Random
+
+    def last(self) -> None:
+        time.sleep(self.seconds)
+
+
+@dataclass(frozen=True)
+class Kind:
+    run: Callable[[Shop, Turn], None]
+    # Two events of one round have none of these in common, so that the guarantees still apply.
+    takes: tuple[str, ...]
+    # The rules of `klamm doctor` that name it as the cause of a standstill.
+    rules: tuple[str, ...] = ()
+    # A fault lasts for a time that the seed chooses. Other events end when their work is done.
+    seconds: tuple[int, ...] = (0,)
+    # After it the source may repeat a batch.
+    repeats: bool = False
+    # The shop is closed for it, so data stands still without a fault.
+    closes: bool = False
+
+    @property
+    def name(self) -> str:
+        return self.run.__name__
+
+
+def kill(process: Process, turn: Turn) -> None:
+    process.kill()
+    turn.last()
+    process.start()
+
+
+def pause(process: Process, turn: Turn) -> None:
+    process.signal(signal.SIGSTOP)
+    turn.last()
+    process.signal(signal.SIGCONT)
+
+
+def kill_broker(shop: Shop, turn: Turn) -> None:
+    kill(turn.chance.choice(shop.brokers.nodes), turn)
+
+
+def pause_broker(shop: Shop, turn: Turn) -> None:
+    pause(turn.chance.choice(shop.brokers.nodes), turn)
+
+
+def kill_worker(shop: Shop, turn: Turn) -> None:
+    kill(turn.chance.choice(shop.workers), turn)
+
+
+def pause_worker(shop: Shop, turn: Turn) -> None:
+    pause(turn.chance.choice(shop.workers), turn)
+
+
+def kill_applications(shop: Shop, _: Turn) -> None:
+    with shop.supervision:
+        for application in shop.applications.values():
+            application.kill()
+
+
+def pause_bucket(shop: Shop, turn: Turn) -> None:
+    pause(shop.store, turn)
+
+
+def crash_database(shop: Shop, turn: Turn) -> None:
+    """After SIGQUIT, PostgreSQL recovers as after a crash. A kill would leave its children running."""
+    database = turn.chance.choice([shop.database, shop.warehouse])
+    database.signal(signal.SIGQUIT)
+    database.child.wait()
+
+    turn.last()
+    database.start()
+
+
+def fill_disk(shop: Shop, turn: Turn) -> None:
+    """Also takes the space that the broker frees meanwhile."""
+    filler = shop.brokers.disk(turn.chance.randrange(3)) / "filler"
+    end = time.monotonic() + turn.seconds
+    with open(filler, "wb", buffering=0) as file:
+        while time.monotonic() < end:
+            try:
+                file.write(bytes(1 << 20))
+            except OSError as error:
+                assert error.errno == errno.ENOSPC, error
+                time.sleep(0.1)
+
+    filler.unlink()
+
+
+def flip_bit(shop: Shop, turn: Turn) -> None:
+    """The share group does not read this topic: its client would reject the records before the broker repairs them."""
+    disk = shop.brokers.disk(turn.chance.randrange(3))
+
+    def closed_segments() -> list[Path]:
+        return [file for folder in sorted(disk.glob("orders-[0-9]")) for file in sorted(folder.glob("*.log"))[:-1]]
+
+    segment = turn.chance.choice(eventually("a segment is closed", closed_segments))
+    intact = segment.read_bytes()
+    position = turn.chance.randrange(BATCH_HEADER, len(intact))
+    with open(segment, "r+b") as file:
+        os.pwrite(file.fileno(), bytes([intact[position] ^ 1 << turn.chance.randrange(8)]), position)
+
+    eventually(f"byte {position} of {segment} is repaired", lambda: segment.read_bytes() == intact)
+
+
+def add_partition(shop: Shop, _: Turn) -> None:
+    def count() -> int:
+        return shop.brokers.partitions("ledger")
+
+    def grow() -> bool:
+        return count() == wanted or shop.brokers.command("topics", "grow", "ledger", wanted) is not None
+
+    wanted = eventually("the topic is described", count) + 1
+    eventually(f"the ledger has {wanted} partitions", grow)
+
+
+def move_replicas(shop: Shop, turn: Turn) -> None:
+    """One broker loses its replicas of a topic, and then gets them anew and leads them."""
+    topic = turn.chance.choice(["ledger", "open", "carts"])
+    ids = turn.chance.sample("123", 3)
+    for replicas in (ids[1:], ids):
+        shop.brokers.insist("cluster", "reassign", topic, "--to", ",".join(replicas), "--execute")
+
+    shop.brokers.insist("cluster", "elect")
+
+
+def add_column(shop: Shop, _: Turn) -> None:
+    name = f"extra_{len(shop.orders.new_columns)}"
+    orders.insist(shop.database, f"alter table orders add column if not exists {name} text")
+    shop.orders.new_columns.append(name)
+
+
+def widen_column(shop: Shop, _: Turn) -> None:
+    """The JDBC sink changes no column, so its table comes first."""
+    orders.insist(shop.warehouse, "alter table open_orders alter column quantity type bigint")
+    orders.insist(shop.database, "alter table orders alter column quantity type bigint")
+    shop.orders.quantities = orders.WIDE
+
+
+def change_password(shop: Shop, turn: Turn) -> None:
+    """The clients keep the old one for a while."""
+    password = turn.chance.randbytes(8).hex()
+    shop.brokers.set_password(password)
+    turn.last()
+
+    with shop.supervision:
+        shop.stop_clients()
+        shop.password = password
+        shop.start_clients()
+
+
+def restore_topic(shop: Shop, _: Turn) -> None:
+    """Its writer is stopped, so the backup has all that was committed. Its readers go on."""
+    with shop.supervision:
+        shop.applications["book"].kill()
+        shop.brokers.end_transaction("book")
+        shop.brokers.wait_for_backup()
+
+        shop.brokers.command("topics", "delete", "open")
+        shop.brokers.command("topics", "restore", "open")
+
+
+def restore_cluster(shop: Shop, turn: Turn) -> None:
+    """All brokers and their disks are lost at once. The destinations keep what the backup lacks."""
+    shop.brokers.wait_for_backup()
+    turn.last()
+
+    with shop.supervision:
+        lost = shop.brokers
+        for process in [*lost.nodes, *shop.workers, *shop.applications.values()]:
+            process.kill()
+
+        shop.restores += 1
+        shop.brokers = shop.new_brokers(lost.bucket)
+        for page in shop.brokers.http:
+            eventually("a restored broker is ready", lambda page=page: http("GET", f"{page}/readyz")[0] == 200)
+        shop.start_clients()
+
+
+def upgrade(shop: Shop, _: Turn) -> None:
+    """One process after the other gets the programs under test."""
+    shop.programs = PROGRAMS
+    configure(shop.brokers, HISTORY)
+    for node in shop.brokers.nodes:
+        assert node.stop() == 0, f"a broker has not stopped cleanly: {node.log}"
+        node.env = node.env | {"KLAMM_BROKER": str(PROGRAMS / "klamm-broker")}
+        shop.brokers.start().wait_until_whole()
+
+    for worker in shop.workers:
+        assert worker.stop() == 0, f"a worker has not stopped cleanly: {worker.log}"
+        worker.command[0] = PROGRAMS / "klamm-worker"
+        worker.start()
+
+
+# The last outlasts the sessions, the local retention and the tombstones.
+SHORT_OR_LONG = (1, 3, 10, 10, 25)
+# The last is long enough for the doctor to be asked.
+OUTAGE = (3, 10, 10, 55)
+
+KINDS = [
+    Kind(kill_broker, ("brokers",), BROKER_RULES, SHORT_OR_LONG),
+    Kind(pause_broker, ("brokers",), BROKER_RULES, SHORT_OR_LONG, repeats=True),
+    Kind(fill_disk, ("brokers",), ("disk-space", "disk-offline"), OUTAGE, repeats=True),
+    Kind(kill_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=True),
+    Kind(pause_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=True),
+    Kind(kill_applications, ("applications",)),
+    Kind(pause_bucket, ("bucket",), BUCKET_RULES, OUTAGE),
+    Kind(crash_database, ("database",), ("connector-failing",), OUTAGE),
+    Kind(flip_bit, ("topics",)),
+    Kind(add_partition, ("topics",)),
+    Kind(move_replicas, ("topics",), BROKER_RULES),
+    Kind(add_column, ("schema",)),
+    Kind(widen_column, ("schema",)),
+    Kind(change_password, ("workers", "applications"), seconds=(3,), repeats=True, closes=True),
+    Kind(restore_topic, ("brokers", "applications", "bucket", "topics"), closes=True),
+    Kind(restore_cluster, EVERYTHING, seconds=(6,), repeats=True, closes=True),
+]
+UPGRADE = Kind(upgrade, EVERYTHING)

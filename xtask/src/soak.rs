@@ -1,0 +1,65 @@
+//! `cargo xtask soak`: builds the programs for `e2e/soak/soak.py`, which runs all features together under faults.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+
+use crate::{bench, counterparts, revision, shell};
+
+const PROGRAMS: [&str; 3] = ["klamm", "klamm-broker", "klamm-worker"];
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// Seed of the events and of the rows
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Planned duration of the events; the start and the comparison add about a minute
+    #[arg(long, default_value_t = 5.0)]
+    minutes: f64,
+    /// Only these kinds of events, by their names in e2e/soak/events.py
+    #[arg(long, value_delimiter = ',')]
+    events: Vec<String>,
+    /// Test unoptimised programs, which share their build with the other tests
+    #[arg(long)]
+    debug: bool,
+    /// Begin with the brokers and workers of commit 309b13e5, and upgrade them
+    #[arg(long)]
+    upgrade: bool,
+    /// Run those brokers and workers all the time, to show that the checks find their faults
+    #[arg(long, conflicts_with = "upgrade")]
+    earlier: bool,
+}
+
+pub fn run(args: &Args) -> Result<()> {
+    let python = counterparts::python()?;
+    let folders = ["e2e", "e2e/connect", "e2e/bucket"].map(|folder| shell::root().join(folder));
+
+    // Each broker gets a file system of its own, which ends with this namespace.
+    let mut soak = shell::command("unshare");
+    soak.args(["--map-root-user", "--mount"]).arg(python.get_program());
+    soak.envs(python.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    soak.env("PYTHONPATH", std::env::join_paths(folders)?);
+    soak.env("KLAMM_PROGRAMS", build(args)?);
+    soak.env("LAUNCHER", shell::program("debug", "launch-broker"));
+
+    soak.arg(shell::root().join("e2e/soak/soak.py"));
+    soak.args(["--seed", &args.seed.to_string(), "--minutes", &args.minutes.to_string()]);
+    soak.args(args.events.iter().flat_map(|name| ["--event", name]));
+    if args.upgrade || args.earlier {
+        let source = revision::unpack(counterparts::EARLIER)?;
+        soak.arg("--first-programs").arg(revision::build(&source, &PROGRAMS[1..])?);
+        soak.args(args.upgrade.then_some("--upgrade"));
+    }
+
+    shell::run(&mut soak)
+}
+
+/// Returns the folder of the programs.
+fn build(args: &Args) -> Result<PathBuf> {
+    if !args.debug {
+        bench::build_release(&PROGRAMS)?;
+        return Ok(shell::target().join("release"));
+    }
+
+    counterparts::build_debug()
+}
