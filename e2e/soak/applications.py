@@ -4,10 +4,12 @@ applications.py book SETTINGS    turns each record of `orders` into those of thr
 applications.py ship SETTINGS    reads `ledger` in a share group, and appends each value to a file
 """
 
+import faulthandler
 import io
 import json
 import os
 import random
+import signal
 import sys
 import time
 import uuid
@@ -102,13 +104,18 @@ def book(settings: dict) -> None:
         producer.begin_transaction()
         for record in records:
             send(producer, codec, record, "")
-        producer.send_offsets_to_transaction(ends(records), consumer.consumer_group_metadata(), TIMEOUT_S)
+        send_offsets(producer, consumer, records)
         producer.commit_transaction(TIMEOUT_S)
 
 
-def ends(records: list[Message]) -> list[TopicPartition]:
+def send_offsets(producer: Producer, consumer: Consumer, records: list[Message]) -> None:
+    """librdkafka's call outlasts its timeout if the group's coordinator has left the metadata. The program ends."""
     last = {record.partition(): record for record in records}
-    return [TopicPartition(one.topic(), one.partition(), one.offset() + 1) for one in last.values()]
+    ends = [TopicPartition(one.topic(), one.partition(), one.offset() + 1) for one in last.values()]
+
+    faulthandler.dump_traceback_later(TIMEOUT_S + 1, exit=True)
+    producer.send_offsets_to_transaction(ends, consumer.consumer_group_metadata(), TIMEOUT_S)
+    faulthandler.cancel_dump_traceback_later()
 
 
 def ship(settings: dict) -> None:
@@ -130,6 +137,7 @@ def ship(settings: dict) -> None:
 
 
 if __name__ == "__main__":
+    faulthandler.register(signal.SIGUSR1)
     try:
         {"book": book, "ship": ship}[sys.argv[1]](json.loads(Path(sys.argv[2]).read_text()))
     except Exception as error:

@@ -16,7 +16,8 @@ from harness import Process, eventually, http
 from harness.processes import PROGRAMS
 from running_shop import Shop
 
-BROKER_RULES = ("broker-down", "broker-unreachable", "under-min-isr", "offline-partitions")
+# One broker that is down explains no standstill, because the others take over.
+BROKER_RULES = ("under-min-isr", "offline-partitions")
 BUCKET_RULES = ("backup-failing", "connector-failing", "table-failing")
 EVERYTHING = ("brokers", "workers", "applications", "bucket", "database", "topics", "schema")
 # A batch of Kafka has this many bytes before its records.

@@ -6,6 +6,7 @@ table orders -> JDBC source -> orders -> book -> ledger (tiered)  -> share group
 """
 
 import json
+import signal
 import sys
 import threading
 from pathlib import Path
@@ -133,6 +134,13 @@ class Shop:
             if not application.is_running():
                 application.start()
         self.supervision.release()
+
+    def write_evidence(self) -> None:
+        """After a failure. The applications print their stacks into their logs."""
+        for application in self.applications.values():
+            application.signal(signal.SIGUSR1)
+
+        self.brokers.command("report", check=False, cwd=self.folder)
 
     def new_worker(self, number: int) -> Worker:
         login = f'username="{USER}" password="{self.password}"'

@@ -95,6 +95,7 @@ def main() -> None:
     try:
         run.soak(rounds)
     except Exception:
+        shop.write_evidence()
         fixtures.kill_own()
         shop.brokers.keep_disks()
         traceback.print_exc(file=sys.stdout)

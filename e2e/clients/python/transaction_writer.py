@@ -10,6 +10,7 @@ import random
 import sys
 import threading
 import time
+from concurrent.futures import Future, TimeoutError
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
@@ -46,6 +47,23 @@ def start_session() -> Producer:
     return producer
 
 
+def send_offsets(producer: Producer, number: int) -> None:
+    """librdkafka's call can outlast its timeout: if the group's coordinator has left the metadata, it waits until the
+    next connection changes. The thread of such a call is left behind with its producer, whom the next session fences.
+    """
+    ended: Future[None] = Future()
+
+    def send() -> None:
+        try:
+            offsets = [TopicPartition(TOPIC, 0, number)]
+            ended.set_result(producer.send_offsets_to_transaction(offsets, group.consumer_group_metadata(), LIMIT_S))
+        except KafkaException as error:
+            ended.set_exception(error)
+
+    threading.Thread(target=send, daemon=True).start()
+    ended.result(LIMIT_S + 1)
+
+
 def run_transaction(producer: Producer, number: int) -> None:
     begin, outcome, is_last = time.monotonic_ns(), "fail", stop.is_set()
     records = [(random.randrange(PARTITIONS), number * 10 + index) for index in range(random.randint(2, 6))]
@@ -53,8 +71,7 @@ def run_transaction(producer: Producer, number: int) -> None:
         producer.begin_transaction()
         for partition, value in records:
             producer.produce(TOPIC, f"{value} {FILLING}", partition=partition)
-        offsets = [TopicPartition(TOPIC, 0, number)]
-        producer.send_offsets_to_transaction(offsets, group.consumer_group_metadata(), LIMIT_S)
+        send_offsets(producer, number)
         producer.flush(LIMIT_S)
         time.sleep(random.random() / 10)
         if not is_last and number % 4 == 0:
@@ -82,8 +99,8 @@ def main() -> None:
             # In this protocol a request that was given up may still end the next transaction. A new epoch fences it.
             if disturbed.is_set() or time.monotonic() - began > 1 or number % 50 == 0:
                 producer = None
-        except KafkaException as error:
-            print(f"{NAME}: {error}", file=sys.stderr, flush=True)
+        except (KafkaException, TimeoutError) as error:
+            print(f"{NAME}: {error!r}", file=sys.stderr, flush=True)
             producer = None
 
 
