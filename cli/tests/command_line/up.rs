@@ -29,6 +29,13 @@ pub(super) fn is_running(pid: &str) -> bool {
     std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty())
 }
 
+/// A process loses its command line before its last thread has ended. Until then `klamm up` takes it for running.
+pub(super) fn has_ended(pid: &str) -> bool {
+    let Ok(status) = std::fs::read_to_string(format!("/proc/{pid}/status")) else { return true };
+
+    status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")
+}
+
 #[test]
 fn a_secure_cluster_moves_to_another_address() {
     let home = Home::start_with("address", " --secure --no-registry");
@@ -63,7 +70,7 @@ fn a_lost_broker_returns_and_leads_again() {
 
     let (first, last) = (home.pid("0"), home.pid("2"));
     assert!(Command::new("sh").args(["-c", &format!("kill {last}")]).status().unwrap().success());
-    wait_for("the end of broker 2", || !is_running(&last));
+    wait_for("the end of broker 2", || has_ended(&last));
     assert!(home.succeed(up, b"").contains("broker 2 has joined"));
     assert!(home.pid("0") == first && is_running(&home.pid("2")));
     wait_for("three leaders", || {

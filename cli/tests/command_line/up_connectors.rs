@@ -2,7 +2,7 @@
 
 use super::{
     Home, unused_port,
-    up::{is_running, wait_for},
+    up::{has_ended, wait_for},
     up_changes::{has, reader, resource, rest},
 };
 use serde_json::json;
@@ -82,7 +82,7 @@ fn a_worker_returns_after_a_crash_and_stops_on_request() {
         let file = fs::read_to_string(home.path.join(".klamm/small/connect.pid")).unwrap();
         let pid = file.split(' ').next().unwrap();
         assert!(Command::new("sh").args(["-c", script, pid]).status().unwrap().success());
-        wait_for("the end of the process", || !is_running(pid));
+        wait_for("the end of the process", || has_ended(pid));
     };
     home.apply("", &[&reader("Paused", "1")], 0);
 
