@@ -68,7 +68,8 @@ impl Partition {
             return false;
         }
         if Mutant::AcknowledgeBeforeAppend.active() && self.queued.is_empty() {
-            let (base_offset, log_start) = (self.log.end(), self.log.earliest());
+            let base_offset = self.log.end();
+            let log_start = self.log.earliest();
             let info = AppendInfo { base_offset, append_time: Wall(-1), log_start };
             queued.pending.complete(queued.slot, Ok(info));
         }

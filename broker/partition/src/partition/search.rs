@@ -36,7 +36,8 @@ impl Partition {
             .map_or((LeaderEpoch::NONE, Offset::NONE), |found| (found.epoch, found.end))
     }
 
-    /// Finds the first offset at or after a timestamp, or the start or end of the log. `limit` is the end of the log for the client.
+    /// Finds the first offset at or after a timestamp, or the start or end of the log. `limit` is the end of the log
+    /// for the client.
     ///
     /// # Errors
     /// `KAFKA_STORAGE_ERROR`, `OFFSET_NOT_AVAILABLE`.
@@ -66,7 +67,8 @@ impl Partition {
                 offset: found.offset,
                 epoch: found.leader_epoch,
             }),
-            // The record may be committed. A consumer that gets no offset would skip it and read from the end of the log.
+            // The record may be committed. A consumer that gets no offset would skip it and read from the end of the
+            // log.
             Some(_) if !end_is_known => Err(ErrorCode::OffsetNotAvailable),
             _ => Ok(TimestampAndOffset::NOTHING),
         }
