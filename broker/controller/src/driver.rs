@@ -122,6 +122,7 @@ impl Controller {
         let (publish, steps) = mpsc::unbounded_channel();
         let cluster_id = Str::from(cluster_id.as_str());
         let context = Arc::new(Context::new(world.clone(), settings, peers, cluster_id));
+        let waits_for_space = Arc::clone(&log.waits_for_space);
         let driver = Driver {
             mailbox_sender: sender.downgrade(),
             view: Arc::clone(&view),
@@ -144,7 +145,7 @@ impl Controller {
             bootstrap,
         };
         let meta = Arc::new(dir.meta().clone());
-        Ok((Controller { mailbox: sender, view, leadership, meta, context }, driver))
+        Ok((Controller { mailbox: sender, view, leadership, meta, context, waits_for_space }, driver))
     }
 }
 

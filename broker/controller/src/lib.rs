@@ -48,7 +48,14 @@ use klamm_quorum::{Failure, InvalidEvent, Quorum, RequestId};
 use klamm_storage::{OpenError, StorageError};
 use klamm_types::{BrokerId, Bytes, Mono, Offset};
 use parking_lot::Mutex;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
@@ -205,6 +212,7 @@ pub struct Controller {
     leadership: Arc<leadership::LeadershipView>,
     meta: Arc<MetaProperties>,
     context: Arc<admin::Context>,
+    waits_for_space: Arc<AtomicBool>,
 }
 
 impl Controller {
@@ -235,6 +243,12 @@ impl Controller {
         decision: impl FnOnce(&Image) -> Result<Decision<T>, Refused> + Send + 'static,
     ) -> Result<T, Refused> {
         self.decide(|image| decision(image).into()).await?
+    }
+
+    /// Returns true if this node learns no more metadata, because the disk of its metadata log is full.
+    #[must_use]
+    pub fn waits_for_space(&self) -> bool {
+        self.waits_for_space.load(Ordering::Relaxed)
     }
 
     /// A copy of the quorum's state.

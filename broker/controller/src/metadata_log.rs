@@ -14,7 +14,13 @@ use klamm_storage::{
 };
 use klamm_types::{Bytes, LeaderEpoch, Now, Offset, PartitionIndex, Str, TopicPartition};
 use klamm_world::{OutOfFiles, World};
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 const READ_BYTES: u32 = 8 << 20;
 
@@ -29,6 +35,8 @@ pub(super) struct MetadataLog {
     pub(super) directory: PathBuf,
     pub(super) log: Log,
     pub(super) release: &'static Release,
+    /// See [`crate::Controller::waits_for_space`].
+    pub(super) waits_for_space: Arc<AtomicBool>,
 }
 
 /// The contents of the metadata log at the start of the node.
@@ -68,7 +76,8 @@ impl MetadataLog {
         let flushed = snapshots.ok().and_then(|ids| ids.last().map(|id| id.end)).filter(|_| !dir.was_clean());
         let (config, now) = (Arc::new(config(settings)), world.clock.now());
         let log = dir.open_log_from(&partition(), config, now, flushed)?;
-        let mut this = Self { world, directory, log, release: settings.release };
+        let mut this =
+            Self { world, directory, log, release: settings.release, waits_for_space: Arc::default() };
         if let Some(end) = this.log.lost_end().filter(|_| dir.was_clean()) {
             return Err(this.damaged(format!("the batch at offset {end} cannot be read")));
         }
@@ -247,7 +256,9 @@ impl MetadataLog {
     pub(super) async fn wait_for_space(&self) {
         if !self.log.device().drop_ballast() {
             tracing::error!(directory = %self.directory.display(), "the disk is full: metadata cannot be changed until there is space");
+            self.waits_for_space.store(true, Ordering::Relaxed);
             self.world.sleep(std::time::Duration::from_secs(1)).await;
+            self.waits_for_space.store(false, Ordering::Relaxed);
         }
     }
 

@@ -4,7 +4,7 @@ use super::{Partition, Shard};
 use klamm_storage::{
     CompactedSegment, Compaction, CompactionEnd, CompactionLimits, DirtyPart, Removal, StorageError,
 };
-use klamm_types::{Mutant, Now, TopicIdPartition};
+use klamm_types::{LeaderEpoch, Mutant, Now, Offset, TopicIdPartition};
 
 /// A log with `cleanup.policy=compact`.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +13,16 @@ pub struct CompactedLog {
     pub dirty: DirtyPart,
     /// True if the topic's settings require compaction now.
     pub is_due: bool,
+    /// False for a topic that a restore does not need.
+    pub belongs_in_backup: bool,
+    pub backup_end: Option<BackupEnd>,
+}
+
+/// The bucket needs no tombstone and no marker before `offset` any more. It holds while the partition has this epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BackupEnd {
+    pub offset: Offset,
+    pub epoch: LeaderEpoch,
 }
 
 /// The place of a replica in the assignment of its partition.
@@ -27,6 +37,11 @@ pub enum Assignment {
 }
 
 impl Partition {
+    /// The leader calls this after a write of the head, and before it uploads earlier records again.
+    pub fn note_backup_end(&mut self, offset: Offset) {
+        self.backup_end = Some(BackupEnd { offset, epoch: self.epoch() });
+    }
+
     /// Empties a compacted log that may be left from an earlier assignment.
     ///
     /// A replica can be removed and added again while its broker is away. In between, nobody has kept tombstones and
@@ -74,9 +89,22 @@ impl Shard {
                 tracing::warn!(partition = %partition.log.name(), %error, "a log cannot be compacted");
                 None
             })?;
-            Some(CompactedLog { id: *id, dirty, is_due: dirty.is_due(partition.log.config()) })
+            Some(CompactedLog {
+                id: *id,
+                dirty,
+                is_due: dirty.is_due(partition.log.config()),
+                belongs_in_backup: partition.belongs_in_backup(),
+                backup_end: partition.backup_end,
+            })
         };
         self.partitions.iter_mut().filter_map(check).collect()
+    }
+
+    /// The end of the compacted part of a log, and that of its backup at the same moment.
+    #[must_use]
+    pub fn compacted_end(&self, id: TopicIdPartition) -> Option<(Offset, Option<BackupEnd>)> {
+        let partition = self.partitions.get(&id)?;
+        Some((partition.log.compacted_end()?, partition.backup_end))
     }
 
     /// Starts the compaction of a log. Returns `None` if the log is clean, or not on this broker any more.

@@ -34,7 +34,7 @@ mod transactions;
 mod watch;
 
 pub use backlog::UnreadRange;
-pub use compaction::{Assignment, CompactedLog};
+pub use compaction::{Assignment, BackupEnd, CompactedLog};
 pub use delete::DeletionProgress;
 pub use follower::{FetchPosition, FetchedPartition};
 pub use host::{LogDirs, OpenProgress, ReplicaSpec, Role};

@@ -57,9 +57,13 @@ impl Partition {
             local_bytes: log.size_bytes(),
             offloadable: log.offloadable(),
             compaction_reach: log.compaction_reach(),
-            belongs_in_backup: log.name().topic != TRANSACTION_STATE,
+            belongs_in_backup: self.belongs_in_backup(),
             config: log.config().clone(),
         }
+    }
+
+    pub(super) fn belongs_in_backup(&self) -> bool {
+        self.log.name().topic != TRANSACTION_STATE
     }
 
     /// Deletes the records before `offset`, as retention does. The followers learn it from their next fetch.

@@ -79,6 +79,11 @@ pub enum AppendError {
 }
 
 impl AppendError {
+    #[must_use]
+    pub fn is_no_space(&self) -> bool {
+        matches!(self, Self::Storage(StorageError::NoSpace { .. }))
+    }
+
     pub(crate) fn timestamp(timestamp: Wall, now: Wall, side: &'static str) -> Self {
         AppendError::Timestamp { timestamp: timestamp.0, now: now.0, side }
     }

@@ -8,7 +8,7 @@ use klamm_archive::{
 };
 use klamm_metadata::decide::History;
 use klamm_storage::Limit;
-use klamm_types::{Mutant, Offset};
+use klamm_types::{Mutant, Offset, TopicIdPartition};
 use klamm_world::When;
 use std::ops::Range;
 
@@ -18,6 +18,8 @@ pub(super) struct Backlog {
     pub from: Offset,
     /// A restore point needs these records, also if their transactions are open.
     pub needed: Range<Offset>,
+    /// Compaction has kept all tombstones after `from` for the bucket.
+    pub is_held: bool,
 }
 
 /// The result of a round. It may have stored some objects before it failed.
@@ -25,12 +27,14 @@ pub(super) struct Round {
     pub stored: Vec<(Piece, JournalRef)>,
     /// The logs after they were read, if compaction may have run meanwhile.
     pub logs: Vec<LogView>,
+    /// These logs may lack tombstones. Only the head can note that, so it must take their records.
+    pub declined: Vec<TopicIdPartition>,
     pub result: Result<()>,
 }
 
 pub(super) async fn write(broker: &dyn Host, store: &Store, backlogs: Vec<Backlog>) -> Round {
     let limits = &broker.bucket().limits;
-    let mut round = Round { stored: Vec::new(), logs: Vec::new(), result: Ok(()) };
+    let mut round = Round { stored: Vec::new(), logs: Vec::new(), declined: Vec::new(), result: Ok(()) };
     let mut backlogs = backlogs.into_iter();
     while backlogs.len() > 0 {
         let period = names::period_of(History::of(&broker.image()).unwrap_or_default().number);
@@ -40,7 +44,7 @@ pub(super) async fn write(broker: &dyn Host, store: &Store, backlogs: Vec<Backlo
             && let Some(backlog) = backlogs.next()
         {
             // one log that cannot be read must not keep the others from the backup
-            match add(broker, &mut object, &backlog, &mut round.logs).await {
+            match add(broker, &mut object, &backlog, &mut round).await {
                 Err(error) if !error.is_usual() => round.result = Err(error),
                 _ => {}
             }
@@ -66,7 +70,7 @@ async fn add(
     broker: &dyn Host,
     object: &mut JournalBuilder,
     backlog: &Backlog,
-    logs: &mut Vec<LogView>,
+    round: &mut Round,
 ) -> Result<()> {
     let state = local_log::on_leader(broker, &backlog.log, |leader| {
         (leader.view(), leader.log().epochs().clone(), leader.log().high_watermark())
@@ -78,8 +82,12 @@ async fn add(
     let mut end = backlog.from;
     if end < log.stable {
         let content = local_log::content(broker, &log, end, bytes_max).await?;
+        if content.has_gaps() && !backlog.is_held && !Mutant::JournalWithoutTombstones.active() {
+            round.declined.push(log.id);
+            return Ok(());
+        }
         if log.config.cleanup_policy.compact {
-            logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
+            round.logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
         }
         end = content.end;
         object.add((log.id, log.epoch), content, epochs.clone(), now);
@@ -91,7 +99,7 @@ async fn add(
     if end >= log.stable && !open.is_empty() && open.end <= high_watermark {
         let content = local_log::content_within(broker, &log, open, Limit::HighWatermark, bytes_max).await?;
         if content.end >= backlog.needed.end || broker.bucket().status.lacks_last_point() {
-            logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
+            round.logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
             object.add((log.id, log.epoch), content, epochs, now);
             object.mark_unstable();
         }

@@ -114,6 +114,11 @@ impl Bucket {
         }
     }
 
+    #[must_use]
+    pub fn has_backup(&self) -> bool {
+        self.limits.has_backup
+    }
+
     /// Has a follower begin after the records that its leader has only in the bucket. The fetcher pauses the
     /// partition, and calls this again if the log is still at `position` afterwards.
     pub fn add_late_follower(&self, id: TopicIdPartition, position: FetchPosition) {

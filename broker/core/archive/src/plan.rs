@@ -177,9 +177,26 @@ pub struct Agenda {
     pub sweep_at: Option<Mono>,
     /// The extents of a rewrite that has not reached the end of the head yet.
     pub rewritten: Vec<Extent>,
+    /// The last stable offset at the claim. Later tombstones wait for the head. Earlier ones may not have: the backup
+    /// may have been off, the version an earlier one, or the head longer.
+    pub held_from: Offset,
 }
 
 impl Agenda {
+    /// Compaction must keep the tombstones and markers from this offset on, because the head or a rewrite may have
+    /// their records and lacks them.
+    #[must_use]
+    pub fn backup_end(&self, head: &Head) -> Offset {
+        self.rewritten.last().map_or(head.end, |last| last.end.min(head.end))
+    }
+
+    /// Returns true if compaction may have removed tombstones after the end of the head, whose values the head has.
+    #[must_use]
+    pub fn may_have_missed_tombstones(&self, head: &Head, log: &LogView, now: Wall) -> bool {
+        let is_late = now.0.saturating_sub(head.caught_up.0) > log.config.delete_retention_ms;
+        is_late && head.end < self.held_from && !head.extents.is_empty()
+    }
+
     /// Decides whether the records after the head get an object now. `is_behind` says that the journal does not take
     /// them.
     pub fn review(&mut self, head: &Head, log: &LogView, limits: &Limits, is_behind: bool, now: Mono) {

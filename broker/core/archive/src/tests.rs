@@ -138,6 +138,16 @@ fn a_new_leader_sets_aside_what_it_lacks() {
 }
 
 #[test]
+fn tombstones_wait_for_a_rewrite_too() {
+    let head = head(30, &[(0, 0)]);
+    let mut agenda = Agenda::default();
+    assert_eq!(agenda.backup_end(&head), Offset(30));
+
+    agenda.rewritten.push(head.extents[0]);
+    assert_eq!(agenda.backup_end(&head), Offset(10));
+}
+
+#[test]
 fn a_restore_follows_the_latest_leader() {
     let piece = |writer, offsets: Range<i64>, entries: &[(i32, i64)]| {
         let mut journal =

@@ -211,6 +211,8 @@ pub enum Event<T> {
     },
     /// The log has records that cannot be read, or has none any more.
     Damaged(bool),
+    /// Leader only: a batch was refused because the disk is full.
+    OutOfSpace,
     /// The settings have changed.
     Configured(ReplicaSettings),
     /// Due at least twice per `replica.lag.time.max.ms`.

@@ -12,7 +12,7 @@ pub(crate) struct Leader {
     pub(crate) resignation: Resignation,
 }
 
-/// The attempt of a damaged leader to give up its leadership.
+/// The attempt of a damaged or full leader to give up its leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resignation {
     Possible,

@@ -2,6 +2,7 @@
 
 mod damage;
 mod invariants;
+mod resignation;
 mod space;
 
 pub use damage::DAMAGED_LOG_START;
@@ -125,12 +126,14 @@ impl<T> Replica<T> {
             Event::OutOfRange { start, end } => self.out_of_range(start, end, out)?,
             Event::Configured(settings) => self.settings = settings,
             Event::Damaged(is_damaged) => self.is_damaged = is_damaged,
+            Event::OutOfSpace => self.handle_own_full_disk(now),
             Event::Tick => self.tick(now, out),
         }
         self.advance(now, out);
         self.handle_full_followers(out);
         self.end_overdue_hand_over(now, out);
         self.handle_damage(now, out);
+        self.continue_resignation(out);
         self.report_drained(out);
         Ok(())
     }

@@ -85,18 +85,22 @@ impl Partition {
     /// Appends the queued batches. Batches with acks=1 are acknowledged at once.
     pub(crate) fn write_queued(&mut self, now: Now) {
         let queued = std::mem::take(&mut self.queued);
+        let mut lacks_space = false;
         // markers have their own origin, so a run has either markers or guards
         for run in queued.chunk_by(|one, next| one.origin == next.origin) {
             if run.iter().any(|queued| queued.guard.is_some()) {
                 let passed: Vec<_> = run.iter().filter(|queued| self.passes_guard(now, queued)).collect();
-                self.write_run(now, run[0].origin, passed.into_iter());
+                lacks_space |= self.write_run(now, run[0].origin, passed.into_iter());
                 self.report_open_transactions();
             } else {
-                self.write_run(now, run[0].origin, run.iter());
+                lacks_space |= self.write_run(now, run[0].origin, run.iter());
             }
         }
         self.append_times.record(now.mono, self.log.end(), true);
         self.apply_event(now, Event::Appended { end: self.log.end() });
+        if lacks_space {
+            self.apply_event(now, Event::OutOfSpace); // after the new end, for which a hand-over must wait
+        }
         self.execute_effects(now);
         // after the effects: a batch that needs no followers is acknowledged by now, and cannot time out
         queued.iter().filter(|queued| queued.wait_for_all).for_each(|one| one.pending.mark_written(one.slot));
@@ -104,18 +108,22 @@ impl Partition {
         self.request_flush();
     }
 
+    /// Returns true if a batch is refused because the disk is full.
     fn write_run<'a>(
         &mut self,
         now: Now,
         origin: Origin,
         run: impl Iterator<Item = &'a QueuedBatch> + Clone,
-    ) {
+    ) -> bool {
         let batches: Vec<_> = run.clone().map(|queued| queued.batch.clone()).collect();
         run.clone().for_each(|queued| queued.pending.trace(queued.slot, Milestone::WriteStart));
         let results = self.log.append(now, self.epoch(), origin, &batches);
+        let lacks_space = results.iter().any(|result| result.as_ref().is_err_and(AppendError::is_no_space));
+
         for (queued, result) in run.zip(results) {
             self.finish_append(now, queued, result);
         }
+        lacks_space
     }
 
     fn passes_guard(&mut self, now: Now, queued: &QueuedBatch) -> bool {

@@ -2,21 +2,23 @@
 //!
 //! The question is a DescribeConfigs request for the defaults of all brokers. Its first key is [`QUESTION`], and each
 //! further one is `TOPIC-ID:PARTITION`. The answer repeats the first key, and has the value `OFFSET PARTITION-EPOCH`
-//! for each log that the broker has. Apache Kafka and earlier versions know no such settings, and answer with none.
+//! for each log that the broker has. A leader with a backup adds `TOPIC-ID:PARTITION:backup` with the value
+//! `OFFSET LEADER-EPOCH`. Apache Kafka and earlier versions know no such settings, and answer with none.
 
 use crate::state::{Broker, RequiredRole};
 use klamm_log::ReplicaProgress;
 use klamm_metadata::{Image, Partition, ResourceKind};
-use klamm_partition::Shard;
+use klamm_partition::{BackupEnd, CompactedLog, Shard};
 use klamm_protocol::{
     DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
     describe_configs_request::DescribeConfigsResource,
     describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
 };
-use klamm_types::{BrokerId, Offset, PartitionIndex, Str, TopicId, TopicIdPartition};
+use klamm_types::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Str, TopicId, TopicIdPartition};
 use std::{collections::BTreeMap, time::Duration};
 
 const QUESTION: &str = "klamm.compacted.ends";
+const BACKUP_SUFFIX: &str = ":backup";
 
 /// Compaction goes on without the answer after this time.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -27,7 +29,10 @@ struct CompactedEnd {
 }
 
 enum Answer {
-    Reported(BTreeMap<TopicIdPartition, CompactedEnd>),
+    Reported {
+        ends: BTreeMap<TopicIdPartition, CompactedEnd>,
+        backups: BTreeMap<TopicIdPartition, BackupEnd>,
+    },
     /// The broker does not know the question.
     Unsupported,
 }
@@ -60,7 +65,7 @@ impl CompactedEnds {
         partition: &Partition,
     ) -> ReplicaProgress {
         match self.0.get(&replica) {
-            Some(Answer::Reported(ends)) => match ends.get(&id) {
+            Some(Answer::Reported { ends, .. }) => match ends.get(&id) {
                 // with later metadata, it may have served a new replica that this broker has not asked
                 Some(end) if end.partition_epoch <= partition.partition_epoch => {
                     ReplicaProgress::Compacted(end.offset)
@@ -70,6 +75,17 @@ impl CompactedEnds {
             Some(Answer::Unsupported) if partition.isr.contains(&replica) => ReplicaProgress::InSync,
             _ => ReplicaProgress::Unknown,
         }
+    }
+
+    /// The end of the backup according to the present leader, which may be this broker. An earlier leader does not know
+    /// whether its successor uploads the log again.
+    pub(super) fn backup_end(&self, own: &CompactedLog, partition: &Partition) -> Option<Offset> {
+        let reported = match self.0.get(&partition.leader) {
+            Some(Answer::Reported { backups, .. }) => backups.get(&own.id).copied(),
+            Some(Answer::Unsupported) | None => own.backup_end,
+        };
+
+        reported.filter(|end| end.epoch == partition.leader_epoch).map(|end| end.offset)
     }
 }
 
@@ -85,7 +101,9 @@ async fn ask_broker(broker: &Broker, peer: BrokerId, keys: Vec<Str>) -> Option<(
     let entries = response.ok()?.results.pop()?.configs;
 
     if entries.first().is_some_and(|first| first.name == QUESTION) {
-        return Some((peer, Answer::Reported(entries.iter().filter_map(parse_entry).collect())));
+        let ends = entries.iter().filter_map(parse_compacted_end).collect();
+        let backups = entries.iter().filter_map(parse_backup_end).collect();
+        return Some((peer, Answer::Reported { ends, backups }));
     }
     // only the ISR speaks for this replica, and without a session the known one may be old
     (!broker.session.has_expired(broker.node.now())).then_some((peer, Answer::Unsupported))
@@ -107,10 +125,13 @@ pub async fn answer(broker: &Broker, keys: &[Str]) -> DescribeConfigsResponse {
 
     let image = broker.metadata.image();
     let mut configs = vec![DescribeConfigsResourceResult { name: QUESTION.into(), ..Default::default() }];
-    for (id, offset) in ends.into_iter().flatten() {
+    for (id, offset, backup) in ends.into_iter().flatten() {
         let Some(partition) = partition_of(&image, id) else { continue };
-        let value = Some(format!("{offset} {}", partition.partition_epoch).into());
-        configs.push(DescribeConfigsResourceResult { name: format_key(id), value, ..Default::default() });
+        let key = format_key(id);
+        if let Some(backup) = backup.filter(|backup| backup.epoch == partition.leader_epoch) {
+            configs.push(entry(format!("{key}{BACKUP_SUFFIX}").into(), backup.offset, backup.epoch.0));
+        }
+        configs.push(entry(key, offset, partition.partition_epoch));
     }
 
     let result =
@@ -122,9 +143,9 @@ fn read_compacted_end(
     shard: &mut Shard,
     id: TopicIdPartition,
     (): (),
-) -> Result<(TopicIdPartition, Offset), ErrorCode> {
-    let end = shard.with_log(id, |log, _| log.compacted_end()).flatten();
-    Ok((id, end.ok_or(ErrorCode::KafkaStorageError)?))
+) -> Result<(TopicIdPartition, Offset, Option<BackupEnd>), ErrorCode> {
+    let (end, backup) = shard.compacted_end(id).ok_or(ErrorCode::KafkaStorageError)?;
+    Ok((id, end, backup))
 }
 
 pub(super) fn partition_of(image: &Image, id: TopicIdPartition) -> Option<&Partition> {
@@ -143,8 +164,23 @@ fn parse_key(key: &str) -> Option<TopicIdPartition> {
     })
 }
 
-fn parse_entry(entry: &DescribeConfigsResourceResult) -> Option<(TopicIdPartition, CompactedEnd)> {
+fn entry(name: Str, offset: Offset, epoch: i32) -> DescribeConfigsResourceResult {
+    let value = Some(format!("{offset} {epoch}").into());
+    DescribeConfigsResourceResult { name, value, ..Default::default() }
+}
+
+fn parse_value(entry: &DescribeConfigsResourceResult) -> Option<(Offset, i32)> {
     let (offset, epoch) = entry.value.as_deref()?.split_once(' ')?;
-    let end = CompactedEnd { offset: Offset(offset.parse().ok()?), partition_epoch: epoch.parse().ok()? };
-    Some((parse_key(&entry.name)?, end))
+    Some((Offset(offset.parse().ok()?), epoch.parse().ok()?))
+}
+
+fn parse_compacted_end(entry: &DescribeConfigsResourceResult) -> Option<(TopicIdPartition, CompactedEnd)> {
+    let (offset, partition_epoch) = parse_value(entry)?;
+    Some((parse_key(&entry.name)?, CompactedEnd { offset, partition_epoch }))
+}
+
+fn parse_backup_end(entry: &DescribeConfigsResourceResult) -> Option<(TopicIdPartition, BackupEnd)> {
+    let id = parse_key(entry.name.strip_suffix(BACKUP_SUFFIX)?)?;
+    let (offset, epoch) = parse_value(entry)?;
+    Some((id, BackupEnd { offset, epoch: LeaderEpoch(epoch) }))
 }

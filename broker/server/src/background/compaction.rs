@@ -123,7 +123,11 @@ impl Cleaner {
                 let others = partition.replicas.iter().filter(|one| **one != self.broker.node.id);
                 let others: Vec<_> =
                     others.map(|one| (*one, answers.progress(*one, log.id, partition))).collect();
-                limits.insert(log.id, tracker.update(now, log.dirty.start, &others));
+                let mut limit = tracker.update(now, log.dirty.start, &others);
+                if log.belongs_in_backup && self.broker.bucket.has_backup() {
+                    limit = limit.within_backup(answers.backup_end(log, partition));
+                }
+                limits.insert(log.id, limit);
             }
             trackers.insert(log.id, tracker);
         }

@@ -16,7 +16,7 @@ use klamm_protocol::{
     broker_registration_request, controller_registration_request,
 };
 use klamm_settings::{Settings, keys, migration::Stage};
-use klamm_types::{BrokerEpoch, BrokerId, Mono, Str};
+use klamm_types::{BrokerEpoch, BrokerId, Mono, Mutant, Str};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::{Notify, mpsc, watch};
 
@@ -216,6 +216,7 @@ impl RegistrationTask {
                     }
                     Err(Some(refused)) => tracing::info!(%refused, "the broker is not registered yet"),
                 },
+                NextRequest::Heartbeat { want_shut_down: false, .. } if self.misses_metadata() => {}
                 NextRequest::Heartbeat { epoch, want_shut_down } => {
                     let answer = self.send_heartbeat(epoch, want_shut_down).await;
                     self.apply_heartbeat_answer(epoch, answer);
@@ -228,6 +229,15 @@ impl RegistrationTask {
             }
             self.wait_for_next(started).await;
         }
+    }
+
+    /// A broker without space for metadata learns of no election, so it must be fenced. An active controller misses
+    /// nothing, and its heartbeats do not reach a successor.
+    fn misses_metadata(&self) -> bool {
+        let controller = &self.broker.controller;
+        controller.waits_for_space()
+            && !controller.leadership().active
+            && !Mutant::BeatWithoutMetadata.active()
     }
 
     /// A file from Kafka may set an interval that suits only Kafka's sessions. The controllers have other files, and

@@ -1,8 +1,10 @@
 //! Fixed sequences of faults for bugs that few random seeds reach. Such seeds stop finding their bugs after most changes of the broker.
 
 mod bucket;
+mod compacted_backup;
 mod compaction;
 mod damage;
+mod full_disk;
 mod last_point;
 mod metadata_damage;
 mod operations;

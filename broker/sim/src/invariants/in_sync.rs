@@ -43,11 +43,9 @@ impl Rule for InSync {
                     let with_epochs: Vec<i32> =
                         one.new_isr_with_epochs.iter().map(|state| state.broker_id).collect();
                     let wanted = if with_epochs.is_empty() { &one.new_isr } else { &with_epochs };
-                    if !set("the new ISR", wanted)?.contains(&request.broker_id) {
-                        return Err(format!(
-                            "leader {} proposes ISR {wanted:?} without itself",
-                            request.broker_id
-                        ));
+                    // A leader with a full disk leaves itself out, in favour of the other members.
+                    if set("the new ISR", wanted)?.is_empty() {
+                        return Err(format!("leader {} proposes an empty ISR", request.broker_id));
                     }
                 }
                 Ok(())

@@ -26,6 +26,8 @@ impl Step<'_> {
 
         let state = on_leader(self.broker, self.log, |leader| (leader.view(), leader.log().epochs().clone()));
         let (log, epochs) = state.await?;
+        self.archiver.agenda.held_from = log.stable;
+
         let mut head = before.clone().unwrap_or_else(|| Head::empty(log.start, log.own_start()));
         let term = History::of(&self.broker.image()).unwrap_or_default().term;
         if head.term() < term {

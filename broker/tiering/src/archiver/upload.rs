@@ -60,9 +60,8 @@ impl Step<'_> {
     async fn extend(&mut self, head: &mut Head) -> Result<()> {
         let epochs = local_log::epochs(self.broker, self.log).await?;
         let (extent, has_gaps) = self.put_local(head.end).await?;
-        let is_late =
-            extent.uploaded.0.saturating_sub(head.caught_up.0) > self.log.config.delete_retention_ms;
-        head.lacks_tombstones |= has_gaps && is_late && !head.extents.is_empty();
+        head.lacks_tombstones |=
+            has_gaps && self.archiver.agenda.may_have_missed_tombstones(head, self.log, extent.uploaded);
         head.append(extent, &epochs);
         if head.end >= self.log.stable {
             head.caught_up = extent.uploaded;
@@ -98,6 +97,9 @@ impl Step<'_> {
             self.archiver.rewriting_for = self.log.compaction_reach;
         }
         if next < head.end {
+            // Before the read: it may get a value, whose tombstone a later step must still find.
+            on_leader(self.broker, self.log, move |leader| leader.note_backup_end(next)).await?;
+
             let (extent, _) = self.put_local(next).await?;
             self.archiver.agenda.rewritten.push(extent);
             return Ok(());

@@ -59,9 +59,11 @@ struct Led {
     unstable: Vec<(Range<Offset>, JournalRef)>,
     /// [`LogView::compaction_reach`] after the last read for an upload.
     compaction_reach: Offset,
+    /// [`klamm_archive::Agenda::held_from`] after the last step.
+    held_from: Offset,
     /// A reader has missed records in the head.
     is_doubted: bool,
-    /// The last journal object had no room for all records.
+    /// The last journal object has not taken all records.
     is_behind: bool,
     freshness: Freshness,
     error: Option<BucketError>,
@@ -81,6 +83,7 @@ impl Led {
             pieces: VecDeque::new(),
             unstable: Vec::new(),
             compaction_reach: Offset(0),
+            held_from: Offset(0),
             is_doubted: false,
             is_behind: false,
             freshness: Freshness::new(complete_at),
@@ -288,7 +291,8 @@ impl<'a> Leaders<'a> {
             let is_small = log.stable_bytes_from(from) <= limits.piece_bytes();
             let has_new = (log.local_start..log.committed.max(log.stable)).contains(&from);
             let needed = led.reach()?..self.open_mark(log.id).map_or(Offset(0), |mark| mark.end);
-            (limits.backs_up(log) && has_new && is_small).then(|| Backlog { log: log.clone(), from, needed })
+            let backlog = || Backlog { log: log.clone(), from, needed, is_held: from >= led.held_from };
+            (limits.backs_up(log) && has_new && is_small).then(backlog)
         };
         self.led.values().filter_map(unjournaled).collect()
     }
@@ -335,6 +339,10 @@ impl<'a> Leaders<'a> {
                 self.review(piece.id);
             }
         }
+        for id in round.declined {
+            self.led.entry(id).and_modify(|led| led.is_behind = true);
+            self.review(id);
+        }
         self.settle_all();
         self.context.broker.bucket().status.report(Task::Journal, round.result);
     }
@@ -351,6 +359,7 @@ impl<'a> Leaders<'a> {
             (led.is_complete, led.bytes) = (head.is_complete(), head.bytes());
         }
         led.compaction_reach = led.compaction_reach.max(log.compaction_reach);
+        led.held_from = archiver.agenda.held_from;
         (led.log, led.archiver) = (log, Some(archiver));
         led.head_before_copy = None;
         led.error = result.as_ref().err().filter(|error| !error.is_usual()).cloned();
@@ -394,7 +403,15 @@ impl<'a> Leaders<'a> {
 
 async fn step(context: Context<'_>, mut archiver: Box<Archiver>, log: LogView, is_urgent: bool) -> Done {
     let result = archiver.advance(context, &log).await;
-    match on_leader(context.broker, &log, |leader| leader.view()).await {
+
+    let backup_end = archiver.head().map(|head| archiver.agenda.backup_end(head));
+    let view = on_leader(context.broker, &log, move |leader| {
+        if let Some(end) = backup_end {
+            leader.note_backup_end(end);
+        }
+        leader.view()
+    });
+    match view.await {
         Ok(log) => Done::Step { log, archiver, is_urgent, result },
         Err(error) => {
             archiver.forget_head(); // no mark may rest on an upload of a log whose compaction is unknown

@@ -172,6 +172,16 @@ mutants! {
     RemoveTombstonesAtOnce,
     /// Compaction removes tombstones and markers after `delete.retention.ms`, whatever the other replicas have.
     RemoveByTimeAlone,
+    /// Compaction removes tombstones and markers that the bucket does not have yet.
+    RemoveBeforeBackup,
+    /// The journal takes compacted records whose tombstones have not waited for the bucket.
+    JournalWithoutTombstones,
+    /// A leader without disk space keeps its partitions.
+    LeadWithoutSpace,
+    /// A follower of an internal topic does not report that even the reserve of its disk is used up.
+    FollowWithoutReserve,
+    /// A broker that has no space for new metadata goes on sending heartbeats.
+    BeatWithoutMetadata,
     /// A replica reports its high watermark as the end of its compacted part.
     ReportCopiedAsCompacted,
     /// A replica that is assigned again continues the compacted log of its earlier assignment.

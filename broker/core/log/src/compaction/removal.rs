@@ -8,6 +8,7 @@
 //! 2. A marker gets its delete horizon when its records are gone from this log. Committed records go because of later
 //!    ones, which may be anywhere in the clean part. So a marker may go when all replicas have compacted as far as this
 //!    one had at some time after that.
+//! 3. A backup has the records as they were written, so it needs each tombstone and marker itself.
 //!
 //! Nothing is stored. A replica that does not answer counts as one that has compacted nothing.
 
@@ -30,6 +31,16 @@ pub struct RemovalLimit {
 impl RemovalLimit {
     /// Only `delete.retention.ms` applies.
     pub const NONE: Self = Self { offset: Offset(i64::MAX), marker_horizon: Wall(i64::MAX) };
+
+    /// Also keeps those from the end of the backup on. `None` if that is unknown.
+    #[must_use]
+    pub fn within_backup(self, end: Option<Offset>) -> Self {
+        if Mutant::RemoveBeforeBackup.active() {
+            return self;
+        }
+
+        Self { offset: self.offset.min(end.unwrap_or(Offset(0))), ..self }
+    }
 
     pub(super) fn permits(self, header: &BatchHeader) -> bool {
         let is_late_marker = header.attributes.is_control()

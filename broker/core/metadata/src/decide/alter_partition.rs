@@ -90,7 +90,7 @@ fn check<'a>(
     // the comparison of each with each is limited to lists that can be valid
     let is_twice =
         ids.len() > now.replicas.len() || ids.iter().enumerate().any(|(place, id)| ids[..place].contains(id));
-    // beyond Kafka: a leader with damaged records resigns in favour of the other members
+    // beyond Kafka: a leader with damaged records or a full disk resigns in favour of the other members
     let resigns =
         now.isr.len() > 1 && ids.len() + 1 == now.isr.len() && ids.iter().all(|id| now.isr.contains(id));
     if is_twice || !(ids.contains(&leader) || resigns) || ids.iter().any(|id| !now.replicas.contains(id)) {

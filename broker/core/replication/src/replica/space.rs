@@ -1,7 +1,8 @@
-//! Followers without disk space.
+//! Replicas without disk space.
 
 use super::{Replica, Role};
 use crate::{Effect, Refusal, leader::Leader};
+use klamm_types::{Mono, Mutant};
 
 impl<T> Replica<T> {
     /// The refusal if the in-sync replicas are too few for `acks=all`, and a follower has no disk space.
@@ -9,6 +10,15 @@ impl<T> Replica<T> {
         let (with_space, needed) =
             (leader.in_sync.with_space()?, leader.in_sync.needed(self.settings.min_in_sync));
         (with_space < needed).then_some(Refusal::NoSpace { with_space, needed })
+    }
+
+    /// Resigns if all other members of the ISR have space. Otherwise two full brokers could elect each other in turn.
+    pub(super) fn handle_own_full_disk(&mut self, now: Mono) {
+        let others_have_space =
+            self.leader().is_some_and(|leader| leader.in_sync.in_sync_followers().all(|one| !one.is_full));
+        if others_have_space && !Mutant::LeadWithoutSpace.active() {
+            self.begin_resignation(now);
+        }
     }
 
     /// Removes followers without disk space from the ISR. If too few replicas would remain, refuses the producers that wait for them.

@@ -217,6 +217,27 @@ fn a_follower_without_disk_space_leaves_the_isr_at_once() {
 }
 
 #[test]
+fn a_full_leader_resigns_only_if_the_others_can_take_records() {
+    for (min_in_sync, third, resigns) in
+        [(2, fetched(3, 10), true), (3, fetched(3, 10), false), (1, fetched_without_space(3, 10), false)]
+    {
+        let mut replica = check(vec![
+            (set_min_in_sync(min_in_sync), Ok(vec![])),
+            (lead(0, 0, &[1, 2, 3], &[1, 2, 3]), Ok(vec![])),
+            (fetched(2, 10), Ok(vec![])),
+            (third, Ok(vec![high(10)])),
+        ]);
+        let mut effects = Vec::new();
+        replica.on_event(Now::default(), Event::OutOfSpace, &mut effects).expect("it leads");
+
+        let mut without_leader = proposal(0, &[(2, 7), (3, 7)]);
+        without_leader.in_sync.remove(0);
+        assert_eq!(effects.contains(&Propose(without_leader)), resigns, "{min_in_sync}: {effects:?}");
+        assert_eq!(replica.check_append(Acks::Leader).is_err(), resigns);
+    }
+}
+
+#[test]
 fn producers_are_refused_if_too_few_replicas_have_disk_space() {
     let refusal = Refusal::NoSpace { with_space: 1, needed: 2 };
     let mut replica = check(vec![

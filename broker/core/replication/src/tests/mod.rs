@@ -236,6 +236,7 @@ fn any_event() -> impl Strategy<Value = Event<u32>> {
             is_full,
         }),
         Just(Event::Tick),
+        Just(Event::OutOfSpace),
         (1..4u32).prop_map(|min_in_sync| {
             Event::Configured(ReplicaSettings { min_in_sync, ..ReplicaSettings::default() })
         }),

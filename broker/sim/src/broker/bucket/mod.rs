@@ -68,6 +68,12 @@ impl Buckets {
         Some(Self { restore_time: Some(source.random_time(topic)?), ..Self::new(simulation, Some(source)) })
     }
 
+    /// The buckets of a cluster that is restored to the last point, however old that is.
+    #[cfg(test)]
+    pub(super) fn of_last_point(simulation: &Simulation, source: Store) -> Self {
+        Self { restore_time: source.time_of_last_point(), ..Self::new(simulation, Some(source)) }
+    }
+
     /// For scripts, which mostly wait.
     #[cfg(test)]
     pub(super) fn with_few_rounds(self) -> Self {

@@ -152,6 +152,12 @@ impl Store {
     }
 
     #[cfg(test)]
+    pub fn time_of_last_point(&self) -> Option<Wall> {
+        let (_, entry) = self.contents().into_iter().rfind(|(key, _)| key.ends_with(".entry"))?;
+        Some(Entry::decode(entry).ok()?.point?.time)
+    }
+
+    #[cfg(test)]
     pub fn refuse(&self, endings: &'static [&'static str]) {
         self.state.lock().refused = endings;
     }

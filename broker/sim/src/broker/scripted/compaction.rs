@@ -12,7 +12,7 @@ use klamm_types::{Mutant, Offset};
 use std::{path::Path, time::Duration};
 
 const KEY: &str = "<deleted key>";
-const VALUE: &str = "<deleted value>";
+pub(super) const VALUE: &str = "<deleted value>";
 
 pub(super) const TOPIC_RESOURCE: i8 = 2;
 const BROKER_RESOURCE: i8 = 4;
@@ -29,7 +29,7 @@ pub(super) async fn configure(setup: &Setup, node: &Node, resource: (i8, &str), 
 }
 
 /// Returns the leader of a topic in which [`KEY`] has its value, some segments before the end.
-async fn create_with_value(setup: &Setup) -> &Node {
+pub(super) async fn create_with_value(setup: &Setup) -> &Node {
     let leader = setup.create_topic("compact").await;
     configure(setup, leader, (TOPIC_RESOURCE, TOPIC), "delete.retention.ms", "500").await;
     write_key(setup, leader, Some(VALUE)).await;
@@ -37,14 +37,14 @@ async fn create_with_value(setup: &Setup) -> &Node {
     leader
 }
 
-async fn write_key(setup: &Setup, leader: &Node, value: Option<&str>) {
+pub(super) async fn write_key(setup: &Setup, leader: &Node, value: Option<&str>) {
     let mut batch = BatchBuilder::new(Offset(0), Compression::None);
     batch.push(setup.world.clock.now().wall, Some(KEY.as_bytes()), value.map(str::as_bytes), &[]);
     assert_eq!(setup.send_batch(leader, batch, -1).await, ErrorCode::None);
 }
 
 /// Causes several compactions, over a time that is much longer than `delete.retention.ms`.
-async fn compact(setup: &Setup, running: &Node) {
+pub(super) async fn compact(setup: &Setup, running: &Node) {
     let leader = setup.leader(running).await;
     for _ in 0..25 {
         setup.produce(leader, &"filler".repeat(500), -1).await;
@@ -65,7 +65,7 @@ fn is_held_back(node: &Node, by: &Node) -> bool {
 }
 
 /// With all brokers running, value and tombstone must go everywhere.
-async fn require_deleted(setup: &Setup) -> Result<(), Violation> {
+pub(super) async fn require_deleted(setup: &Setup) -> Result<(), Violation> {
     setup.world.sleep(FAIL_OVER).await;
     compact(setup, setup.node(1)).await;
     let nodes = &setup.cluster.nodes;
