@@ -11,6 +11,11 @@ from harness.processes import Process, http, ports
 NOT_ROOT = ["unshare", "--map-user=1000", "--map-group=1000"]
 
 
+def list_objects(client, bucket: str, prefix: str) -> list[dict]:
+    pages = client.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
+    return [found for page in pages for found in page.get("Contents", [])]
+
+
 class Seaweed(Process):
     """S3 and an Iceberg REST catalog. `variables` gives a client its address and its keys."""
 
@@ -57,8 +62,7 @@ class Seaweed(Process):
         return f"s3://{name}"
 
     def keys(self, bucket, prefix=""):
-        pages = self.client().get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
-        return [found["Key"] for page in pages for found in page.get("Contents", [])]
+        return [found["Key"] for found in list_objects(self.client(), bucket, prefix)]
 
     def shell(self, line):
         def address(part):

@@ -16,7 +16,7 @@ from harness import Process, eventually, http
 from harness.processes import PROGRAMS
 from running_shop import Shop
 
-# One broker that is down explains no standstill, because the others take over.
+# One broker that is down or full explains no standstill, because the others take over.
 BROKER_RULES = ("under-min-isr", "offline-partitions")
 BUCKET_RULES = ("backup-failing", "connector-failing", "table-failing")
 EVERYTHING = ("brokers", "workers", "applications", "bucket", "database", "topics", "schema")
@@ -230,7 +230,7 @@ OUTAGE = (3, 10, 10, 55)
 KINDS = [
     Kind(kill_broker, ("brokers",), BROKER_RULES, SHORT_OR_LONG),
     Kind(pause_broker, ("brokers",), BROKER_RULES, SHORT_OR_LONG, repeats=True),
-    Kind(fill_disk, ("brokers",), ("disk-space", "disk-offline"), OUTAGE, repeats=True),
+    Kind(fill_disk, ("brokers",), BROKER_RULES, OUTAGE, repeats=True),
     Kind(kill_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=True),
     Kind(pause_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=True),
     Kind(kill_applications, ("applications",)),

@@ -5,9 +5,11 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from events import Kind
 from harness import Process, eventually
+from harness.servers import list_objects
 from running_shop import BUCKET, Shop
 
 # A task reports a silent server after 30 s.
@@ -43,7 +45,7 @@ class Watch:
         self.places = {
             "the share group": Place(lambda: shop.shipped.stat().st_size),
             "the JDBC sink": Place(lambda: shop.warehouse.query("select max(id) from open_orders")),
-            "the bucket sink": Place(lambda: len(self.objects("archive/"))),
+            "the bucket sink": Place(lambda: len(self.archived)),
             "the Iceberg table": Place(lambda: max(self.objects("lake/tables/ledger/").values())),
             "the Delta table": Place(lambda: max(self.objects("lake/tables/open/").values())),
         }
@@ -51,12 +53,15 @@ class Watch:
         self.client = shop.store.client(timeout_s=1)
 
     def objects(self, prefix: str, field: str = "LastModified") -> dict[str, object]:
-        pages = self.client.get_paginator("list_objects_v2").paginate(Bucket=BUCKET, Prefix=prefix)
-        return {found["Key"]: found[field] for page in pages for found in page.get("Contents", [])}
+        return {found["Key"]: found[field] for found in list_objects(self.client, BUCKET, prefix)}
 
     def wait_for_data(self) -> None:
+        def has_data(place: Place) -> object:
+            self.check_archive()
+            return attempt(place.measure)
+
         for name, place in self.places.items():
-            eventually(f"{name} has data", lambda place=place: attempt(place.measure))
+            eventually(f"{name} has data", partial(has_data, place))
         self.reset()
 
     def reset(self) -> None:
@@ -68,6 +73,7 @@ class Watch:
         if any(one.kind.closes and one.ended_at is None for one in self.happenings):
             return self.reset()
 
+        self.check_archive()
         for name, place in self.places.items():
             value = attempt(place.measure)
             if value is not None and value != place.value:
@@ -77,7 +83,6 @@ class Watch:
             elif time.monotonic() - place.changed_at > STILL_S:
                 self.ask_doctor(name, place)
 
-        self.check_archive()
         self.sample()
 
     def check_archive(self) -> None:
@@ -121,11 +126,14 @@ class Watch:
 
     def check_growth(self) -> None:
         """The least value of the last quarter counts, so that the peak of a fault is no growth."""
+        self.sample()  # a fault may have hidden a figure for the whole last quarter
+
         for (name, unit), values in self.samples.items():
             earlier = max(values[: len(values) // 2])
             last = min(filter(None, values[len(values) * 3 // 4 :]), default=0)
             self.log(f"{name}: at most {earlier:.0f} {unit} in the first half, at least {last:.0f} in the last quarter")
 
+            assert last > 0, f"the {unit} of {name} cannot be measured"
             assert last <= 1.5 * earlier + ALLOWANCES[unit], f"{name} grows from {earlier:.0f} to {last:.0f} {unit}"
 
 

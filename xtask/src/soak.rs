@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 
-use crate::{bench, counterparts, revision, shell};
+use crate::{counterparts, images::programs, profile::Profile, revision, shell};
 
-const PROGRAMS: [&str; 3] = ["klamm", "klamm-broker", "klamm-worker"];
+/// The programs that `--upgrade` and `--earlier` take from commit 309b13e5.
+const EARLIER_PROGRAMS: [&str; 2] = ["klamm-broker", programs::WORKER];
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -47,19 +48,19 @@ pub fn run(args: &Args) -> Result<()> {
     soak.args(args.events.iter().flat_map(|name| ["--event", name]));
     if args.upgrade || args.earlier {
         let source = revision::unpack(counterparts::EARLIER)?;
-        soak.arg("--first-programs").arg(revision::build(&source, &PROGRAMS[1..])?);
+        soak.arg("--first-programs").arg(revision::build(&source, &EARLIER_PROGRAMS)?);
         soak.args(args.upgrade.then_some("--upgrade"));
     }
 
     shell::run(&mut soak)
 }
 
-/// Returns the folder of the programs.
+/// Returns the folder of the programs. The optimised ones are those of the archive, as in the other long tests.
 fn build(args: &Args) -> Result<PathBuf> {
-    if !args.debug {
-        bench::build_release(&PROGRAMS)?;
-        return Ok(shell::target().join("release"));
+    if args.debug {
+        return counterparts::build_debug();
     }
 
-    counterparts::build_debug()
+    shell::build(&["--bin", "launch-broker"])?;
+    programs::build(&programs::ALL, Profile::Release)
 }

@@ -98,7 +98,12 @@ impl Part {
                 vec![cargo("test --profile=sim -p klamm-sim -p klamm-quorum --features=klamm-sim/broker")]
             }
             Part::Clients => vec![keep_temporary_files_in_memory(xtask(&["clients"])?)],
-            Part::Counterparts => vec![xtask(&["connectors"])?, xtask(&["bucket"])?, xtask(&["exchange"])?],
+            Part::Counterparts => vec![
+                xtask(&["connectors"])?,
+                xtask(&["bucket"])?,
+                xtask(&["exchange"])?,
+                xtask(&["soak", "--debug", "--seed", "7", "--minutes", "0.5"])?,
+            ],
             Part::E2e => vec![xtask(&["faults"])?, xtask(&["e2e"])?],
         })
     }
