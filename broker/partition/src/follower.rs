@@ -62,7 +62,19 @@ impl Partition {
     /// Returns true if there is no disk space for fetched records. The reserved space is for metadata, and for internal topics such as that of
     /// committed offsets, until it is used up too.
     fn is_full(&self) -> bool {
-        self.log.device().is_low() && (self.is_beyond_reserve || !is_internal(&self.log.name().topic))
+        let device = self.log.device();
+        if is_internal(&self.log.name().topic) {
+            return device.is_exhausted() && !Mutant::FollowWithoutReserve.active();
+        }
+
+        device.is_low()
+    }
+
+    /// Call this after an append has failed for lack of space, which can happen between two checks of the disk.
+    pub(super) fn note_lack_of_space(&self) {
+        if is_internal(&self.log.name().topic) {
+            self.log.device().note_exhausted();
+        }
     }
 
     /// Appends fetched records, or truncates the log where it differs from the leader's. Ignores responses to requests of another epoch or
@@ -97,7 +109,9 @@ impl Partition {
         let start = self.restart_within_batch(now, records);
         if let Err(error) = self.log.append_fetched(now, epoch, records) {
             tracing::error!(partition = %self.log.name(), %error, "fetched records cannot be appended");
-            self.is_beyond_reserve = error.is_no_space() && !Mutant::FollowWithoutReserve.active();
+            if error.is_no_space() {
+                self.note_lack_of_space();
+            }
         }
         self.gap.record_append(now.mono);
         if let Some(start) = start {

@@ -24,6 +24,9 @@ use std::{
 /// continue.
 const BALLAST_FILE: &str = "klamm.ballast";
 
+/// One part in this many of the reserve is only for the metadata log and retention. Without them nobody could free space.
+const LAST_RESERVE_SHARE: u64 = 8;
+
 /// A log directory, shared by its logs on all log threads.
 pub struct Device {
     disk: Arc<dyn Disk>,
@@ -33,6 +36,7 @@ pub struct Device {
     lock: Mutex<Option<Arc<dyn File>>>,
     failure: OnceLock<String>,
     low: AtomicBool,
+    exhausted: AtomicBool,
     unflushed_bytes: AtomicU64,
     pub(crate) checkpoints: Checkpoints,
     /// The entries of the last stop whose logs are not open yet.
@@ -45,7 +49,7 @@ pub struct Device {
 pub struct SpaceState {
     /// Bytes that can still be written.
     pub free_bytes: u64,
-    /// True if the free space is below the reserve. Producers are then rejected; everything else continues.
+    /// True if the free space is below the reserve. Producers are then rejected.
     pub low: bool,
     /// True if the ballast file exists.
     pub ballast: bool,
@@ -74,6 +78,7 @@ impl Device {
             lock: Mutex::new(Some(lock)),
             failure: OnceLock::new(),
             low: AtomicBool::new(false),
+            exhausted: AtomicBool::new(false),
             unflushed_bytes: AtomicU64::new(0),
             checkpoints,
             small_logs: Mutex::new(small_logs),
@@ -134,6 +139,17 @@ impl Device {
     #[must_use]
     pub fn is_low(&self) -> bool {
         self.low.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if internal topics get no space either.
+    #[must_use]
+    pub fn is_exhausted(&self) -> bool {
+        self.exhausted.load(Ordering::Relaxed)
+    }
+
+    /// Notes that records of an internal topic have not fitted. That holds until the next check of the space.
+    pub fn note_exhausted(&self) {
+        self.exhausted.store(true, Ordering::Relaxed);
     }
 
     /// Returns an error if the directory is offline.
@@ -221,6 +237,8 @@ impl Device {
         if !ballast && ballast_bytes > 0 && free_bytes >= ballast_bytes + 2 * reserve_bytes {
             ballast = self.disk.create(&path).and_then(|file| file.allocate(ballast_bytes)).is_ok();
         }
+        self.exhausted.store(free_bytes < reserve_bytes / LAST_RESERVE_SHARE, Ordering::Relaxed);
+
         let low = free_bytes < reserve_bytes;
         if low != self.low.swap(low, Ordering::Relaxed) {
             let directory = self.path.display().to_string();

@@ -96,6 +96,11 @@ impl Follower {
         self.is_full && self.end < leader_end
     }
 
+    /// The follower has fetched in this epoch, and had disk space then.
+    pub(crate) fn has_space(&self) -> bool {
+        self.last_fetch.is_some() && !self.is_full
+    }
+
     pub(crate) fn is_damaged(&self) -> bool {
         self.log_start == crate::DAMAGED_LOG_START
     }

@@ -228,12 +228,8 @@ impl Shard {
         Ok(())
     }
 
-    /// Tries again to host the partitions, and to fetch the records, for which there was no disk space.
+    /// Tries again to host the partitions for which there was no disk space.
     pub fn retry_without_space(&mut self) {
-        if self.dirs.devices().any(|device| device.is_low()) {
-            self.partitions.values_mut().for_each(|partition| partition.is_beyond_reserve = false);
-        }
-
         for replica in std::mem::take(&mut self.without_space).into_values() {
             let name = replica.name.clone();
             match self.host(replica) {

@@ -12,7 +12,7 @@ use klamm_net::Reservation;
 use klamm_protocol::ErrorCode;
 use klamm_records::{BatchHeader, ValidatedBatch};
 use klamm_replication::{Acks, Event, Refusal};
-use klamm_storage::{AppendError, LogAppendInfo, Origin};
+use klamm_storage::{AppendError, LogAppendInfo, Origin, StorageError};
 use klamm_types::{Now, Wall};
 use klamm_world::Mutant;
 use std::sync::Arc;
@@ -99,6 +99,7 @@ impl Partition {
         self.append_times.record(now.mono, self.log.end(), true);
         self.apply_event(now, Event::Appended { end: self.log.end() });
         if lacks_space {
+            self.note_lack_of_space();
             self.apply_event(now, Event::OutOfSpace); // after the new end, for which a hand-over must wait
         }
         self.execute_effects(now);
@@ -117,7 +118,13 @@ impl Partition {
     ) -> bool {
         let batches: Vec<_> = run.clone().map(|queued| queued.batch.clone()).collect();
         run.clone().for_each(|queued| queued.pending.trace(queued.slot, Milestone::WriteStart));
-        let results = self.log.append(now, self.epoch(), origin, &batches);
+        let device = self.log.device();
+        let results =
+            if origin == Origin::Broker && device.is_exhausted() && !Mutant::CommitIntoLastReserve.active() {
+                vec![Err(StorageError::NoSpace { path: device.path().to_owned() }.into()); batches.len()]
+            } else {
+                self.log.append(now, self.epoch(), origin, &batches)
+            };
         let lacks_space = results.iter().any(|result| result.as_ref().is_err_and(AppendError::is_no_space));
 
         for (queued, result) in run.zip(results) {

@@ -60,8 +60,6 @@ pub struct Partition {
     pub(super) deferred: Option<Box<(Leadership, ReplicaSettings)>>,
     /// The leader epoch, while a reassignment adds this replica and its compacted log belongs to that reassignment.
     pub(super) added_in: Option<LeaderEpoch>,
-    /// Fetched records have not fitted on the disk since the last check of its space.
-    pub(super) is_beyond_reserve: bool,
     /// From the last leadership of this process that has written to the bucket.
     pub(super) backup_end: Option<BackupEnd>,
 }
@@ -91,7 +89,6 @@ impl Partition {
             repeated_fetches: RepeatedFetches::default(),
             deferred: None,
             added_in: None,
-            is_beyond_reserve: false,
             backup_end: None,
         }
     }

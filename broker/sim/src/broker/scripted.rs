@@ -16,6 +16,7 @@ mod topics;
 use super::{
     client::Client,
     cluster::{Cluster, Durability, Layout, Node},
+    consumer::high_watermark,
     faults::LOG_DIRECTORY,
     idle::{coordinator, fetch_offsets},
     producer::produce_request,
@@ -23,6 +24,7 @@ use super::{
     workload::TOPIC,
 };
 use crate::{Simulation, Violation, run_once};
+use compaction::{TOPIC_RESOURCE, configure};
 use klamm_protocol::{
     CreateTopicsRequest, DeleteRecordsRequest, ErrorCode, FindCoordinatorRequest, RemoveRaftVoterRequest,
     Request,
@@ -179,6 +181,21 @@ async fn cleaner_runs_before_a_truncation(simulation: Simulation) -> Result<(), 
     require(setup.cluster.nodes.iter().all(is_intact), "a replica lacks the last committed value of a key")
 }
 
+/// The broker that is away may be elected (KIP-966), so no consumer may see a record that it lacks.
+async fn record_arrives_below_the_minimum(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let leader = setup.create_topic("delete").await;
+    configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), "min.insync.replicas", "3").await;
+    setup.others(leader)[0].host.kill();
+    simulation.sleep(SETTLE).await;
+    setup.produce(leader, "uncommitted", 1).await;
+    simulation.sleep(SETTLE).await;
+
+    let mut client = Client::connect(&setup.world, leader.host.name()).await.unwrap();
+    let committed = high_watermark(&mut client, (0, -1)).await.ok();
+    require(committed == Some(0), "a record is committed without an eligible leader replica")
+}
+
 /// A broker stops while a stalled disk delays a flush, and loses its power afterwards.
 async fn shutdown_begins_during_a_flush(simulation: Simulation) -> Result<(), Violation> {
     let setup = Setup::start(&simulation).await;
@@ -253,6 +270,11 @@ fn a_coordinator_returns_no_offsets_during_its_hand_over() {
 #[test]
 fn uncommitted_records_do_not_replace_committed_ones() {
     check(cleaner_runs_before_a_truncation, Mutant::CompactUncommitted);
+}
+
+#[test]
+fn nothing_is_committed_below_the_minimum_of_replicas() {
+    check_seeds(record_arrives_below_the_minimum, Mutant::AdvanceHighWatermarkBelowMinIsr, 0..2);
 }
 
 #[test]

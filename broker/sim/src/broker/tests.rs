@@ -187,7 +187,6 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (Mutant::SkipDivergenceCheck, "replicated", 0..10),
     (Mutant::AssumeCleanShutdown, "replicated", 50..150),
     (Mutant::AddAllLeaversToElr, "replicated", 50..150),
-    (Mutant::AdvanceHighWatermarkBelowMinIsr, "replicated", 0..200),
     (Mutant::ElectEmptyReplica, "replicated", 0..25),
     (Mutant::ServeGroupsWhileLoading, "replicated", 0..10),
     (Mutant::AcknowledgeBeforeReplication, "replicated", 0..10),

@@ -77,7 +77,15 @@ async fn look_up(
 async fn read_head(source: &Source, topic: &str, id: TopicIdPartition, is_partial: bool) -> Result<Head> {
     let cause = match source.head(id).await {
         Ok(None) => return Ok(Head::empty(Offset(0), Offset(0))),
-        Ok(Some(head)) if is_partial => return Ok(head),
+        Ok(Some(head)) if is_partial => {
+            if head.lacks_tombstones {
+                tracing::warn!(
+                    target: "klamm_server::bucket::restore",
+                    topic, partition = %id.partition, "the backup may lack tombstones, so deleted keys can return"
+                );
+            }
+            return Ok(head);
+        }
         Ok(Some(head)) if head.is_complete() => {
             let Some(lost) = presence::last_lost(&source.store, id, &head, head.start).await? else {
                 return Ok(head);

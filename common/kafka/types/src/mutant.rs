@@ -180,6 +180,8 @@ mutants! {
     LeadWithoutSpace,
     /// A follower of an internal topic does not report that even the reserve of its disk is used up.
     FollowWithoutReserve,
+    /// Coordinators use up the space that the metadata log needs.
+    CommitIntoLastReserve,
     /// A broker that has no space for new metadata goes on sending heartbeats.
     BeatWithoutMetadata,
     /// A replica reports its high watermark as the end of its compacted part.

@@ -1,7 +1,7 @@
 //! Replicas without disk space.
 
 use super::{Replica, Role};
-use crate::{Effect, Refusal, leader::Leader};
+use crate::{Effect, Refusal, follower::Follower, leader::Leader};
 use klamm_types::{Mono, Mutant};
 
 impl<T> Replica<T> {
@@ -15,7 +15,7 @@ impl<T> Replica<T> {
     /// Resigns if all other members of the ISR have space. Otherwise two full brokers could elect each other in turn.
     pub(super) fn handle_own_full_disk(&mut self, now: Mono) {
         let others_have_space =
-            self.leader().is_some_and(|leader| leader.in_sync.in_sync_followers().all(|one| !one.is_full));
+            self.leader().is_some_and(|leader| leader.in_sync.in_sync_followers().all(Follower::has_space));
         if others_have_space && !Mutant::LeadWithoutSpace.active() {
             self.begin_resignation(now);
         }

@@ -1,12 +1,18 @@
 //! A broker whose disk fills up while the others have space.
 
-use super::{Client, Node, SETTLE, Setup, bucket::create, check_seeds, has_record, require};
+use super::{
+    Client, Node, SETTLE, Setup,
+    bucket::create,
+    check_seeds,
+    compaction::{TOPIC_RESOURCE, configure},
+    has_record, require,
+};
 use crate::{
     DiskFaults, Simulation, Violation,
     broker::{idle::coordinator, workload::TOPIC},
 };
 use klamm_protocol::{
-    ErrorCode, FindCoordinatorRequest, OffsetCommitRequest,
+    DeleteTopicsRequest, ErrorCode, FindCoordinatorRequest, OffsetCommitRequest,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
 use klamm_records::{BatchBuilder, Compression};
@@ -16,20 +22,44 @@ use std::time::Duration;
 /// Enough for a check of the disk space, or for a hand-over. Nobody is fenced or lags in this time.
 const MOMENT: Duration = Duration::from_secs(2);
 
-/// Leaves less than the broker's reserve.
-async fn fill(setup: &Setup, node: &Node) {
-    let excess = node.host.disk_room() - (20 << 20);
-    node.host.disk_faults(|faults| faults.capacity -= excess);
-    setup.world.sleep(MOMENT).await;
-}
+const GROUP: &str = "app";
 
-/// Another program takes all space, and then that of the ballast file.
-async fn exhaust(setup: &Setup, node: &Node) {
+/// Less than the broker's reserve.
+const LOW: u64 = 20 << 20;
+
+/// Leaves this many bytes, also after the broker has deleted its ballast file.
+async fn fill(setup: &Setup, nodes: &[&Node], bytes: u64) {
     for _ in 0..2 {
-        let room = node.host.disk_room();
-        node.host.disk_faults(|faults| faults.capacity -= room);
+        for node in nodes {
+            let excess = node.host.disk_room().saturating_sub(bytes);
+            node.host.disk_faults(|faults| faults.capacity -= excess);
+        }
         setup.world.sleep(MOMENT).await;
     }
+}
+
+async fn start_with_group(simulation: &Simulation) -> Setup {
+    let setup = Setup::start(simulation).await;
+    setup.create_topic("delete").await;
+    coordinator(&setup.world, &setup.cluster.names(), GROUP).await;
+    simulation.sleep(SETTLE).await;
+    setup
+}
+
+async fn find_coordinator(setup: &Setup) -> &Node {
+    let find = FindCoordinatorRequest { key: GROUP.into(), ..Default::default() };
+    setup.node(setup.call(setup.quorum().await.0, 3, &find).await.node_id)
+}
+
+/// The commit is larger than the rest of a block.
+async fn try_to_commit(setup: &Setup) -> bool {
+    let committed_metadata = Some("m".repeat(4096).into());
+    let partitions = vec![OffsetCommitRequestPartition { committed_metadata, ..Default::default() }];
+    let topics = vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }];
+    let commit = OffsetCommitRequest { group_id: GROUP.into(), topics, ..Default::default() };
+
+    let mut client = Client::connect(&setup.world, find_coordinator(setup).await.host.name()).await.unwrap();
+    client.call(8, &commit).await.is_ok_and(|one| one.topics[0].partitions[0].error_code == 0)
 }
 
 async fn try_to_produce(setup: &Setup, value: &str) -> ErrorCode {
@@ -42,7 +72,7 @@ async fn leaders_fill_up(simulation: Simulation) -> Result<(), Violation> {
     let setup = Setup::start(&simulation).await;
     let first = setup.create_topic("delete").await;
     setup.produce(first, "<before>", 1).await;
-    fill(&setup, first).await;
+    fill(&setup, &[first], LOW).await;
     assert_eq!(try_to_produce(&setup, "<refused>").await, ErrorCode::KafkaStorageError);
 
     simulation.sleep(MOMENT).await;
@@ -50,7 +80,7 @@ async fn leaders_fill_up(simulation: Simulation) -> Result<(), Violation> {
 
     // `acks=all` needs both remaining replicas.
     let second = setup.leader(first).await;
-    fill(&setup, second).await;
+    fill(&setup, &[second], LOW).await;
     assert_eq!(try_to_produce(&setup, "<refused>").await, ErrorCode::KafkaStorageError);
     simulation.sleep(MOMENT).await;
     assert_eq!(setup.leader(first).await.id, second.id);
@@ -64,27 +94,39 @@ async fn leaders_fill_up(simulation: Simulation) -> Result<(), Violation> {
     require(setup.cluster.nodes.iter().all(is_right), "a replica differs from the answers to the producer")
 }
 
-/// The commits are larger than the rest of a block.
 async fn follower_of_offsets_has_no_reserve(simulation: Simulation) -> Result<(), Violation> {
-    let setup = Setup::start(&simulation).await;
-    setup.create_topic("delete").await;
-    let mut client = coordinator(&setup.world, &setup.cluster.names(), "app").await;
-    simulation.sleep(SETTLE).await;
-
+    let setup = start_with_group(&simulation).await;
     let (controller, _) = setup.quorum().await;
-    let find = FindCoordinatorRequest { key: "app".into(), ..Default::default() };
-    let leader = setup.node(setup.call(controller, 3, &find).await.node_id);
-    let follower = setup.others(leader).into_iter().find(|node| node.id != controller.id).unwrap();
-    exhaust(&setup, follower).await;
+    let followers = setup.others(find_coordinator(&setup).await);
+    let follower = followers.into_iter().find(|node| node.id != controller.id).unwrap();
+    fill(&setup, &[follower], 0).await;
 
-    let committed_metadata = Some("m".repeat(4096).into());
-    let partitions = vec![OffsetCommitRequestPartition { committed_metadata, ..Default::default() }];
-    let topics = vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }];
-    let commit = OffsetCommitRequest { group_id: "app".into(), topics, ..Default::default() };
     let began = simulation.elapsed();
-    let is_committed =
-        client.call(8, &commit).await.is_ok_and(|one| one.topics[0].partitions[0].error_code == 0);
+    let is_committed = try_to_commit(&setup).await;
     require(is_committed && simulation.elapsed() < began + MOMENT, "a full follower delays a commit")
+}
+
+/// One replica is enough for a commit, so nothing but the leader's own disk can refuse it.
+async fn all_disks_fill_up(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start_with_group(&simulation).await;
+    configure(&setup, setup.node(1), (TOPIC_RESOURCE, "__consumer_offsets"), "min.insync.replicas", "1")
+        .await;
+    let nodes: Vec<_> = setup.cluster.nodes.iter().collect();
+    fill(&setup, &nodes, 256 << 10).await;
+
+    let (_, before) = setup.quorum().await;
+    for _ in 0..100 {
+        require(!try_to_commit(&setup).await, "commits take the space of the metadata")?;
+        simulation.sleep(MOMENT / 4).await;
+    }
+
+    // One leader may resign before it knows that the others are full too. It then joins the ISR again.
+    let (controller, after) = setup.quorum().await;
+    require(after <= before + 2, "full brokers elect each other in turn")?;
+
+    let deletion =
+        DeleteTopicsRequest { topic_names: vec![TOPIC.into()], timeout_ms: 5000, ..Default::default() };
+    require(setup.call(controller, 5, &deletion).await.responses[0].error_code == 0, "no space can be freed")
 }
 
 async fn metadata_does_not_fit(simulation: Simulation) -> Result<(), Violation> {
@@ -96,7 +138,7 @@ async fn metadata_does_not_fit(simulation: Simulation) -> Result<(), Violation> 
         client.metadata().await.unwrap().brokers.iter().any(|broker| broker.node_id == full.id)
     };
 
-    exhaust(&setup, full).await;
+    fill(&setup, &[full], 0).await;
     create(&setup, controller, "wide", 100).await;
     simulation.sleep(SETTLE).await;
     require(!is_listed().await, "clients are sent to a broker that learns no metadata")?;
@@ -104,6 +146,11 @@ async fn metadata_does_not_fit(simulation: Simulation) -> Result<(), Violation> 
     full.host.disk_faults(|faults| faults.capacity = DiskFaults::default().capacity);
     simulation.sleep(SETTLE).await;
     require(is_listed().await, "a broker stays fenced although it has space again")
+}
+
+#[test]
+fn commits_leave_space_for_metadata() {
+    check_seeds(all_disks_fill_up, Mutant::CommitIntoLastReserve, 0..2);
 }
 
 #[test]
