@@ -5,16 +5,17 @@ import os
 import random
 import signal
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeVar
 
 import orders
 from brokers import HISTORY
 from buckets import configure
 from harness import Process, eventually, http
 from harness.processes import PROGRAMS
-from running_shop import Shop
+from running_shop import BATCH_ROWS, Shop
 
 # One broker that is down or full explains no standstill, because the others take over.
 BROKER_RULES = ("under-min-isr", "offline-partitions")
@@ -22,6 +23,10 @@ BUCKET_RULES = ("backup-failing", "connector-failing", "table-failing")
 EVERYTHING = ("brokers", "workers", "applications", "bucket", "database", "topics", "schema")
 # A batch of Kafka has this many bytes before its records.
 BATCH_HEADER = 61
+# A restore point has the offsets of the source from before its records. The source writes this many in two seconds.
+RESTORE_ROWS = 200
+
+Choice = TypeVar("Choice")
 
 
 @dataclass(frozen=True)
@@ -34,6 +39,12 @@ class Turn:
     def last(self) -> None:
         time.sleep(self.seconds)
 
+    def choose(self, options: Sequence[Choice]) -> Choice:
+        """Prints the choice, so that the reader of a failure knows which log to open."""
+        chosen = self.chance.choice(options)
+        print(f"{'':18}on {getattr(chosen, 'log', chosen)}", flush=True)
+        return chosen
+
 
 @dataclass(frozen=True)
 class Kind:
@@ -44,8 +55,8 @@ class Kind:
     rules: tuple[str, ...] = ()
     # A fault lasts for a time that the seed chooses. Other events end when their work is done.
     seconds: tuple[int, ...] = (0,)
-    # After it the source may repeat a batch.
-    repeats: bool = False
+    # After it the source may repeat this many rows.
+    repeats: int = 0
     # The shop is closed for it, so data stands still without a fault.
     closes: bool = False
 
@@ -67,19 +78,19 @@ def pause(process: Process, turn: Turn) -> None:
 
 
 def kill_broker(shop: Shop, turn: Turn) -> None:
-    kill(turn.chance.choice(shop.brokers.nodes), turn)
+    kill(turn.choose(shop.brokers.nodes), turn)
 
 
 def pause_broker(shop: Shop, turn: Turn) -> None:
-    pause(turn.chance.choice(shop.brokers.nodes), turn)
+    pause(turn.choose(shop.brokers.nodes), turn)
 
 
 def kill_worker(shop: Shop, turn: Turn) -> None:
-    kill(turn.chance.choice(shop.workers), turn)
+    kill(turn.choose(shop.workers), turn)
 
 
 def pause_worker(shop: Shop, turn: Turn) -> None:
-    pause(turn.chance.choice(shop.workers), turn)
+    pause(turn.choose(shop.workers), turn)
 
 
 def kill_applications(shop: Shop, _: Turn) -> None:
@@ -94,7 +105,7 @@ def pause_bucket(shop: Shop, turn: Turn) -> None:
 
 def crash_database(shop: Shop, turn: Turn) -> None:
     """After SIGQUIT, PostgreSQL recovers as after a crash. A kill would leave its children running."""
-    database = turn.chance.choice([shop.database, shop.warehouse])
+    database = turn.choose([shop.database, shop.warehouse])
     database.signal(signal.SIGQUIT)
     database.child.wait()
 
@@ -104,7 +115,7 @@ def crash_database(shop: Shop, turn: Turn) -> None:
 
 def fill_disk(shop: Shop, turn: Turn) -> None:
     """Also takes the space that the broker frees meanwhile."""
-    filler = shop.brokers.disk(turn.chance.randrange(3)) / "filler"
+    filler = turn.choose([shop.brokers.disk(index) for index in range(3)]) / "filler"
     end = time.monotonic() + turn.seconds
     with open(filler, "wb", buffering=0) as file:
         while time.monotonic() < end:
@@ -124,7 +135,7 @@ def flip_bit(shop: Shop, turn: Turn) -> None:
     def closed_segments() -> list[Path]:
         return [file for folder in sorted(disk.glob("orders-[0-9]")) for file in sorted(folder.glob("*.log"))[:-1]]
 
-    segment = turn.chance.choice(eventually("a segment is closed", closed_segments))
+    segment = turn.choose(eventually("a segment is closed", closed_segments))
     intact = segment.read_bytes()
     position = turn.chance.randrange(BATCH_HEADER, len(intact))
     with open(segment, "r+b") as file:
@@ -146,7 +157,7 @@ def add_partition(shop: Shop, _: Turn) -> None:
 
 def move_replicas(shop: Shop, turn: Turn) -> None:
     """One broker loses its replicas of a topic, and then gets them anew and leads them."""
-    topic = turn.chance.choice(["ledger", "open", "carts"])
+    topic = turn.choose(["ledger", "open", "carts"])
     ids = turn.chance.sample("123", 3)
     for replicas in (ids[1:], ids):
         shop.brokers.insist("cluster", "reassign", topic, "--to", ",".join(replicas), "--execute")
@@ -179,15 +190,16 @@ def change_password(shop: Shop, turn: Turn) -> None:
         shop.start_clients()
 
 
-def restore_topic(shop: Shop, _: Turn) -> None:
+def restore_topic(shop: Shop, turn: Turn) -> None:
     """Its writer is stopped, so the backup has all that was committed. Its readers go on."""
+    topic = turn.choose(["open", "carts"])
     with shop.supervision:
         shop.applications["book"].kill()
         shop.brokers.end_transaction("book")
         shop.brokers.wait_for_backup()
 
-        shop.brokers.command("topics", "delete", "open")
-        shop.brokers.command("topics", "restore", "open")
+        shop.brokers.command("topics", "delete", topic)
+        shop.brokers.command("topics", "restore", topic)
 
 
 def restore_cluster(shop: Shop, turn: Turn) -> None:
@@ -229,10 +241,10 @@ OUTAGE = (3, 10, 10, 55)
 
 KINDS = [
     Kind(kill_broker, ("brokers",), BROKER_RULES, SHORT_OR_LONG),
-    Kind(pause_broker, ("brokers",), BROKER_RULES, SHORT_OR_LONG, repeats=True),
-    Kind(fill_disk, ("brokers",), BROKER_RULES, OUTAGE, repeats=True),
-    Kind(kill_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=True),
-    Kind(pause_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=True),
+    Kind(pause_broker, ("brokers",), BROKER_RULES, SHORT_OR_LONG, repeats=BATCH_ROWS),
+    Kind(fill_disk, ("brokers",), BROKER_RULES, OUTAGE, repeats=BATCH_ROWS),
+    Kind(kill_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=BATCH_ROWS),
+    Kind(pause_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=BATCH_ROWS),
     Kind(kill_applications, ("applications",)),
     Kind(pause_bucket, ("bucket",), BUCKET_RULES, OUTAGE),
     Kind(crash_database, ("database",), ("connector-failing",), OUTAGE),
@@ -241,8 +253,8 @@ KINDS = [
     Kind(move_replicas, ("topics",), BROKER_RULES),
     Kind(add_column, ("schema",)),
     Kind(widen_column, ("schema",)),
-    Kind(change_password, ("workers", "applications"), seconds=(3,), repeats=True, closes=True),
+    Kind(change_password, ("workers", "applications"), seconds=(3,), repeats=BATCH_ROWS, closes=True),
     Kind(restore_topic, ("brokers", "applications", "bucket", "topics"), closes=True),
-    Kind(restore_cluster, EVERYTHING, seconds=(6,), repeats=True, closes=True),
+    Kind(restore_cluster, EVERYTHING, seconds=(6,), repeats=RESTORE_ROWS, closes=True),
 ]
 UPGRADE = Kind(upgrade, EVERYTHING)

@@ -18,8 +18,8 @@ from harness.servers import Postgres, Seaweed
 from orders import Orders
 
 BUCKET = "shop"
-# The most rows that a source repeats after a fault.
-BATCH_ROWS = 100
+# A source repeats at most one batch after a fault. Small ones are always full, so a second one shows.
+BATCH_ROWS = 10
 CONTRACT = ["klamm.schema.validation=record"]
 ROLLS = ["segment.ms=5000"]
 COMPACTED = [*ROLLS, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.1"]

@@ -16,7 +16,7 @@ import schedule
 from events import KINDS
 from harness import fixtures
 from harness.processes import PROGRAMS
-from running_shop import BATCH_ROWS, Shop
+from running_shop import Shop
 from schedule import Event
 from watch import Happening, Watch
 
@@ -69,7 +69,7 @@ class Run:
         watcher.result()
 
         self.shop.orders.stop()
-        repeats_max = BATCH_ROWS * sum(event.kind.repeats for events in rounds for event in events)
+        repeats_max = sum(event.kind.repeats for events in rounds for event in events)
         destinations.check(self.shop, repeats_max, self.log)
         self.watch.check_growth()
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from events import Kind
+from growth import growth
 from harness import Process, eventually
 from harness.servers import list_objects
 from running_shop import BUCKET, Shop
@@ -16,8 +17,8 @@ from running_shop import BUCKET, Shop
 STILL_S = 35
 # The doctor is asked a second time after this, because the fault may just have ended.
 SECOND_LOOK_S = 15
-# A figure may exceed its earlier peak by half of it, and by this much.
-ALLOWANCES = {"MiB": 32, "open files": 60, "objects": 60}
+# The history is deleted in periods of 64 rounds, and a round writes up to five objects.
+ALLOWANCES = {"MiB": 48, "open files": 80, "objects": 64 * 5}
 
 
 @dataclass
@@ -116,25 +117,31 @@ class Watch:
         place.unexplained_at = now
 
     def sample(self) -> None:
-        for name, processes in (("a broker", self.shop.brokers.nodes), ("a worker", self.shop.workers)):
-            for unit, measure in (("MiB", Process.resident_mib), ("open files", open_files)):
-                values = [attempt(measure, process) for process in processes if process.is_running()]
-                self.samples[name, unit].append(max(filter(None, values), default=0))
+        for role, processes in (("broker", self.shop.brokers.nodes), ("worker", self.shop.workers)):
+            for process in filter(Process.is_running, processes):
+                name = f"the {role} with the process id {process.child.pid}"
+                self.note(name, "MiB", attempt(process.resident_mib))
+                self.note(name, "open files", attempt(open_files, process))
 
-        history = attempt(self.objects, f"cluster-{self.shop.restores}/cluster/history/")
-        self.samples["the history", "objects"].append(len(history or ()))
+        cluster = f"cluster-{self.shop.restores}"
+        objects = attempt(self.objects, f"{cluster}/cluster/history/")
+        self.note(f"the history of {cluster}", "objects", objects and len(objects))
+
+    def note(self, name: str, unit: str, value: float | None) -> None:
+        if value:
+            self.samples[name, unit].append(value)
 
     def check_growth(self) -> None:
-        """The least value of the last quarter counts, so that the peak of a fault is no growth."""
-        self.sample()  # a fault may have hidden a figure for the whole last quarter
+        for unit, allowance in ALLOWANCES.items():
+            rises = {name: growth(values) for (name, its_unit), values in self.samples.items() if its_unit == unit}
+            known = [(rise, name) for name, rise in rises.items() if rise is not None]
+            if not known:
+                self.log(f"nothing has lived long enough to show a growth in {unit}")
+                continue
 
-        for (name, unit), values in self.samples.items():
-            earlier = max(values[: len(values) // 2])
-            last = min(filter(None, values[len(values) * 3 // 4 :]), default=0)
-            self.log(f"{name}: at most {earlier:.0f} {unit} in the first half, at least {last:.0f} in the last quarter")
-
-            assert last > 0, f"the {unit} of {name} cannot be measured"
-            assert last <= 1.5 * earlier + ALLOWANCES[unit], f"{name} grows from {earlier:.0f} to {last:.0f} {unit}"
+            rise, name = max(known)
+            self.log(f"{name} has grown most, by {rise:.0f} {unit}")
+            assert rise <= allowance, f"{name} has grown by {rise:.0f} {unit}, and {allowance} are allowed"
 
 
 def open_files(process: Process) -> int:

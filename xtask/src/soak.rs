@@ -32,16 +32,16 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> Result<()> {
-    let python = counterparts::python()?;
+    let mut python = counterparts::python()?;
     let folders = ["e2e", "e2e/connect", "e2e/bucket"].map(|folder| shell::root().join(folder));
+    python.env("PYTHONPATH", std::env::join_paths(folders)?);
+    python.env("KLAMM_PROGRAMS", build(args)?);
+    python.env("LAUNCHER", shell::program("debug", "launch-broker"));
 
     // Each broker gets a file system of its own, which ends with this namespace.
     let mut soak = shell::command("unshare");
     soak.args(["--map-root-user", "--mount"]).arg(python.get_program());
     soak.envs(python.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    soak.env("PYTHONPATH", std::env::join_paths(folders)?);
-    soak.env("KLAMM_PROGRAMS", build(args)?);
-    soak.env("LAUNCHER", shell::program("debug", "launch-broker"));
 
     soak.arg(shell::root().join("e2e/soak/soak.py"));
     soak.args(["--seed", &args.seed.to_string(), "--minutes", &args.minutes.to_string()]);
@@ -52,6 +52,7 @@ pub fn run(args: &Args) -> Result<()> {
         soak.args(args.upgrade.then_some("--upgrade"));
     }
 
+    shell::run(python.args(["-m", "pytest", "--quiet", "e2e/soak"]))?;
     shell::run(&mut soak)
 }
 

@@ -102,7 +102,7 @@ impl Part {
                 xtask(&["connectors"])?,
                 xtask(&["bucket"])?,
                 xtask(&["exchange"])?,
-                xtask(&["soak", "--debug", "--seed", "7", "--minutes", "0.5"])?,
+                xtask(&["soak", "--debug", "--seed", "70", "--minutes", "0.5"])?,
             ],
             Part::E2e => vec![xtask(&["faults"])?, xtask(&["e2e"])?],
         })
