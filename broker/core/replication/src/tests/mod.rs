@@ -290,6 +290,7 @@ proptest! {
                     }
                     Refuse(token, _) => prop_assert!(waiting.remove(&token).is_some()),
                     Effect::Propose(_) => prop_assert!(replica.is_leader()),
+                    Effect::Drained => prop_assert_eq!(replica.check_append(Acks::Leader), Err(Refusal::Draining)),
                     other => prop_assert!(false, "{:?}", other),
                 }
             }
