@@ -43,6 +43,8 @@ pub struct ReplicaSettings {
     pub throttled_leader: bool,
     /// `follower.replication.throttled.replicas` contains this replica.
     pub throttled_follower: bool,
+    /// A coordinator writes the log. Its state must equal the log, so an append may fail afterwards only with the epoch.
+    pub has_coordinator: bool,
 }
 
 impl Default for ReplicaSettings {
@@ -54,6 +56,7 @@ impl Default for ReplicaSettings {
             fetch_wait_max: Duration::from_millis(500),
             throttled_leader: false,
             throttled_follower: false,
+            has_coordinator: false,
         }
     }
 }

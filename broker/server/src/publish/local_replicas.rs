@@ -4,7 +4,7 @@ use crate::state::Node;
 use klamm_log::{CleanupPolicy, LogConfig, RestoredLog, Tiering};
 use klamm_metadata::{
     Delta, Image, Partition, Resource, ResourceKind, Topic,
-    decide::{Origin, RestoredPartition, restored_at},
+    decide::{Origin, RestoredPartition, is_internal, restored_at},
 };
 use klamm_partition::{Assignment, ReplicaSpec, Role};
 use klamm_replication::{Durability, Leadership, Member, PartitionEpoch, ReplicaSettings};
@@ -62,7 +62,7 @@ impl LocalReplicas<'_> {
                     name: TopicPartition { topic: topic.name.clone(), partition: index },
                     role: self.role(partition),
                     assignment: self.assignment(partition),
-                    settings: self.replica_settings(&settings, index),
+                    settings: self.replica_settings(&topic.name, &settings, index),
                     config: self.with_restored(&config, topic, index),
                 });
             }
@@ -121,7 +121,12 @@ impl LocalReplicas<'_> {
         }
     }
 
-    fn replica_settings(&self, settings: &TopicSettings, partition: PartitionIndex) -> ReplicaSettings {
+    fn replica_settings(
+        &self,
+        topic: &str,
+        settings: &TopicSettings,
+        partition: PartitionIndex,
+    ) -> ReplicaSettings {
         ReplicaSettings {
             min_in_sync: u32::try_from(settings.min_insync_replicas).unwrap_or(1),
             durability: if settings.fsync { Durability::Fsync } else { Durability::Replicated },
@@ -129,6 +134,7 @@ impl LocalReplicas<'_> {
             fetch_wait_max: self.node.settings.read(keys::REPLICA_FETCH_WAIT_MAX_MS),
             throttled_leader: settings.throttled_leaders.names(partition, self.node.id),
             throttled_follower: settings.throttled_followers.names(partition, self.node.id),
+            has_coordinator: is_internal(topic),
         }
     }
 

@@ -26,8 +26,10 @@ impl<T> Replica<T> {
         let (end, min_in_sync) = (self.end.log, self.settings.min_in_sync);
         let Role::Leader(leader) = &mut self.role else { return };
         out.extend(leader.in_sync.remove_stuck(end, min_in_sync).map(Effect::Propose));
+
+        let may_refuse = self.pending_acks.len() > 0 && !self.settings.has_coordinator;
         let refusal = match &self.role {
-            Role::Leader(leader) if self.pending_acks.len() > 0 => self.shortage_of_space(leader),
+            Role::Leader(leader) if may_refuse => self.shortage_of_space(leader),
             _ => None,
         };
         if let Some(refusal) = refusal {

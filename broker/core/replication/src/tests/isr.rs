@@ -238,6 +238,26 @@ fn a_full_leader_resigns_only_if_the_others_can_take_records() {
 }
 
 #[test]
+fn the_append_of_a_coordinator_waits_for_a_full_follower() {
+    let settings = ReplicaSettings { min_in_sync: 2, has_coordinator: true, ..ReplicaSettings::default() };
+    let mut replica = check(vec![
+        (Event::Configured(settings), Ok(vec![])),
+        (lead(0, 0, &[1, 2], &[1, 2]), Ok(vec![])),
+        (fetched(2, 10), Ok(vec![high(10)])),
+        (Event::Appended { end: Offset(11) }, Ok(vec![])),
+        (wait(11, "a"), Ok(vec![])),
+        (fetched_without_space(2, 10), Ok(vec![])),
+    ]);
+    assert_eq!(replica.check_append(Acks::All), Err(Refusal::NoSpace { with_space: 1, needed: 2 }));
+
+    check_on(
+        &mut replica,
+        Now::default(),
+        vec![(fetched(2, 11), Ok(vec![high(11), Effect::Acknowledge("a")]))],
+    );
+}
+
+#[test]
 fn producers_are_refused_if_too_few_replicas_have_disk_space() {
     let refusal = Refusal::NoSpace { with_space: 1, needed: 2 };
     let mut replica = check(vec![

@@ -3,7 +3,7 @@
 
 use super::rules::{Contents, Rules};
 use crate::{Simulation, Violation};
-use klamm_archive::{Entry, Point, names};
+use klamm_archive::{Change, Entry, Head, Point, names};
 use klamm_types::{Bytes, TopicId, TopicIdPartition, Wall};
 use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When, World};
 use parking_lot::Mutex;
@@ -103,6 +103,7 @@ impl Store {
             }
         };
         rules.tampered.insert(id);
+        self.simulation.note(&format!("{fault}: {}", names::head(id)));
         self.simulation.trace().count_fault(fault);
     }
 
@@ -213,6 +214,9 @@ impl Store {
             Some(bytes) => rules.check_put(contents, key, bytes),
             None => rules.check_delete(contents, key),
         };
+        if let Some(text) = value.as_ref().and_then(|bytes| describe(key, bytes)) {
+            self.simulation.note(&text);
+        }
         if let Err(what) = checked {
             self.simulation.note(&what);
             violation.get_or_insert(what);
@@ -234,6 +238,26 @@ impl Store {
             .map(|(key, bytes)| ListedObject { key: key.clone(), size: bytes.len() as u64, modified_ms: 0 })
             .collect()
     }
+}
+
+/// The line of the trace for an object that decides about deletions.
+fn describe(key: &str, bytes: &Bytes) -> Option<String> {
+    let version =
+        |head: &Head| format!("revision {:x} of epoch {} up to {}", head.revision, head.claim, head.end);
+    let content = match key.rsplit(['/', '.']).next()? {
+        "head" => version(&Head::decode(bytes.clone()).ok()?),
+        "change" => {
+            let change = Change::decode(bytes.clone()).ok()?;
+            format!("entry {}, after {}", change.entry, version(&change.before))
+        }
+        "entry" => {
+            let entry = Entry::decode(bytes.clone()).ok()?;
+            format!("point {:?}, kept {}", entry.point.map(|point| point.sampled), entry.expiry.kept)
+        }
+        _ => return None,
+    };
+
+    Some(format!("put {key}: {content}"))
 }
 
 /// As in S3, equal content has an equal version.
