@@ -112,9 +112,8 @@ impl Part {
     fn long_commands(self) -> Result<Vec<Command>> {
         Ok(match self {
             Part::Unit => {
-                vec![cargo(
-                    "test -p klamm-suites --test=limits --test=three_brokers --test=doctor long_test_of_",
-                )]
+                let tests = "--test=limits --test=three_brokers --test=doctor long_test_of_";
+                vec![cargo(&format!("test {UNIT_PACKAGES} {tests}"))]
             }
             Part::Simulation => vec![
                 cargo("test --profile=sim -p klamm-sim --features=klamm-sim/mutants seeded_bugs"),
@@ -157,10 +156,11 @@ impl Part {
     }
 }
 
-/// Selects the packages of the unit tests, so that it shares their build.
+/// A command with the packages of the unit tests shares their build.
+const UNIT_PACKAGES: &str = "--workspace --exclude=klamm-sim --exclude=klamm-quorum --exclude=klamm-e2e";
+
 fn avro_oracle() -> Result<Command> {
-    let packages = "--workspace --exclude=klamm-sim --exclude=klamm-quorum --exclude=klamm-e2e";
-    let mut command = cargo(&format!("test {packages} --features=java-oracle --test=formats avro_java"));
+    let mut command = cargo(&format!("test {UNIT_PACKAGES} --features=java-oracle --test=formats avro_java"));
     command.env("AVRO_CLASS_PATH", crate::maven::avro()?);
     Ok(command)
 }

@@ -77,6 +77,18 @@ impl Log {
         Ok(())
     }
 
+    /// Makes the snapshot at `offset` durable. There is none if the disk was full, and none is needed without producers.
+    pub(super) fn sync_snapshot(&mut self, offset: Offset) -> Result<(), StorageError> {
+        if !self.snapshots.contains(&offset) || self.producers().len() == 0 {
+            return Ok(());
+        }
+
+        let disk = self.device.disk();
+        let file = disk.open(&self.directory.join(file_name(offset, FileKind::Snapshot)));
+        let synced = file.and_then(|file| file.sync()).and_then(|()| disk.sync_directory(&self.directory));
+        synced.map_err(|error| self.handle_error(&error))
+    }
+
     fn drop_old_snapshots(&mut self) {
         let latest = self.snapshots.len().saturating_sub(LATEST_KEPT);
         let old = self.snapshots[..latest].iter().copied();

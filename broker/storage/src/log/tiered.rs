@@ -4,7 +4,7 @@
 use super::{Log, retain::Age};
 use crate::{Removal, StorageError, files};
 use klamm_log::{LeaderEpochCache, LogConfig, ProducerState, segments_to_delete};
-use klamm_types::{Now, Offset, Wall};
+use klamm_types::{Mutant, Now, Offset, Wall};
 use std::sync::Arc;
 
 /// No record before `end` is newer than `newest`.
@@ -99,6 +99,16 @@ impl Log {
         if self.epochs_dirty || self.last_epoch_unwritten || self.epochs_unsynced || !is_flushed {
             self.write_epochs(files::Sync::Now)?;
         }
+
+        // nor the producers of these batches
+        if count == self.segments.len() {
+            self.roll(now)?;
+        }
+        let start = self.segments[count].base;
+        if start > self.recovery_point && !Mutant::OffloadBeforeSnapshotSync.active() {
+            self.sync_snapshot(start)?;
+        }
+
         let removal = self.remove_oldest(count, now)?;
         tracing::debug!(log = %self.name, segments = count, start = %self.start, "segments are only in the bucket now");
         Ok(removal)

@@ -218,6 +218,8 @@ mutants! {
     IgnoreLaterClaim,
     /// A replica deletes local segments that the bucket does not have.
     OffloadUnarchived,
+    /// A replica deletes local segments before the state of their producers is durable.
+    OffloadBeforeSnapshotSync,
     /// A journal object is deleted before the heads have its records.
     DeleteJournalEarly,
     /// A broker counts a journal object as stored although its upload has failed.

@@ -3,7 +3,9 @@
 use super::{
     SETTLE, Setup, check, check_seeds,
     compaction::{TOPIC_RESOURCE, configure},
-    has_record, require,
+    has_record,
+    producers::{send, value},
+    require,
 };
 use crate::{
     Simulation, Violation,
@@ -15,7 +17,7 @@ use crate::{
 };
 use klamm_archive::Mark;
 use klamm_protocol::{
-    CreateTopicsRequest, OffsetCommitRequest,
+    CreateTopicsRequest, ErrorCode, OffsetCommitRequest,
     create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
@@ -125,6 +127,34 @@ async fn start_alone(simulation: &Simulation) -> (Setup, Buckets) {
     let setup = Setup { cluster, world: simulation.host("clients").boot() };
     create(&setup, setup.node(1), TOPIC, 1).await;
     (setup, buckets)
+}
+
+/// The broker loses its power when a batch is only in the bucket. Its producer has missed the answer.
+async fn offloaded_batch_is_sent_again(simulation: Simulation) -> Result<(), Violation> {
+    let (setup, _) = start_alone(&simulation).await;
+    let node = setup.node(1);
+    for (name, value) in
+        [("remote.storage.enable", "true"), ("segment.index.bytes", "96"), ("local.retention.ms", "1")]
+    {
+        configure(&setup, node, (TOPIC_RESOURCE, TOPIC), name, value).await;
+    }
+    assert_eq!(send(&setup, node, 1, 0).await, ErrorCode::None);
+    for _ in 0..25 {
+        setup.produce(node, &"filler".repeat(500), -1).await;
+    }
+    simulation.sleep(2 * ROUNDS).await;
+    assert!(!has_record(node, &value(1, 0)));
+
+    node.host.power_off();
+    node.host.restart();
+    simulation.sleep(SETTLE).await;
+    assert_eq!(send(&setup, node, 1, 0).await, ErrorCode::None);
+    require(!has_record(node, &value(1, 0)), "a batch is stored twice")
+}
+
+#[test]
+fn a_power_loss_forgets_no_producer_of_offloaded_records() {
+    check(offloaded_batch_is_sent_again, Mutant::OffloadBeforeSnapshotSync);
 }
 
 /// Creates a topic whose only replicas are on `node`.

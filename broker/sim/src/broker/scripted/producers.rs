@@ -10,7 +10,7 @@ use std::time::Duration;
 /// The default of `log.retention.check.interval.ms`.
 const RETENTION_CHECK: Duration = Duration::from_secs(300);
 
-async fn send(setup: &Setup, node: &Node, producer: i64, sequence: i32) -> ErrorCode {
+pub(super) async fn send(setup: &Setup, node: &Node, producer: i64, sequence: i32) -> ErrorCode {
     let mut batch = BatchBuilder::new(Offset(0), Compression::None).producer(Producer {
         id: ProducerId(producer),
         epoch: ProducerEpoch(0),
@@ -21,7 +21,7 @@ async fn send(setup: &Setup, node: &Node, producer: i64, sequence: i32) -> Error
     setup.send_batch(node, batch, -1).await
 }
 
-fn value(producer: i64, sequence: i32) -> String {
+pub(super) fn value(producer: i64, sequence: i32) -> String {
     format!("<producer {producer}, sequence {sequence}>")
 }
 
