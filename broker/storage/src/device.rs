@@ -24,7 +24,8 @@ use std::{
 /// continue.
 const BALLAST_FILE: &str = "klamm.ballast";
 
-/// One part in this many of the reserve is only for the metadata log and retention. Without them nobody could free space.
+/// One part in this many of the reserve is only for the metadata log and retention. Without them nobody could free
+/// space.
 const LAST_RESERVE_SHARE: u64 = 8;
 
 /// A log directory, shared by its logs on all log threads.

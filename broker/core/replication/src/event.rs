@@ -43,7 +43,8 @@ pub struct ReplicaSettings {
     pub throttled_leader: bool,
     /// `follower.replication.throttled.replicas` contains this replica.
     pub throttled_follower: bool,
-    /// A coordinator writes the log. Its state must equal the log, so an append may fail afterwards only with the epoch.
+    /// A coordinator writes the log. Its state must equal the log, so a batch in the log may fail only when the
+    /// leader epoch ends.
     pub has_coordinator: bool,
 }
 

@@ -77,7 +77,8 @@ impl Log {
         Ok(())
     }
 
-    /// Makes the snapshot at `offset` durable. There is none if the disk was full, and none is needed without producers.
+    /// Makes the snapshot at `offset` durable. There is none if the disk was full, and none is needed without
+    /// producers.
     pub(super) fn sync_snapshot(&mut self, offset: Offset) -> Result<(), StorageError> {
         if !self.snapshots.contains(&offset) || self.producers().len() == 0 {
             return Ok(());

@@ -29,7 +29,8 @@ pub(super) fn full(valid: &ValidatedCluster, observed: &Observed) -> Option<Prob
     let others = full.count();
     let others = if others > 0 { format!(", and {others} other disks are full") } else { String::new() };
     let message = format!(
-        "{first}{others}: its replicas take no records. Lower the retention of topics, delete topics or records, or {enlargement}"
+        "{first}{others}: its replicas take no records. Lower the retention of topics, delete topics or records, \
+         or {enlargement}"
     );
     Some((Reason::DiskFull, message))
 }
