@@ -6,6 +6,7 @@ use crate::{
     utc,
 };
 use klamm_archive::{BadObject, Entry, PointRef, names};
+use klamm_metadata::decide::History;
 use klamm_types::{Bytes, Wall};
 use klamm_world::ListedObject;
 
@@ -64,7 +65,7 @@ pub(super) async fn last_entry_with(
     store: &Store,
     holds: &(dyn Fn(&Entry) -> bool + Sync),
 ) -> Result<Option<Entry>> {
-    let entry = |number| async move { if_present(store.read(&names::entry(number), Entry::decode).await) };
+    let entry = |number| entry_if_present(store, number);
     let first_of = |period| async move {
         match store.numbers(&names::period(period), "entry").await?.first() {
             Some(number) => entry(*number).await,
@@ -72,9 +73,31 @@ pub(super) async fn last_entry_with(
         }
     };
 
-    let Some(first) = search(periods(store).await?, first_of, holds).await? else { return Ok(None) };
+    let Some(first) = search(periods(store).await?, first_of, holds).await?.last_with else {
+        return Ok(None);
+    };
     let numbers = store.numbers(&names::period(names::period_of(first.number)), "entry").await?;
-    search(numbers, entry, holds).await
+    Ok(search(numbers, entry, holds).await?.last_with)
+}
+
+/// The oldest restore point that is kept. Its entry follows the sample, so the search is short.
+pub(super) async fn first_point(store: &Store, history: &History) -> Result<Option<PointRef>> {
+    let numbers = (history.kept + 1..=history.number).collect();
+    let has_expired = |entry: &Entry| entry.point.is_none_or(|point| point.sampled < history.kept);
+
+    let boundary = search(numbers, |number| entry_if_present(store, number), &has_expired).await?;
+    Ok(boundary.first_without.and_then(|entry| entry.point))
+}
+
+async fn entry_if_present(store: &Store, number: u64) -> Result<Option<Entry>> {
+    if_present(store.read(&names::entry(number), Entry::decode).await)
+}
+
+/// The entries on both sides of the place where a condition ends.
+#[derive(Default)]
+struct Boundary {
+    last_with: Option<Entry>,
+    first_without: Option<Entry>,
 }
 
 /// A binary search whose steps grow from the front. The end of the history is there, however long that is.
@@ -82,18 +105,21 @@ async fn search<T: Copy, F: Future<Output = Result<Option<Entry>>>>(
     mut places: Vec<T>,
     read: impl Fn(T) -> F,
     holds: &(dyn Fn(&Entry) -> bool + Sync),
-) -> Result<Option<Entry>> {
-    let mut found = None;
+) -> Result<Boundary> {
+    let mut found = Boundary::default();
     let mut step = 1;
     while !places.is_empty() {
         let at = step.min(places.len() / 2);
         match read(places[at]).await? {
             Some(entry) if holds(&entry) => {
-                found = Some(entry);
+                found.last_with = Some(entry);
                 places.drain(..=at);
                 step *= 4;
             }
-            Some(_) => places.truncate(at),
+            Some(entry) => {
+                found.first_without = Some(entry);
+                places.truncate(at);
+            }
             None => {
                 places.remove(at);
             }

@@ -6,7 +6,7 @@
 //! - `reads` serves consumers through `reader` and `cache`.
 //! - `points` takes restore points, and `ownership` stops all writes if the bucket belongs to a copy of the cluster.
 //! - The active controller runs `chain`, `metadata`, `janitor` and `restore`.
-//! - `history`, `heads`, `source` and `inspect` only read.
+//! - `history`, `heads`, `oldest_point`, `source` and `inspect` only read.
 //!
 //! The crate knows the broker only through [`Host`]. Each log line names a target below `klamm_server::bucket`, because
 //! users have that logger in `KLAMM_LOG`, in changes of levels at run time, and in queries of exported logs.
@@ -28,6 +28,7 @@ mod leaders;
 mod local_log;
 mod metadata;
 mod metrics;
+mod oldest_point;
 mod ownership;
 mod points;
 mod presence;
@@ -61,6 +62,7 @@ use klamm_settings::{Settings, keys};
 use klamm_types::{TopicIdPartition, Wall};
 use klamm_world::{BoxFuture, World};
 use leaders::Requests;
+use oldest_point::OldestPoint;
 use parking_lot::Mutex;
 use points::Board;
 use replicas::LateFollowers;
@@ -78,6 +80,7 @@ pub struct Bucket {
     source: Option<Arc<Store>>,
     sources: Sources,
     board: Board,
+    oldest_point: OldestPoint,
     requests: Requests,
     pub commits: CommitGate,
     cache: Arc<Cache>,
@@ -105,6 +108,7 @@ impl Bucket {
             source: stores.source.map(|open| Arc::new(store(open))),
             sources: Sources::default(),
             board: Board::default(),
+            oldest_point: OldestPoint::default(),
             requests: Requests::default(),
             commits: CommitGate::new(world.clone()),
             cache: Cache::new(world.clone(), cache_bytes),

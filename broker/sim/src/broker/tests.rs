@@ -161,6 +161,7 @@ const REGRESSIONS: &[(&str, u64)] = &[
     ("deposed", 72),
     ("deposed", 1006),
     ("mixed", 900_055),
+    ("bucket", 1015),
     ("bucket", 5028),
 ];
 

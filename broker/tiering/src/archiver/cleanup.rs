@@ -84,6 +84,11 @@ impl Step<'_> {
         }
 
         if self.archiver.doomed.is_empty() {
+            if self.may_be_needed(&change, generation).await? {
+                self.archiver.agenda.changes[0].1 = Stage::Waiting(self.archiver.agenda.kept);
+                return Ok(());
+            }
+
             self.archiver.doomed = self.doomed_by(&change, head).await?;
         }
         let doomed = &mut self.archiver.doomed;
@@ -106,6 +111,16 @@ impl Step<'_> {
             changes[0].1 = Stage::Executed;
         }
         Ok(())
+    }
+
+    /// Only the entry in a change of this leader proves that no kept point names its generation.
+    async fn may_be_needed(&self, change: &Change, generation: u64) -> Result<bool> {
+        if change.after.claim == self.log.epoch {
+            return Ok(false);
+        }
+
+        let history = History::of(&self.broker.image()).unwrap_or_default();
+        self.broker.bucket().oldest_point.may_name(self.store, &history, self.log.id, generation).await
     }
 
     /// The objects that the change has dropped and no later head names, pages first. `after` alone is no proof: a late
