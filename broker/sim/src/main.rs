@@ -140,8 +140,6 @@ fn find_mutant(mutant: Mutant, arguments: &Arguments, scenarios: &[Scenario]) ->
 #[derive(Default)]
 struct Sum {
     runs: u64,
-    /// Runs of scenarios with whole clusters.
-    clusters: u64,
     events: u64,
     simulated: Duration,
     /// Number and simulated time of the runs that were repeated.
@@ -156,7 +154,6 @@ impl Sum {
         if twice {
             self.twice = (self.twice.0 + 1, self.twice.1 + report.simulated);
         }
-        self.clusters += u64::from(scenario.of_clusters);
         self.events += report.events;
         self.simulated += report.simulated;
         self.counts.add(&report.counts);
@@ -191,8 +188,8 @@ fn sweep(arguments: &Arguments, scenarios: &[Scenario]) -> ExitCode {
     std::thread::scope(|scope| (0..arguments.workers).for_each(|_| drop(scope.spawn(work))));
     let sum = sum.into_inner();
     // A single scenario does not inject and reach everything.
-    let runs = if arguments.scenario.is_some() { 0 } else { sum.clusters };
-    let holes = minimum::holes(&sum.counts, runs);
+    let seeds = if arguments.scenario.is_some() { 0 } else { sum.runs / count };
+    let holes = minimum::holes(&sum.counts, seeds);
     print_summary(&sum, &holes, cpu_seconds());
     if sum.violations.is_empty() && holes.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -1,85 +1,86 @@
 //! Minimum coverage of a sweep. A fault or a state that occurred too rarely is reported as `HOLE`.
+//!
+//! Each seed runs all scenarios once, and the figures are per seed. Many faults belong to one scenario, so a figure per
+//! run would fall with each scenario that is added.
 
 use klamm_sim::Counts;
 
-/// Sweeps with fewer cluster runs are not checked: rare faults may be missing by chance.
-const RUNS_MIN: u64 = 200;
+/// Sweeps with fewer seeds are not checked: rare faults may be missing by chance.
+const SEEDS_MIN: u64 = 30;
 
-/// Minimum number of injections per 100 cluster runs.
+/// Minimum number of injections per 100 seeds.
 const INJECTED: &[(&str, u64)] = &[
-    ("Kill", 100),
-    ("KillAll", 25),
-    ("TornWrite", 50),
-    ("Restart", 100),
-    ("WriteErrors", 50),
-    ("FullDisk", 50),
-    ("PowerLoss", 30),
-    ("PowerLossOfAll", 5), // only in `fsync`
-    ("TornPowerLoss", 30),
-    ("FailedSync", 30),
-    ("LostVolume", 30),
-    ("Pause", 150),
-    ("OneWay", 150),
-    ("TwoWay", 75),
-    ("Alone", 75),
-    ("Reset", 75),
-    ("Refusal", 75),
-    ("ClockJump", 75),
-    ("Stall", 75),
-    ("SlowDisk", 75),
-    ("OtherRelease", 12),
-    ("Cascade", 16),
-    ("Depose", 14),
-    // only in `moves`, one of seven cluster scenarios
-    ("Move", 15),
-    ("CancelMove", 8),
-    ("ElectPreferred", 8),
-    ("DeleteRecords", 15),
-    ("Recreate", 15),
-    ("LostDirectory", 1),
-    ("LostDirectoryAtStart", 1),
+    ("Kill", 1600),
+    ("KillAll", 175),
+    ("TornWrite", 800),
+    ("Restart", 1600),
+    ("WriteErrors", 800),
+    ("FullDisk", 800),
+    ("PowerLoss", 480),
+    ("PowerLossOfAll", 35), // only in `fsync`
+    ("TornPowerLoss", 480),
+    ("FailedSync", 480),
+    ("LostVolume", 480),
+    ("Pause", 2400),
+    ("OneWay", 2400),
+    ("TwoWay", 1200),
+    ("Alone", 1200),
+    ("Reset", 1200),
+    ("Refusal", 1200),
+    ("ClockJump", 1200),
+    ("Stall", 1200),
+    ("SlowDisk", 1200),
+    ("OtherRelease", 84),
+    ("Cascade", 112),
+    ("Depose", 224),
+    ("Move", 240),
+    ("CancelMove", 128),
+    ("ElectPreferred", 128),
+    ("DeleteRecords", 240),
+    ("Recreate", 240),
+    ("LostDirectory", 16),
+    ("LostDirectoryAtStart", 7),
 ];
 
-/// Minimum number of times that a state is reached per 100 cluster runs.
+/// Minimum number of times that a state is reached per 100 seeds.
 const REACHED: &[(&str, u64)] = &[
-    ("follower truncated by epoch", 100),
-    ("metadata log truncated by epoch", 10),
-    ("ISR shrank", 500),
-    ("ISR grew", 500),
-    ("new leader of a partition", 500),
-    ("new controller", 100),
-    ("failed election of a controller", 20),
-    ("coordinator loads", 100),
-    ("offset fetch: COORDINATOR_LOAD_IN_PROGRESS", 5),
-    ("snapshot fetched", 5),
-    ("NOT_ENOUGH_REPLICAS", 100),
-    ("orderly shutdown", 50),
-    ("power loss after a clean shutdown", 12),
-    ("consumer sent to its rack", 80),
-    ("metadata.version raised", 12),
-    ("reassignment: NONE", 15),
-    ("preferred leader: NONE", 5),
-    ("delete records: NONE", 10),
-    ("consumer sent to the start of the log", 2),
-    ("topic deleted: NONE", 8),
-    ("recreated topic read", 8),
+    ("follower truncated by epoch", 1600),
+    ("metadata log truncated by epoch", 160),
+    ("ISR shrank", 8000),
+    ("ISR grew", 8000),
+    ("new leader of a partition", 8000),
+    ("new controller", 1600),
+    ("failed election of a controller", 320),
+    ("coordinator loads", 1600),
+    ("offset fetch: COORDINATOR_LOAD_IN_PROGRESS", 80),
+    ("snapshot fetched", 80),
+    ("NOT_ENOUGH_REPLICAS", 1600),
+    ("orderly shutdown", 800),
+    ("power loss after a clean shutdown", 192),
+    ("consumer sent to its rack", 560),
+    ("metadata.version raised", 84),
+    ("reassignment: NONE", 240),
+    ("preferred leader: NONE", 80),
+    ("delete records: NONE", 160),
+    ("consumer sent to the start of the log", 14),
+    ("topic deleted: NONE", 128),
+    ("recreated topic read", 128),
 ];
 
-/// Minimum number of volumes replaced by empty ones per 100 cluster runs.
-const LOST: (&str, u64) = ("empty disk", 20);
+/// Minimum number of volumes replaced by empty ones per 100 seeds.
+const LOST: (&str, u64) = ("empty disk", 320);
 
-/// Returns a message for each fault and state that occurred too rarely in `runs` cluster runs.
-pub fn holes(counts: &Counts, runs: u64) -> Vec<String> {
-    if runs < RUNS_MIN {
+/// Returns a message for each fault and state that occurred too rarely in `seeds` seeds.
+pub fn holes(counts: &Counts, seeds: u64) -> Vec<String> {
+    if seeds < SEEDS_MIN {
         return Vec::new();
     }
     let injected = INJECTED.iter().map(|(what, least)| (*what, *least, counts.injected.get(*what)));
     let reached = REACHED.iter().map(|(what, least)| (*what, *least, counts.reached.get(*what)));
     let lost = std::iter::once((LOST.0, LOST.1, counts.faults.get(LOST.0)));
     let all = injected.chain(reached).chain(lost).map(|(what, least, count)| {
-        let (least, count) = (least * runs / 100, count.copied().unwrap_or_default());
-        (count < least)
-            .then(|| format!("{what}: {count} times in {runs} cluster runs, expected at least {least}"))
+        let (least, count) = (least * seeds / 100, count.copied().unwrap_or_default());
+        (count < least).then(|| format!("{what}: {count} times in {seeds} seeds, expected at least {least}"))
     });
     all.flatten().collect()
 }
@@ -91,11 +92,11 @@ mod tests {
     #[test]
     fn rare_faults_and_states_are_reported() {
         let mut counts = Counts::default();
-        assert_eq!(holes(&counts, RUNS_MIN - 1), [""; 0]);
-        assert_eq!(holes(&counts, RUNS_MIN).len(), INJECTED.len() + REACHED.len() + 1);
+        assert_eq!(holes(&counts, SEEDS_MIN - 1), [""; 0]);
+        assert_eq!(holes(&counts, SEEDS_MIN).len(), INJECTED.len() + REACHED.len() + 1);
         counts.injected.extend(INJECTED.iter().map(|(what, least)| ((*what).to_owned(), least * 2)));
         counts.reached.extend(REACHED.iter().map(|(what, least)| ((*what).to_owned(), least * 2)));
         counts.faults.insert(LOST.0, LOST.1 * 2 - 1);
-        assert_eq!(holes(&counts, 200), ["empty disk: 39 times in 200 cluster runs, expected at least 40"]);
+        assert_eq!(holes(&counts, 200), ["empty disk: 639 times in 200 seeds, expected at least 640"]);
     }
 }
