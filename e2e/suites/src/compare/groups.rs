@@ -13,11 +13,14 @@ pub struct Groups {
     sequence: Vec<Request>,
     /// The static member has joined and not left. Kafka would refuse a second join, and Klamm accepts it.
     has_instance: bool,
+    /// A member may have left since the last join. Kafka would then assign wrongly at a join without topics (ADR 38).
+    has_departure: bool,
 }
 
 impl Groups {
     pub fn sequence(seed: u64, length: usize) -> Vec<Request> {
-        let mut this = Self { random: Random(seed), sequence: Vec::new(), has_instance: false };
+        let mut this =
+            Self { random: Random(seed), sequence: Vec::new(), has_instance: false, has_departure: false };
         let topic = |name, count| json!({ "Name": name, "NumPartitions": count, "ReplicationFactor": 1 });
         this.add(
             "CreateTopics",
@@ -66,6 +69,10 @@ impl Groups {
         let mut body =
             json!({ "RebalanceTimeoutMs": 60000, "TopicPartitions": [], "ServerAssignor": "range" });
         body["SubscribedTopicNames"] = self.topics();
+        if std::mem::take(&mut self.has_departure) && body["SubscribedTopicNames"] == json!([]) {
+            body["SubscribedTopicNames"] = json!(["$t0"]);
+        }
+
         self.heartbeat(member, body);
     }
 
@@ -92,6 +99,7 @@ impl Groups {
 
     fn leave(&mut self, member: &str) {
         self.has_instance &= member != "s";
+        self.has_departure = true;
         let epoch = self.pick(&[-1, -2]);
         self.heartbeat(member, json!({ "MemberEpoch": epoch }));
     }
@@ -123,6 +131,7 @@ impl Groups {
             ("LeaveGroup", 5, json!({ "GroupId": "$g0", "Members": [{ "MemberId": "b" }] })),
             ("CreatePartitions", 3, json!({ "Topics": larger, "TimeoutMs": 5000 })),
         ]);
+        self.has_departure |= api == "LeaveGroup";
         self.add(api, version, body);
     }
 }
