@@ -1,10 +1,12 @@
 """Three brokers with TLS, logins, permissions, the registry and a backup. Each has a small disk of its own."""
 
+import base64
 import json
 import re
 import shutil
 import subprocess
 from pathlib import Path
+from typing import Any
 
 from buckets import backup_age, configure, wait_for_backup
 from confluent_kafka import Producer
@@ -108,9 +110,16 @@ class Brokers(Cluster):
     def set_password(self, password: str) -> None:
         self.insist("users", "set", USER, "--password-file", "-", stdin=password)
 
-    def partitions(self, topic: str) -> int:
+    def describe(self, topic: str) -> dict[str, Any]:
         [described] = json.loads(self.command("topics", "describe", topic, "--output", "json"))
-        return described["partitions"]
+        return described
+
+    def partitions(self, topic: str) -> int:
+        return self.describe(topic)["partitions"]
+
+    def folder_in_bucket(self, topic: str) -> str:
+        identifier = base64.urlsafe_b64decode(self.describe(topic)["id"] + "==")
+        return f"{self.folder.name}/cluster/topics/{identifier.hex()}/"
 
     def end_transaction(self, transactional_id: str) -> None:
         Producer(self.client_settings() | {"transactional.id": transactional_id}).init_transactions(60)

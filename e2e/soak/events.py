@@ -15,7 +15,7 @@ from brokers import HISTORY
 from buckets import configure
 from harness import Process, eventually, http
 from harness.processes import PROGRAMS
-from running_shop import BATCH_ROWS, Shop
+from running_shop import BATCH_ROWS, BUCKET, Shop
 
 # One broker that is down or full explains no standstill, because the others take over.
 BROKER_RULES = ("under-min-isr", "offline-partitions")
@@ -101,6 +101,22 @@ def kill_applications(shop: Shop, _: Turn) -> None:
 
 def pause_bucket(shop: Shop, turn: Turn) -> None:
     pause(shop.store, turn)
+
+
+def lose_head(shop: Shop, turn: Turn) -> None:
+    """The bucket loses the list of a partition's objects, after some of their records have left the disks."""
+
+    def has_offloaded() -> bool:
+        return not any(shop.brokers.folder.glob(f"node-*/data/ledger-[01]/{0:020}.log"))
+
+    eventually("the first records of the ledger are only in the bucket", has_offloaded)
+    folder = eventually("the topic is described", lambda: shop.brokers.folder_in_bucket("ledger"))
+    head = turn.choose([f"{folder}{partition}/head" for partition in (0, 1)])
+
+    client = shop.store.client()
+    client.head_object(Bucket=BUCKET, Key=head)
+    client.delete_object(Bucket=BUCKET, Key=head)
+    eventually(f"{head} is written again", lambda: head in shop.store.keys(BUCKET, folder))
 
 
 def crash_database(shop: Shop, turn: Turn) -> None:
@@ -247,6 +263,7 @@ KINDS = [
     Kind(pause_worker, ("workers",), ("worker-down",), SHORT_OR_LONG, repeats=BATCH_ROWS),
     Kind(kill_applications, ("applications",)),
     Kind(pause_bucket, ("bucket",), BUCKET_RULES, OUTAGE),
+    Kind(lose_head, ("bucket",)),
     Kind(crash_database, ("database",), ("connector-failing",), OUTAGE),
     Kind(flip_bit, ("topics",)),
     Kind(add_partition, ("topics",)),
