@@ -97,6 +97,16 @@ async fn iceberg_keeps_the_history_that_the_table_demands() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_manifest_list_is_named_after_its_snapshot() {
+    let memory = Arc::new(Memory::default());
+    commit_each(&config(&memory, "Iceberg", "append"), 1).await.unwrap();
+
+    let table = edit_iceberg(&memory, |_| {});
+    let prefix = format!("/snap-{}-1-", table["current-snapshot-id"]);
+    assert_eq!(keys(&memory, &prefix).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rollback_of_iceberg_doubles_no_record() {
     let memory = Arc::new(Memory::default());
     let config = config(&memory, "Iceberg", "upsert");

@@ -71,7 +71,9 @@ impl Iceberg {
         summary.insert(progress::NAME.to_owned(), change.progress.commit.to_string());
 
         let progress = serde_json::to_string(&change.progress.encode())?;
-        let key = self.store.place(format!("metadata/snap-{}.avro", self.mark().new_uuid()));
+
+        // The table buckets of SeaweedFS accept only the names that Iceberg's own library gives.
+        let key = self.store.place(format!("metadata/snap-{snapshot_id}-1-{}.avro", self.mark().new_uuid()));
         self.store.put(&key, progress::add_to_list(&list, &progress)?).await?;
 
         let snapshot = Snapshot::builder()
