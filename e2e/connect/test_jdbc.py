@@ -366,6 +366,7 @@ def test_large_table_arrives_once_through_outages_in_little_memory(tmp_path, clu
     wait_for(1000)
     assert worker.stop() == 0
     worker.start()
+    eventually("the source has its task", lambda: worker.tasks("source"))
     mysql.kill()
     eventually("the source shows the cause", lambda: "cannot connect" in trace(worker, "source"))
     mysql.start()
