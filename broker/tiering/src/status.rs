@@ -87,7 +87,7 @@ struct State {
 
 pub(super) struct Status {
     world: World,
-    started: Mono,
+    pub started: Mono,
     pub stopping: Notify,
     state: Mutex<State>,
 }

@@ -1,4 +1,4 @@
-//! Restore points of a cluster that stops, and of one that is restoring a topic.
+//! Restore points of a cluster that has just started, that stops, or that is restoring a topic.
 
 use super::{
     SETTLE, Setup,
@@ -10,9 +10,11 @@ use crate::{
     broker::{
         bucket::{Buckets, Store},
         client::Client,
+        cluster::{Cluster, Durability, Layout, Node},
         producer::produce_request,
         workload::TOPIC,
     },
+    run_once,
 };
 use klamm_metadata::decide::Origin;
 use klamm_protocol::{
@@ -92,11 +94,42 @@ async fn batches(setup: &Setup) -> Vec<Bytes> {
     }
 }
 
+async fn delete_topic(setup: &Setup, controller: &Node) {
+    let request =
+        DeleteTopicsRequest { topic_names: vec![TOPIC.into()], timeout_ms: 10_000, ..Default::default() };
+    assert_eq!(setup.call(controller, 5, &request).await.responses[0].error_code, 0);
+}
+
+/// The bucket refuses points until the deletion, so the cluster has had none.
+async fn topic_is_deleted_after_the_start(simulation: Simulation) -> Result<(), Violation> {
+    let cluster = Cluster::start(&simulation, Layout::single(Durability::Replicated));
+    let buckets = Buckets::new(&simulation, None).with_few_rounds();
+    buckets.attach(&cluster);
+    let store = buckets.own();
+    store.refuse(&[".point"]);
+    simulation.sleep(ROUNDS / 2).await;
+
+    let setup = Setup { cluster, world: simulation.host("clients").boot() };
+    let node = setup.node(1);
+    create(&setup, node, TOPIC, 1).await;
+    setup.produce(node, "value", -1).await;
+    store.refuse(&[]);
+    delete_topic(&setup, node).await;
+
+    let has_record = store.with_rules(|rules| rules.points.values().any(|point| !point.marks.is_empty()));
+    require(has_record, "no restore point has the deleted topic")
+}
+
+#[test]
+fn a_deletion_waits_for_the_first_point() {
+    for seed in 0..3 {
+        assert_eq!(run_once(seed, topic_is_deleted_after_the_start, false).result, Ok(()), "seed {seed}");
+    }
+}
+
 async fn delete_and_restore(setup: &Setup) -> Result<(), Violation> {
     let (controller, _) = setup.quorum().await;
-    let delete =
-        DeleteTopicsRequest { topic_names: vec![TOPIC.into()], timeout_ms: 10_000, ..Default::default() };
-    assert_eq!(setup.call(controller, 5, &delete).await.responses[0].error_code, 0);
+    delete_topic(setup, controller).await;
 
     let topic = CreatableTopic {
         name: TOPIC.into(),
