@@ -50,7 +50,7 @@ fn a_deleted_cluster_is_restored() -> Result<()> {
         cluster
             .wait_status("failing", |status| condition(status, "Restoring")["reason"] == "BucketFailed")
             .await?;
-        space.apply(&yaml(&[("bucket", "acme/second"), ("restoreFrom", "later/first")])).await?;
+        restore(space, &cluster).await?;
         cluster.wait_in_sync().await?;
         let clients = cluster.clients().await?;
         ensure!(cluster.id().await? != first_id);
@@ -68,6 +68,29 @@ fn a_deleted_cluster_is_restored() -> Result<()> {
         ensure!(clients.consume("events").await? == records(0..RECORDS + 1));
         Ok(())
     })
+}
+
+/// Kubernetes can signal the brokers of a deleted Cluster too far apart for a last restore point. The status then names
+/// the time that a user must accept.
+async fn restore(space: &Space, cluster: &Cluster<'_>) -> Result<()> {
+    fn offered_time(status: &Value) -> Option<&str> {
+        let message = condition(status, "Restoring")["message"].as_str()?;
+        let (_, rest) = message.split_once("klamm.restore.time=")?;
+        rest.split(',').next()
+    }
+
+    let from = |source: &str| yaml(&[("bucket", "acme/second"), ("restoreFrom", source)]);
+    space.apply(&from("later/first")).await?;
+
+    let has_decided =
+        |status: &Value| offered_time(status).is_some() || condition(status, "Ready")["status"] == "True";
+    let status = cluster.wait_status("ready, or asking for a time", has_decided).await?;
+
+    if let Some(time) = offered_time(&status) {
+        println!("the stop has taken no last point, so the restore accepts that of {time}");
+        space.apply(&from(&format!("later/first, time: \"{time}\""))).await?;
+    }
+    Ok(())
 }
 
 /// Waits until the status promises a backup of everything that was written before the call.
