@@ -79,7 +79,9 @@ pub fn holes(counts: &Counts, seeds: u64) -> Vec<String> {
     let reached = REACHED.iter().map(|(what, least)| (*what, *least, counts.reached.get(*what)));
     let lost = std::iter::once((LOST.0, LOST.1, counts.faults.get(LOST.0)));
     let all = injected.chain(reached).chain(lost).map(|(what, least, count)| {
-        let (least, count) = (least * seeds / 100, count.copied().unwrap_or_default());
+        let least = least * seeds / 100;
+        let count = count.copied().unwrap_or_default();
+
         (count < least).then(|| format!("{what}: {count} times in {seeds} seeds, expected at least {least}"))
     });
     all.flatten().collect()

@@ -1,7 +1,8 @@
 //! Tells whether a kept restore point may still name a generation of a head.
 //!
 //! A change has the entry that its leader knew. A deposed leader knows an old one, and its successor may have named the
-//! generation since. Such a change counts only if the bucket loses the successor's head, but then its entry is no proof.
+//! generation since. Such a change counts only if the bucket loses the successor's head, but then its entry is no
+//! proof.
 
 use crate::{
     error::{Result, if_present},
