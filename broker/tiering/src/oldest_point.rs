@@ -9,7 +9,7 @@ use crate::{
     history,
     store::Store,
 };
-use klamm_archive::Point;
+use klamm_archive::{Head, Mark, Point};
 use klamm_metadata::decide::History;
 use klamm_types::{TopicIdPartition, Wall};
 use std::collections::BTreeMap;
@@ -17,23 +17,23 @@ use tokio::sync::Mutex;
 
 /// The partitions of a broker share one read of the point.
 #[derive(Default)]
-pub(super) struct OldestPoint(Mutex<Option<Generations>>);
+pub(super) struct OldestPoint(Mutex<Option<Marks>>);
 
-struct Generations {
+struct Marks {
     /// [`History::kept`] at the time of the read.
     kept: u64,
     /// `None` if the bucket lacks the point.
-    by_partition: Option<BTreeMap<TopicIdPartition, u64>>,
+    by_partition: Option<BTreeMap<TopicIdPartition, Mark>>,
 }
 
 impl OldestPoint {
-    /// Generations only rise, so the oldest point answers for all later ones.
+    /// `last` is the last head of the generation. The oldest point answers for all later ones.
     pub async fn may_name(
         &self,
         store: &Store,
         history: &History,
         id: TopicIdPartition,
-        generation: u64,
+        last: &Head,
     ) -> Result<bool> {
         let has_point = history.latest > Wall(0);
         if !has_point {
@@ -41,23 +41,19 @@ impl OldestPoint {
         }
 
         let mut known = self.0.lock().await;
-        let generations = match known.take().filter(|known| known.kept == history.kept) {
-            Some(generations) => generations,
-            None => Generations { kept: history.kept, by_partition: read(store, history).await? },
+        let marks = match known.take().filter(|known| known.kept == history.kept) {
+            Some(marks) => marks,
+            None => Marks { kept: history.kept, by_partition: read(store, history).await? },
         };
 
-        let by_partition = known.insert(generations).by_partition.as_ref();
-        Ok(by_partition.is_none_or(|all| all.get(&id).is_some_and(|oldest| *oldest <= generation)))
+        let by_partition = known.insert(marks).by_partition.as_ref();
+        Ok(by_partition.is_none_or(|all| all.get(&id).is_some_and(|oldest| oldest.may_lead_to(last))))
     }
 }
 
-async fn read(store: &Store, history: &History) -> Result<Option<BTreeMap<TopicIdPartition, u64>>> {
+async fn read(store: &Store, history: &History) -> Result<Option<BTreeMap<TopicIdPartition, Mark>>> {
     let Some(oldest) = history::first_point(store, history).await? else { return Ok(None) };
     let point = if_present(store.read(&oldest.name.key("point"), Point::decode).await)?;
 
-    // The mark of an empty log names no head.
-    Ok(point.map(|point| {
-        let marks = point.marks.iter().filter(|(_, mark)| mark.start < mark.end);
-        marks.map(|(id, mark)| (*id, mark.generation)).collect()
-    }))
+    Ok(point.map(|point| point.marks))
 }

@@ -57,6 +57,18 @@ impl Mark {
         }
     }
 
+    /// Whether this point or a later one can need the generation that ends with this head.
+    #[must_use]
+    pub fn may_lead_to(&self, last: &Head) -> bool {
+        // The mark of an empty log names no head. Later marks can name any, but only for records from its end on.
+        if self.start == self.end {
+            return self.end < last.end;
+        }
+
+        // Generations only rise.
+        self.generation <= last.generation()
+    }
+
     /// Makes a head the log of this mark, as far as it and the pieces reach.
     pub fn complete(&self, head: &mut Head, pieces: &[Piece]) {
         // A later leader has records before `end` only after an unclean election, and they are other ones.

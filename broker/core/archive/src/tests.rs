@@ -268,3 +268,25 @@ fn only_its_own_seals_give_a_cluster_the_bucket() {
     }
     assert_eq!(Standing::of(&history, None), Standing::Behind);
 }
+
+#[test]
+fn an_empty_mark_does_not_prove_that_later_records_are_unused() {
+    let mut last = Head::empty(Offset(0), Offset(20));
+    last.begin_generation();
+
+    for (start, end, generation, expected) in
+        [(0, 10, 1, true), (0, 30, 2, false), (10, 10, 0, true), (20, 20, 0, false), (30, 30, 0, false)]
+    {
+        let mark = Mark {
+            epoch: LeaderEpoch(0),
+            start: Offset(start),
+            stable: Offset(end),
+            end: Offset(end),
+            is_compacted: false,
+            generation,
+            archived: Offset(end),
+        };
+
+        assert_eq!(mark.may_lead_to(&last), expected, "{mark:?}");
+    }
+}

@@ -84,7 +84,7 @@ impl Step<'_> {
         }
 
         if self.archiver.doomed.is_empty() {
-            if self.may_be_needed(&change, generation).await? {
+            if self.may_be_needed(&change).await? {
                 self.archiver.agenda.changes[0].1 = Stage::Waiting(self.archiver.agenda.kept);
                 return Ok(());
             }
@@ -114,13 +114,13 @@ impl Step<'_> {
     }
 
     /// Only the entry in a change of this leader proves that no kept point names its generation.
-    async fn may_be_needed(&self, change: &Change, generation: u64) -> Result<bool> {
+    async fn may_be_needed(&self, change: &Change) -> Result<bool> {
         if change.after.claim == self.log.epoch {
             return Ok(false);
         }
 
         let history = History::of(&self.broker.image()).unwrap_or_default();
-        self.broker.bucket().oldest_point.may_name(self.store, &history, self.log.id, generation).await
+        self.broker.bucket().oldest_point.may_name(self.store, &history, self.log.id, &change.before).await
     }
 
     /// The objects that the change has dropped and no later head names, pages first. `after` alone is no proof: a late
