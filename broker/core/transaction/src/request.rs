@@ -13,6 +13,19 @@ pub enum Request {
     List(Arc<Filter>),
 }
 
+impl Request {
+    /// A deposed coordinator could grant it from old memory. Leaders then accept a batch or abort a transaction, and an
+    /// old client writes to a partition that its transaction lacks. With KIP-890 the marker fences such a batch.
+    #[must_use]
+    pub fn needs_confirmed_leadership(&self) -> bool {
+        match self {
+            Self::Describe(_) | Self::List(_) | Self::Change(_, Change::Verify { .. }) => true,
+            Self::Change(_, Change::Add { protocol, .. }) => *protocol == Protocol::SameEpoch,
+            Self::Change(_, Change::Init { .. } | Change::End { .. }) => false,
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub enum Change {
     /// InitProducerId. `expected` is the producer that asks for a new epoch of its own (KIP-360).

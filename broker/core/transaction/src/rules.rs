@@ -3,7 +3,7 @@
 
 use crate::{Answer, Change, Partitions, Producer, Protocol, State, Transaction, transaction::NO_START};
 use klamm_protocol::ErrorCode;
-use klamm_types::{ProducerId, Wall};
+use klamm_types::{Mutant, ProducerId, Wall};
 
 pub(crate) enum Decision {
     Answer(Answer),
@@ -104,6 +104,8 @@ impl Rules {
         Decision::Store(next, None)
     }
 
+    /// A repeated request looks like the end of the next transaction, which a later coordinator may have. So its
+    /// answer needs an append too, which a deposed coordinator cannot commit.
     fn end_in_epoch(
         self,
         stored: &Transaction,
@@ -117,8 +119,9 @@ impl Rules {
                 let next = stored.changed_to(prepared(commits), self.now);
                 Ok(Decision::Store(Transaction { protocol: Protocol::SameEpoch, ..next }, Some(answer)))
             }
-            state if state == completed(commits) => Ok(Decision::Answer(answer)),
-            _ => Err(ErrorCode::InvalidTxnState),
+            state if state != completed(commits) => Err(ErrorCode::InvalidTxnState),
+            _ if Mutant::RepeatEndFromMemory.active() => Ok(Decision::Answer(answer)),
+            _ => Ok(Decision::Store(Transaction { updated: self.now, ..stored.clone() }, Some(answer))),
         }
     }
 

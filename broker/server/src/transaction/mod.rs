@@ -72,21 +72,28 @@ pub async fn change(broker: &Broker, id: &Str, change: Change) -> Response {
     ask(broker, partition_of(broker, id)?, Request::Change(id.clone(), change)).await
 }
 
-/// A deposed coordinator cannot append, but it could answer from old memory. Leaders act on such answers: they accept a
-/// batch, or abort a transaction.
+/// A deposed coordinator cannot append, but it could answer from old memory. The other answers need no confirmation, so
+/// that transactions go on while the controllers are away.
 async fn ask(broker: &Broker, index: PartitionIndex, request: Request) -> Response {
     let coordinators = &broker.transactions.coordinators;
-    let only_reads = matches!(
-        request,
-        Request::Change(_, Change::Verify { .. }) | Request::Describe(_) | Request::List(_)
-    );
-    if only_reads
-        && let Some(log) = coordinators.log(index)
-        && !confirm_leadership(broker, &log).await
-    {
+    let log = coordinators.log(index).ok_or(ErrorCode::NotCoordinator)?;
+    if request.needs_confirmed_leadership() && !confirm_leadership(broker, &log).await {
         return Err(ErrorCode::NotCoordinator);
     }
-    coordinators.ask(index, request).await.unwrap_or(Err(ErrorCode::NotCoordinator))
+
+    let response = coordinators.ask(index, request).await.unwrap_or(Err(ErrorCode::NotCoordinator));
+    if ends_producer(&response) && !confirm_leadership(broker, &log).await {
+        return Err(ErrorCode::NotCoordinator);
+    }
+
+    response
+}
+
+fn ends_producer(response: &Response) -> bool {
+    matches!(
+        response,
+        Err(ErrorCode::InvalidTxnState | ErrorCode::ProducerFenced | ErrorCode::InvalidProducerIdMapping)
+    )
 }
 
 fn partition_of(broker: &Broker, id: &str) -> Result<PartitionIndex, ErrorCode> {

@@ -152,6 +152,8 @@ mutants! {
     RemoveEmptyBatches,
     /// A leader appends a transactional batch although a marker came after the coordinator's answer.
     IgnoreTransactionGuard,
+    /// A coordinator answers a repeated EndTxn of the old protocol without an append.
+    RepeatEndFromMemory,
     /// A leader appends transactional batches of old clients without asking the coordinator (KIP-890).
     SkipTransactionVerification,
     /// A fetch lacks the aborted transactions whose marker is in a later segment.

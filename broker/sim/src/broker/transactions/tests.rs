@@ -31,6 +31,7 @@ struct Setup {
     partition: i32,
     leader: Host,
     coordinator: Host,
+    brokers: Vec<Host>,
 }
 
 impl Setup {
@@ -57,7 +58,8 @@ impl Setup {
         }
         let partition = i32::from(hosts[1].name() == hosts[0].name());
         let (coordinator, leader) = (hosts[0].clone(), hosts[1 + partition as usize].clone());
-        let mut setup = Self { clients, connections, session, partition, leader, coordinator };
+        let brokers = cluster.hosts();
+        let mut setup = Self { clients, connections, session, partition, leader, coordinator, brokers };
         setup.ask_coordinator(setup.session.add_partition(partition)).await;
         setup
     }
@@ -178,6 +180,36 @@ async fn transaction_outlives_its_coordinator(simulation: Simulation) -> Result<
     setup.verify().await
 }
 
+/// A coordinator is cut off after one transaction. The producer begins the next one at its successor, and then returns.
+async fn producer_returns_to_a_deposed_coordinator(simulation: Simulation) -> Result<(), Violation> {
+    let mut setup = Setup::start(&simulation).await;
+    setup.write(0).await;
+    simulation.sleep(Duration::from_secs(1)).await;
+
+    for other in setup.brokers.iter().filter(|other| other.name() != setup.coordinator.name()) {
+        simulation.cut(&setup.coordinator, other);
+        simulation.cut(other, &setup.coordinator);
+    }
+    simulation.sleep(Duration::from_secs(10)).await;
+
+    setup.ask_coordinator(setup.session.add_partition(setup.partition)).await;
+    let (number, batch) = setup.batch(1);
+    setup.produce(&batch).await.unwrap();
+
+    let mut deposed = Setup::connect(&setup.clients, &setup.coordinator).await;
+    let abort = deposed.call(3, &setup.session.end(false)).await.unwrap();
+    assert_eq!(abort.error_code, ErrorCode::NotCoordinator.code());
+
+    let commit = deposed.call(3, &setup.session.end(true)).await.unwrap();
+    if commit.error_code == 0 {
+        setup.clients.ledger().set_outcome(number, Outcome::Committed);
+    }
+
+    simulation.heal();
+    setup.init().await;
+    setup.verify().await
+}
+
 /// A transaction has a record in each of two partitions.
 async fn transaction_spans_two_partitions(simulation: Simulation) -> Result<(), Violation> {
     let mut setup = Setup::start(&simulation).await;
@@ -250,6 +282,11 @@ fn leaders_abort_orphans() {
 #[test]
 fn leaders_keep_live_transactions() {
     check(transaction_outlives_its_coordinator, Mutant::AbortLiveTransactions, "lost transaction");
+}
+
+#[test]
+fn a_deposed_coordinator_confirms_no_commit() {
+    check(producer_returns_to_a_deposed_coordinator, Mutant::RepeatEndFromMemory, "lost transaction");
 }
 
 #[test]
