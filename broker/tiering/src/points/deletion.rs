@@ -12,16 +12,21 @@ pub async fn back_up_before_deletion(broker: &dyn Host, patience: Duration) {
     let bucket = broker.bucket();
     let began = broker.now();
     let age = began.since(bucket.status.point_at().unwrap_or(bucket.status.started));
-    if !bucket.has_backup() || age > 2 * bucket.tick + WAIT_MAX {
+    if !bucket.has_backup() {
         return;
     }
 
-    let deadline = began.plus(patience.min(WAIT_MAX));
+    let is_behind = age > 2 * bucket.tick + WAIT_MAX;
+    let deadline = if is_behind { began } else { began.plus(patience.min(WAIT_MAX)) };
     while bucket.status.point_at() < Some(began)
         && broker.controller().leadership().active
         && broker.now() < deadline
     {
         bucket.board.urge();
         broker.world().sleep(CHECK).await;
+    }
+
+    if bucket.status.point_at() < Some(began) && broker.controller().leadership().active {
+        tracing::warn!(backup_age = ?age, "a topic is deleted, and the backup may lack its last records");
     }
 }
