@@ -14,7 +14,7 @@ use klamm_partition::trace::FirstByte;
 use klamm_protocol::{ApiKey, RequestFrame};
 use klamm_types::{Bytes, Mono, Str};
 use klamm_world::BoxFuture;
-use std::{sync::Arc, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
 /// Serves the requests of one connection.
 pub struct ClientService {
@@ -172,6 +172,11 @@ impl Service for ClientService {
         };
         if call.key != ApiKey::ApiVersions && !self.session.permits_requests(call.arrived) {
             return close(format!("{} needs an authenticated client", call.key.name()));
+        }
+        if self.scope == Scope::Broker && self.broker.is_stuck_on_old_metadata() {
+            // Clients leave a broker only when its connection ends. `close` would count a malformed request.
+            let reason = "the disk of the metadata log is full".to_owned();
+            return Box::pin(ready(Answer::SendAndClose(Vec::new(), reason)));
         }
         let reservation = match memory::keep(&call, &frame, reservation) {
             Ok(kept) => kept,

@@ -24,7 +24,7 @@ use klamm_security::acl::Authorizer;
 use klamm_settings::{Settings, keys};
 use klamm_share_runtime::Shares;
 use klamm_tiering::{Bucket, Stores};
-use klamm_types::{BrokerId, PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
+use klamm_types::{BrokerId, Mutant, PartitionIndex, ProducerId, TopicId, TopicIdPartition, Uuid};
 use std::sync::Arc;
 use tokio::sync::{Notify, Semaphore, watch};
 
@@ -175,6 +175,15 @@ impl Broker {
             message: None,
         })?;
         self.node.peers.connect(&listener, &address.host, address.port).await
+    }
+
+    /// Returns true if other brokers may have taken over, and a full disk keeps this one from learning it.
+    #[must_use]
+    pub fn is_stuck_on_old_metadata(&self) -> bool {
+        self.controller.waits_for_space()
+            && self.session.has_expired(self.node.now())
+            && self.metadata.image().brokers().any(|other| other.id != self.node.id)
+            && !Mutant::ServeWithoutMetadata.active()
     }
 
     /// Finds a partition by its topic's name.

@@ -118,6 +118,9 @@ impl Health for BrokerHealth {
                 let has_leader = broker.controller.leadership().leader.is_some();
                 (!has_leader).then(|| "the metadata quorum has no leader".to_owned())
             }
+            (Stage::Serving, Some(broker)) if broker.is_stuck_on_old_metadata() => {
+                Some("the disk of the metadata log is full".to_owned())
+            }
             (Stage::Serving, Some(broker)) => {
                 not_ready_reason(&broker.metadata.image(), broker.node.id, &broker.shards.outbox().damaged())
             }

@@ -186,6 +186,8 @@ mutants! {
     CommitIntoLastReserve,
     /// A broker that has no space for new metadata goes on sending heartbeats.
     BeatWithoutMetadata,
+    /// Such a broker goes on answering clients from its last metadata.
+    ServeWithoutMetadata,
     /// A replica reports its high watermark as the end of its compacted part.
     ReportCopiedAsCompacted,
     /// A replica that is assigned again continues the compacted log of its earlier assignment.

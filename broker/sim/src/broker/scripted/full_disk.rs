@@ -12,7 +12,8 @@ use crate::{
     broker::{idle::coordinator, workload::TOPIC},
 };
 use klamm_protocol::{
-    DeleteTopicsRequest, ErrorCode, FindCoordinatorRequest, OffsetCommitRequest,
+    CreateTopicsRequest, DeleteTopicsRequest, ErrorCode, FindCoordinatorRequest, OffsetCommitRequest,
+    create_topics_request::CreatableTopic,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
 use klamm_records::{BatchBuilder, Compression};
@@ -146,6 +147,43 @@ async fn metadata_does_not_fit(simulation: Simulation) -> Result<(), Violation> 
     full.host.disk_faults(|faults| faults.capacity = DiskFaults::default().capacity);
     simulation.sleep(SETTLE).await;
     require(is_listed().await, "a broker stays fenced although it has space again")
+}
+
+/// The active controller and a follower of the quorum wait for space at different places.
+async fn clients_ask_a_broker_without_metadata(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+
+    for is_controller in [false, true] {
+        let (controller, _) = setup.quorum().await;
+        let full = if is_controller { controller } else { setup.others(controller)[0] };
+        let mut early = Client::connect(&setup.world, full.host.name()).await.unwrap();
+        early.metadata().await.unwrap();
+
+        fill(&setup, &[full], 0).await;
+        let topic = CreatableTopic {
+            name: format!("wide-{is_controller}").into(),
+            num_partitions: 100,
+            replication_factor: 2,
+            ..Default::default()
+        };
+        let creation = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
+        let mut admin = Client::connect(&setup.world, controller.host.name()).await.unwrap();
+        admin.send(5, &creation).await.unwrap();
+        simulation.sleep(SETTLE).await;
+        require(early.metadata().await.is_err(), "a broker keeps its clients on old metadata")?;
+
+        full.host.disk_faults(|faults| faults.capacity = DiskFaults::default().capacity);
+        simulation.sleep(SETTLE).await;
+        let mut late = Client::connect(&setup.world, full.host.name()).await.unwrap();
+        require(late.metadata().await.is_ok(), "a broker refuses clients although it has space again")?;
+    }
+
+    Ok(())
+}
+
+#[test]
+fn a_broker_without_space_for_metadata_sends_its_clients_away() {
+    check_seeds(clients_ask_a_broker_without_metadata, Mutant::ServeWithoutMetadata, 0..2);
 }
 
 #[test]

@@ -20,8 +20,8 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         name: "disk-space",
         title: "A disk is filling up",
-        effect: "A full disk stops producers. A disk that is more than half full cannot take over the partitions of \
-                 another one.",
+        effect: "A full disk stops producers, and at last also groups. A disk that is more than half full cannot take \
+                 over the partitions of another one.",
         check: disk_space,
     },
     Rule {
