@@ -249,8 +249,10 @@ def check_testcontainers(program):
     """The program starts two containers."""
     build_image()
     client = "echo one | klamm produce lines && klamm consume lines --group readers -f -n 1 -e 60"
-    # Both would pull an image.
-    options = "TESTCONTAINERS_RYUK_DISABLED=true TESTCONTAINERS_CHECKS_DISABLE=true"
+    # Each of these would pull an image: the reaper, the checks, and in a container the search for the host.
+    options = (
+        "TESTCONTAINERS_RYUK_DISABLED=true TESTCONTAINERS_CHECKS_DISABLE=true TESTCONTAINERS_HOST_OVERRIDE=localhost"
+    )
     output = run(f"{options} {program} sh -c '{client}'", os.environ["TESTCONTAINERS"])
     assert output.splitlines().count("one") == 2, output
 
