@@ -4,11 +4,13 @@ import os
 import time
 from collections import defaultdict
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 
 from events import Kind
-from growth import growth
+from growth import beyond_segments, growth
 from harness import Process, eventually
 from harness.servers import list_objects
 from running_shop import BUCKET, Shop
@@ -145,7 +147,12 @@ class Watch:
 
 
 def open_files(process: Process) -> int:
-    return len(os.listdir(f"/proc/{process.child.pid}/fd"))
+    links = []
+    for descriptor in Path(f"/proc/{process.child.pid}/fd").iterdir():
+        with suppress(FileNotFoundError):  # it was closed meanwhile
+            links.append(os.readlink(descriptor))
+
+    return beyond_segments(links)
 
 
 def attempt(measure: Callable, *arguments: object) -> object:
