@@ -41,11 +41,15 @@ impl<A> Round<A> {
     }
 }
 
-pub(crate) fn leader_of(topics: &Lookup, (topic, index): &PartitionKey) -> Result<BrokerId> {
+pub(crate) fn leader_of(topics: &Lookup, key: &PartitionKey) -> Result<BrokerId> {
+    leader_with_epoch(topics, key).map(|(leader, _)| leader)
+}
+
+pub(crate) fn leader_with_epoch(topics: &Lookup, (topic, index): &PartitionKey) -> Result<(BrokerId, i32)> {
     let code = match topics.get(topic) {
         Some(Ok(found)) => match found.partition(*index) {
             Some(partition) => match partition.leader {
-                Some(leader) => return Ok(leader),
+                Some(leader) => return Ok((leader, partition.leader_epoch)),
                 None => ErrorCode::LeaderNotAvailable,
             },
             None => ErrorCode::UnknownTopicOrPartition,

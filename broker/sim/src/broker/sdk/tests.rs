@@ -305,3 +305,27 @@ fn the_reader_does_not_go_back_to_the_end_of_a_deposed_leader() {
     let outcome = run_mutant(0, read_through_a_deposed_leader, Mutant::RewindToDeposedLeader);
     assert_eq!(outcome, Err(Violation("the reader goes back from 3 to 1".to_owned())));
 }
+
+/// A leader with a full disk hands over. It stays a follower that answers fetches, but copies no more records.
+#[test]
+fn the_reader_leaves_a_leader_that_has_become_a_follower() {
+    check(|simulation| async move {
+        let stage = Stage::start(&simulation).await;
+        let first = stage.leader().await;
+        let mut reader = Reader::new(&stage.connect(0), ReaderSettings::default());
+        reader.assign(FIRST, Offset(0), Some(Offset(2)));
+        assert_eq!(reader.next().await.unwrap().unwrap().next, Offset(1));
+
+        let excess = stage.host(first).disk_room() - (20 << 20);
+        stage.host(first).disk_faults(|faults| faults.capacity -= excess);
+        simulation.sleep(2 * SECOND).await;
+        produce(&stage.connect(0)).await.unwrap();
+        assert_ne!(stage.leader().await, first);
+
+        for _ in 0..10 {
+            reader.next().await.unwrap();
+        }
+        assert!(reader.is_finished(), "the reader waits at a follower that is behind");
+        Ok(())
+    });
+}

@@ -8,7 +8,7 @@ mod fetched;
 
 pub use fetched::Fetched;
 
-use crate::{Cluster, PartitionKey, Result, by_topic, leaders::leader_of};
+use crate::{Cluster, PartitionKey, Result, by_topic, leaders::leader_with_epoch};
 use klamm_client::{ClientError, RETRY_AFTER, check_error_code};
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse,
@@ -57,6 +57,8 @@ struct Cursor {
     next: Offset,
     until: Offset,
     state: State,
+    /// A leader that has become a follower answers a fetch without this (KIP-392), however far behind it is.
+    leader_epoch: i32,
     /// The last response had nothing after `next`.
     is_at_end: bool,
     /// When it last got records. A fetch names the longest waiting partitions first, because a broker fills the
@@ -109,7 +111,15 @@ impl Reader {
     pub fn assign(&mut self, partition: PartitionKey, from: Offset, until: Option<Offset>) {
         self.ready.retain(|fetched| fetched.partition != partition);
         let (until, state) = (until.unwrap_or(Offset(i64::MAX)), State::NeedsLeader { at: Mono(0) });
-        let cursor = Cursor { next: from, until, state, is_at_end: false, turn: 0, failing_since: None };
+        let cursor = Cursor {
+            next: from,
+            until,
+            state,
+            leader_epoch: -1,
+            is_at_end: false,
+            turn: 0,
+            failing_since: None,
+        };
         match from < until {
             true => self.cursors.insert(partition, cursor),
             false => self.cursors.remove(&partition),
@@ -220,8 +230,8 @@ impl Reader {
             match self.cluster.look_up(names).await {
                 Ok(topics) => {
                     for key in keys {
-                        match leader_of(&topics, &key) {
-                            Ok(leader) => self.set_state(&key, State::Ready(leader)),
+                        match leader_with_epoch(&topics, &key) {
+                            Ok((leader, epoch)) => self.set_leader(&key, leader, epoch),
                             Err(error) => self.fail(&[key], error)?,
                         }
                     }
@@ -234,10 +244,11 @@ impl Reader {
         Ok(self.cursors.values().filter_map(retry).min())
     }
 
-    fn set_state(&mut self, key: &PartitionKey, state: State) {
+    fn set_leader(&mut self, key: &PartitionKey, leader: BrokerId, epoch: i32) {
         self.is_changed = true;
         if let Some(cursor) = self.cursors.get_mut(key) {
-            cursor.state = state;
+            cursor.state = State::Ready(leader);
+            cursor.leader_epoch = epoch;
         }
     }
 
@@ -356,11 +367,14 @@ fn request(
     cursors: &[(&PartitionKey, &Cursor)],
 ) -> FetchRequest {
     let partitions = cursors.iter().map(|((topic, index), cursor)| {
-        let (fetch_offset, partition_max_bytes) = (cursor.next.0, settings.partition_bytes);
-        (
-            topic,
-            FetchPartition { partition: index.0, fetch_offset, partition_max_bytes, ..Default::default() },
-        )
+        let partition = FetchPartition {
+            partition: index.0,
+            current_leader_epoch: cursor.leader_epoch,
+            fetch_offset: cursor.next.0,
+            partition_max_bytes: settings.partition_bytes,
+            ..Default::default()
+        };
+        (topic, partition)
     });
     FetchRequest {
         max_wait_ms: i32::try_from(settings.wait.as_millis()).unwrap_or(i32::MAX),
