@@ -3,8 +3,8 @@
 import time
 
 import pytest
-from buckets import TIERED, backup_age, cluster_with, segments, wait_for_backup, wait_until_tiered
-from confluent_kafka import KafkaException
+from buckets import TIERED, backup_age, cluster_with, segments, values, wait_for_backup, wait_until_tiered
+from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 from harness.processes import eventually
 
@@ -24,31 +24,98 @@ def set_retention(cluster, topic, ms):
     admin.incremental_alter_configs([resource])[resource].result()
 
 
+def point_bucket(folder, target):
+    """Returns a link to `lake`, which works, or to itself. It changes in one step, so the bucket never looks empty."""
+    (folder / "lake").mkdir(exist_ok=True)
+    (folder / "next").symlink_to(target)
+    return (folder / "next").replace(folder / "link")
+
+
 def test_retention_frees_the_disk_while_the_bucket_is_down(tmp_path):
-    # the link changes in one step, so the broker never sees an empty bucket
-    (tmp_path / "lake").mkdir()
-    (tmp_path / "link").symlink_to("lake")
-    (tmp_path / "broken").symlink_to("link")
-    cluster = cluster_with(tmp_path / "cluster", tmp_path / "link").start()
+    cluster = cluster_with(tmp_path / "cluster", point_bucket(tmp_path, "lake")).start()
     for topic, hours in [("young", 0), ("old", -2)]:
         cluster.create_topic(topic, config=TIERED)
         cluster.produce(topic, records_at(hours) + records_at(-2))
     eventually("only old records are local", lambda: min(segments(cluster, "young") + segments(cluster, "old")) > 3000)
     wait_for_backup(cluster)
 
-    (tmp_path / "broken").replace(tmp_path / "link")
+    point_bucket(tmp_path, "link")
     cluster.produce("old", records_at(-2))
     eventually("an upload is stuck", lambda: backup_age(cluster) > 3)
     for topic in ["young", "old"]:
         set_retention(cluster, topic, HOUR_MS)
     eventually("the expired records leave the disk", lambda: segments(cluster, "old") == [9000])
 
-    (tmp_path / "mended").symlink_to("lake")
-    (tmp_path / "mended").replace(tmp_path / "link")
+    point_bucket(tmp_path, "lake")
     cluster.produce("old", VALUES)
     eventually("tiering goes on", lambda: segments(cluster, "old") > [9000])
     assert [record.value() for record in cluster.consume("old")] == VALUES
     assert [record.value() for record in cluster.consume("young")] == 2 * VALUES
+
+
+def limit_disk(cluster, mib):
+    """Only the broker sees this disk, and it ends with the process."""
+    [node] = cluster.nodes
+    mount = f'cp -r "$0" "$0.seed"; mount -t tmpfs -o size={mib}m none "$0"; cp -r "$0.seed/." "$0"; exec "$@"'
+    node.command = ["unshare", "-Urm", "sh", "-ec", mount, cluster.folder / "node-1/data", *node.command]
+    return cluster
+
+
+def produce_until_refused(cluster, topic):
+    """Returns the acknowledged values by their offsets."""
+    producer = Producer(cluster.client_settings() | {"retries": 0})
+    acknowledged, errors = {}, []
+
+    def note(error, record):
+        if error:
+            errors.append(error.name())
+        else:
+            acknowledged[record.offset()] = record.value()
+
+    for turn in range(200):
+        for value in VALUES[:1000]:
+            producer.produce(topic, f"{turn}-".encode() + value, on_delivery=note)
+        assert producer.flush(120) == 0
+        if errors:
+            break
+
+    assert set(errors) == {"KAFKA_STORAGE_ERROR"}
+    return acknowledged
+
+
+@pytest.mark.long
+def test_a_disk_that_fills_up_while_the_bucket_is_down_loses_nothing(tmp_path):
+    cluster = limit_disk(cluster_with(tmp_path / "cluster", point_bucket(tmp_path, "lake")), 100).start()
+    cluster.create_topic("events", config=TIERED)
+    wait_for_backup(cluster)
+
+    point_bucket(tmp_path, "link")
+    acknowledged = produce_until_refused(cluster, "events")
+    assert len(acknowledged) > 20_000
+    assert {record.offset(): record.value() for record in cluster.consume("events")} == acknowledged
+
+    # Only tiering can make space for these records.
+    point_bucket(tmp_path, "lake")
+    cluster.produce("events", 10 * VALUES)
+    assert values(cluster, "events") == [*acknowledged.values(), *10 * VALUES]
+
+
+@pytest.mark.long
+def test_a_deletion_ahead_of_the_backup_is_reported(tmp_path):
+    def delete(topic):
+        admin = cluster.admin()
+        admin.delete_topics([topic])[topic].result()
+        return cluster.nodes[0].output().count("the backup may lack its last records")
+
+    cluster = cluster_with(tmp_path / "cluster", point_bucket(tmp_path, "lake")).start()
+    for topic in ["saved", "unsaved"]:
+        cluster.create_topic(topic)
+    wait_for_backup(cluster)
+    assert delete("saved") == 0
+
+    point_bucket(tmp_path, "link")
+    cluster.produce("unsaved", VALUES[:1])
+    assert delete("unsaved") == 1
 
 
 def test_local_retention_with_future_timestamps_and_with_the_defaults(tmp_path):

@@ -3,10 +3,12 @@
 It runs in the emulator's environment, which has gRPC and Google's own messages. Arguments: port, target, and the
 faults of the first appends. It prints each fault. A row with the text `refuse me` gets a row error. The fault `decode`
 prints the rows as JSON in place of appending them. After `discard`, all rows are acknowledged and dropped.
+With `held`, the rows are appended and the answer never comes.
 """
 
 import json
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -67,6 +69,11 @@ def append(requests, context):
         [response] = channel.stream_stream(f"/{SERVICE}/AppendRows")(iter([types.AppendRowsRequest.serialize(request)]))
         if fault == "lost":
             context.abort(grpc.StatusCode.UNAVAILABLE, "the answer is lost")
+        if fault == "held":
+            ended = threading.Event()
+            if context.add_callback(ended.set):
+                ended.wait()
+            return
         yield response
 
 

@@ -167,6 +167,28 @@ def test_faults_double_nothing_and_bad_rows_go_alone(tmp_path, cluster, bigquery
     assert [json.loads(record.value()) for record in cluster.consume("dead")] == bad
 
 
+@pytest.mark.long
+def test_a_kill_loses_no_row_and_repeats_only_the_last_batch(tmp_path, cluster, bigquery, google):
+    def rows():
+        return [int(n) for (n,) in bigquery.query("shop", "select n from lake.killed order by n")]
+
+    bigquery.query("shop", "create table lake.killed (n int64 not null)")
+    _, url = storage_proxy(tmp_path, bigquery, ["none", "held"])
+    cluster.create_topic("killed")
+    cluster.produce("killed", [json.dumps({"n": n}) for n in range(10)])
+    worker = Worker(tmp_path, cluster, [sink(tmp_path, google, url, "killed", PLAIN_JSON)]).start()
+    eventually("the first records are committed", lambda: committed(cluster, "sink") == 10)
+
+    cluster.produce("killed", [json.dumps({"n": 10})])
+    eventually("a row is written without an answer", lambda: 10 in rows())
+    cluster.produce("killed", [json.dumps({"n": n}) for n in range(11, 20)])
+    worker.kill()
+
+    worker.start()
+    eventually("all is committed", lambda: committed(cluster, "sink") == 20)
+    assert rows() in (list(range(20)), sorted([*range(20), 10]))
+
+
 def test_the_check_explains_keys_and_datasets(tmp_path, cluster, bigquery, google):
     assert check(tmp_path, cluster, sink(tmp_path, google, bigquery.grpc, "t", {})) == (0, "")
     for more, key, expected in [

@@ -8,6 +8,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import ConfigResource, NewPartitions
 from harness import Cluster, Process, Worker, eventually, install, ports, program
+from harness.klamm import klamm
 
 PACKAGE = "org.apache.kafka.connect.mirror"
 BYTES = "org.apache.kafka.connect.converters.ByteArrayConverter"
@@ -125,6 +126,33 @@ def test_a_topic_that_is_created_again_is_copied_whole(tmp_path, cluster, restar
 
     eventually("the last record arrives", lambda: copied().endswith(b"z"))
     assert copied() == b"abvwxyz"
+
+
+@pytest.mark.long
+def test_kills_lose_no_record(tmp_path, cluster):
+    def set_quota(rate):
+        klamm("quotas", "set", "--default-client-id", f"producer_byte_rate={rate}", "--bootstrap", cluster.bootstrap)
+
+    values = [f"{number:06}".ljust(500, "x").encode() for number in range(100_000)]
+    source = Cluster(tmp_path / "source").start()
+    source.create_topic("orders")
+    source.produce("orders", values)
+    cluster.create_topic("old.orders")
+    worker = Worker(tmp_path, cluster, connectors(source.bootstrap)[:1], {"offset.flush.interval.ms": 10})
+
+    # The quota of the target keeps the copy from ending before the kills.
+    set_quota(1 << 20)
+    for _ in range(3):
+        before = cluster.count("old.orders")
+        worker.start()
+        eventually("the copy grows", lambda before=before: cluster.count("old.orders") > before + 5000)
+        worker.kill()
+    assert cluster.consume("old.orders")[-1].value() != values[-1]
+
+    set_quota(1 << 30)
+    worker.start()
+    eventually("the last record arrives", lambda: cluster.consume("old.orders")[-1].value() == values[-1])
+    assert list(dict.fromkeys(record.value() for record in cluster.consume("old.orders"))) == values
 
 
 @pytest.mark.long

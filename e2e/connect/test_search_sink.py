@@ -19,7 +19,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from debezium.events import TYPED, typed_record
-from harness import Worker, eventually, http
+from harness import Process, Worker, eventually, http
 from sink_helpers import DEAD_LETTERS, PLAIN_JSON, Proxy, avro, avro_values, check, committed, follow_guide, trace
 
 AIVEN = {"connector.class": "io.aiven.kafka.connect.opensearch.OpensearchSinkConnector"}
@@ -309,6 +309,39 @@ def test_faults_keep_the_order_of_each_key(tmp_path, cluster, opensearch):
     for index, expected in (("replaced", replaced), ("merged", merged)):
         assert documents(opensearch, index) == {key: value for key, value in expected.items() if value}
     assert sorted(record.key() for record in cluster.consume("dead")) == [b"large"] * 2 + [b"malformed"] * 2
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_written", [False, True])
+@pytest.mark.parametrize("ignores_keys", [False, True])
+def test_a_kill_during_a_request_loses_and_doubles_no_document(tmp_path, cluster, opensearch, ignores_keys, is_written):
+    topic = f"killed-{ignores_keys}-{is_written}".lower()
+    requests = itertools.count()
+
+    def kill_at_the_third(request, forward):
+        if not request.path.endswith("_bulk") or next(requests) != 2:
+            return forward()
+        if is_written:
+            forward()
+        worker.kill()
+        return None
+
+    changes = [(f"k{n % 70}", {"n": n}) for n in range(100)]
+    cluster.create_topic(topic)
+    cluster.produce(topic, keyed(changes))
+
+    with Proxy(opensearch.url, kill_at_the_third) as proxy:
+        settings = PLAIN_JSON | {"key.ignore": ignores_keys, "batch.size": 10}
+        worker = Worker(tmp_path, cluster, [sink(proxy.url, topic, settings)])
+        Process.start(worker)  # the kill can come before the worker calls itself ready
+        eventually("the worker is killed", lambda: not worker.is_running())
+        assert committed(cluster, topic) <= 20
+
+        worker.start()
+        eventually("all is committed", lambda: committed(cluster, topic) == 100)
+
+    by_offset = {f"{topic}+0+{offset}": value for offset, (_, value) in enumerate(changes)}
+    assert documents(opensearch, topic) == (by_offset if ignores_keys else dict(changes))
 
 
 def certificate(folder):

@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 from harness import Cluster, Worker, eventually, install, ports
+from sink_helpers import committed
 from test_worker import append, await_states, expected, read, sink, source
 
 GROUP = {f"{part}.storage.topic": f"workers-{part}" for part in ("config", "offset", "status")}
@@ -111,6 +112,26 @@ def test_kills_of_workers_and_brokers_lose_no_record(tmp_path):
         victim.kill()
         victim.start()
     eventually("all lines have arrived", lambda: set(read(copy)) >= set(expected(24_000)))
+
+
+@pytest.mark.long
+def test_a_worker_without_brokers_for_a_session_repeats_little(tmp_path, cluster):
+    given, copy = tmp_path / "in.txt", tmp_path / "out.txt"
+    cluster.create_topic("lines")
+    append(given, range(100))
+    worker = Worker(tmp_path, cluster, [source(given, **{"batch.size": 20}), sink(copy)], GROUP).start()
+    eventually("the first lines are committed", lambda: committed(cluster, "out") == 100)
+
+    cluster.nodes[0].signal(signal.SIGSTOP)
+    append(given, range(100, 1000))
+    eventually("the worker notices it", lambda: "has lost its group" in worker.output())
+    cluster.nodes[0].signal(signal.SIGCONT)
+
+    eventually("all lines have arrived", lambda: set(read(copy)) == set(expected(1000)))
+    records = [record.value().decode() for record in cluster.consume("lines")]
+    assert list(dict.fromkeys(records)) == expected(1000)
+    assert len(records) <= 1020
+    assert not set(read(copy)[100:]) & set(expected(100))
 
 
 def test_stored_settings_that_need_java_fail_the_connector(tmp_path, cluster):
