@@ -105,17 +105,18 @@ def test_a_deletion_ahead_of_the_backup_is_reported(tmp_path):
     def delete(topic):
         admin = cluster.admin()
         admin.delete_topics([topic])[topic].result()
-        return cluster.nodes[0].output().count("the backup may lack its last records")
+        return [line for line in cluster.nodes[0].output().splitlines() if "may lack its last records" in line]
 
     cluster = cluster_with(tmp_path / "cluster", point_bucket(tmp_path, "lake")).start()
     for topic in ["saved", "unsaved"]:
         cluster.create_topic(topic)
     wait_for_backup(cluster)
-    assert delete("saved") == 0
+    assert delete("saved") == []
 
     point_bucket(tmp_path, "link")
     cluster.produce("unsaved", VALUES[:1])
-    assert delete("unsaved") == 1
+    [warning] = delete("unsaved")
+    assert "topic=unsaved" in warning
 
 
 def test_local_retention_with_future_timestamps_and_with_the_defaults(tmp_path):

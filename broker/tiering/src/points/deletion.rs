@@ -1,6 +1,7 @@
 //! The restore point before the deletion of a topic.
 
 use crate::Host;
+use klamm_types::Str;
 use std::time::Duration;
 
 const WAIT_MAX: Duration = Duration::from_secs(3);
@@ -8,7 +9,7 @@ const CHECK: Duration = Duration::from_millis(10);
 
 /// Lets the active controller wait until a restore point has all that is acknowledged now, but not beyond `patience`.
 /// A backup that is behind anyway delays nothing. That of a node that has just started is not behind yet.
-pub async fn back_up_before_deletion(broker: &dyn Host, patience: Duration) {
+pub async fn back_up_before_deletion(broker: &dyn Host, topics: &[Str], patience: Duration) {
     let bucket = broker.bucket();
     let began = broker.now();
     let age = began.since(bucket.status.point_at().unwrap_or(bucket.status.started));
@@ -27,6 +28,9 @@ pub async fn back_up_before_deletion(broker: &dyn Host, patience: Duration) {
     }
 
     if bucket.status.point_at() < Some(began) && broker.controller().leadership().active {
-        tracing::warn!(backup_age = ?age, "a topic is deleted, and the backup may lack its last records");
+        let backup_age = age + broker.now().since(began);
+        for topic in topics {
+            tracing::warn!(%topic, ?backup_age, "a topic is deleted, and the backup may lack its last records");
+        }
     }
 }

@@ -32,9 +32,10 @@ pub async fn decide(
         return Ok(error_response(&request, &error));
     }
 
-    if deletes_any(&call, &topics) {
+    let names = deletable_names(&call, &topics);
+    if !names.is_empty() {
         let patience = Duration::from_millis(u64::try_from(request.timeout_ms / 2).unwrap_or(0));
-        klamm_tiering::back_up_before_deletion(&*call.broker, patience).await;
+        klamm_tiering::back_up_before_deletion(&*call.broker, &names, patience).await;
     }
 
     let allowed = Arc::clone(&call);
@@ -54,8 +55,8 @@ pub async fn decide(
     Ok(DeleteTopicsResponse { responses: decided.await?, ..Default::default() })
 }
 
-/// Returns true if one of the topics exists, and the client may delete it.
-fn deletes_any(call: &Call, topics: &[DeleteTopicState]) -> bool {
+/// Returns those of the topics that exist, and that the client may delete.
+fn deletable_names(call: &Call, topics: &[DeleteTopicState]) -> Vec<Str> {
     let image = call.broker.metadata.image();
     let may_delete = |name: &str| {
         call.may_on_cluster(Operation::Delete) || call.may(Operation::Delete, ResourceType::Topic, name)
@@ -63,7 +64,8 @@ fn deletes_any(call: &Call, topics: &[DeleteTopicState]) -> bool {
     topics
         .iter()
         .filter_map(|topic| resolve(&image, topic).name)
-        .any(|name| image.topic(&name).is_some() && may_delete(&name))
+        .filter(|name| image.topic(name).is_some() && may_delete(name))
+        .collect()
 }
 
 /// Separates the topics that the client may not delete, and returns their results. A client that may not describe a topic learns neither its
