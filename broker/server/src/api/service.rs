@@ -173,10 +173,11 @@ impl Service for ClientService {
         if call.key != ApiKey::ApiVersions && !self.session.permits_requests(call.arrived) {
             return close(format!("{} needs an authenticated client", call.key.name()));
         }
-        if self.scope == Scope::Broker && self.broker.is_stuck_on_old_metadata() {
+        if self.scope == Scope::Broker
+            && let Some(reason) = self.broker.stuck_on_old_metadata()
+        {
             // Clients leave a broker only when its connection ends. `close` would count a malformed request.
-            let reason = "the disk of the metadata log is full".to_owned();
-            return Box::pin(ready(Answer::SendAndClose(Vec::new(), reason)));
+            return Box::pin(ready(Answer::SendAndClose(Vec::new(), reason.to_owned())));
         }
         let reservation = match memory::keep(&call, &frame, reservation) {
             Ok(kept) => kept,

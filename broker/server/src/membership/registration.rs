@@ -3,6 +3,7 @@
 //! `klamm_metadata::Membership` decides what to send next. The task here sends it, over a connection of its own, so that no other request
 //! delays a heartbeat.
 
+use super::fencing::ask_whether_fenced;
 use crate::state::Broker;
 use klamm_broker_controller::{AttemptError, ChannelError, ControllerChannel, metadata_directory};
 use klamm_metadata::{
@@ -227,6 +228,7 @@ impl RegistrationTask {
                 let _ = self.state.send(RegistrationState::Abandoned); // the receiver may be gone
                 return;
             }
+            ask_whether_fenced(&self.broker).await;
             self.wait_for_next(started).await;
         }
     }

@@ -177,13 +177,12 @@ impl Broker {
         self.node.peers.connect(&listener, &address.host, address.port).await
     }
 
-    /// Returns true if other brokers may have taken over, and a full disk keeps this one from learning it.
+    /// Returns the cause if other brokers have taken over, and this one cannot learn which.
     #[must_use]
-    pub fn is_stuck_on_old_metadata(&self) -> bool {
-        self.controller.waits_for_space()
-            && self.session.has_expired(self.node.now())
-            && self.metadata.image().brokers().any(|other| other.id != self.node.id)
-            && !Mutant::ServeWithoutMetadata.active()
+    pub fn stuck_on_old_metadata(&self) -> Option<&'static str> {
+        let is_stuck = self.controller.waits_for_space() && self.session.is_fenced();
+
+        (is_stuck && !Mutant::ServeWithoutMetadata.active()).then_some("the disk of the metadata log is full")
     }
 
     /// Finds a partition by its topic's name.

@@ -1,7 +1,7 @@
 //! The registration of this broker with the active controller, and its session.
 
 use klamm_types::{BrokerEpoch, Mono};
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 /// The epoch of the broker's registration, and the end of its session.
 pub struct BrokerSession {
@@ -9,11 +9,12 @@ pub struct BrokerSession {
     epoch: AtomicI64,
     /// In nanoseconds of the monotonic clock.
     end: AtomicU64,
+    is_fenced: AtomicBool,
 }
 
 impl Default for BrokerSession {
     fn default() -> Self {
-        Self { epoch: AtomicI64::new(-1), end: AtomicU64::new(0) }
+        Self { epoch: AtomicI64::new(-1), end: AtomicU64::new(0), is_fenced: AtomicBool::new(false) }
     }
 }
 
@@ -33,6 +34,16 @@ impl BrokerSession {
     /// broker for missing heartbeats.
     pub(crate) fn extend(&self, end: Mono) {
         self.end.store(end.0, Ordering::Relaxed);
+        self.is_fenced.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn note_fenced(&self) {
+        self.is_fenced.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns true if another broker has shown that this one is fenced, and no heartbeat was answered since.
+    pub(crate) fn is_fenced(&self) -> bool {
+        self.is_fenced.load(Ordering::Relaxed)
     }
 
     /// The end of the session by the last heartbeat that was answered.

@@ -118,11 +118,14 @@ impl Health for BrokerHealth {
                 let has_leader = broker.controller.leadership().leader.is_some();
                 (!has_leader).then(|| "the metadata quorum has no leader".to_owned())
             }
-            (Stage::Serving, Some(broker)) if broker.is_stuck_on_old_metadata() => {
-                Some("the disk of the metadata log is full".to_owned())
-            }
             (Stage::Serving, Some(broker)) => {
-                not_ready_reason(&broker.metadata.image(), broker.node.id, &broker.shards.outbox().damaged())
+                broker.stuck_on_old_metadata().map(str::to_owned).or_else(|| {
+                    not_ready_reason(
+                        &broker.metadata.image(),
+                        broker.node.id,
+                        &broker.shards.outbox().damaged(),
+                    )
+                })
             }
             (Stage::Serving, None) => None,
             _ => Some(self.0.text()),

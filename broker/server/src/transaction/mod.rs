@@ -72,8 +72,8 @@ pub async fn change(broker: &Broker, id: &Str, change: Change) -> Response {
     ask(broker, partition_of(broker, id)?, Request::Change(id.clone(), change)).await
 }
 
-/// A deposed coordinator cannot append, but it could answer from old memory. The other answers need no confirmation, so
-/// that transactions go on while the controllers are away.
+/// A deposed coordinator cannot append, but it could answer from old memory. The other answers need no confirmation,
+/// because they follow an append or only make the producer try again.
 async fn ask(broker: &Broker, index: PartitionIndex, request: Request) -> Response {
     let coordinators = &broker.transactions.coordinators;
     let log = coordinators.log(index).ok_or(ErrorCode::NotCoordinator)?;

@@ -188,6 +188,8 @@ mutants! {
     BeatWithoutMetadata,
     /// Such a broker goes on answering clients from its last metadata.
     ServeWithoutMetadata,
+    /// Such a broker sends its clients away when its session ends, also if no other broker has taken over.
+    TakeExpiryForFencing,
     /// A replica reports its high watermark as the end of its compacted part.
     ReportCopiedAsCompacted,
     /// A replica that is assigned again continues the compacted log of its earlier assignment.
@@ -250,6 +252,12 @@ mutants! {
     ProduceWithoutIdentity,
     /// The SDK's reader goes back to the end of a log without checking that its broker still leads.
     RewindToDeposedLeader,
+    /// The SDK's reader sends no leader epoch, so that a follower answers it.
+    FetchWithoutEpoch,
+    /// The SDK's reader never asks whether a leader without new records has a successor.
+    StayAtQuietLeader,
+    /// A client asks the same broker for leaders and coordinators, however long its answers fail.
+    KeepSuspectedEntry,
     /// A group member of the SDK takes every answer to a commit for a success.
     IgnoreRefusedCommit,
     /// The SDK's assignor gives the partition between two ranges to both members.

@@ -149,6 +149,20 @@ async fn metadata_does_not_fit(simulation: Simulation) -> Result<(), Violation> 
     require(is_listed().await, "a broker stays fenced although it has space again")
 }
 
+/// Asks for a change that needs a new block of the metadata log. It may time out.
+async fn grow_metadata(setup: &Setup, controller: &Node, name: &str) {
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: 100,
+        replication_factor: 2,
+        ..Default::default()
+    };
+    let creation = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
+
+    let mut admin = Client::connect(&setup.world, controller.host.name()).await.unwrap();
+    admin.send(5, &creation).await.unwrap();
+}
+
 /// The active controller and a follower of the quorum wait for space at different places.
 async fn clients_ask_a_broker_without_metadata(simulation: Simulation) -> Result<(), Violation> {
     let setup = Setup::start(&simulation).await;
@@ -160,15 +174,7 @@ async fn clients_ask_a_broker_without_metadata(simulation: Simulation) -> Result
         early.metadata().await.unwrap();
 
         fill(&setup, &[full], 0).await;
-        let topic = CreatableTopic {
-            name: format!("wide-{is_controller}").into(),
-            num_partitions: 100,
-            replication_factor: 2,
-            ..Default::default()
-        };
-        let creation = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, validate_only: false };
-        let mut admin = Client::connect(&setup.world, controller.host.name()).await.unwrap();
-        admin.send(5, &creation).await.unwrap();
+        grow_metadata(&setup, controller, &format!("wide-{is_controller}")).await;
         simulation.sleep(SETTLE).await;
         require(early.metadata().await.is_err(), "a broker keeps its clients on old metadata")?;
 
@@ -184,6 +190,35 @@ async fn clients_ask_a_broker_without_metadata(simulation: Simulation) -> Result
 #[test]
 fn a_broker_without_space_for_metadata_sends_its_clients_away() {
     check_seeds(clients_ask_a_broker_without_metadata, Mutant::ServeWithoutMetadata, 0..2);
+}
+
+/// The quorum commits nothing, so no broker is fenced.
+async fn most_disks_have_no_space_for_metadata(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start(&simulation).await;
+    let (controller, _) = setup.quorum().await;
+    let others = setup.others(controller);
+    let nodes = [controller, others[0], others[1]];
+
+    let spared = simulation.random().within(0..4) as usize;
+    let mut full = nodes.to_vec();
+    if spared < full.len() {
+        full.remove(spared);
+    }
+
+    fill(&setup, &full, 0).await;
+    grow_metadata(&setup, controller, "wide").await;
+    simulation.sleep(2 * SETTLE).await;
+
+    for node in nodes {
+        let mut client = Client::connect(&setup.world, node.host.name()).await.unwrap();
+        require(client.metadata().await.is_ok(), "a broker refuses clients although none has taken over")?;
+    }
+    Ok(())
+}
+
+#[test]
+fn brokers_keep_their_clients_while_most_disks_are_full() {
+    check_seeds(most_disks_have_no_space_for_metadata, Mutant::TakeExpiryForFencing, 0..6);
 }
 
 #[test]
