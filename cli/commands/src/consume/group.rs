@@ -208,7 +208,10 @@ impl Consumer<'_> {
 }
 
 fn is_removal(error: &ClientError) -> bool {
-    matches!(error.code(), Some(ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration))
+    matches!(
+        error.code(),
+        Some(ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::GroupIdNotFound)
+    )
 }
 
 /// Returns where an assigned partition continues. If the member has printed it before and its last commits were lost,

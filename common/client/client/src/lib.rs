@@ -1,7 +1,7 @@
 //! A small Kafka client on our own codec, for replication, the operator, the command line and the simulation.
 //!
 //! A [`Connection`] is one socket, on which requests are sent one at a time. A [`Pool`] finds the brokers and keeps
-//! connections to them, and a [`Client`] has calls on top of it. There are no background tasks, and leaders are looked
+//! connections to them, and a [`Client`] has calls on top of it. There are no lasting tasks, and leaders are looked
 //! up for each request instead of being cached. The crate `klamm-sdk` adds these.
 //!
 //! Public calls return boxed futures, because the body of an `async fn` is compiled again in each crate that awaits it.

@@ -41,11 +41,8 @@ impl<A> Round<A> {
     }
 }
 
-pub(crate) fn leader_of(topics: &Lookup, key: &PartitionKey) -> Result<BrokerId> {
-    leader_with_epoch(topics, key).map(|(leader, _)| leader)
-}
-
-pub(crate) fn leader_with_epoch(topics: &Lookup, (topic, index): &PartitionKey) -> Result<(BrokerId, i32)> {
+/// Returns the leader and its epoch.
+pub(crate) fn leader_of(topics: &Lookup, (topic, index): &PartitionKey) -> Result<(BrokerId, i32)> {
     let code = match topics.get(topic) {
         Some(Ok(found)) => match found.partition(*index) {
             Some(partition) => match partition.leader {
@@ -107,7 +104,7 @@ impl Cluster {
         let mut by_leader: BTreeMap<BrokerId, Vec<PartitionKey>> = BTreeMap::new();
         for key in partitions {
             match leader_of(&topics, &key) {
-                Ok(leader) => by_leader.entry(leader).or_default().push(key),
+                Ok((leader, _)) => by_leader.entry(leader).or_default().push(key),
                 Err(error) => round.fail([key], error),
             }
         }

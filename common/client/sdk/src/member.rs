@@ -106,11 +106,21 @@ impl GroupMember {
 
     #[must_use]
     pub fn must_join(error: &ClientError) -> bool {
-        use ErrorCode::{IllegalGeneration, MemberIdRequired, RebalanceInProgress, UnknownMemberId};
+        use ErrorCode::{
+            GroupIdNotFound, IllegalGeneration, MemberIdRequired, RebalanceInProgress, UnknownMemberId,
+        };
+
+        // A commit finds no group after a restore, or if the group was deleted while this member was away.
         error.is_retriable()
             || matches!(
                 error.code(),
-                Some(IllegalGeneration | MemberIdRequired | RebalanceInProgress | UnknownMemberId)
+                Some(
+                    GroupIdNotFound
+                        | IllegalGeneration
+                        | MemberIdRequired
+                        | RebalanceInProgress
+                        | UnknownMemberId
+                )
             )
     }
 
@@ -124,6 +134,8 @@ impl GroupMember {
                     Err(error) if error.code() == Some(ErrorCode::UnknownMemberId) => {
                         self.id = Str::default()
                     }
+                    // A join creates its group. If it does not, neither will the next.
+                    Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => return Err(error),
                     Err(error) if Self::must_join(&error) && !error.is_retriable() => {}
                     Err(error) => {
                         let deadline = *deadline.get_or_insert(self.cluster.deadline());

@@ -104,11 +104,14 @@ impl Cluster {
         position: Position,
     ) -> BoxFuture<'a, Result<Offsets>> {
         Box::pin(async move {
-            if !matches!(position, Position::Since(_)) {
-                return self.ask_leaders(&self.list_offsets(position), partitions).await;
+            match position {
+                Position::Start => return self.ask_leaders(&self.list_offsets(position), partitions).await,
+                Position::End => return self.ends(partitions, false).await,
+                Position::Since(_) => {}
             }
+
             // The ends come first, because a record that arrives between the two questions must not be passed over.
-            let mut offsets = self.ask_leaders(&self.list_offsets(Position::End), partitions).await?;
+            let mut offsets = self.ends(partitions, false).await?;
             let found = self.ask_leaders(&self.list_offsets(position), partitions).await?;
             offsets.extend(found.into_iter().filter(|(_, offset)| *offset != Offset::NONE));
             Ok(offsets)
@@ -117,10 +120,17 @@ impl Cluster {
 
     /// Returns the last stable offsets: no transaction before them is open. Retries until the timeout.
     pub fn stable_offsets<'a>(&'a self, partitions: &'a [PartitionKey]) -> BoxFuture<'a, Result<Offsets>> {
-        Box::pin(async move {
-            let question = ListOffsets { read_committed: true, ..self.list_offsets(Position::End) };
-            self.ask_leaders(&question, partitions).await
-        })
+        Box::pin(self.ends(partitions, true))
+    }
+
+    /// Callers take an end as proof that no later record exists. So a leader that has a successor must not answer.
+    async fn ends(&self, partitions: &[PartitionKey], read_committed: bool) -> Result<Offsets> {
+        if !partitions.is_empty() {
+            self.pool.leave_fenced_brokers().await?;
+        }
+
+        let question = ListOffsets { read_committed, ..self.list_offsets(Position::End) };
+        self.ask_leaders(&question, partitions).await
     }
 
     /// Leaves out the partitions whose leader does not answer now.

@@ -1,11 +1,13 @@
 //! Fixed sequences of faults for `klamm-client` and `klamm-sdk`. The times are simulated, so their limits are tight.
 
+mod deposed;
+
 use super::{clients::fatal, *};
-use crate::{Host, run_mutant, run_once};
+use crate::{Host, run_once};
 use klamm_client::{Client, ClientError, NewTopic};
 use klamm_sdk::{GroupMember, NewRecord, PartitionKey, Reader, ReaderSettings};
 use klamm_types::{Offset, PartitionIndex};
-use klamm_world::{Mutant, World};
+use klamm_world::World;
 
 const FIRST: PartitionKey = (TOPIC, PartitionIndex(0));
 const SECOND: Duration = Duration::from_secs(1);
@@ -121,17 +123,6 @@ impl Stage {
             }
         }
         failures
-    }
-
-    /// Cuts the leader of the first partition off from the other brokers, and returns it.
-    async fn depose_leader(&self) -> usize {
-        let leader = self.leader().await;
-        for other in [(leader + 1) % 3, (leader + 2) % 3] {
-            self.simulation.cut(self.host(leader), self.host(other));
-            self.simulation.cut(self.host(other), self.host(leader));
-        }
-        self.simulation.sleep(3 * SECOND).await;
-        leader
     }
 }
 
@@ -280,52 +271,22 @@ fn a_join_that_is_repeated_during_a_long_rebalance_adds_one_member() {
     check(|simulation| join_during(simulation, 4 * TIMEOUT, |_| {}));
 }
 
-async fn read_through_a_deposed_leader(simulation: Simulation) -> Result<(), Violation> {
-    let stage = Stage::start(&simulation).await;
-    let deposed = stage.depose_leader().await;
-    let current = stage.connect((deposed + 1) % 3);
-    for _ in 1..4 {
-        produce(&current).await.map_err(fatal)?;
-    }
-
-    let fetched = read(&stage.connect(deposed), Offset(3)).await.map_err(fatal)?;
-    if let Some(lost) = fetched.lost {
-        return Err(Violation(format!("the reader goes back from {} to {}", lost.start, lost.end)));
-    }
-    assert_eq!(fetched.next, Offset(4));
-
-    // An offset after the real end still moves.
-    assert_eq!(read(&current, Offset(9)).await.map_err(fatal)?.next, Offset(4));
-    Ok(())
-}
-
 #[test]
-fn the_reader_does_not_go_back_to_the_end_of_a_deposed_leader() {
-    check(read_through_a_deposed_leader);
-    let outcome = run_mutant(0, read_through_a_deposed_leader, Mutant::RewindToDeposedLeader);
-    assert_eq!(outcome, Err(Violation("the reader goes back from 3 to 1".to_owned())));
-}
-
-/// A leader with a full disk hands over. It stays a follower that answers fetches, but copies no more records.
-#[test]
-fn the_reader_leaves_a_leader_that_has_become_a_follower() {
+fn a_member_whose_group_is_gone_joins_again() {
     check(|simulation| async move {
         let stage = Stage::start(&simulation).await;
-        let first = stage.leader().await;
-        let mut reader = Reader::new(&stage.connect(0), ReaderSettings::default());
-        reader.assign(FIRST, Offset(0), Some(Offset(2)));
-        assert_eq!(reader.next().await.unwrap().unwrap().next, Offset(1));
+        let cluster = stage.connect(0);
+        let mut member = GroupMember::new(&cluster, GROUP, vec![TOPIC]);
+        member.join().await.unwrap();
 
-        let excess = stage.host(first).disk_room() - (20 << 20);
-        stage.host(first).disk_faults(|faults| faults.capacity -= excess);
-        simulation.sleep(2 * SECOND).await;
-        produce(&stage.connect(0)).await.unwrap();
-        assert_ne!(stage.leader().await, first);
+        member.clone().leave().await.unwrap();
+        cluster.delete_group(&GROUP).await.unwrap();
 
-        for _ in 0..10 {
-            reader.next().await.unwrap();
-        }
-        assert!(reader.is_finished(), "the reader waits at a follower that is behind");
-        Ok(())
+        let offsets = [(FIRST, Offset(1))].into();
+        let error = member.commit(&offsets).await.unwrap_err();
+        assert!(GroupMember::must_join(&error), "{error}");
+
+        member.join().await.unwrap();
+        member.commit(&offsets).await.map_err(fatal)
     });
 }

@@ -4,23 +4,30 @@ use klamm_types::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) type Address = (String, u16);
+pub(super) type Listed = BTreeMap<BrokerId, Address>;
+
+/// One of them can be the entry under another name, because a bootstrap address has no id.
+const WITNESSES: usize = 2;
 
 #[derive(Default)]
 pub(super) struct Addresses {
     /// The address for requests that any broker answers.
     pub entry: Option<Address>,
     /// The brokers of the last Metadata response.
-    listed: BTreeMap<BrokerId, Address>,
+    listed: Listed,
     /// Those that have failed since then. They may return with another address. The old one is still a way into the
     /// cluster, and the only one if the broker of the bootstrap address is gone.
     doubted: BTreeSet<BrokerId>,
     /// The address that has failed last.
     avoided: Option<Address>,
+    last_witness: Option<BrokerId>,
+    /// How often a witness has replaced the entry. A request that began before must not undo that.
+    pub replacements: u64,
 }
 
 impl Addresses {
     /// Ignores an empty list, which a broker sends before it has the cluster's metadata.
-    pub fn learn(&mut self, listed: BTreeMap<BrokerId, Address>) {
+    pub fn learn(&mut self, listed: Listed) {
         if !listed.is_empty() {
             self.listed = listed;
             self.doubted.clear();
@@ -45,6 +52,35 @@ impl Addresses {
     pub fn avoid(&mut self, address: Address) {
         self.entry.take_if(|entry| *entry == address);
         self.avoided = Some(address);
+    }
+
+    pub fn brokers(&self) -> usize {
+        self.listed.len()
+    }
+
+    /// The brokers take turns, because several can be cut off together.
+    pub fn next_witnesses(&mut self) -> Vec<(BrokerId, Address)> {
+        let mut witnesses = Vec::from_iter(self.listed.clone());
+        witnesses.retain(|(_, address)| self.entry.as_ref() != Some(address));
+        witnesses.sort_by_key(|(id, _)| Some(*id) <= self.last_witness);
+        witnesses.truncate(WITNESSES);
+
+        self.last_witness = witnesses.last().map(|(id, _)| *id);
+        witnesses
+    }
+
+    /// Makes a witness the entry if its list lacks a listed broker, and returns true then. One that starts or stops
+    /// does not list itself.
+    pub fn follow_witness(&mut self, witness: BrokerId, listed: Listed) -> bool {
+        let lacks_one = self.listed.keys().any(|id| !listed.contains_key(id));
+        if !lacks_one || !listed.contains_key(&witness) {
+            return false;
+        }
+
+        self.learn(listed);
+        self.entry = self.listed(witness);
+        self.replacements += 1;
+        true
     }
 
     /// Each address once, in the order in which to try them.
@@ -82,5 +118,35 @@ mod tests {
         addresses.learn(BTreeMap::new());
         assert_eq!(order(&addresses), "acb");
         assert!(addresses.needs_lookup(BrokerId(1)) && !addresses.needs_lookup(BrokerId(2)));
+    }
+
+    fn list(ids: &[i32]) -> Listed {
+        ids.iter().map(|id| (BrokerId(*id), address(&id.to_string()))).collect()
+    }
+
+    fn entered_at_1(ids: &[i32]) -> Addresses {
+        Addresses { entry: Some(address("1")), listed: list(ids), ..Addresses::default() }
+    }
+
+    #[test]
+    fn the_other_brokers_take_turns_as_witnesses() {
+        let mut addresses = entered_at_1(&[1, 2, 3, 4]);
+
+        for expected in [[2, 3], [4, 2], [3, 4]] {
+            let ids: Vec<_> = addresses.next_witnesses().iter().map(|(id, _)| id.0).collect();
+            assert_eq!(ids, expected);
+        }
+    }
+
+    #[test]
+    fn only_a_running_witness_that_lacks_a_broker_becomes_the_entry() {
+        let cases: [(&[i32], &str); 5] =
+            [(&[2, 3], "2"), (&[1, 2, 3], "1"), (&[1, 2, 3, 4], "1"), (&[1, 3], "1"), (&[], "1")];
+
+        for (of_witness, entry) in cases {
+            let mut addresses = entered_at_1(&[1, 2, 3]);
+            addresses.follow_witness(BrokerId(2), list(of_witness));
+            assert_eq!(addresses.entry, Some(address(entry)), "{of_witness:?}");
+        }
     }
 }

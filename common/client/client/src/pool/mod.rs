@@ -6,15 +6,17 @@
 //!    just tries it, and is repeated once on a new connection. Any other is sent once, after a probe.
 //! 3. While a certain broker is silent, the pool asks the cluster whether it still lists that broker. So the wait ends
 //!    soon after the broker is fenced, which is when its partitions and groups have moved.
+//! 4. Every few seconds it checks for brokers that still answer, but are cut off from the cluster (`witnesses.rs`).
 
 mod addresses;
 mod race;
 mod repeat;
+mod witnesses;
 
 use crate::{ClientError, Connection, Settings};
-use addresses::{Address, Addresses};
+use addresses::{Address, Addresses, Listed};
 use klamm_protocol::{ErrorCode, MetadataRequest, MetadataResponse, Request};
-use klamm_types::{BrokerId, Mono};
+use klamm_types::{BrokerId, Mono, Mutant};
 use klamm_world::{BoxFuture, World};
 use parking_lot::Mutex;
 use race::HEAD_START;
@@ -44,6 +46,8 @@ struct Shared {
     addresses: Mutex<Addresses>,
     /// By broker. `None` has those for requests that any broker answers.
     idle: Mutex<BTreeMap<Option<BrokerId>, Vec<Pooled>>>,
+    /// `None` while a check runs.
+    next_check: Mutex<Option<Mono>>,
 }
 
 struct Pooled {
@@ -57,7 +61,15 @@ impl Pool {
     /// Connects with the first request.
     #[must_use]
     pub fn new(world: World, settings: Settings) -> Self {
-        Self(Arc::new(Shared { world, settings, addresses: Mutex::default(), idle: Mutex::default() }))
+        let next_check = Mutex::new(Some(world.clock.now().mono.plus(witnesses::CHECK_INTERVAL)));
+
+        Self(Arc::new(Shared {
+            world,
+            settings,
+            addresses: Mutex::default(),
+            idle: Mutex::default(),
+            next_check,
+        }))
     }
 
     #[must_use]
@@ -109,11 +121,16 @@ impl Pool {
     /// Asks any broker, and keeps the addresses in the response.
     pub fn metadata<'a>(&'a self, request: &'a MetadataRequest) -> BoxFuture<'a, Result<MetadataResponse>> {
         Box::pin(async move {
-            let response = self.exchange(None, request, i16::MAX, Duration::ZERO).await?;
-            let brokers = response.brokers.iter();
-            let listed = brokers.map(|one| (BrokerId(one.node_id), (one.host.to_string(), one.port as u16)));
-            self.0.addresses.lock().learn(listed.collect());
-            Ok(response)
+            loop {
+                let replacements = self.0.addresses.lock().replacements;
+                let response = self.exchange(None, request, i16::MAX, Duration::ZERO).await?;
+
+                let mut addresses = self.0.addresses.lock();
+                if addresses.replacements == replacements {
+                    addresses.learn(brokers_of(&response));
+                    return Ok(response);
+                }
+            }
         })
     }
 
@@ -177,6 +194,10 @@ impl Pool {
         wait: Duration,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
+            if !Mutant::StayAtQuietLeader.active() {
+                self.start_check_if_due();
+            }
+
             let mut idle = self.take_idle(broker);
             loop {
                 let mut pooled = match (broker, idle.take()) {
@@ -190,7 +211,11 @@ impl Pool {
                 let sending = call.send(&mut pooled.connection, wait);
                 let outcome = match broker {
                     Some(id) if may_repeat => self.while_listed(id, sending).await,
-                    _ => sending.await,
+                    _ => tokio::select! {
+                        biased;
+                        outcome = sending => outcome,
+                        never = self.keep_checking() => match never {},
+                    },
                 };
                 let Err(error) = outcome else {
                     self.put_idle(broker, pooled);
@@ -256,12 +281,16 @@ impl Pool {
     /// Returns a connection on which some broker has just answered. `idle` leads to the entry.
     async fn reach_any(&self, mut idle: Option<Pooled>) -> Result<Pooled> {
         let bootstrap = &self.0.settings.bootstrap;
+        let replacements = self.0.addresses.lock().replacements;
         let candidates = self.0.addresses.lock().candidates(bootstrap);
         let attempts = candidates.into_iter().map(|address| self.reach(address, idle.take())).collect();
 
         match race::first_success(self.world(), attempts).await {
             Ok(pooled) => {
-                self.0.addresses.lock().entry = Some(pooled.address.clone());
+                let mut addresses = self.0.addresses.lock();
+                if addresses.replacements == replacements {
+                    addresses.entry = Some(pooled.address.clone());
+                }
                 Ok(pooled)
             }
             Err(error) if error.is_retriable() => {
@@ -295,17 +324,21 @@ impl Pool {
     }
 
     async fn learn_addresses(&self) -> Result<()> {
-        let request = MetadataRequest {
-            topics: Some(Vec::new()),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        };
-        self.metadata(&request).await.map(drop)
+        self.metadata(&brokers_request()).await.map(drop)
     }
 
     fn now(&self) -> Mono {
         self.0.world.clock.now().mono
     }
+}
+
+fn brokers_request() -> MetadataRequest {
+    MetadataRequest { topics: Some(Vec::new()), allow_auto_topic_creation: false, ..Default::default() }
+}
+
+fn brokers_of(response: &MetadataResponse) -> Listed {
+    let brokers = response.brokers.iter();
+    brokers.map(|one| (BrokerId(one.node_id), (one.host.to_string(), one.port as u16))).collect()
 }
 
 /// The code is retriable, unlike `BROKER_NOT_AVAILABLE`: the broker may return, or another one take over.

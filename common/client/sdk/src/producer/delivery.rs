@@ -177,7 +177,7 @@ impl Delivery {
         };
         for index in due {
             match leader_of(&topics, &self.routes[index].queue.key) {
-                Ok(leader) => self.routes[index].leader = Some(leader),
+                Ok((leader, _)) => self.routes[index].leader = Some(leader),
                 Err(error) => self.fail(&[index], error),
             }
         }

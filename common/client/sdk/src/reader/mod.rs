@@ -8,7 +8,7 @@ mod fetched;
 
 pub use fetched::Fetched;
 
-use crate::{Cluster, PartitionKey, Result, by_topic, leaders::leader_with_epoch};
+use crate::{Cluster, PartitionKey, Result, by_topic, leaders::leader_of};
 use klamm_client::{ClientError, RETRY_AFTER, check_error_code};
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse,
@@ -230,7 +230,7 @@ impl Reader {
             match self.cluster.look_up(names).await {
                 Ok(topics) => {
                     for key in keys {
-                        match leader_with_epoch(&topics, &key) {
+                        match leader_of(&topics, &key) {
                             Ok((leader, epoch)) => self.set_leader(&key, leader, epoch),
                             Err(error) => self.fail(&[key], error)?,
                         }
@@ -369,7 +369,7 @@ fn request(
     let partitions = cursors.iter().map(|((topic, index), cursor)| {
         let partition = FetchPartition {
             partition: index.0,
-            current_leader_epoch: cursor.leader_epoch,
+            current_leader_epoch: if Mutant::FetchWithoutEpoch.active() { -1 } else { cursor.leader_epoch },
             fetch_offset: cursor.next.0,
             partition_max_bytes: settings.partition_bytes,
             ..Default::default()

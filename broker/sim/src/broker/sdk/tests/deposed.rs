@@ -1,0 +1,261 @@
+//! Clients at a leader or a coordinator that has a successor, and still answers.
+
+use super::*;
+use crate::run_mutant;
+use klamm_client::Position;
+use klamm_world::Mutant;
+
+impl Stage {
+    /// Cuts a broker off from the others, and waits until they have taken over. Clients still reach it.
+    async fn cut_off(&self, index: usize) {
+        for other in [(index + 1) % 3, (index + 2) % 3] {
+            self.simulation.cut(self.host(index), self.host(other));
+            self.simulation.cut(self.host(other), self.host(index));
+        }
+        self.simulation.sleep(3 * SECOND).await;
+    }
+}
+
+fn check_with_mutant<F>(scenario: fn(Simulation) -> F, mutant: Mutant, violation: &str)
+where
+    F: Future<Output = Result<(), Violation>> + Send + 'static,
+{
+    check(scenario);
+    assert_eq!(run_mutant(0, scenario, mutant), Err(Violation(violation.to_owned())));
+}
+
+async fn read_through_a_deposed_leader(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let deposed = stage.leader().await;
+    stage.cut_off(deposed).await;
+    let current = stage.connect((deposed + 1) % 3);
+    for _ in 1..4 {
+        produce(&current).await.map_err(fatal)?;
+    }
+
+    // For a while the reader reaches no witness either.
+    let others = [1, 2].map(|step| stage.host((deposed + step) % 3).clone());
+    for other in &others {
+        simulation.cut(&stage.clients, other);
+    }
+
+    let healer = stage.clone();
+    simulation.spawn("heal", async move {
+        healer.simulation.sleep(5 * SECOND).await;
+        for other in &others {
+            healer.simulation.heal_link(&healer.clients, other);
+        }
+    });
+
+    let fetched = read(&stage.connect(deposed), Offset(3)).await.map_err(fatal)?;
+    if let Some(lost) = fetched.lost {
+        return Err(Violation(format!("the reader goes back from {} to {}", lost.start, lost.end)));
+    }
+    assert_eq!(fetched.next, Offset(4));
+
+    // An offset after the real end still moves.
+    assert_eq!(read(&current, Offset(9)).await.map_err(fatal)?.next, Offset(4));
+    Ok(())
+}
+
+#[test]
+fn the_reader_does_not_go_back_to_the_end_of_a_deposed_leader() {
+    let violation = "the reader goes back from 3 to 1";
+    check_with_mutant(read_through_a_deposed_leader, Mutant::RewindToDeposedLeader, violation);
+}
+
+/// Returns a reader that has the first record, and waits for the second.
+async fn waiting_reader(cluster: &klamm_sdk::Cluster) -> Reader {
+    let mut reader = Reader::new(cluster, ReaderSettings::default());
+    reader.assign(FIRST, Offset(0), Some(Offset(2)));
+    assert_eq!(reader.next().await.unwrap().unwrap().next, Offset(1));
+
+    reader
+}
+
+async fn finish(simulation: &Simulation, mut reader: Reader, limit: Duration) -> Result<(), Violation> {
+    let deadline = simulation.elapsed() + limit;
+    while !reader.is_finished() {
+        if simulation.elapsed() > deadline {
+            return Err(Violation("the reader stands still".to_owned()));
+        }
+        reader.next().await.map_err(fatal)?;
+    }
+
+    Ok(())
+}
+
+/// A leader with a full disk hands over. It stays a follower that answers fetches, but copies no more records.
+async fn read_from_a_leader_that_hands_over(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let first = stage.leader().await;
+    let reader = waiting_reader(&stage.connect(0)).await;
+
+    let excess = stage.host(first).disk_room() - (20 << 20);
+    stage.host(first).disk_faults(|faults| faults.capacity -= excess);
+    simulation.sleep(2 * SECOND).await;
+    produce(&stage.connect(0)).await.unwrap();
+    assert_ne!(stage.leader().await, first);
+
+    finish(&simulation, reader, 2 * SECOND).await
+}
+
+#[test]
+fn the_reader_leaves_a_leader_that_has_become_a_follower() {
+    check_with_mutant(
+        read_from_a_leader_that_hands_over,
+        Mutant::FetchWithoutEpoch,
+        "the reader stands still",
+    );
+}
+
+/// One reader looks its leaders up at the broker that is cut off, and one at another.
+async fn read_from_a_leader_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let first = stage.leader().await;
+    let other = (first + 1) % 3;
+    let readers = [waiting_reader(&stage.connect(first)).await, waiting_reader(&stage.connect(other)).await];
+
+    stage.cut_off(first).await;
+    produce(&stage.connect(other)).await.map_err(fatal)?;
+
+    for reader in readers {
+        finish(&simulation, reader, 7 * SECOND).await?;
+    }
+    Ok(())
+}
+
+#[test]
+fn the_reader_leaves_a_leader_that_is_cut_off() {
+    check_with_mutant(
+        read_from_a_leader_that_is_cut_off,
+        Mutant::StayAtQuietLeader,
+        "the reader stands still",
+    );
+}
+
+async fn produce_through_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let first = stage.leader().await;
+    let cluster = stage.connect(first);
+    produce(&cluster).await.map_err(fatal)?;
+
+    stage.cut_off(first).await;
+
+    // The old leader holds a batch for the whole timeout.
+    for cluster in [cluster, stage.connect(first)] {
+        let began = simulation.elapsed();
+        if produce(&cluster).await.is_err() || simulation.elapsed() - began >= TIMEOUT {
+            return Err(Violation("the producer fails".to_owned()));
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn the_producer_leaves_a_broker_that_is_cut_off() {
+    check_with_mutant(
+        produce_through_a_broker_that_is_cut_off,
+        Mutant::KeepSuspectedEntry,
+        "the producer fails",
+    );
+}
+
+/// Returns a connection that has looked the group up at its coordinator, and the index of that broker.
+async fn connect_to_coordinator(stage: &Stage) -> (klamm_sdk::Cluster, usize) {
+    let index = stage.connect(0).client().coordinator(&GROUP).await.unwrap().0 as usize - 1;
+    let cluster = stage.connect(index);
+    cluster.client().coordinator(&GROUP).await.unwrap();
+
+    (cluster, index)
+}
+
+async fn beat_through_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let (cluster, coordinator) = connect_to_coordinator(&stage).await;
+    let mut member = GroupMember::new(&cluster, GROUP, vec![TOPIC]).with_timeouts(TIMEOUT, TIMEOUT);
+    member.join().await.map_err(fatal)?;
+
+    stage.cut_off(coordinator).await;
+    for _ in 0..10 {
+        if member.heartbeat().await.is_ok() {
+            return Ok(());
+        }
+        simulation.sleep(SECOND).await;
+        member.find_coordinator().await.map_err(fatal)?;
+    }
+    Err(Violation("the member loses its session".to_owned()))
+}
+
+#[test]
+fn a_member_leaves_a_coordinator_that_is_cut_off() {
+    let violation = "the member loses its session";
+    check_with_mutant(beat_through_a_broker_that_is_cut_off, Mutant::KeepSuspectedEntry, violation);
+}
+
+async fn ask_through_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let (cluster, coordinator) = connect_to_coordinator(&stage).await;
+
+    stage.cut_off(coordinator).await;
+    let offsets = cluster.client().committed_offsets(&GROUP).await;
+    let offsets = offsets.map_err(|_| Violation("the command fails".to_owned()))?;
+
+    assert_eq!(offsets, [(FIRST, Offset(0))].into());
+    Ok(())
+}
+
+#[test]
+fn a_command_leaves_a_broker_that_is_cut_off() {
+    check_with_mutant(ask_through_a_broker_that_is_cut_off, Mutant::KeepSuspectedEntry, "the command fails");
+}
+
+/// The end is the first question of a new client, so no periodic check has run.
+async fn ask_a_broker_that_is_cut_off_for_the_end(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let first = stage.leader().await;
+    stage.cut_off(first).await;
+    produce(&stage.connect((first + 1) % 3)).await.map_err(fatal)?;
+
+    let ends = [
+        stage.connect(first).offsets(&[FIRST], Position::End).await,
+        stage.connect(first).offsets(&[FIRST], Position::Since(i64::MAX)).await,
+        stage.connect(first).stable_offsets(&[FIRST]).await,
+    ];
+    for end in ends {
+        if end.map_err(fatal)?.into_values().ne([Offset(2)]) {
+            return Err(Violation("the end lacks an acknowledged record".to_owned()));
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn a_leader_that_is_cut_off_does_not_tell_the_end() {
+    let violation = "the end lacks an acknowledged record";
+    check_with_mutant(ask_a_broker_that_is_cut_off_for_the_end, Mutant::KeepSuspectedEntry, violation);
+}
+
+/// No request of this client fails, as with a sink whose leaders are other brokers.
+async fn watch_topics_at_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let cluster = stage.connect(0);
+    let before = cluster.metadata(None).await.map_err(fatal)?.topics.len();
+
+    stage.cut_off(0).await;
+    stage.create_topic(stage.connect(1).client()).await.map_err(fatal)?;
+
+    for _ in 0..7 {
+        if cluster.metadata(None).await.map_err(fatal)?.topics.len() > before {
+            return Ok(());
+        }
+        simulation.sleep(SECOND).await;
+    }
+    Err(Violation("a new topic stays unknown".to_owned()))
+}
+
+#[test]
+fn a_client_without_errors_leaves_a_broker_that_is_cut_off() {
+    let violation = "a new topic stays unknown";
+    check_with_mutant(watch_topics_at_a_broker_that_is_cut_off, Mutant::KeepSuspectedEntry, violation);
+}
