@@ -9,6 +9,14 @@ pub(super) type Listed = BTreeMap<BrokerId, Address>;
 /// One of them can be the entry under another name, because a bootstrap address has no id.
 const WITNESSES: usize = 2;
 
+/// The brokers from which a check takes its witnesses.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Witnesses {
+    All,
+    /// For a check that a caller waits for. A broker that the client cannot reach would delay each call.
+    Answering,
+}
+
 #[derive(Default)]
 pub(super) struct Addresses {
     /// The address for requests that any broker answers.
@@ -21,6 +29,8 @@ pub(super) struct Addresses {
     /// The address that has failed last.
     avoided: Option<Address>,
     last_witness: Option<BrokerId>,
+    /// Witnesses that did not answer in time, and have not answered since.
+    pub silent: BTreeSet<BrokerId>,
     /// How often a witness has replaced the entry. A request that began before must not undo that.
     pub replacements: u64,
 }
@@ -59,9 +69,14 @@ impl Addresses {
     }
 
     /// The brokers take turns, because several can be cut off together.
-    pub fn next_witnesses(&mut self) -> Vec<(BrokerId, Address)> {
+    pub fn next_witnesses(&mut self, among: Witnesses) -> Vec<(BrokerId, Address)> {
+        if self.brokers() < 2 {
+            return Vec::new();
+        }
+
         let mut witnesses = Vec::from_iter(self.listed.clone());
         witnesses.retain(|(_, address)| self.entry.as_ref() != Some(address));
+        witnesses.retain(|(id, _)| among == Witnesses::All || !self.silent.contains(id));
         witnesses.sort_by_key(|(id, _)| Some(*id) <= self.last_witness);
         witnesses.truncate(WITNESSES);
 
@@ -72,6 +87,8 @@ impl Addresses {
     /// Makes a witness the entry if its list lacks a listed broker, and returns true then. One that starts or stops
     /// does not list itself.
     pub fn follow_witness(&mut self, witness: BrokerId, listed: Listed) -> bool {
+        self.silent.remove(&witness);
+
         let lacks_one = self.listed.keys().any(|id| !listed.contains_key(id));
         if !lacks_one || !listed.contains_key(&witness) {
             return false;
@@ -133,9 +150,20 @@ mod tests {
         let mut addresses = entered_at_1(&[1, 2, 3, 4]);
 
         for expected in [[2, 3], [4, 2], [3, 4]] {
-            let ids: Vec<_> = addresses.next_witnesses().iter().map(|(id, _)| id.0).collect();
+            let ids: Vec<_> = addresses.next_witnesses(Witnesses::All).iter().map(|(id, _)| id.0).collect();
             assert_eq!(ids, expected);
         }
+    }
+
+    #[test]
+    fn no_caller_waits_for_a_silent_witness_until_it_answers() {
+        let mut addresses = entered_at_1(&[1, 2, 3]);
+        addresses.silent.insert(BrokerId(3));
+        assert_eq!(addresses.next_witnesses(Witnesses::Answering), [(BrokerId(2), address("2"))]);
+        assert_eq!(addresses.next_witnesses(Witnesses::All).len(), 2);
+
+        addresses.follow_witness(BrokerId(3), list(&[1, 2, 3]));
+        assert_eq!(addresses.next_witnesses(Witnesses::Answering).len(), 2);
     }
 
     #[test]

@@ -48,6 +48,7 @@ struct Shared {
     idle: Mutex<BTreeMap<Option<BrokerId>, Vec<Pooled>>>,
     /// `None` while a check runs.
     next_check: Mutex<Option<Mono>>,
+    checked_at: Mutex<Option<Mono>>,
 }
 
 struct Pooled {
@@ -69,6 +70,7 @@ impl Pool {
             addresses: Mutex::default(),
             idle: Mutex::default(),
             next_check,
+            checked_at: Mutex::default(),
         }))
     }
 

@@ -10,44 +10,43 @@
 
 use super::{
     Call, Pool, Result, TypedCall, WATCH_INTERVAL,
-    addresses::{Address, Listed},
+    addresses::{Address, Listed, Witnesses},
     brokers_of, brokers_request,
 };
 use futures::{StreamExt, stream::FuturesUnordered};
+use klamm_protocol::{MetadataRequest, MetadataResponse};
 use klamm_types::{BrokerId, Mutant};
 use klamm_world::BoxFuture;
-use std::{convert::Infallible, time::Duration};
+use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
-/// Time between two checks while the pool is in use. A command that ends sooner pays for none.
+/// Time between two checks while the pool is in use.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// A silent witness proves nothing, and reads must go on without it.
-const WITNESS_WAIT: Duration = Duration::from_secs(2);
+/// A silent witness proves nothing, and reads must go on without it. It gets a tenth of the timeout, and at most this.
+const WITNESS_WAIT_MAX: Duration = Duration::from_secs(2);
 
 impl Pool {
     /// Checks now. Call it before a request whose answer must not be old. Fails only if no broker answers.
     pub fn leave_fenced_brokers(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(self.check(Witnesses::Answering))
+    }
+
+    /// Like [`Pool::metadata`]. A pool that is new or was idle has no recent check, and makes one with this response.
+    pub fn checked_metadata<'a>(
+        &'a self,
+        request: &'a MetadataRequest,
+    ) -> BoxFuture<'a, Result<MetadataResponse>> {
         Box::pin(async move {
-            let is_alone = self.0.addresses.lock().brokers() == 1;
-            if is_alone || Mutant::KeepSuspectedEntry.active() {
-                return Ok(());
+            let response = self.metadata(request).await?;
+            let replacements = self.0.addresses.lock().replacements;
+
+            let checked_at = *self.0.checked_at.lock();
+            if checked_at.is_none_or(|at| self.now().since(at) > 2 * CHECK_INTERVAL) {
+                self.ask_witnesses(Witnesses::Answering).await;
             }
 
-            self.learn_addresses().await?;
-
-            let witnesses = self.0.addresses.lock().next_witnesses();
-            let mut answers = FuturesUnordered::new();
-            for (id, address) in witnesses {
-                answers.push(async move { (id, self.ask_witness(id, address).await) });
-            }
-
-            let deadline = self.now().plus(WITNESS_WAIT);
-            while let Ok(Some((id, answer))) = self.world().deadline(deadline, answers.next()).await {
-                if answer.is_ok_and(|listed| self.0.addresses.lock().follow_witness(id, listed)) {
-                    break;
-                }
-            }
-            Ok(())
+            let is_replaced = self.0.addresses.lock().replacements != replacements;
+            if is_replaced { self.metadata(request).await } else { Ok(response) }
         })
     }
 
@@ -61,7 +60,7 @@ impl Pool {
 
         let pool = self.clone();
         let check = async move {
-            let _ = pool.leave_fenced_brokers().await; // the requests report a cluster that is down
+            let _ = pool.check(Witnesses::All).await; // the requests report a cluster that is down
             *pool.0.next_check.lock() = Some(pool.now().plus(CHECK_INTERVAL));
         };
         self.world().spawn.spawn("witnesses", Box::pin(check));
@@ -73,6 +72,41 @@ impl Pool {
             self.world().sleep(WATCH_INTERVAL).await;
             self.start_check_if_due();
         }
+    }
+
+    async fn check(&self, witnesses: Witnesses) -> Result<()> {
+        let is_alone = self.0.addresses.lock().brokers() == 1;
+        if !is_alone {
+            self.learn_addresses().await?;
+            self.ask_witnesses(witnesses).await;
+        }
+        Ok(())
+    }
+
+    async fn ask_witnesses(&self, witnesses: Witnesses) {
+        if Mutant::KeepSuspectedEntry.active() {
+            return;
+        }
+
+        let witnesses = self.0.addresses.lock().next_witnesses(witnesses);
+        let mut awaited = BTreeSet::new();
+        let mut answers = FuturesUnordered::new();
+        for (id, address) in witnesses {
+            awaited.insert(id);
+            answers.push(async move { (id, self.ask_witness(id, address).await) });
+        }
+
+        let deadline = self.now().plus(WITNESS_WAIT_MAX.min(self.timeout() / 10));
+        while let Ok(Some((id, answer))) = self.world().deadline(deadline, answers.next()).await {
+            awaited.remove(&id);
+            if answer.is_ok_and(|listed| self.0.addresses.lock().follow_witness(id, listed)) {
+                awaited.clear();
+                break;
+            }
+        }
+
+        self.0.addresses.lock().silent.extend(awaited);
+        *self.0.checked_at.lock() = Some(self.now());
     }
 
     async fn ask_witness(&self, id: BrokerId, address: Address) -> Result<Listed> {

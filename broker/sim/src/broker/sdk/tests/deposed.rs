@@ -210,17 +210,22 @@ fn a_command_leaves_a_broker_that_is_cut_off() {
     check_with_mutant(ask_through_a_broker_that_is_cut_off, Mutant::KeepSuspectedEntry, "the command fails");
 }
 
-/// The end is the first question of a new client, so no periodic check has run.
+/// The clients know the old leader, and are idle during the cut. So no other check comes before the question.
 async fn ask_a_broker_that_is_cut_off_for_the_end(simulation: Simulation) -> Result<(), Violation> {
     let stage = Stage::start(&simulation).await;
     let first = stage.leader().await;
+    let clients = [first; 3].map(|first| stage.connect(first));
+    for client in &clients {
+        client.metadata(None).await.map_err(fatal)?;
+    }
+
     stage.cut_off(first).await;
     produce(&stage.connect((first + 1) % 3)).await.map_err(fatal)?;
 
     let ends = [
-        stage.connect(first).offsets(&[FIRST], Position::End).await,
-        stage.connect(first).offsets(&[FIRST], Position::Since(i64::MAX)).await,
-        stage.connect(first).stable_offsets(&[FIRST]).await,
+        clients[0].offsets(&[FIRST], Position::End).await,
+        clients[1].offsets(&[FIRST], Position::Since(i64::MAX)).await,
+        clients[2].stable_offsets(&[FIRST]).await,
     ];
     for end in ends {
         if end.map_err(fatal)?.into_values().ne([Offset(2)]) {
@@ -245,8 +250,10 @@ async fn watch_topics_at_a_broker_that_is_cut_off(simulation: Simulation) -> Res
     stage.cut_off(0).await;
     stage.create_topic(stage.connect(1).client()).await.map_err(fatal)?;
 
+    let of_new_client = stage.connect(0).metadata(None).await.map_err(fatal)?.topics.len();
     for _ in 0..7 {
-        if cluster.metadata(None).await.map_err(fatal)?.topics.len() > before {
+        let of_old_client = cluster.metadata(None).await.map_err(fatal)?.topics.len();
+        if of_old_client.min(of_new_client) > before {
             return Ok(());
         }
         simulation.sleep(SECOND).await;
