@@ -62,7 +62,7 @@ const STACK: &str = "stack";
 
 pub fn run(args: &Args) -> Result<()> {
     let images = select(&args.names)?;
-    // The features of the worker's libraries must not reach the other programs.
+    // Broker and operator are built as in their Dockerfiles, without the feature `worker`.
     for has_worker in [true, false] {
         let together = images.iter().filter(|image| image.programs.contains(&programs::WORKER) == has_worker);
         let names: Vec<&str> = together.flat_map(|image| image.programs).copied().collect();

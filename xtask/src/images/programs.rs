@@ -36,11 +36,16 @@ fn build_static(targets: &[&str], profile: Profile) -> Result<PathBuf> {
     let target = std::env::var_os("KLAMM_IMAGES_TARGET_DIR")
         .map_or_else(|| shell::cache().join("target-images"), PathBuf::from);
 
-    // Broker and operator share their crates, and do without the libraries of the connectors.
-    let packages = if targets.contains(&WORKER) { "--package=klamm" } else { "--no-default-features" };
+    // The images for Kubernetes select the same packages, and so share their compiled crates. Only the worker's
+    // compiles the connectors. An archive has the build of `cargo install`, which needs fewer libraries.
+    let packages: &[&str] = match targets {
+        ["--bin", WORKER] => &["--no-default-features", "--features=klamm/worker"],
+        _ if targets.contains(&WORKER) => &["--package=klamm"],
+        _ => &["--no-default-features"],
+    };
 
     let mut cargo = shell::cargo();
-    cargo.args(["build", profile.option(), "--target", &target_triple(), packages]).args(targets);
+    cargo.args(["build", profile.option(), "--target", &target_triple()]).args(packages).args(targets);
     shell::run(cargo.env("CARGO_TARGET_DIR", &target).env("RUSTFLAGS", static_flags()))?;
 
     Ok(target.join(target_triple()).join(profile.folder()))
