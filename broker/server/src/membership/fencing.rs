@@ -7,10 +7,13 @@ use crate::state::Broker;
 use futures::{StreamExt, stream::FuturesUnordered};
 use klamm_protocol::MetadataRequest;
 use klamm_types::{BrokerId, Mutant};
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
 /// The next heartbeat waits at most this long for a silent broker.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// Time between two questions while a heartbeat has no answer.
+const HELD_AFTER: Duration = Duration::from_secs(2);
 
 /// Notes in the session if another broker no longer lists this one. It asks only while the metadata log is full.
 pub(super) async fn ask_whether_fenced(broker: &Broker) {
@@ -30,6 +33,19 @@ pub(super) async fn ask_whether_fenced(broker: &Broker) {
             "other brokers have taken over: clients are sent away until the metadata log has space"
         );
         session.note_fenced();
+    }
+}
+
+/// Waits for a heartbeat, and goes on asking. An active controller without space holds the heartbeat of its own broker
+/// until there is space.
+pub(super) async fn ask_during<T>(broker: &Broker, heartbeat: impl Future<Output = T>) -> T {
+    let mut heartbeat = pin!(heartbeat);
+    loop {
+        let due = broker.node.now().plus(HELD_AFTER);
+        match broker.node.world.deadline(due, &mut heartbeat).await {
+            Ok(answer) => return answer,
+            Err(_) => ask_whether_fenced(broker).await,
+        }
     }
 }
 

@@ -177,14 +177,19 @@ async fn beat_through_a_broker_that_is_cut_off(simulation: Simulation) -> Result
     member.join().await.map_err(fatal)?;
 
     stage.cut_off(coordinator).await;
-    for _ in 0..10 {
-        if member.heartbeat().await.is_ok() {
-            return Ok(());
+    for _ in 0..2 * TIMEOUT.as_secs() {
+        if member.heartbeat().await.is_err() {
+            member.find_coordinator().await.map_err(fatal)?;
         }
         simulation.sleep(SECOND).await;
-        member.find_coordinator().await.map_err(fatal)?;
     }
-    Err(Violation("the member loses its session".to_owned()))
+
+    // The old coordinator accepts each heartbeat, so only the new one can tell.
+    let group = stage.connect((coordinator + 1) % 3).client().describe_group(&GROUP).await.map_err(fatal)?;
+    if group.state != "Stable" {
+        return Err(Violation("the member loses its session".to_owned()));
+    }
+    Ok(())
 }
 
 #[test]
