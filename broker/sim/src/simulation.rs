@@ -255,6 +255,11 @@ impl Simulation {
         self.0.network.set_latency(latency);
     }
 
+    /// Adds `round_trip` to the latency between two hosts.
+    pub fn slow_link(&self, one: &Host, other: &Host, round_trip: Duration) {
+        self.0.network.set_link_distance(one.id(), other.id(), round_trip / 2);
+    }
+
     /// Passes all bytes that hosts send to `tap` from now on. A run has at most one tap.
     pub fn set_tap(&self, tap: Tap) {
         self.0.network.set_tap(tap);

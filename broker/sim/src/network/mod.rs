@@ -44,6 +44,8 @@ struct Links {
     latency: std::ops::Range<u64>,
     /// Additional latency of all links of a host, in nanoseconds.
     distances: BTreeMap<HostId, u64>,
+    /// The same for single links, by sender and receiver.
+    link_distances: BTreeMap<(HostId, HostId), u64>,
     names: BTreeMap<String, HostId>,
     addresses: BTreeMap<Ipv4Addr, HostId>,
     listeners: BTreeMap<(HostId, u16), ListenerState>,
@@ -79,6 +81,7 @@ impl NetworkState {
             random,
             latency: least..most,
             distances: BTreeMap::new(),
+            link_distances: BTreeMap::new(),
             names: BTreeMap::new(),
             addresses: BTreeMap::new(),
             listeners: BTreeMap::new(),
@@ -117,6 +120,12 @@ impl NetworkState {
 
     pub(crate) fn set_distance(&self, host: HostId, one_way: Duration) {
         self.links().distances.insert(host, one_way.as_nanos() as u64);
+    }
+
+    pub(crate) fn set_link_distance(&self, one: HostId, other: HostId, one_way: Duration) {
+        let nanos = one_way.as_nanos() as u64;
+        self.trace.event(self.executor.now(), one, "slow link", &[u64::from(other.0), nanos], "");
+        self.links().link_distances.extend([((one, other), nanos), ((other, one), nanos)]);
     }
 
     /// Cuts the link from `from` to `to`.
@@ -243,6 +252,7 @@ impl Links {
     fn delay(&mut self, one: HostId, other: HostId) -> u64 {
         let latency = self.latency.clone();
         let distance = self.distances.get(&one).max(self.distances.get(&other)).filter(|_| one != other);
+        let distance = distance.max(self.link_distances.get(&(one, other)));
         distance.copied().unwrap_or(0) + self.random.by_magnitude(latency)
     }
 

@@ -74,6 +74,9 @@ pub enum ClientError {
         /// Error of the last attempt.
         error: Box<ClientError>,
     },
+    /// A request that must not be sent twice has got no response. The broker may have handled it, or do so later.
+    #[error("{0}; the request may still take effect")]
+    UnknownOutcome(Box<ClientError>),
 }
 
 impl ClientError {
@@ -91,7 +94,10 @@ impl ClientError {
     pub fn is_retriable(&self) -> bool {
         match self {
             ClientError::Refused { code, .. } => code.is_retriable(),
-            ClientError::Io { .. } | ClientError::TimedOut { .. } | ClientError::Unreachable { .. } => true,
+            ClientError::Io { .. }
+            | ClientError::TimedOut { .. }
+            | ClientError::Unreachable { .. }
+            | ClientError::UnknownOutcome(_) => true,
             ClientError::Malformed { .. }
             | ClientError::Encode { .. }
             | ClientError::NotServed { .. }

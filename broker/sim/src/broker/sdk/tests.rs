@@ -214,7 +214,7 @@ fn a_change_survives_a_closed_idle_connection_but_is_never_sent_twice() {
             breaker.simulation.reset(&breaker.clients, breaker.host(0));
         });
         let outcome = stage.create_topic(cluster.client()).await;
-        assert!(matches!(outcome, Err(ClientError::Io { .. })), "{outcome:?}");
+        assert!(matches!(outcome, Err(ClientError::UnknownOutcome(_))), "{outcome:?}");
 
         simulation.sleep(SECOND).await;
         assert_eq!(cluster.client().topics().await.unwrap().len(), topics + 2);

@@ -29,8 +29,10 @@ pub(super) struct Addresses {
     /// The address that has failed last.
     avoided: Option<Address>,
     last_witness: Option<BrokerId>,
-    /// Witnesses that did not answer in time, and have not answered since.
+    /// Witnesses that gave no sign of life in time, and have not answered since.
     pub silent: BTreeSet<BrokerId>,
+    /// True once a witness has answered. Until then the listed addresses may be of no use in the client's network.
+    reaches_listed: bool,
     /// How often a witness has replaced the entry. A request that began before must not undo that.
     pub replacements: u64,
 }
@@ -88,6 +90,7 @@ impl Addresses {
     /// does not list itself.
     pub fn follow_witness(&mut self, witness: BrokerId, listed: Listed) -> bool {
         self.silent.remove(&witness);
+        self.reaches_listed = true;
 
         let lacks_one = self.listed.keys().any(|id| !listed.contains_key(id));
         if !lacks_one || !listed.contains_key(&witness) {
@@ -100,13 +103,24 @@ impl Addresses {
         true
     }
 
-    /// Each address once, in the order in which to try them.
-    pub fn candidates(&self, bootstrap: &[Address]) -> Vec<Address> {
+    /// Each address once, in the order in which to try them, and in one or two groups.
+    ///
+    /// The second group has the bootstrap addresses that the cluster does not list. One of them can lead to a broker
+    /// that is cut off, and that broker must not become the entry because it is nearer than the others.
+    pub fn candidates(&self, bootstrap: &[Address]) -> Vec<Vec<Address>> {
         let mut others: Vec<_> = bootstrap.iter().chain(self.listed.values()).collect();
         others.sort_by_key(|address| Some(*address) == self.avoided.as_ref());
 
         let mut seen = BTreeSet::new();
-        self.entry.iter().chain(others).filter(|address| seen.insert(*address)).cloned().collect()
+        let all = self.entry.iter().chain(others).filter(|address| seen.insert(*address));
+
+        let known: BTreeSet<_> = self.entry.iter().chain(self.listed.values()).collect();
+        let (first, second) =
+            all.cloned().partition(|address| !self.reaches_listed || known.contains(address));
+
+        let mut groups: Vec<Vec<Address>> = vec![first, second];
+        groups.retain(|group| !group.is_empty());
+        groups
     }
 }
 
@@ -119,7 +133,10 @@ mod tests {
     }
 
     fn order(addresses: &Addresses) -> String {
-        addresses.candidates(&[address("a"), address("b")]).into_iter().map(|(host, _)| host).collect()
+        let groups = addresses.candidates(&[address("a"), address("b")]);
+        let hosts = |group: Vec<Address>| group.into_iter().map(|(host, _)| host).collect::<String>();
+
+        groups.into_iter().map(hosts).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
@@ -135,6 +152,21 @@ mod tests {
         addresses.learn(BTreeMap::new());
         assert_eq!(order(&addresses), "acb");
         assert!(addresses.needs_lookup(BrokerId(1)) && !addresses.needs_lookup(BrokerId(2)));
+    }
+
+    #[test]
+    fn an_unlisted_bootstrap_address_is_a_last_resort_once_a_witness_has_answered() {
+        let listed: Listed = [(BrokerId(2), address("b")), (BrokerId(3), address("c"))].into();
+        let mut addresses = Addresses::default();
+        addresses.learn(listed.clone());
+        assert_eq!(order(&addresses), "abc");
+
+        addresses.follow_witness(BrokerId(3), listed);
+        assert_eq!(order(&addresses), "bc a");
+
+        // The entry can be a listed broker under another name.
+        addresses.entry = Some(address("a"));
+        assert_eq!(order(&addresses), "abc");
     }
 
     fn list(ids: &[i32]) -> Listed {

@@ -6,7 +6,8 @@
 //!    just tries it, and is repeated once on a new connection. Any other is sent once, after a probe.
 //! 3. While a certain broker is silent, the pool asks the cluster whether it still lists that broker. So the wait ends
 //!    soon after the broker is fenced, which is when its partitions and groups have moved.
-//! 4. Every few seconds it checks for brokers that still answer, but are cut off from the cluster (`witnesses.rs`).
+//! 4. Every few seconds it checks for brokers that still answer, but are cut off from the cluster (`witnesses.rs`). A
+//!    change waits for a check if there is no recent one.
 
 mod addresses;
 mod race;
@@ -196,6 +197,10 @@ impl Pool {
         wait: Duration,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
+            if broker.is_none() && !may_repeat {
+                self.check_before_change().await?;
+            }
+
             if !Mutant::StayAtQuietLeader.active() {
                 self.start_check_if_due();
             }
@@ -235,11 +240,14 @@ impl Pool {
                 }
 
                 let new_connection_helps = match error {
+                    ClientError::Io { .. } | ClientError::TimedOut { .. } if !may_repeat => {
+                        return Err(ClientError::UnknownOutcome(Box::new(error)));
+                    }
                     ClientError::Io { .. } => true,
                     ClientError::TimedOut { .. } => broker.is_none(),
                     _ => false,
                 };
-                if !(may_repeat && pooled.used_at.is_some() && new_connection_helps) {
+                if !(pooled.used_at.is_some() && new_connection_helps) {
                     return Err(error);
                 }
             }
@@ -285,9 +293,14 @@ impl Pool {
         let bootstrap = &self.0.settings.bootstrap;
         let replacements = self.0.addresses.lock().replacements;
         let candidates = self.0.addresses.lock().candidates(bootstrap);
-        let attempts = candidates.into_iter().map(|address| self.reach(address, idle.take())).collect();
 
-        match race::first_success(self.world(), attempts).await {
+        let mut groups: Vec<BoxFuture<'_, Result<Pooled>>> = Vec::new();
+        for group in candidates {
+            let attempts = group.into_iter().map(|address| self.reach(address, idle.take())).collect();
+            groups.push(Box::pin(race::first_success(self.world(), attempts, HEAD_START)));
+        }
+
+        match race::first_success(self.world(), groups, self.timeout() / 2).await {
             Ok(pooled) => {
                 let mut addresses = self.0.addresses.lock();
                 if addresses.replacements == replacements {
@@ -304,25 +317,33 @@ impl Pool {
     }
 
     fn reach(&self, address: Address, idle: Option<Pooled>) -> BoxFuture<'_, Result<Pooled>> {
-        Box::pin(async move {
-            // A firewall may have dropped the connection without a word, so the probe does not get the whole timeout.
-            if let Some(mut idle) = idle {
-                let probe = idle.connection.negotiate_versions();
-                if let Ok(Ok(())) = self.world().deadline(self.now().plus(HEAD_START), probe).await {
-                    return Ok(idle);
-                }
-            }
+        Box::pin(async move { self.log_in_if_new(self.greet(address, idle).await?).await })
+    }
 
-            let Settings { tls, login, client_id, timeout, .. } = &self.0.settings;
-            let (host, port) = &address;
-            let mut connection =
-                Connection::open(self.world(), (host, *port), tls.as_ref(), client_id.clone(), *timeout)
-                    .await?;
-            if let Some(login) = login {
-                connection.log_in(login).await?;
+    /// Returns a connection on which the broker has just answered ApiVersions. A new one has no login yet.
+    async fn greet(&self, address: Address, idle: Option<Pooled>) -> Result<Pooled> {
+        // A firewall may have dropped the connection without a word, so the probe does not get the whole timeout.
+        if let Some(mut idle) = idle {
+            let probe = idle.connection.negotiate_versions();
+            if let Ok(Ok(())) = self.world().deadline(self.now().plus(HEAD_START), probe).await {
+                return Ok(idle);
             }
-            Ok(Pooled { address, connection, used_at: None })
-        })
+        }
+
+        let Settings { tls, client_id, timeout, .. } = &self.0.settings;
+        let (host, port) = &address;
+        let connection =
+            Connection::open(self.world(), (host, *port), tls.as_ref(), client_id.clone(), *timeout).await?;
+
+        Ok(Pooled { address, connection, used_at: None })
+    }
+
+    async fn log_in_if_new(&self, mut pooled: Pooled) -> Result<Pooled> {
+        if let (Some(login), None) = (&self.0.settings.login, pooled.used_at) {
+            pooled.connection.log_in(login).await?;
+        }
+
+        Ok(pooled)
     }
 
     async fn learn_addresses(&self) -> Result<()> {

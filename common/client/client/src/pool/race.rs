@@ -7,12 +7,16 @@ use klamm_protocol::ErrorCode;
 use klamm_world::{BoxFuture, World};
 use std::{io::ErrorKind, time::Duration};
 
-/// An attempt has this time to itself before the next one begins too.
+/// An address has this time to itself before the next one is tried too.
 pub(super) const HEAD_START: Duration = Duration::from_millis(500);
 
 /// Begins the attempts in their order, the next one after a head start or a failure. Earlier ones go on, so a slow link
 /// still has the whole timeout.
-pub(super) async fn first_success<T>(world: &World, attempts: Vec<BoxFuture<'_, Result<T>>>) -> Result<T> {
+pub(super) async fn first_success<T>(
+    world: &World,
+    attempts: Vec<BoxFuture<'_, Result<T>>>,
+    head_start: Duration,
+) -> Result<T> {
     let mut waiting = attempts.into_iter();
     let mut running = FuturesUnordered::new();
     let mut cause = ClientError::Refused {
@@ -23,7 +27,7 @@ pub(super) async fn first_success<T>(world: &World, attempts: Vec<BoxFuture<'_, 
 
     loop {
         running.extend(waiting.next());
-        let next_start = world.clock.now().mono.plus(HEAD_START);
+        let next_start = world.clock.now().mono.plus(head_start);
         let Ok(ended) = world.deadline(next_start, running.next()).await else { continue };
         match ended {
             None => return Err(cause),

@@ -6,24 +6,27 @@
 //! 1. It takes the list of brokers from the entry. Requests for a broker that is not in it fail from then on, and their
 //!    senders look for the new leader or coordinator.
 //! 2. The entry itself may be cut off. So it asks two listed brokers, the *witnesses*. One whose list lacks a broker of
-//!    the entry's becomes the entry. This does not lead back: a current list names no fenced broker as a witness.
+//!    the entry's becomes the entry. This does not lead back: a current list names no fenced broker as a witness, and
+//!    a bootstrap address outside of that list is only a last resort (`Addresses::candidates`).
 
 use super::{
-    Call, Pool, Result, TypedCall, WATCH_INTERVAL,
-    addresses::{Address, Listed, Witnesses},
+    Call, Pool, Pooled, Result, TypedCall, WATCH_INTERVAL,
+    addresses::{Address, Witnesses},
     brokers_of, brokers_request,
 };
+use crate::ClientError;
 use futures::{StreamExt, stream::FuturesUnordered};
 use klamm_protocol::{MetadataRequest, MetadataResponse};
 use klamm_types::{BrokerId, Mutant};
 use klamm_world::BoxFuture;
-use std::{collections::BTreeSet, convert::Infallible, time::Duration};
+use std::{convert::Infallible, future::ready, time::Duration};
 
 /// Time between two checks while the pool is in use.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
-/// A silent witness proves nothing, and reads must go on without it. It gets a tenth of the timeout, and at most this.
-const WITNESS_WAIT_MAX: Duration = Duration::from_secs(2);
+/// A silent witness proves nothing, and reads must go on without it. A check waits this long for its first response,
+/// which takes three round trips with TLS.
+const GREETING_MAX: Duration = Duration::from_millis(1500);
 
 impl Pool {
     /// Checks now. Call it before a request whose answer must not be old. Fails only if no broker answers.
@@ -40,14 +43,29 @@ impl Pool {
             let response = self.metadata(request).await?;
             let replacements = self.0.addresses.lock().replacements;
 
-            let checked_at = *self.0.checked_at.lock();
-            if checked_at.is_none_or(|at| self.now().since(at) > 2 * CHECK_INTERVAL) {
+            if !self.has_recent_check() {
                 self.ask_witnesses(Witnesses::Answering).await;
             }
 
             let is_replaced = self.0.addresses.lock().replacements != replacements;
             if is_replaced { self.metadata(request).await } else { Ok(response) }
         })
+    }
+
+    /// An entry that is cut off would hold a change, and pass it on when its link is back.
+    pub(super) async fn check_before_change(&self) -> Result<()> {
+        if self.has_recent_check() {
+            return Ok(());
+        }
+
+        match self.leave_fenced_brokers().await {
+            Err(ClientError::NotServed { .. }) => Ok(()), // a controller's listener has no Metadata
+            outcome => outcome,
+        }
+    }
+
+    fn has_recent_check(&self) -> bool {
+        self.0.checked_at.lock().is_some_and(|at| self.now().since(at) <= 2 * CHECK_INTERVAL)
     }
 
     /// The check runs in a task, so that a silent witness delays no request.
@@ -89,34 +107,49 @@ impl Pool {
         }
 
         let witnesses = self.0.addresses.lock().next_witnesses(witnesses);
-        let mut awaited = BTreeSet::new();
-        let mut answers = FuturesUnordered::new();
-        for (id, address) in witnesses {
-            awaited.insert(id);
-            answers.push(async move { (id, self.ask_witness(id, address).await) });
-        }
+        let hearings: FuturesUnordered<_> =
+            witnesses.into_iter().map(|(id, address)| self.hear(id, address)).collect();
+        hearings.any(ready).await;
 
-        let deadline = self.now().plus(WITNESS_WAIT_MAX.min(self.timeout() / 10));
-        while let Ok(Some((id, answer))) = self.world().deadline(deadline, answers.next()).await {
-            awaited.remove(&id);
-            if answer.is_ok_and(|listed| self.0.addresses.lock().follow_witness(id, listed)) {
-                awaited.clear();
-                break;
-            }
-        }
-
-        self.0.addresses.lock().silent.extend(awaited);
         *self.0.checked_at.lock() = Some(self.now());
     }
 
-    async fn ask_witness(&self, id: BrokerId, address: Address) -> Result<Listed> {
-        let mut pooled = self.reach(address, self.take_idle(Some(id))).await?;
+    /// Returns true if the witness has become the entry.
+    ///
+    /// A witness that greets in time gets the whole timeout for the rest. One that is slower is heard in a task: a check
+    /// that began again each time would never get its answer.
+    async fn hear(&self, id: BrokerId, address: Address) -> bool {
+        let pool = self.clone();
+        let mut greeting = Box::pin(async move { pool.greet(address, pool.take_idle(Some(id))).await });
+
+        let deadline = self.now().plus(GREETING_MAX.min(self.timeout() / 2));
+        if let Ok(greeted) = self.world().deadline(deadline, &mut greeting).await {
+            return self.compare_lists(id, greeted).await.unwrap_or(false);
+        }
+
+        self.0.addresses.lock().silent.insert(id);
+
+        let pool = self.clone();
+        let late = async move {
+            let _ = pool.compare_lists(id, greeting.await).await; // it stays silent
+        };
+        self.world().spawn.spawn("slow witness", Box::pin(late));
+
+        false
+    }
+
+    /// Asks a witness for its list of brokers, and returns true if it has become the entry.
+    async fn compare_lists(&self, id: BrokerId, greeted: Result<Pooled>) -> Result<bool> {
+        let mut pooled = self.log_in_if_new(greeted?).await?;
 
         let request = brokers_request();
         let mut call = TypedCall { request: &request, version_max: i16::MAX, response: None };
         call.send(&mut pooled.connection, Duration::ZERO).await?;
-        self.put_idle(Some(id), pooled);
+        let listed = brokers_of(&call.response.expect("a call that succeeds has a response"));
 
-        Ok(brokers_of(&call.response.expect("a call that succeeds has a response")))
+        let is_entry = self.0.addresses.lock().follow_witness(id, listed);
+        self.put_idle((!is_entry).then_some(id), pooled);
+
+        Ok(is_entry)
     }
 }

@@ -14,6 +14,19 @@ impl Stage {
         }
         self.simulation.sleep(3 * SECOND).await;
     }
+
+    /// Cuts the leader off, and gives its successor a second record. Only the old leader is near the clients.
+    async fn cut_off_near_leader(&self, round_trip: Duration) -> Result<usize, Violation> {
+        let near = self.leader().await;
+        self.cut_off(near).await;
+        produce(&self.connect((near + 1) % 3)).await.map_err(fatal)?;
+
+        for step in [1, 2] {
+            self.simulation.slow_link(&self.clients, self.host((near + step) % 3), round_trip);
+        }
+
+        Ok(near)
+    }
 }
 
 fn check_with_mutant<F>(scenario: fn(Simulation) -> F, mutant: Mutant, violation: &str)
@@ -270,4 +283,63 @@ async fn watch_topics_at_a_broker_that_is_cut_off(simulation: Simulation) -> Res
 fn a_client_without_errors_leaves_a_broker_that_is_cut_off() {
     let violation = "a new topic stays unknown";
     check_with_mutant(watch_topics_at_a_broker_that_is_cut_off, Mutant::KeepSuspectedEntry, violation);
+}
+
+/// A new connection to the others takes longer than the head start, and their lists come after the time for a greeting.
+async fn ask_far_brokers_for_the_end(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let near = stage.cut_off_near_leader(SECOND * 6 / 10).await?;
+
+    for first in [near, (near + 2) % 3] {
+        let cluster = stage.connect(first);
+
+        for _ in 0..3 {
+            let end = cluster.offsets(&[FIRST], Position::End).await.map_err(fatal)?;
+            if end.into_values().ne([Offset(2)]) {
+                return Err(Violation("the end lacks an acknowledged record".to_owned()));
+            }
+
+            // An idle connection to the entry is probed, and the other addresses compete with it.
+            simulation.sleep(2 * SECOND).await;
+        }
+    }
+
+    Ok(())
+}
+
+#[test]
+fn a_near_broker_that_is_cut_off_does_not_win_against_far_ones() {
+    let violation = "the end lacks an acknowledged record";
+    check_with_mutant(ask_far_brokers_for_the_end, Mutant::KeepSuspectedEntry, violation);
+}
+
+/// No witness greets while a check waits.
+async fn read_with_very_slow_witnesses(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let near = stage.cut_off_near_leader(SECOND).await?;
+
+    let reader = waiting_reader(&stage.connect(near)).await;
+    finish(&simulation, reader, 2 * TIMEOUT).await
+}
+
+#[test]
+fn the_reader_hears_a_witness_that_is_slower_than_a_check() {
+    check_with_mutant(read_with_very_slow_witnesses, Mutant::KeepSuspectedEntry, "the reader stands still");
+}
+
+async fn change_through_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    stage.cut_off(0).await;
+
+    let created = stage.create_topic(stage.connect(0).client()).await;
+    created.map_err(|_| Violation("the change fails".to_owned()))
+}
+
+#[test]
+fn the_first_change_of_a_client_avoids_a_broker_that_is_cut_off() {
+    check_with_mutant(
+        change_through_a_broker_that_is_cut_off,
+        Mutant::KeepSuspectedEntry,
+        "the change fails",
+    );
 }
