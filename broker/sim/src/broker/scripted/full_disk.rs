@@ -130,14 +130,16 @@ async fn all_disks_fill_up(simulation: Simulation) -> Result<(), Violation> {
     require(setup.call(controller, 5, &deletion).await.responses[0].error_code == 0, "no space can be freed")
 }
 
+async fn lists(setup: &Setup, asked: &Node, node: &Node) -> bool {
+    let mut client = Client::connect(&setup.world, asked.host.name()).await.unwrap();
+    client.metadata().await.unwrap().brokers.iter().any(|broker| broker.node_id == node.id)
+}
+
 async fn metadata_does_not_fit(simulation: Simulation) -> Result<(), Violation> {
     let setup = Setup::start(&simulation).await;
     let (controller, _) = setup.quorum().await;
     let full = setup.others(controller)[0];
-    let is_listed = || async {
-        let mut client = Client::connect(&setup.world, controller.host.name()).await.unwrap();
-        client.metadata().await.unwrap().brokers.iter().any(|broker| broker.node_id == full.id)
-    };
+    let is_listed = || lists(&setup, controller, full);
 
     fill(&setup, &[full], 0).await;
     create(&setup, controller, "wide", 100).await;
@@ -175,7 +177,16 @@ async fn clients_ask_a_broker_without_metadata(simulation: Simulation) -> Result
 
         fill(&setup, &[full], 0).await;
         grow_metadata(&setup, controller, &format!("wide-{is_controller}")).await;
-        simulation.sleep(SETTLE).await;
+
+        // The first round has stalled a voter. With the longest timeouts of ADR 9, its election takes 15 s, and it then
+        // gives the brokers 20 s to find it.
+        let deadline = simulation.elapsed() + 2 * SETTLE;
+        while lists(&setup, setup.others(full)[0], full).await {
+            require(simulation.elapsed() < deadline, "nobody takes over from a broker without space")?;
+            simulation.sleep(MOMENT / 4).await;
+        }
+
+        simulation.sleep(2 * MOMENT).await;
         require(early.metadata().await.is_err(), "a broker keeps its clients on old metadata")?;
 
         full.host.disk_faults(|faults| faults.capacity = DiskFaults::default().capacity);
