@@ -29,11 +29,11 @@ pub struct Args {
 enum Part {
     /// Imports, licences, formatting, generated files, linters, clippy, rustdoc
     Tidy,
-    /// Tests of all crates except the simulation
+    /// Tests of all crates except the simulations
     Unit,
     /// Klamm beside Apache Kafka: the codec, and the answers to the same requests; verdicts beside Apache Avro
     Differential,
-    /// The metadata quorum and the whole broker in the deterministic simulation
+    /// The metadata quorum, the whole broker and the operator's plan in deterministic simulations
     Simulation,
     /// Kafka clients and tools: kcat, Python, Java, Kafka's command-line tools
     Clients,
@@ -82,7 +82,7 @@ impl Part {
             // The test target of klamm-e2e needs a Kubernetes cluster.
             Part::Unit => [
                 "test --workspace --exclude=klamm-sim --exclude=klamm-quorum --lib --bins",
-                "test --workspace --exclude=klamm-sim --exclude=klamm-quorum --exclude=klamm-e2e --test=*",
+                &format!("test {UNIT_PACKAGES} --exclude=klamm-plan --test=*"),
             ]
             .map(|tests| {
                 keep_temporary_files_in_memory(cargo(&format!(
@@ -94,9 +94,10 @@ impl Part {
                 xtask(&["compare-protocol"])?,
                 keep_temporary_files_in_memory(xtask(&["compare", "--fixed"])?),
             ],
-            Part::Simulation => {
-                vec![cargo("test --profile=sim -p klamm-sim -p klamm-quorum --features=klamm-sim/broker")]
-            }
+            Part::Simulation => vec![
+                cargo("test --profile=sim -p klamm-sim -p klamm-quorum --features=klamm-sim/broker"),
+                cargo(&format!("test {UNIT_PACKAGES} --test=plan")),
+            ],
             Part::Clients => vec![keep_temporary_files_in_memory(xtask(&["clients"])?)],
             Part::Counterparts => vec![
                 xtask(&["connectors"])?,
