@@ -133,7 +133,12 @@ where
         }
         is_repeated |= seen.leader.is_some() && !Mutant::RefuseRepeatedRequest.active();
         if !channel.pause(&seen, deadline).await {
-            let text = format!("no active controller has answered within {FORWARD_MAX:?}: {refused}");
+            let mut text = format!("no active controller has answered within {FORWARD_MAX:?}: {refused}");
+
+            // What was sent can arrive after its connection is closed here.
+            if is_repeated && !READ_ONLY.contains(&R::KEY) {
+                text += "; the request may still take effect";
+            }
             return error_response(request, &Refused::new(ErrorCode::RequestTimedOut, text));
         }
     }

@@ -86,7 +86,7 @@ async fn send_heartbeats(mut member: GroupMember) -> ClientError {
 impl Consumer<'_> {
     async fn consume(&mut self) -> anyhow::Result<()> {
         loop {
-            let subscribed = partitions(self.cluster, self.arguments).await?;
+            let subscribed = self.subscribed().await?;
             let topics: BTreeSet<Str> = subscribed.iter().map(|(topic, _)| topic.clone()).collect();
             self.member.subscribe(topics.into_iter().collect());
             self.is_assigned = false;
@@ -112,6 +112,21 @@ impl Consumer<'_> {
                     "klamm: group {} has removed this member; joining again",
                     self.group
                 ));
+            }
+        }
+    }
+
+    /// A member that has read before waits for its cluster until the timeout. At the start the address may be wrong.
+    async fn subscribed(&mut self) -> anyhow::Result<Vec<PartitionKey>> {
+        let deadline = self.cluster.deadline();
+        loop {
+            let error = match partitions(self.cluster, self.arguments).await {
+                Err(error) if self.is_assigned => error.downcast::<ClientError>()?,
+                outcome => return outcome,
+            };
+
+            if !self.cluster.wait_for_retry(deadline, &error).await {
+                return Err(error.into());
             }
         }
     }

@@ -102,7 +102,7 @@ impl Client {
                 allow_auto_topic_creation: false,
                 ..Default::default()
             };
-            self.pool.metadata(&request).await
+            self.pool.checked_metadata(&request).await
         })
     }
 

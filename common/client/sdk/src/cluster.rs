@@ -53,7 +53,8 @@ impl Cluster {
         Ok(join_all(calls).await)
     }
 
-    pub(crate) async fn wait_for_retry(&self, deadline: Mono, error: &ClientError) -> bool {
+    /// See [`Pool::wait_for_retry`].
+    pub async fn wait_for_retry(&self, deadline: Mono, error: &ClientError) -> bool {
         self.pool.wait_for_retry(deadline, error).await
     }
 
@@ -69,7 +70,8 @@ impl Cluster {
         self.world().clock.now().mono
     }
 
-    pub(crate) fn deadline(&self) -> Mono {
+    #[must_use]
+    pub fn deadline(&self) -> Mono {
         self.pool.deadline()
     }
 

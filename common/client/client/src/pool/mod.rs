@@ -7,7 +7,7 @@
 //! 3. While a certain broker is silent, the pool asks the cluster whether it still lists that broker. So the wait ends
 //!    soon after the broker is fenced, which is when its partitions and groups have moved.
 //! 4. Every few seconds it checks for brokers that still answer, but are cut off from the cluster (`witnesses.rs`). A
-//!    change waits for a check if there is no recent one.
+//!    request for the entry waits for a check if there is no recent one.
 
 mod addresses;
 mod race;
@@ -16,7 +16,7 @@ mod witnesses;
 
 use crate::{ClientError, Connection, Settings};
 use addresses::{Address, Addresses, Listed};
-use klamm_protocol::{ErrorCode, MetadataRequest, MetadataResponse, Request};
+use klamm_protocol::{ApiKey, ErrorCode, MetadataRequest, MetadataResponse, Request};
 use klamm_types::{BrokerId, Mono, Mutant};
 use klamm_world::{BoxFuture, World};
 use parking_lot::Mutex;
@@ -116,6 +116,11 @@ impl Pool {
         version_max: i16,
         wait: Duration,
     ) -> Result<R::Response> {
+        // A check consists of Metadata requests. They have `checked_metadata`.
+        if broker.is_none() && R::KEY != ApiKey::Metadata {
+            self.check_unless_recent().await?;
+        }
+
         let mut call = TypedCall { request, version_max, response: None };
         self.run(broker, &mut call, repeat::is_harmless(R::KEY, request), wait).await?;
         Ok(call.response.expect("a call that succeeds has a response"))
@@ -197,10 +202,6 @@ impl Pool {
         wait: Duration,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            if broker.is_none() && !may_repeat {
-                self.check_before_change().await?;
-            }
-
             if !Mutant::StayAtQuietLeader.active() {
                 self.start_check_if_due();
             }

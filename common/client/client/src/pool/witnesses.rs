@@ -15,7 +15,7 @@ use super::{
     brokers_of, brokers_request,
 };
 use crate::ClientError;
-use futures::{StreamExt, stream::FuturesUnordered};
+use futures::{StreamExt, channel::oneshot, stream::FuturesUnordered};
 use klamm_protocol::{MetadataRequest, MetadataResponse};
 use klamm_types::{BrokerId, Mutant};
 use klamm_world::BoxFuture;
@@ -27,6 +27,9 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// A silent witness proves nothing, and reads must go on without it. A check waits this long for its first response,
 /// which takes three round trips with TLS.
 const GREETING_MAX: Duration = Duration::from_millis(1500);
+
+/// It then waits this long for the login and the list, which take four more.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 impl Pool {
     /// Checks now. Call it before a request whose answer must not be old. Fails only if no broker answers.
@@ -52,16 +55,18 @@ impl Pool {
         })
     }
 
-    /// An entry that is cut off would hold a change, and pass it on when its link is back.
-    pub(super) async fn check_before_change(&self) -> Result<()> {
-        if self.has_recent_check() {
-            return Ok(());
-        }
+    /// An entry that is cut off would deny what is new. It would also hold a change, and pass it on when its link is back.
+    pub(super) fn check_unless_recent(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            if self.has_recent_check() {
+                return Ok(());
+            }
 
-        match self.leave_fenced_brokers().await {
-            Err(ClientError::NotServed { .. }) => Ok(()), // a controller's listener has no Metadata
-            outcome => outcome,
-        }
+            match self.check(Witnesses::Answering).await {
+                Err(ClientError::NotServed { .. }) => Ok(()), // a controller's listener has no Metadata
+                outcome => outcome,
+            }
+        })
     }
 
     fn has_recent_check(&self) -> bool {
@@ -116,22 +121,34 @@ impl Pool {
 
     /// Returns true if the witness has become the entry.
     ///
-    /// A witness that greets in time gets the whole timeout for the rest. One that is slower is heard in a task: a check
-    /// that began again each time would never get its answer.
+    /// A witness that misses a limit is heard in a task: a check that began again each time would never get its answer.
     async fn hear(&self, id: BrokerId, address: Address) -> bool {
+        let (greeted, greeting) = oneshot::channel();
         let pool = self.clone();
-        let mut greeting = Box::pin(async move { pool.greet(address, pool.take_idle(Some(id))).await });
+        let mut hearing = Box::pin(async move {
+            let pooled = pool.greet(address, pool.take_idle(Some(id))).await?;
+            let _ = greeted.send(()); // the check may be over
 
-        let deadline = self.now().plus(GREETING_MAX.min(self.timeout() / 2));
-        if let Ok(greeted) = self.world().deadline(deadline, &mut greeting).await {
-            return self.compare_lists(id, greeted).await.unwrap_or(false);
+            pool.compare_lists(id, pooled).await
+        });
+
+        let after = |limit: Duration| self.now().plus(limit.min(self.timeout() / 2));
+        let patience = async {
+            if self.world().deadline(after(GREETING_MAX), greeting).await.is_ok() {
+                self.world().clock.sleep_until(after(ANSWER_MAX)).await;
+            }
+        };
+
+        tokio::select! {
+            biased;
+            outcome = &mut hearing => return outcome.unwrap_or(false),
+            () = patience => {}
         }
 
         self.0.addresses.lock().silent.insert(id);
 
-        let pool = self.clone();
         let late = async move {
-            let _ = pool.compare_lists(id, greeting.await).await; // it stays silent
+            let _ = hearing.await; // after an error it stays silent
         };
         self.world().spawn.spawn("slow witness", Box::pin(late));
 
@@ -139,8 +156,8 @@ impl Pool {
     }
 
     /// Asks a witness for its list of brokers, and returns true if it has become the entry.
-    async fn compare_lists(&self, id: BrokerId, greeted: Result<Pooled>) -> Result<bool> {
-        let mut pooled = self.log_in_if_new(greeted?).await?;
+    async fn compare_lists(&self, id: BrokerId, pooled: Pooled) -> Result<bool> {
+        let mut pooled = self.log_in_if_new(pooled).await?;
 
         let request = brokers_request();
         let mut call = TypedCall { request: &request, version_max: i16::MAX, response: None };

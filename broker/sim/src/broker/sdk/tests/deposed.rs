@@ -343,3 +343,49 @@ fn the_first_change_of_a_client_avoids_a_broker_that_is_cut_off() {
         "the change fails",
     );
 }
+
+/// A deletion takes a failed lookup as proof that nothing is left to do.
+async fn look_up_at_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
+    let stage = Stage::start(&simulation).await;
+    let topics = stage.connect(0).client().topics().await.map_err(fatal)?;
+
+    stage.cut_off(0).await;
+    stage.create_topic(stage.connect(1).client()).await.map_err(fatal)?;
+    simulation.sleep(SECOND).await;
+
+    if stage.connect(0).client().topics().await.map_err(fatal)?.len() == topics.len() {
+        return Err(Violation("a new topic is denied".to_owned()));
+    }
+    Ok(())
+}
+
+#[test]
+fn the_first_lookup_of_a_client_avoids_a_broker_that_is_cut_off() {
+    check_with_mutant(
+        look_up_at_a_broker_that_is_cut_off,
+        Mutant::KeepSuspectedEntry,
+        "a new topic is denied",
+    );
+}
+
+#[test]
+fn a_witness_that_stalls_after_its_greeting_does_not_cost_the_timeout() {
+    check(|simulation| async move {
+        let stage = Stage::start(&simulation).await;
+        simulation.slow_link(&stage.clients, stage.host(2), SECOND * 6 / 10);
+
+        // The greeting is sent after 1.2 s at the latest, and the list after 1.5 s at the earliest.
+        let cutter = stage.clone();
+        simulation.spawn("cut", async move {
+            cutter.simulation.sleep(SECOND * 13 / 10).await;
+            cutter.simulation.cut(cutter.host(2), &cutter.clients);
+        });
+
+        let began = simulation.elapsed();
+        stage.connect(0).metadata(None).await.map_err(fatal)?;
+
+        let took = simulation.elapsed() - began;
+        assert!((4 * SECOND..5 * SECOND).contains(&took), "{took:?}");
+        Ok(())
+    });
+}
