@@ -103,7 +103,8 @@ where
     let (controller, channel) = (&call.broker.controller, &call.broker.channel);
     let deadline = call.broker.node.now().plus(FORWARD_MAX);
     let before = call.broker.metadata.image();
-    let mut is_repeated = false;
+    let is_change = !READ_ONLY.contains(&R::KEY);
+    let mut is_repeated_change = false;
     loop {
         let seen = controller.leadership();
         let decided = match seen.active {
@@ -120,7 +121,7 @@ where
             false => send_envelope(call, &seen, request, deadline).await,
         };
         let refused = match decided {
-            Ok(mut response) if is_repeated && !READ_ONLY.contains(&R::KEY) => {
+            Ok(mut response) if is_repeated_change => {
                 wait_for_metadata(call).await;
                 repeated::correct(call, &before, request, &mut response);
                 return response;
@@ -131,12 +132,12 @@ where
         if refused.code != ErrorCode::NotController {
             return error_response(request, &refused);
         }
-        is_repeated |= seen.leader.is_some() && !Mutant::RefuseRepeatedRequest.active();
+        is_repeated_change |= is_change && seen.leader.is_some() && !Mutant::RefuseRepeatedRequest.active();
         if !channel.pause(&seen, deadline).await {
             let mut text = format!("no active controller has answered within {FORWARD_MAX:?}: {refused}");
 
             // What was sent can arrive after its connection is closed here.
-            if is_repeated && !READ_ONLY.contains(&R::KEY) {
+            if is_repeated_change {
                 text += "; the request may still take effect";
             }
             return error_response(request, &Refused::new(ErrorCode::RequestTimedOut, text));

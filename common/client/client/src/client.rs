@@ -102,7 +102,7 @@ impl Client {
                 allow_auto_topic_creation: false,
                 ..Default::default()
             };
-            self.pool.checked_metadata(&request).await
+            self.pool.metadata(&request).await
         })
     }
 

@@ -201,7 +201,7 @@ impl Cluster {
         allow_auto_topic_creation: bool,
     ) -> Result<(Metadata, BTreeMap<Str, i16>)> {
         let request = metadata_request(names, allow_auto_topic_creation);
-        let response = self.pool.checked_metadata(&request).await?;
+        let response = self.pool.metadata(&request).await?;
         let (found, refused): (Vec<_>, Vec<_>) =
             response.topics.into_iter().partition(|topic| topic.error_code == 0);
         let mut topics: Vec<Topic> = found.into_iter().map(Topic::of).collect();

@@ -204,8 +204,6 @@ fn a_change_survives_a_closed_idle_connection_but_is_never_sent_twice() {
         let cluster = klamm_sdk::Cluster::new(stage.world.clone(), settings(&stage.cluster.names()[..1], 0));
         let topics = cluster.client().topics().await.unwrap().len();
 
-        // Without a recent check, the change would make one, and that would find the closed connection first.
-        cluster.metadata(None).await.unwrap();
         simulation.reset(&stage.clients, stage.host(0));
         stage.create_topic(cluster.client()).await.unwrap();
 

@@ -29,7 +29,7 @@ pub(super) struct Addresses {
     /// The address that has failed last.
     avoided: Option<Address>,
     last_witness: Option<BrokerId>,
-    /// Witnesses that gave no sign of life in time, and have not answered since.
+    /// Witnesses that were late with their greeting or with their list, and have not answered since.
     pub silent: BTreeSet<BrokerId>,
     /// True once a witness has answered. Until then the listed addresses may be of no use in the client's network.
     reaches_listed: bool,

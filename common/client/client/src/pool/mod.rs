@@ -116,29 +116,20 @@ impl Pool {
         version_max: i16,
         wait: Duration,
     ) -> Result<R::Response> {
-        // A check consists of Metadata requests. They have `checked_metadata`.
-        if broker.is_none() && R::KEY != ApiKey::Metadata {
+        if broker.is_none() {
             self.check_unless_recent().await?;
         }
 
         let mut call = TypedCall { request, version_max, response: None };
         self.run(broker, &mut call, repeat::is_harmless(R::KEY, request), wait).await?;
-        Ok(call.response.expect("a call that succeeds has a response"))
+        Ok(call.into_response())
     }
 
     /// Asks any broker, and keeps the addresses in the response.
     pub fn metadata<'a>(&'a self, request: &'a MetadataRequest) -> BoxFuture<'a, Result<MetadataResponse>> {
         Box::pin(async move {
-            loop {
-                let replacements = self.0.addresses.lock().replacements;
-                let response = self.exchange(None, request, i16::MAX, Duration::ZERO).await?;
-
-                let mut addresses = self.0.addresses.lock();
-                if addresses.replacements == replacements {
-                    addresses.learn(brokers_of(&response));
-                    return Ok(response);
-                }
-            }
+            self.check_unless_recent().await?;
+            self.unchecked_metadata(request).await
         })
     }
 
@@ -348,7 +339,29 @@ impl Pool {
     }
 
     async fn learn_addresses(&self) -> Result<()> {
-        self.metadata(&brokers_request()).await.map(drop)
+        self.unchecked_metadata(&brokers_request()).await.map(drop)
+    }
+
+    /// Waits for no check, because a check begins with it. Asks again if a witness replaces the entry in the meantime.
+    fn unchecked_metadata<'a>(
+        &'a self,
+        request: &'a MetadataRequest,
+    ) -> BoxFuture<'a, Result<MetadataResponse>> {
+        Box::pin(async move {
+            loop {
+                let replacements = self.0.addresses.lock().replacements;
+                let mut call = TypedCall { request, version_max: i16::MAX, response: None };
+                self.run(None, &mut call, repeat::is_harmless(ApiKey::Metadata, request), Duration::ZERO)
+                    .await?;
+
+                let response = call.into_response();
+                let mut addresses = self.0.addresses.lock();
+                if addresses.replacements == replacements {
+                    addresses.learn(brokers_of(&response));
+                    return Ok(response);
+                }
+            }
+        })
     }
 
     fn now(&self) -> Mono {
@@ -383,6 +396,12 @@ struct TypedCall<'r, R: Request> {
     request: &'r R,
     version_max: i16,
     response: Option<R::Response>,
+}
+
+impl<R: Request> TypedCall<'_, R> {
+    fn into_response(self) -> R::Response {
+        self.response.expect("a call that succeeds has a response")
+    }
 }
 
 impl<R: Request> Call for TypedCall<'_, R> {

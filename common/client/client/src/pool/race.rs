@@ -36,7 +36,7 @@ pub(super) async fn first_success<T>(
                     cause = error;
                 }
             }
-            // Another broker would refuse the same login.
+            // As in Kafka's clients, a refused login is final. Only a broker that is cut off judges it differently.
             Some(outcome) => return outcome,
         }
     }

@@ -16,7 +16,6 @@ use super::{
 };
 use crate::ClientError;
 use futures::{StreamExt, channel::oneshot, stream::FuturesUnordered};
-use klamm_protocol::{MetadataRequest, MetadataResponse};
 use klamm_types::{BrokerId, Mutant};
 use klamm_world::BoxFuture;
 use std::{convert::Infallible, future::ready, time::Duration};
@@ -37,32 +36,15 @@ impl Pool {
         Box::pin(self.check(Witnesses::Answering))
     }
 
-    /// Like [`Pool::metadata`]. A pool that is new or was idle has no recent check, and makes one with this response.
-    pub fn checked_metadata<'a>(
-        &'a self,
-        request: &'a MetadataRequest,
-    ) -> BoxFuture<'a, Result<MetadataResponse>> {
-        Box::pin(async move {
-            let response = self.metadata(request).await?;
-            let replacements = self.0.addresses.lock().replacements;
-
-            if !self.has_recent_check() {
-                self.ask_witnesses(Witnesses::Answering).await;
-            }
-
-            let is_replaced = self.0.addresses.lock().replacements != replacements;
-            if is_replaced { self.metadata(request).await } else { Ok(response) }
-        })
-    }
-
-    /// An entry that is cut off would deny what is new. It would also hold a change, and pass it on when its link is back.
+    /// An entry that is cut off would deny what is new. It would also hold a change, and pass it on when its link is
+    /// back.
     pub(super) fn check_unless_recent(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             if self.has_recent_check() {
                 return Ok(());
             }
 
-            match self.check(Witnesses::Answering).await {
+            match self.leave_fenced_brokers().await {
                 Err(ClientError::NotServed { .. }) => Ok(()), // a controller's listener has no Metadata
                 outcome => outcome,
             }
@@ -162,7 +144,7 @@ impl Pool {
         let request = brokers_request();
         let mut call = TypedCall { request: &request, version_max: i16::MAX, response: None };
         call.send(&mut pooled.connection, Duration::ZERO).await?;
-        let listed = brokers_of(&call.response.expect("a call that succeeds has a response"));
+        let listed = brokers_of(&call.into_response());
 
         let is_entry = self.0.addresses.lock().follow_witness(id, listed);
         self.put_idle((!is_entry).then_some(id), pooled);

@@ -3,16 +3,21 @@
 use super::*;
 use crate::run_mutant;
 use klamm_client::Position;
+use klamm_protocol::{ErrorCode, MetadataRequest};
 use klamm_world::Mutant;
 
 impl Stage {
     /// Cuts a broker off from the others, and waits until they have taken over. Clients still reach it.
     async fn cut_off(&self, index: usize) {
+        self.cut_links(index);
+        self.simulation.sleep(3 * SECOND).await;
+    }
+
+    fn cut_links(&self, index: usize) {
         for other in [(index + 1) % 3, (index + 2) % 3] {
             self.simulation.cut(self.host(index), self.host(other));
             self.simulation.cut(self.host(other), self.host(index));
         }
-        self.simulation.sleep(3 * SECOND).await;
     }
 
     /// Cuts the leader off, and gives its successor a second record. Only the old leader is near the clients.
@@ -344,6 +349,29 @@ fn the_first_change_of_a_client_avoids_a_broker_that_is_cut_off() {
     );
 }
 
+#[test]
+fn a_change_that_times_out_at_a_broker_that_is_cut_off_says_that_it_may_take_effect() {
+    check(|simulation| async move {
+        let stage = Stage::start(&simulation).await;
+
+        for first in 0..3 {
+            // The client waits longer than the broker, which gives up after 25 s.
+            let patient = Settings { timeout: 60 * SECOND, ..settings(&stage.cluster.names(), first) };
+            let client = Client::new(stage.world.clone(), patient);
+
+            stage.cut_links(first);
+            let error = stage.create_topic(client).await.unwrap_err();
+            assert_eq!(error.code(), Some(ErrorCode::RequestTimedOut), "{error}");
+            assert!(error.to_string().contains("may still take effect"), "{error}");
+
+            simulation.heal();
+            simulation.sleep(10 * SECOND).await;
+        }
+
+        Ok(())
+    });
+}
+
 /// A deletion takes a failed lookup as proof that nothing is left to do.
 async fn look_up_at_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(), Violation> {
     let stage = Stage::start(&simulation).await;
@@ -356,6 +384,12 @@ async fn look_up_at_a_broker_that_is_cut_off(simulation: Simulation) -> Result<(
     if stage.connect(0).client().topics().await.map_err(fatal)?.len() == topics.len() {
         return Err(Violation("a new topic is denied".to_owned()));
     }
+
+    // The console asks for rights in this way.
+    let request = MetadataRequest { topics: None, ..Default::default() };
+    let response = stage.connect(0).ask(&request).await.map_err(fatal)?;
+    assert_eq!(response.brokers.len(), 2, "the answer is that of the broker that is cut off");
+
     Ok(())
 }
 
