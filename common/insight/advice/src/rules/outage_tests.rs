@@ -82,6 +82,10 @@ fn a_lost_quorum_is_first_and_makes_the_partitions_unknown() {
     let advice = check(lose, line);
     assert!(states(&advice).starts_with("failed failed unknown unknown unknown unknown unknown"));
     assert_eq!(rules(&advice), ["no-quorum", "broker-down", "broker-down"]);
+    assert_eq!(
+        advice.findings[0].change,
+        "Start brokers 1, 2. If a broker runs already, check its disk space and its link to the other voters."
+    );
 
     let of_kafka = |state: &mut State| {
         lose(state);

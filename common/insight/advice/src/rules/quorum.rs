@@ -46,10 +46,9 @@ fn no_quorum(check: &mut Check<'_>) {
     // A node that is only a controller has no address for clients, so nothing shows which of those run.
     let is_only_controller = |id: &&i32| !state.places.contains_key(*id);
     let controllers: Vec<_> = voters.iter().filter(is_only_controller).collect();
-    let step = match (absent.is_empty(), controllers.is_empty()) {
-        (false, _) if lacks_majority || controllers.is_empty() => {
-            format!("start {}", list("broker", &absent))
-        }
+    let blames_brokers = !absent.is_empty() && (lacks_majority || controllers.is_empty());
+    let step = match (blames_brokers, controllers.is_empty()) {
+        (true, _) => format!("start {}", list("broker", &absent)),
         (_, false) => format!("check {}", list("controller", &controllers)),
         _ => "check the controllers, and the network between them".to_owned(),
     };
@@ -62,7 +61,14 @@ fn no_quorum(check: &mut Check<'_>) {
         evidence +=
             &format!(" Of {}, {} {} down.", count(voters.len(), "voter"), absent.len(), verb(absent.len()));
     }
-    check.report(Critical, Subject::Cluster, evidence, format!("{}.", capital(&step)));
+
+    // The metadata has no address of a fenced broker, so one that runs looks like one that is down.
+    let mut change = format!("{}.", capital(&step));
+    if blames_brokers {
+        change += " If a broker runs already, check its disk space and its link to the other voters.";
+    }
+
+    check.report(Critical, Subject::Cluster, evidence, change);
 }
 
 fn fragile_quorum(check: &mut Check<'_>) {
