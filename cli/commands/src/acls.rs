@@ -6,6 +6,7 @@ use crate::{
 };
 use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
+use klamm_client::Client;
 use klamm_security::acl::{Acl, CLUSTER_NAME, Operation, Pattern, PatternType, Permission, ResourceType};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -275,7 +276,7 @@ impl Selection {
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let is_listing = matches!(arguments.action, None | Some(Action::List(_)));
     let cluster = arguments.connection.cluster()?;
-    act(arguments).await?;
+    act(cluster.client(), arguments).await?;
 
     if is_listing {
         crate::staleness::note(&cluster).await;
@@ -283,8 +284,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn act(arguments: Arguments) -> anyhow::Result<()> {
-    let mut client = arguments.connection.client()?;
+async fn act(mut client: Client, arguments: Arguments) -> anyhow::Result<()> {
     let matching =
         |all: Vec<Acl>, selection: &Selection| all.into_iter().filter(|acl| selection.matches(acl)).collect();
     let mut acls: Vec<Acl>;

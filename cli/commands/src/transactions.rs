@@ -55,7 +55,7 @@ type Found = (BrokerId, TransactionState);
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let is_listing = matches!(arguments.action, None | Some(Action::List { .. } | Action::Describe { .. }));
     let cluster = arguments.connection.cluster()?;
-    act(arguments).await?;
+    act(cluster.client(), arguments).await?;
 
     if is_listing {
         crate::staleness::note(&cluster).await;
@@ -63,9 +63,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn act(arguments: Arguments) -> anyhow::Result<()> {
+async fn act(client: Client, arguments: Arguments) -> anyhow::Result<()> {
     let deadline = Instant::now() + arguments.connection.timeout();
-    let mut cluster = Cluster { client: arguments.connection.client()?, deadline };
+    let mut cluster = Cluster { client, deadline };
     match arguments.action.unwrap_or(Action::List { open: false }) {
         Action::List { open } => {
             let count = |one: &TransactionState| partitions(one).count().into();

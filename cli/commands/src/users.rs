@@ -49,7 +49,8 @@ enum Mechanism {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let mut client = arguments.connection.client()?;
+    let cluster = arguments.connection.cluster()?;
+    let mut client = cluster.client();
     match arguments.action.unwrap_or(Action::List) {
         Action::List => {
             let row = |user: &UserInfo| {
@@ -58,7 +59,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
             };
             let rows: Vec<_> = client.users().await?.iter().map(row).collect();
             output::rows(arguments.output, &["USER", "MECHANISMS"], &rows)?;
-            crate::staleness::note(&arguments.connection.cluster()?).await;
+            crate::staleness::note(&cluster).await;
             Ok(())
         }
         Action::Set { user, password_file, mechanism } => {
