@@ -54,6 +54,10 @@ fn brokers_that_return_are_supervised() {
     home.succeed("down --broker 1", b"");
     let second = home.run("down --broker 2", b"");
     assert!(String::from_utf8_lossy(&second.stderr).contains("no majority"), "{second:?}");
+    wait_for("the refusal to trust old metadata", || {
+        let output = home.run("topics delete absent --if-exists", b"");
+        !output.status.success() && String::from_utf8_lossy(&output.stderr).contains("cannot tell whether")
+    });
     assert!(home.fail("down --broker 0", b"").contains("is the only one that runs"));
     home.succeed("up", b"");
 

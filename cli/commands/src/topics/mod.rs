@@ -9,7 +9,7 @@ use crate::{
     connection::Connection,
     output::{self, Format},
 };
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use clap::{ArgGroup, Args, Subcommand};
 use klamm_client::NewTopic;
 use klamm_protocol::ErrorCode;
@@ -129,18 +129,34 @@ async fn act(cluster: Cluster, arguments: Arguments) -> anyhow::Result<()> {
             changes.run(&cluster, &resource, false, format).await
         }
         Action::DeleteRecords(arguments) => trim::run(&cluster, &arguments, format).await,
-        Action::Delete { topic, if_exists } => {
-            let mut client = cluster.client();
-            let found = client.topic(&Str::from(topic.as_str())).await?;
-            ensure!(found.is_some() || if_exists, missing(&topic));
-            if let Some(found) = &found {
-                client.delete_topic(found.id).await?;
-            }
-            let outcome = if found.is_some() { "deleted" } else { "does not exist" };
-            let document = json!({"topic": topic, "deleted": found.is_some()});
-            output::done(format, format_args!("topic {topic} {outcome}"), &document)
-        }
+        Action::Delete { topic, if_exists } => delete(&cluster, &topic, if_exists, format).await,
     }
+}
+
+/// Deletes by id: a request that arrives late must not hit a new topic of the same name.
+async fn delete(cluster: &Cluster, topic: &str, may_be_missing: bool, format: Format) -> anyhow::Result<()> {
+    let name = Str::from(topic);
+    let mut client = cluster.client();
+    let mut found = client.topic(&name).await?;
+
+    // A broker that is cut off denies a new topic. The second lookup goes to the broker that has reached a controller.
+    if found.is_none() {
+        let is_stale = klamm_observer::is_stale(cluster).await;
+        ensure!(
+            !is_stale,
+            "cannot tell whether topic {topic} exists: no controller answers; `klamm cluster` names the cause"
+        );
+        found = client.topic(&name).await?;
+    }
+
+    ensure!(found.is_some() || may_be_missing, missing(topic));
+    if let Some(found) = &found {
+        client.delete_topic(found.id).await.with_context(|| format!("topic {topic}"))?;
+    }
+
+    let outcome = if found.is_some() { "deleted" } else { "does not exist" };
+    let document = json!({"topic": topic, "deleted": found.is_some()});
+    output::done(format, format_args!("topic {topic} {outcome}"), &document)
 }
 
 async fn create(cluster: &Cluster, new: &NewTopic, may_exist: bool, format: Format) -> anyhow::Result<()> {
