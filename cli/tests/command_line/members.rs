@@ -1,4 +1,4 @@
-//! `klamm consume --group` behind a reader that does not read.
+//! `klamm consume --group` when its reader or its cluster stands still.
 
 use super::{
     Home,
@@ -8,7 +8,10 @@ use super::{
 };
 use klamm_protocol::{LeaveGroupRequest, leave_group_request::MemberIdentity};
 use serde_json::Value;
-use std::process::{Child, Command};
+use std::{
+    process::{Child, Command},
+    time::{Duration, Instant},
+};
 
 fn rows(home: &Home, command: &str) -> Vec<Value> {
     let output = home.run(&format!("groups {command} g -o json"), b"");
@@ -17,6 +20,10 @@ fn rows(home: &Home, command: &str) -> Vec<Value> {
 
 fn committed(home: &Home) -> u64 {
     rows(home, "describe").iter().filter_map(|row| row["committed"].as_u64()).sum()
+}
+
+fn signal(name: &str, pid: &str) {
+    assert!(Command::new("sh").args(["-c", "kill -$0 $1", name, pid]).status().unwrap().success());
 }
 
 /// Starts a member whose output nobody reads, and returns when it has committed some records.
@@ -75,8 +82,62 @@ fn a_signal_ends_a_member_with_a_full_pipe_after_its_last_written_record() {
     home.succeed("produce jobs", lines.as_bytes());
     let mut member = start_member(&home);
 
-    assert!(Command::new("sh").args(["-c", "kill $0", &member.id().to_string()]).status().unwrap().success());
+    signal("TERM", &member.id().to_string());
     wait_for("the exit", || member.try_wait().unwrap().is_some());
     let first = String::from_utf8(member.wait_with_output().unwrap().stdout).unwrap();
     assert!(first.len() < lines.len() && first + &home.succeed("consume jobs -g g --to-end", b"") == lines);
+}
+
+#[test]
+fn a_member_goes_on_after_an_outage_of_all_brokers() {
+    let home = Home::start("member-outage");
+    home.succeed("produce lines --partition 0", b"before\n");
+    let member = home.command("consume lines -g g --from-beginning --max 2 --timeout 120").spawn().unwrap();
+    wait_for("a commit", || committed(&home) == 1);
+
+    // The member looks its topics up every 5 s, and the outage must include one lookup.
+    home.succeed("down", b"");
+    std::thread::sleep(Duration::from_secs(8));
+    home.succeed("up --detach -f cluster.yaml", b"");
+    home.succeed("produce lines --partition 0", b"after\n");
+
+    let output = member.wait_with_output().unwrap();
+    assert!(output.status.success() && output.stdout == b"before\nafter\n", "{output:?}");
+}
+
+#[test]
+fn signals_end_members_whose_broker_is_frozen() {
+    let home = Home::start("member-frozen");
+    home.succeed("topics create jobs -p 1", b"");
+    home.succeed("produce jobs", numbers(0..20_000, |n| n.to_string()).as_bytes());
+    home.succeed("produce lines --partition 0", b"only\n");
+
+    let start = |options: &str| home.command(&format!("consume {options} -f --timeout 600")).spawn().unwrap();
+    let mut idle = start("lines -g g");
+    wait_for("a commit", || committed(&home) == 1);
+    let mut busy = start("jobs -g g --rate 100");
+    wait_for("the other commit", || committed(&home) > 1);
+
+    signal("STOP", &home.pid("0"));
+    let began = Instant::now();
+
+    signal("INT", &idle.id().to_string());
+    wait_for("the exit without a last commit", || idle.try_wait().unwrap().is_some());
+
+    wait_for("the exit after further signals", || {
+        signal("INT", &busy.id().to_string());
+        busy.try_wait().unwrap().is_some()
+    });
+
+    let took = began.elapsed();
+    signal("CONT", &home.pid("0"));
+    assert!(took < Duration::from_secs(40), "{took:?}");
+
+    let idle = idle.wait_with_output().unwrap();
+    assert!(idle.status.success() && idle.stderr.is_empty(), "{idle:?}");
+
+    let busy = busy.wait_with_output().unwrap();
+    let errors = String::from_utf8_lossy(&busy.stderr);
+    assert!(errors.contains("Ctrl-C ends without it") && errors.contains("can repeat records"), "{errors}");
+    assert_eq!(busy.status.code(), Some(1));
 }

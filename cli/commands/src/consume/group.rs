@@ -9,6 +9,7 @@ use super::{
     stops,
 };
 use crate::{output, place::Place};
+use anyhow::anyhow;
 use klamm_client::{ClientError, Offsets};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, GroupMember, PartitionKey};
@@ -18,8 +19,9 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::{
-    signal::unix::{SignalKind, signal},
+    signal::unix::{Signal, SignalKind, signal},
     task::JoinSet,
+    time::timeout,
 };
 
 /// Interval of commits and heartbeats.
@@ -30,6 +32,9 @@ const METADATA_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time for the rest of a half written record, before a rebalance and at the end.
 const RECORD_WAIT: Duration = Duration::from_secs(2);
+
+/// Time for a request at the end, after which the cluster counts as silent.
+const END_WAIT: Duration = Duration::from_secs(3);
 
 struct Consumer<'a> {
     cluster: &'a Cluster,
@@ -44,7 +49,7 @@ struct Consumer<'a> {
 }
 
 pub async fn run(cluster: &Cluster, group: &str, arguments: &Arguments) -> anyhow::Result<()> {
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut signals = Signals::listen()?;
     let member = GroupMember::new(cluster, group.into(), Vec::new());
     let printer = Printer::new(cluster, arguments);
     let mut consumer = Consumer {
@@ -58,17 +63,55 @@ pub async fn run(cluster: &Cluster, group: &str, arguments: &Arguments) -> anyho
     };
     let outcome = tokio::select! {
         outcome = consumer.consume() => outcome,
-        _ = terminate.recv() => Ok(()),
-        _ = interrupt.recv() => Ok(()),
+        () = signals.next() => Ok(()),
     };
 
     let stopped = consumer.printer.stop(RECORD_WAIT).await;
     if consumer.printer.is_writing() {
         output::progress("klamm: the last record is printed only in part, and is not committed");
     }
-    let committed = consumer.commit().await;
-    let _ = consumer.member.leave().await; // otherwise the session expires
-    outcome.and(committed.map_err(Into::into)).and(stopped)
+
+    let cause = outcome.as_ref().err().and_then(|error| error.downcast_ref::<ClientError>());
+    let has_timed_out = cause.is_some_and(ClientError::is_retriable);
+    let committed = tokio::select! {
+        committed = consumer.commit() => committed.map_err(Into::into),
+        () = wait_for_last_commit(&mut signals, has_timed_out) => {
+            Err(anyhow!("the last commit got no answer, so group {group} can repeat records"))
+        }
+    };
+
+    let _ = timeout(END_WAIT, consumer.member.leave()).await; // otherwise the session expires
+    outcome.and(committed).and(stopped)
+}
+
+/// Returns when the last commit is to be given up. A cluster that has missed the timeout does not get it once more.
+async fn wait_for_last_commit(signals: &mut Signals, has_timed_out: bool) {
+    // A second signal takes effect only after this time, because a terminal and a wrapper can both send the first.
+    tokio::time::sleep(END_WAIT).await;
+
+    if !has_timed_out {
+        output::progress("klamm: waiting for the last commit; Ctrl-C ends without it");
+        signals.next().await;
+    }
+}
+
+/// SIGTERM and Ctrl-C.
+struct Signals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+impl Signals {
+    fn listen() -> std::io::Result<Self> {
+        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+    }
+
+    async fn next(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
 }
 
 /// Returns the error that ends them.
