@@ -9,8 +9,9 @@ use super::{
 use klamm_protocol::{LeaveGroupRequest, leave_group_request::MemberIdentity};
 use serde_json::Value;
 use std::{
+    fs::File,
     process::{Child, Command},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 fn rows(home: &Home, command: &str) -> Vec<Value> {
@@ -106,38 +107,54 @@ fn a_member_goes_on_after_an_outage_of_all_brokers() {
 }
 
 #[test]
-fn signals_end_members_whose_broker_is_frozen() {
+fn a_member_waits_for_a_frozen_broker_until_a_second_signal() {
     let home = Home::start("member-frozen");
     home.succeed("topics create jobs -p 1", b"");
     home.succeed("produce jobs", numbers(0..20_000, |n| n.to_string()).as_bytes());
     home.succeed("produce lines --partition 0", b"only\n");
 
-    let start = |options: &str| home.command(&format!("consume {options} -f --timeout 600")).spawn().unwrap();
-    let mut idle = start("lines -g g");
+    let errors = |name: &str| std::fs::read_to_string(home.path.join(name)).unwrap();
+    let start = |topic: &str| {
+        let mut command = home.command(&format!("consume {topic} -g g -f --rate 100 --timeout 600"));
+        command.stderr(File::create(home.path.join(topic)).unwrap()).spawn().unwrap()
+    };
+    let mut idle = start("lines");
     wait_for("a commit", || committed(&home) == 1);
-    let mut busy = start("jobs -g g --rate 100");
+    let mut busy = start("jobs");
     wait_for("the other commit", || committed(&home) > 1);
 
-    signal("STOP", &home.pid("0"));
-    let began = Instant::now();
-
+    // A repeat of the first signal does not count.
+    let broker = Frozen::new(home.pid("0"));
     signal("INT", &idle.id().to_string());
-    wait_for("the exit without a last commit", || idle.try_wait().unwrap().is_some());
+    signal("TERM", &idle.id().to_string());
+    wait_for("the notice", || errors("lines").contains("Ctrl-C ends at once"));
 
+    // By now the other member has printed records that it cannot commit.
     wait_for("the exit after further signals", || {
         signal("INT", &busy.id().to_string());
         busy.try_wait().unwrap().is_some()
     });
+    assert_eq!(busy.wait().unwrap().code(), Some(1));
+    assert!(errors("jobs").contains("group g can repeat records"), "{}", errors("jobs"));
+    assert_eq!(idle.try_wait().unwrap(), None, "it waits to leave");
 
-    let took = began.elapsed();
-    signal("CONT", &home.pid("0"));
-    assert!(took < Duration::from_secs(40), "{took:?}");
+    drop(broker);
+    assert!(idle.wait().unwrap().success(), "{}", errors("lines"));
+    assert_eq!(rows(&home, "members").len(), 1, "only the other member is left");
+}
 
-    let idle = idle.wait_with_output().unwrap();
-    assert!(idle.status.success() && idle.stderr.is_empty(), "{idle:?}");
+/// A process that goes on when this is dropped, so that a failed test can still stop its cluster.
+struct Frozen(String);
 
-    let busy = busy.wait_with_output().unwrap();
-    let errors = String::from_utf8_lossy(&busy.stderr);
-    assert!(errors.contains("Ctrl-C ends without it") && errors.contains("can repeat records"), "{errors}");
-    assert_eq!(busy.status.code(), Some(1));
+impl Frozen {
+    fn new(pid: String) -> Self {
+        signal("STOP", &pid);
+        Self(pid)
+    }
+}
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        signal("CONT", &self.0);
+    }
 }

@@ -6,6 +6,7 @@
 use super::{
     Arguments, offsets, partitions,
     printer::{Printer, tell_lost},
+    signals::Signals,
     stops,
 };
 use crate::{output, place::Place};
@@ -18,11 +19,7 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
-use tokio::{
-    signal::unix::{Signal, SignalKind, signal},
-    task::JoinSet,
-    time::timeout,
-};
+use tokio::task::JoinSet;
 
 /// Interval of commits and heartbeats.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -33,8 +30,8 @@ const METADATA_INTERVAL: Duration = Duration::from_secs(5);
 /// Time for the rest of a half written record, before a rebalance and at the end.
 const RECORD_WAIT: Duration = Duration::from_secs(2);
 
-/// Time for a request at the end, after which the cluster counts as silent.
-const END_WAIT: Duration = Duration::from_secs(3);
+/// Time for the last commit and the leave, if an outage has ended the member.
+const AFTER_OUTAGE_WAIT: Duration = Duration::from_secs(3);
 
 struct Consumer<'a> {
     cluster: &'a Cluster,
@@ -63,7 +60,7 @@ pub async fn run(cluster: &Cluster, group: &str, arguments: &Arguments) -> anyho
     };
     let outcome = tokio::select! {
         outcome = consumer.consume() => outcome,
-        () = signals.next() => Ok(()),
+        () = signals.first() => Ok(()),
     };
 
     let stopped = consumer.printer.stop(RECORD_WAIT).await;
@@ -71,47 +68,26 @@ pub async fn run(cluster: &Cluster, group: &str, arguments: &Arguments) -> anyho
         output::progress("klamm: the last record is printed only in part, and is not committed");
     }
 
-    let cause = outcome.as_ref().err().and_then(|error| error.downcast_ref::<ClientError>());
-    let has_timed_out = cause.is_some_and(ClientError::is_retriable);
-    let committed = tokio::select! {
-        committed = consumer.commit() => committed.map_err(Into::into),
-        () = wait_for_last_commit(&mut signals, has_timed_out) => {
-            Err(anyhow!("the last commit got no answer, so group {group} can repeat records"))
+    let mut committed = Err(anyhow!("the last commit got no answer, so group {group} can repeat records"));
+    let commit_and_leave = async {
+        committed = consumer.commit().await.map_err(Into::into);
+        if !is_outage(&committed) {
+            let _ = consumer.member.leave().await; // otherwise the session expires
         }
     };
 
-    let _ = timeout(END_WAIT, consumer.member.leave()).await; // otherwise the session expires
+    // A cluster that has missed the timeout does not get it once more.
+    tokio::select! {
+        () = commit_and_leave => {}
+        () = tokio::time::sleep(AFTER_OUTAGE_WAIT), if is_outage(&outcome) => {}
+        () = signals.second("klamm: waiting to commit and to leave the group; Ctrl-C ends at once") => {}
+    }
+
     outcome.and(committed).and(stopped)
 }
 
-/// Returns when the last commit is to be given up. A cluster that has missed the timeout does not get it once more.
-async fn wait_for_last_commit(signals: &mut Signals, has_timed_out: bool) {
-    // A second signal takes effect only after this time, because a terminal and a wrapper can both send the first.
-    tokio::time::sleep(END_WAIT).await;
-
-    if !has_timed_out {
-        output::progress("klamm: waiting for the last commit; Ctrl-C ends without it");
-        signals.next().await;
-    }
-}
-
-/// SIGTERM and Ctrl-C.
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl Signals {
-    fn listen() -> std::io::Result<Self> {
-        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
-    }
-
-    async fn next(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
+fn is_outage(outcome: &anyhow::Result<()>) -> bool {
+    outcome.as_ref().is_err_and(|error| error.downcast_ref().is_some_and(ClientError::is_retriable))
 }
 
 /// Returns the error that ends them.

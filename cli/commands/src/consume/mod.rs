@@ -8,6 +8,7 @@ mod layout;
 mod printer;
 mod properties;
 mod sieve;
+mod signals;
 mod writer;
 
 use crate::{connection::Connection, place::Place, topics};
