@@ -130,18 +130,26 @@ def crash_database(shop: Shop, turn: Turn) -> None:
 
 
 def fill_disk(shop: Shop, turn: Turn) -> None:
-    """Also takes the space that the broker frees meanwhile."""
+    """Its seconds count from the moment when the disk is full, because filling it can take longer than they last."""
     filler = turn.choose([shop.brokers.disk(index) for index in range(3)]) / "filler"
+    take_free_space(filler)
+
+    # The broker frees space meanwhile.
     end = time.monotonic() + turn.seconds
-    with open(filler, "wb", buffering=0) as file:
-        while time.monotonic() < end:
-            try:
-                file.write(bytes(1 << 20))
-            except OSError as error:
-                assert error.errno == errno.ENOSPC, error
-                time.sleep(0.1)
+    while time.monotonic() < end:
+        time.sleep(0.1)
+        take_free_space(filler)
 
     filler.unlink()
+
+
+def take_free_space(filler: Path) -> None:
+    with open(filler, "ab", buffering=0) as file:
+        try:
+            while True:
+                file.write(bytes(1 << 20))
+        except OSError as error:
+            assert error.errno == errno.ENOSPC, error
 
 
 def flip_bit(shop: Shop, turn: Turn) -> None:
