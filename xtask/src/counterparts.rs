@@ -106,7 +106,11 @@ pub fn python() -> Result<Command> {
     let folder = shell::cache().join("connect-python");
     installed::install_python(&folder, &shell::root().join("e2e/connect/requirements.txt"))?;
     let mut python = shell::command(folder.join("bin/python"));
-    python.env("PYTHONPYCACHEPREFIX", shell::target().join("pycache"));
     python.env("PYTHONPATH", shell::root().join("e2e"));
+
+    // With a prefix Python ignores the bytecode of its installation. If it wrote none, each start would compile all.
+    python.env("PYTHONPYCACHEPREFIX", shell::target().join("pycache"));
+    python.env("PYTHONDONTWRITEBYTECODE", "");
+
     Ok(python)
 }
