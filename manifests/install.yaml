@@ -2039,6 +2039,7 @@ spec:
                       nullable: true
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
+                    nodeIds: {type: array, items: {type: integer}}
                     firstId:
                       description: |-
                         Id of the pool's first broker. The other brokers have the ids that follow. It cannot be
@@ -3409,6 +3410,46 @@ spec:
                 description: "Klamm version of the brokers. During an upgrade: the oldest version that a broker still runs."
                 nullable: true
                 type: string
+              restore:
+                description: Bytes and time that running restores have left.
+                nullable: true
+                properties:
+                  remainingBytes:
+                    format: int64
+                    type: integer
+                  remainingSeconds:
+                    format: int64
+                    type: integer
+                  totalBytes:
+                    format: int64
+                    type: integer
+                type: object
+              waits:
+                description: The activities that wait for something. One that makes no progress for too long sets the condition Stalled.
+                items:
+                  description: The progress of an activity that waits.
+                  properties:
+                    activity:
+                      description: Name of the activity, for example Rollout.
+                      type: string
+                    lastProgressTime:
+                      description: Time of the last progress. It is updated at most every 30 seconds.
+                      format: date-time
+                      type: string
+                    states:
+                      description: Hashes of the latest states. A return to one of them is no progress.
+                      items:
+                        type: string
+                      maxItems: 16
+                      type: array
+                  required:
+                  - activity
+                  - lastProgressTime
+                  - states
+                  type: object
+                maxItems: 32
+                nullable: true
+                type: array
             type: object
         required:
         - spec
@@ -4926,8 +4967,11 @@ rules:
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, patch, delete]
 - apiGroups: [""]
-  resources: [pods]
-  verbs: [get, list, watch, patch, delete]
+  resources: [pods, persistentvolumeclaims]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [apps]
+  resources: [controllerrevisions]
+  verbs: [get]
 # whether it is being deleted
 - apiGroups: [""]
   resources: [namespaces]

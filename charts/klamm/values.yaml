@@ -8,8 +8,8 @@ namespaces: []
 # An operator for one namespace serves HorizontalPodAutoscalers only with this value, which adds a ClusterRole. KEDA works without it.
 externalMetrics: false
 
-# An operator for one namespace reads the addresses of Nodes, for `advertised.nodeAddress`, only with this value, which
-# adds a ClusterRole.
+# An operator for one namespace reads Nodes, for `advertised.nodeAddress` and to move displaced pods back, only with
+# this value, which adds a ClusterRole.
 nodeAddresses: false
 
 # Whether the release brings the resource definitions, of which a Kubernetes cluster has one set: false for a second release, and

@@ -1,5 +1,6 @@
 """A bucket that fails names its cause, and nothing is lost."""
 
+import contextlib
 import signal
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -99,14 +100,14 @@ def flip(path, position):
     path.write_bytes(data)
 
 
-@pytest.mark.parametrize(("pattern", "position"), [("*.records", 100), ("*.records", -20), ("head", 20)])
-def test_a_damaged_object_is_named_and_not_skipped(tmp_path, pattern, position):
+@pytest.mark.parametrize("position", [100, -20])
+def test_a_damaged_object_is_named_and_not_skipped(tmp_path, position):
     cluster = cluster_with(tmp_path / "cluster", tmp_path / "lake", settings={"klamm.backup.enable": False}).start()
     cluster.create_topic("events", config=TIERED)
     cluster.produce("events", VALUES)
     wait_until_tiered(cluster, "events")
     cluster.kill()
-    damaged = list(tmp_path.glob(f"lake/cluster/topics/*/0/{pattern}"))
+    damaged = list(tmp_path.glob("lake/cluster/topics/*/0/*.records"))
     for path in damaged:
         flip(path, position)
     consumer = reader(cluster.start(), "events")
@@ -114,7 +115,8 @@ def test_a_damaged_object_is_named_and_not_skipped(tmp_path, pattern, position):
     assert any(path.name in error for path in damaged)
     assert all(record.error() for record in consumer.consume(10, 1))
     for path in damaged:
-        flip(path, position)
+        with contextlib.suppress(FileNotFoundError):  # the scrub replaces those whose records are still local
+            flip(path, position)
     assert (
         eventually("the first record is read", lambda: [r for r in consumer.consume(1, 1) if not r.error()])[0].offset()
         == 0

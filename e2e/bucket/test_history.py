@@ -135,7 +135,7 @@ def test_a_stop_without_its_point_needs_consent(tmp_path):
 
     restored = cluster_with(tmp_path / "second", source=lake)
     restored.nodes[0].start()
-    wait_for_error(restored, "has run on")
+    wait_for_error(restored, "events-0 has no records in the restore point")
 
 
 @pytest.mark.long
@@ -186,7 +186,9 @@ def test_a_stop_with_a_partition_without_a_leader_needs_consent(tmp_path):
 
     restored = cluster_with(tmp_path / "second", source=lake)
     restored.nodes[0].start()
-    wait_for_error(restored, "has run on")
+    wait_for_error(restored, "events-1 has no records in the restore point (no leader)")
+    configure(restored, {"klamm.restore.accept.loss": True}).kill()
+    assert values(restored.start(), "events") == VALUES
 
 
 def test_a_lost_journal_object_is_uploaded_again(tmp_path):
@@ -343,16 +345,17 @@ def test_a_stop_does_not_wait_for_a_large_transaction(tmp_path):
 @pytest.mark.long
 def test_an_old_last_point_needs_consent(tmp_path):
     lake = tmp_path / "lake"
-    cluster = cluster_with(tmp_path / "first", lake).start()
+    cluster = cluster_with(tmp_path / "first", lake, settings=KEEPS_HISTORY).start()
     _producer = open_large_transaction(cluster)
     for age in (35, 70):
         eventually("the backup ages", lambda age=age: metric(cluster.http[0], "klamm_backup_age_seconds") > age)
     wait_for_error(cluster, "the end of a large transaction")
+    expect_alerts(cluster.http, "KlammBucketFails")
     cluster.kill()
 
     restored = cluster_with(tmp_path / "second", source=lake)
     restored.nodes[0].start()
-    point = wait_for_error(restored, "has run on").split("klamm.restore.time=")[1].split(",")[0]
+    point = wait_for_error(restored, "events-0 ends at offset 100").split("klamm.restore.time=")[1].split(",")[0]
     configure(restored, {"klamm.restore.time": point}).kill()
     assert values(restored.start(), "events") == VALUES
 

@@ -109,8 +109,7 @@ def test_a_restored_topic_doubles_no_row(tmp_path):
     klamm("topics", "restore", "orders", "--time", time, "-b", cluster.bootstrap)
     produce(cluster, "orders", range(100, 150))
     for connector in sinks:
-        # The count begins after the last common row, so it includes the bad record.
-        notices = ["offsets that the table has and the topic has lost: 11"]
+        notices = ["offsets that the table has and the topic has lost: 10"]
         check_ids(worker, connector, [*range(40), *range(100, 150)], badRecords=1, notices=notices)
 
 

@@ -132,6 +132,7 @@ public class Applications {
         settings.putAll(Map.of("application.id", "streams", "group.protocol", "streams", "state.dir", "state"));
         settings.putAll(Map.of("processing.guarantee", "exactly_once_v2", "commit.interval.ms", "1000"));
         settings.put("producer.transaction.timeout.ms", "60000");
+        if (Boolean.getBoolean("static")) settings.put("group.instance.id", "copier");
         var builder = new StreamsBuilder();
         builder.stream("ledger", Consumed.with(Serdes.String(), Serdes.String()))
                 .peek((key, value) -> print("streams", -1, -1, value))

@@ -14,6 +14,7 @@ from harness import Process, eventually, install, klamm, ports, program, write_p
 
 CLUSTER_ID = "a2xhbW0tZXhjaGFuZ2UtMQ"
 COMBINED = "broker,controller"
+NEWEST = "4.4.0"
 JAVA = ["java", "-Xmx384M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVA += ["-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
 NOT_REGISTERED = "RegistrationResponseHandler: channel manager timed out"
@@ -22,6 +23,11 @@ SCRAM = 'org.apache.kafka.common.security.scram.ScramLoginModule required userna
 
 # Kafka's snapshots are read-only, which root would not notice.
 AS_USER = ["setpriv", "--bounding-set=-dac_override"] if os.getuid() == 0 else []
+
+OPEN_AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found": True,
+}
 
 SMALL = {
     "offsets.topic.num.partitions": 3,

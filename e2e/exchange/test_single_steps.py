@@ -9,7 +9,7 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AclBinding
 from harness import Process, eventually, http, klamm, ports, program, write_properties
-from nodes import CLUSTER_ID, COMBINED, Cluster
+from nodes import CLUSTER_ID, COMBINED, NEWEST, OPEN_AUTHORIZER, Cluster
 
 ONE_REPLICA = {"offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1}
 ONE_REPLICA["transaction.state.log.min.isr"] = 1
@@ -64,8 +64,61 @@ def test_a_file_of_kafka_starts_klamm_once_kafka_has_let_go(tmp_path):
     assert (tmp_path / "data/.kafka_cleanshutdown").exists()
 
 
+@pytest.mark.parametrize("options", [[], ["--release-version", "4.3"]])
+def test_an_acl_for_a_network_is_enforced_or_refused(tmp_path, options):
+    cluster = Cluster(tmp_path, NEWEST, [COMBINED], static=True, settings=OPEN_AUTHORIZER)
+    [node] = cluster.nodes
+    subprocess.run([*node.command("Klamm"), "format", *options], check=True)
+    node.start("Klamm")
+    cluster.settle()
+    cluster.create("orders", 1, 1)
+
+    add = ["acls", "add", "--topic", "orders", "--operation", "Write"]
+    cluster.klamm(*add, "--allow-principal", "User:*")
+    cluster.klamm("produce", "orders", stdin="allowed\n")
+
+    denial = cluster.klamm(*add, "--deny-principal", "User:*", "--deny-host", "127.0.0.0/8", check=False)
+    if options:
+        assert denial.returncode == 1 and "kafka-features upgrade" in denial.stderr
+    else:
+        assert "TOPIC_AUTHORIZATION_FAILED" in cluster.klamm("produce", "orders", stdin="denied\n", check=False).stderr
+
+
+@pytest.mark.parametrize("kind", ["Klamm", pytest.param("Kafka", marks=pytest.mark.long)])
+def test_the_size_of_a_decompressed_record_is_limited(tmp_path, kind):
+    cluster = Cluster(tmp_path, NEWEST, [COMBINED], static=True, settings={"max.decompressed.message.bytes": 1007})
+    [node] = cluster.nodes
+    if kind == "Kafka":
+        node.format()
+    else:
+        subprocess.run([*node.command(kind), "format"], check=True)
+    node.start(kind)
+    cluster.settle()
+    cluster.create("orders", 1, 1)
+
+    errors = []
+    for compression, size in [("gzip", 1000), ("gzip", 1001), ("none", 1001)]:
+        producer = Producer(cluster.client | {"compression.type": compression})
+        producer.produce("orders", "x" * size, on_delivery=lambda error, _: errors.append(error and error.name()))
+        producer.flush(120)
+    assert errors == [None, "INVALID_RECORD", None]
+
+
 @pytest.mark.long
-@pytest.mark.parametrize(("version", "static"), [("3.9.1", False), ("4.3.1", True)])
+def test_the_bootstrap_records_of_kafka_reach_the_log(tmp_path):
+    """Kafka 4.4 formats with the first users in the bootstrap snapshot. Other nodes learn only what the log has."""
+    cluster = Cluster(tmp_path, NEWEST, ["controller", "broker"], static=False, secured=True)
+    controller, broker = cluster.nodes
+    controller.format(*cluster.options)
+    subprocess.run([*broker.command("Klamm"), "format", "--cluster-id", CLUSTER_ID], check=True)
+
+    for node in cluster.nodes:
+        node.start("Klamm")
+    eventually("the broker knows the users", lambda: "client" in cluster.klamm("users", "list").stdout)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("version", "static"), [("3.9.1", False), ("4.3.1", True), (NEWEST, True)])
 def test_snapshots_pass_in_both_directions(tmp_path, version, static):
     settings = ONE_REPLICA | {"metadata.log.max.snapshot.interval.ms": 2000}
     cluster = Cluster(tmp_path, version, ["controller", "broker"], static, secured=True, settings=settings)

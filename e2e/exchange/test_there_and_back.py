@@ -8,11 +8,12 @@ import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions
 from confluent_kafka.admin import AclBinding
 from harness import Process, eventually
-from nodes import COMBINED, Cluster, java
+from nodes import COMBINED, NEWEST, OPEN_AUTHORIZER, Cluster, java
 from zookeeper import ZooKeeperMigration
 
 pytestmark = pytest.mark.long
 
+OLDER_CLIENTS = "kafka-streams:4.3.1"
 GROUPS = ["classic", "consumer", "share", "streams"]
 SETTINGS = {"min.insync.replicas": 2, "metadata.log.max.snapshot.interval.ms": 20000, "log.flush.interval.ms": 1000}
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": "4000", "min.cleanable.dirty.ratio": "0.01"}
@@ -24,7 +25,9 @@ KAFKA_FAILS = re.compile("FaultHandler - Encountered|Error due to|LogDirFailureC
 class Applications(Process):
     def __init__(self, cluster, groups):
         source = Path(__file__).with_name("Applications.java")
-        command = [*java("kafka-streams:4.3.1"), "-Dorg.slf4j.simpleLogger.logFile=clients.log", source, *groups]
+        # streams groups have static members since 4.4
+        jvm = [*java(f"kafka-streams:{NEWEST}"), "-Dstatic=true"] if cluster.version == NEWEST else java(OLDER_CLIENTS)
+        command = [*jvm, "-Dorg.slf4j.simpleLogger.logFile=clients.log", source, *groups]
         super().__init__(command, cluster.folder / "applications.log", cwd=cluster.folder)
         self.cluster = cluster
         self.groups = groups
@@ -138,6 +141,23 @@ def there_and_back(cluster, groups, in_each_state=lambda: None, kills_controller
     # a new epoch can fail a commit, so no change of the coordinator may start one
     logs = "".join(log.read_text() for log in cluster.folder.glob("node-*/*-Kafka.log"))
     assert len(re.findall(r"\[GroupId consumer\] Bumped group epoch", logs)) == groups.count("consumer")
+
+
+def test_4_4_with_acls_for_networks(tmp_path):
+    settings = SETTINGS | OPEN_AUTHORIZER
+    cluster = Cluster(tmp_path, NEWEST, [COMBINED] * 3, static=False, secured=True, settings=settings).start()
+    for topic, denied in [("closed", "127.0.0.0/8"), ("open", "10.0.0.0/8")]:
+        cluster.create(topic, 3, 3)
+        rules = [("127.0.0.0/24", "all", "allow"), (denied, "write", "deny")]
+        cluster.admin("create_acls", [AclBinding("topic", topic, "literal", "User:*", *rule) for rule in rules])
+
+    def check_acls():
+        for partition in "012":
+            cluster.klamm("produce", "open", "-p", partition, user="client", stdin="allowed\n")
+            refused = cluster.klamm("produce", "closed", "-p", partition, user="client", stdin="denied\n", check=False)
+            assert "TOPIC_AUTHORIZATION_FAILED" in refused.stderr
+
+    there_and_back(cluster, GROUPS, check_acls)
 
 
 def test_4_3_with_a_dynamic_quorum(tmp_path):

@@ -506,6 +506,11 @@ groups:
       summary: "A table gets no new rows"
       description: "Queries see old data. Records that retention deletes meanwhile never reach the table."
       runbook: "`klamm doctor` and the console show the error. Remove its cause before retention deletes the records."
+  - alert: KlammSpreadLost
+    expr: "klamm_operator_spread_lost > 0"
+    for: 20m
+    labels:
+      severity: warning
   - alert: KlammTelemetryDropped
     expr: "rate(klamm_otlp_dropped_items_total[5m]) > 0"
     for: 15m

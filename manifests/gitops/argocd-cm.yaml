@@ -25,6 +25,9 @@ data:
         local cause = ready.status == "True" and reconciling or ready
         return {status = "Progressing", message = cause.message}
       end
+      if ready.reason == "Returned" then
+        return {status = "Healthy", message = ready.message}
+      end
       local replicated = conditions.FullyReplicated
       if ready.status == "True" and replicated and replicated.reason == "Reassigning" then
         return {status = "Progressing", message = replicated.message}

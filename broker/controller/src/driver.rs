@@ -68,7 +68,7 @@ pub struct Driver {
     steps: Option<mpsc::UnboundedReceiver<PublishStep>>,
     /// The epoch in the `quorum-state` file.
     pub(super) durable_epoch: LeaderEpoch,
-    bootstrap: PathBuf,
+    log_dir: PathBuf,
     pub(super) calls: BTreeMap<CallId, Caller>,
     next_call: u64,
     pub(super) leading: Option<LeaderEpoch>,
@@ -94,7 +94,7 @@ impl Controller {
         endpoints: Vec<Endpoint>,
     ) -> Result<(Controller, Driver), ControllerError> {
         let (log, recovered) = crate::replacement::open_or_replace(&world, dir, settings, &peers).await?;
-        let (state, bootstrap) = (recovered.state, dir.device().path().join(super::format::BOOTSTRAP));
+        let (state, log_dir) = (recovered.state, dir.device().path().to_owned());
         let me = ReplicaKey { id: settings.node_id(), directory: dir.meta().directory_id };
         let (sender, mailbox) = mpsc::unbounded_channel();
         let cluster_id = &dir.meta().cluster_id;
@@ -152,7 +152,7 @@ impl Controller {
             log,
             quorum,
             quorum_clients,
-            bootstrap,
+            log_dir,
         };
         let meta = Arc::new(dir.meta().clone());
         let controller = Controller {
@@ -326,7 +326,7 @@ impl Driver {
             self.propose(vec![AbortTransactionRecord { reason }.into()], None).await?;
         }
         if self.leading.is_some() && !self.images.has_begun() {
-            let first = first_records(self.world.disk.as_ref(), &self.bootstrap, self.log.release)?;
+            let first = first_records(self.world.disk.as_ref(), &self.log_dir, self.log.release)?;
             self.propose(first, None).await?;
         }
         if self.leading.is_some() {

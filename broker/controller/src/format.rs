@@ -14,8 +14,8 @@ use klamm_types::{DirectoryId, LeaderEpoch, Str, TopicId, Uuid};
 use klamm_world::{Disk, World};
 use std::path::{Path, PathBuf};
 
-/// The file with the first metadata records of a new cluster. Kafka uses the same name.
-pub(super) const BOOTSTRAP: &str = "bootstrap.checkpoint";
+/// The file with the first metadata records of a new cluster. Kafka up to 4.3 uses the same name.
+const BOOTSTRAP: &str = "bootstrap.checkpoint";
 /// The id of the topic `__cluster_metadata` in Kafka.
 pub(super) const METADATA_TOPIC_ID: TopicId = TopicId(Uuid([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]));
 
@@ -169,16 +169,26 @@ fn format_metadata(
     checkpoint::write(disk, &directory.join(BOOTSTRAP), epoch, now, None, &features, &first_records)
 }
 
-/// The first records of a new cluster. A node that was formatted to join one has no file of them.
+/// The first records of a new cluster, from the log directory of the metadata. Kafka 4.4 formats it with them in the
+/// bootstrap snapshot (KIP-1170). A node that was formatted to join a cluster has none.
 pub(super) fn first_records(
     disk: &dyn Disk,
-    path: &Path,
+    directory: &Path,
     release: &Release,
 ) -> Result<Vec<Record>, ControllerError> {
-    match disk.open_to_read(path) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(bootstrap_records(release)),
-        _ => Ok(checkpoint::read(disk, path, release)?.records),
+    let snapshot =
+        directory.join(metadata_log::partition().to_string()).join(SnapshotId::BOOTSTRAP.file_name());
+    for path in [snapshot, directory.join(BOOTSTRAP)] {
+        if disk.open_to_read(&path).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound) {
+            continue;
+        }
+
+        let records = checkpoint::read(disk, &path, release)?.records;
+        if !records.is_empty() {
+            return Ok(records);
+        }
     }
+    Ok(bootstrap_records(release))
 }
 
 fn credential_records(user: &NewUser) -> Vec<Record> {

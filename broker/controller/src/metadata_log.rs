@@ -107,7 +107,8 @@ impl MetadataLog {
             replay: Replay::default(),
             batches: Vec::new(),
         };
-        for record in &snapshot.records {
+        // the records of the bootstrap snapshot are not committed: they are for the first leader to propose
+        for record in snapshot.records.iter().filter(|_| id != SnapshotId::BOOTSTRAP) {
             recovered.replay.push(record)?;
         }
         if id.end < self.log.start() || id.end > self.log.end() {

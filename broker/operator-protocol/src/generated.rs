@@ -51,6 +51,15 @@ pub struct Identity {
     /// Set once the node has run its health checks. Older versions never set it.
     #[prost(message, optional, tag = "24")]
     pub health: ::core::option::Option<Health>,
+    /// The sum of the log end offsets of this broker's replicas outside of the ISR. It changes while they catch up.
+    #[prost(uint64, optional, tag = "30")]
+    pub catch_up_position: ::core::option::Option<u64>,
+    /// Some topics with a partition that only an unclean election can give a leader.
+    #[prost(string, repeated, tag = "31")]
+    pub lost_topics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True for the active controller, also before it serves.
+    #[prost(bool, tag = "32")]
+    pub is_active_controller: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Health {
@@ -85,6 +94,9 @@ pub struct Bucket {
     /// True while the cluster needs the source of its restore.
     #[prost(bool, tag = "4")]
     pub is_restoring: bool,
+    /// Absent in older versions, and until the node has read its metadata.
+    #[prost(message, optional, tag = "16")]
+    pub restore: ::core::option::Option<Restore>,
     /// The times of the first and the last restore point, since 1970.
     #[prost(int64, optional, tag = "5")]
     pub earliest_millis: ::core::option::Option<i64>,
@@ -93,6 +105,25 @@ pub struct Bucket {
     /// True if topics may have records that are only in the bucket. Absent in older versions.
     #[prost(bool, optional, tag = "7")]
     pub is_read: ::core::option::Option<bool>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Restore {
+    /// The time at which the cluster was restored, since 1970. Absent if it never was, or by an older version.
+    #[prost(int64, optional, tag = "1")]
+    pub began_millis: ::core::option::Option<i64>,
+    /// The reason why klamm.restore.url has restored nothing, such as volumes that had topics.
+    #[prost(string, optional, tag = "2")]
+    pub ignored: ::core::option::Option<::prost::alloc::string::String>,
+    /// Names the records that the source had deleted before they were copied.
+    #[prost(string, optional, tag = "3")]
+    pub loss: ::core::option::Option<::prost::alloc::string::String>,
+    /// The next three are of the partitions that this broker leads.
+    #[prost(uint64, tag = "4")]
+    pub total_bytes: u64,
+    #[prost(uint64, tag = "5")]
+    pub remaining_bytes: u64,
+    #[prost(uint64, optional, tag = "6")]
+    pub remaining_seconds: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Damage {

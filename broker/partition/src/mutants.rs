@@ -3,6 +3,8 @@
 pub(crate) use klamm_replication::mutants::AssumeOpenedLogIsSynced;
 
 klamm_types::mutants! {
+    /// The last replica leads with an empty log although the bucket has its records.
+    LeadWithLostLog,
     /// The leader acknowledges a batch before it has appended it.
     AcknowledgeBeforeAppend,
     /// A follower serves consumers records that are not committed (KIP-392).

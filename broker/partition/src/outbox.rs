@@ -40,6 +40,10 @@ pub struct Outbox {
     pub repairs: PartitionRequests,
     /// The partitions that must complete their log before they lead.
     pub short_logs: PartitionRequests,
+    /// Elected leaders that must first ask the cluster's bucket for records that they have lost.
+    pub lost_logs: PartitionRequests,
+    /// Set before the first log is opened.
+    pub has_bucket: AtomicBool,
     /// Elected leaders that must first copy their records from the source of a restore.
     pub restores: PartitionRequests,
     /// The partitions whose index of aborted transactions must be rebuilt.
@@ -87,6 +91,8 @@ impl Outbox {
             topic_traffic: TopicTraffic::default(),
             repairs: PartitionRequests::default(),
             short_logs: PartitionRequests::default(),
+            lost_logs: PartitionRequests::default(),
+            has_bucket: AtomicBool::new(false),
             restores: PartitionRequests::default(),
             aborted_indexes: PartitionRequests::default(),
             open_transaction: Notify::new(),

@@ -37,6 +37,8 @@ pub struct ShortLog {
     /// The log had committed records up to here.
     pub committed: Offset,
     pub is_compacted: bool,
+    /// The next source is the cluster's bucket.
+    pub waits_for_bucket: bool,
 }
 
 impl Partition {
@@ -71,15 +73,23 @@ impl Partition {
         settings: ReplicaSettings,
     ) -> bool {
         if leadership.replicas.len() == 1 || mutants::LeadWithShortLog.active() {
-            self.log.forget_lost_end();
+            self.give_up_on_replicas();
         }
-        let is_restoring = self.needs_restore();
-        if self.log.lost_end().is_none() && !is_restoring {
+        self.skip_bucket_if_useless(leadership);
+
+        let task = if self.waits_for_bucket() {
+            &self.outbox.lost_logs
+        } else if self.needs_restore() {
+            &self.outbox.restores
+        } else if self.log.lost_end().is_some() {
+            &self.outbox.short_logs
+        } else {
             return false;
-        }
+        };
+        task.add(self.id);
+
         self.follow(now, leadership.epoch, None, settings);
         self.deferred = Some(Box::new((leadership.clone(), settings)));
-        if is_restoring { &self.outbox.restores } else { &self.outbox.short_logs }.add(self.id);
         true
     }
 }
@@ -138,11 +148,16 @@ impl Shard {
 
     #[must_use]
     pub fn short_log(&self, id: TopicIdPartition) -> Option<ShortLog> {
-        let Partition { log, deferred, .. } = self.partitions.get(&id)?.as_ref();
+        let partition = self.partitions.get(&id)?.as_ref();
+        let Partition { log, deferred, .. } = partition;
+        let waits_for_bucket = partition.waits_for_bucket();
+        let committed = log.lost_end().or(log.config().restored.map(|restored| restored.tail_end));
+
         Some(ShortLog {
             epoch: deferred.as_ref()?.0.epoch,
             end: log.batch_order(),
-            committed: log.lost_end().or(log.config().restored.map(|restored| restored.tail_end))?,
+            committed: committed.or(waits_for_bucket.then(|| log.end()))?,
+            waits_for_bucket,
             is_compacted: log.config().cleanup_policy.compact,
         })
     }
@@ -181,7 +196,7 @@ impl Shard {
         if end < committed {
             tracing::error!(partition = %name, %end, %committed, "committed records are lost: no replica that answered has them");
         }
-        partition.log.forget_lost_end();
+        partition.give_up_on_replicas();
         partition.lead(now, deferred.0, deferred.1);
     }
 }

@@ -64,7 +64,7 @@ impl Partition {
     }
 
     pub(super) fn belongs_in_backup(&self) -> bool {
-        self.log.name().topic != TRANSACTION_STATE
+        self.log.name().topic != TRANSACTION_STATE && !self.log.config().tiering.is_excluded_from_backup
     }
 
     /// Deletes the records before `offset`, as retention does. The followers learn it from their next fetch.
@@ -104,6 +104,16 @@ impl Shard {
     #[must_use]
     pub fn led_logs(&self) -> Vec<LogView> {
         self.partitions.values().filter(|one| one.replica.is_leader()).map(|one| one.view()).collect()
+    }
+
+    /// The partitions in which no producer has begun or ended a transaction.
+    #[must_use]
+    pub fn logs_without_transactions(&self) -> Vec<TopicIdPartition> {
+        let is_plain = |log: &Log| {
+            log.producers()
+                .all(|(_, producer)| producer.transaction_start.is_none() && producer.coordinator_epoch < 0)
+        };
+        self.partitions.values().filter(|one| is_plain(&one.log)).map(|one| one.id).collect()
     }
 
     /// The partitions with segments beyond their local retention, and the offsets of these.

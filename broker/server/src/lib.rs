@@ -32,6 +32,7 @@ pub mod state;
 pub mod status;
 mod tiering_host;
 pub mod transaction;
+mod undelete;
 
 pub use klamm_tiering::{BucketReport, OpenStore, Stores};
 pub use start::{error::StartError, running::Running, start, start_with_stores};

@@ -1,6 +1,8 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// A topic takes records between its last restore point and its deletion.
+    AcknowledgeBeforeDeletion,
     /// A demoted replica stays out of an ISR that is too small without it.
     StayOutWhenNeeded,
     /// A broker whose metadata disk hangs keeps its partitions.

@@ -12,7 +12,7 @@ use klamm_protocol::{
 use klamm_settings::Settings;
 use klamm_tiering::{Bucket, BucketReport, Host};
 use klamm_transaction::State;
-use klamm_types::{BrokerId, Bytes, Mono, Str};
+use klamm_types::{BrokerId, Bytes, Mono, PartitionIndex, Str};
 use klamm_world::{BoxFuture, World};
 use std::sync::Arc;
 use tokio::sync::futures::Notified;
@@ -98,6 +98,13 @@ impl Host for Broker {
             let response = transaction::list(self, &request).await;
             let ids = response.transaction_states.into_iter().map(|one| one.transactional_id);
             (response.error_code == 0).then(|| ids.collect())
+        })
+    }
+
+    fn unmarked_partitions<'a>(&'a self, id: &'a Str) -> BoxFuture<'a, Option<Vec<(Str, PartitionIndex)>>> {
+        Box::pin(async move {
+            let partitions = transaction::unmarked(self, id).await?;
+            Some(partitions.iter().map(|(topic, index)| (topic.clone(), index)).collect())
         })
     }
 }

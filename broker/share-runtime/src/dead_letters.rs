@@ -98,12 +98,13 @@ async fn copy(broker: &Arc<dyn Host>, share: &LedShare, letters: &DeadLetters) -
 async fn target(broker: &Arc<dyn Host>, name: Str, source: TopicIdPartition) -> Result<Target, Refused> {
     let refuse =
         |problem: &str| Refused::new(ErrorCode::InvalidConfig, format!("the topic {name} {problem}"));
-    let settings = broker.settings();
+    let image = broker.image();
+    let settings = image.layers(broker.id(), broker.settings().values());
     let prefix = settings.read(keys::ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX);
     if !name.starts_with(&*prefix) || name.starts_with("__") {
         return Err(refuse("does not begin with errors.deadletterqueue.topic.name.prefix"));
     }
-    let is_missing = broker.image().topic(&name).is_none();
+    let is_missing = image.topic(&name).is_none();
     if is_missing && settings.read(keys::ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE) {
         let configs = vec![(CONSENT.into(), Some("true".into()))];
         let new = NewTopic {

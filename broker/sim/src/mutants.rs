@@ -3,6 +3,7 @@
 pub(crate) use klamm_archive::mutants::*;
 pub(crate) use klamm_broker_controller::mutants::*;
 pub(crate) use klamm_client::mutants::*;
+pub(crate) use klamm_group::mutants::*;
 pub(crate) use klamm_log::mutants::*;
 pub(crate) use klamm_metadata::mutants::*;
 pub(crate) use klamm_partition::mutants::*;
@@ -18,6 +19,6 @@ pub(crate) use klamm_transaction::mutants::*;
 // Only the long test of all seeded bugs needs these. The storage declares `ForgetHighWatermarks` too.
 #[cfg(feature = "mutants")]
 pub(crate) use {
-    klamm_group::mutants::*, klamm_replication::mutants::ForgetHighWatermarks, klamm_settings::mutants::*,
-    klamm_share::mutants::*, klamm_share_runtime::mutants::*,
+    klamm_replication::mutants::ForgetHighWatermarks, klamm_settings::mutants::*, klamm_share::mutants::*,
+    klamm_share_runtime::mutants::*,
 };

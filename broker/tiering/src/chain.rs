@@ -15,7 +15,7 @@ use crate::{
     status::Task,
     store::Store,
 };
-use klamm_archive::{Entry, Standing, names};
+use klamm_archive::{Entry, Expiry, Standing, names};
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image,
@@ -39,6 +39,8 @@ struct Writer<'a> {
     written_at: Mono,
     /// The second entry is the first whose seal this controller has drawn.
     entries: u64,
+    /// By the holds at the time at which the next seal was drawn.
+    expiry_limit: Option<Expiry>,
 }
 
 /// Ends when the bucket must be claimed anew.
@@ -50,6 +52,7 @@ pub(super) async fn run(broker: &dyn Host, store: &Store) {
         if !seen.active {
             bucket.status.report(Task::History, Ok(()));
             bucket.status.report(Task::Point, Ok(()));
+            bucket.status.report(Task::LatePartitions, Ok(()));
             changed.await;
             continue;
         }
@@ -116,6 +119,7 @@ impl<'a> Writer<'a> {
             last: checked.last.unwrap_or_default(),
             written_at: broker.now(),
             entries: 0,
+            expiry_limit: Expiry::limit(&broker.image()),
         };
         if known.is_none() && checked.last.is_none() {
             this.history.is_inherited = if_present(store.get(names::METADATA, None).await)?.is_some();
@@ -154,13 +158,18 @@ impl<'a> Writer<'a> {
             return self.append(None).await.map(|()| bucket.tick);
         }
 
-        let pause = match taker.advance(&self.last).await? {
-            Progress::Taken(taken) => return self.append(Some(taken)).await.map(|()| bucket.tick),
-            Progress::Waiting => Duration::ZERO,
-            Progress::Failed => bucket.retry_after(),
+        // A slow upload neither postpones the next round nor costs an entry of its own, unless it takes half a round.
+        let called = self.broker.now();
+        let (pause, entry_after) = match taker.advance(&self.last).await? {
+            Progress::Taken(taken) => {
+                let waited = called.since(taken.began.min(called)).min(bucket.tick / 2);
+                return self.append(Some(taken)).await.map(|()| bucket.tick.saturating_sub(waited));
+            }
+            Progress::Waiting => (Duration::ZERO, bucket.tick * 3 / 2),
+            Progress::Failed => (bucket.retry_after(), bucket.tick),
         };
         let must_warn = self.is_closing() && !self.last.is_cut_short;
-        if must_warn || self.broker.now().since(self.written_at) >= bucket.tick {
+        if must_warn || self.broker.now().since(self.written_at) >= entry_after {
             self.append(None).await?;
         }
         Ok(pause)
@@ -176,7 +185,7 @@ impl<'a> Writer<'a> {
         }
 
         let now = broker.now();
-        let mut entry = self.next_entry(taken);
+        let mut entry = self.next_entry(taken.as_ref());
         let key = names::entry(entry.number);
         match store.put(&key, vec![entry.encode()], When::Absent).await {
             Ok(_) => {}
@@ -195,21 +204,21 @@ impl<'a> Writer<'a> {
 
         if self.entries >= 2 {
             // The last broker may have begun to stop during the round. The others must then stay for one more.
-            let taken = taken.filter(|taken| taken.is_closed || !self.is_closing());
-            let round = taken.filter(|taken| entry.point == Some(taken.point)).map(|taken| taken.round);
-            broker.bucket().board.note_entry(entry, round);
+            let taken = taken.filter(|taken| taken.is_final() || !self.is_closing());
+            let taken = taken.filter(|taken| entry.point == Some(taken.point));
+            broker.bucket().board.note_entry(entry, taken);
         }
         Ok(())
     }
 
-    fn next_entry(&self, taken: Option<Taken>) -> Entry {
+    fn next_entry(&self, taken: Option<&Taken>) -> Entry {
         let now = self.broker.world().clock.now();
         let mut entry = Entry {
             number: self.history.number + 1,
             seal: self.history.next.value,
             written: now.wall,
             elapsed_ms: self.last.elapsed_ms + now.mono.since(self.written_at).as_millis() as u64,
-            expiry: self.last.expiry.max(self.broker.bucket().board.expiry()),
+            expiry: self.last.expiry.max(self.broker.bucket().board.expiry().within(self.expiry_limit)),
             is_cut_short: self.last.is_cut_short || self.is_closing(),
             ..self.last
         };
@@ -233,10 +242,16 @@ impl<'a> Writer<'a> {
         let value = self.broker.world().random_u64();
         let decide = move |image: &Image| {
             let answer = (History::of(image) == before).then(|| with_seal(Seal::new(image, value)));
-            Decision { records: answer.iter().map(History::record).collect(), answer }
+            Decision {
+                records: answer.iter().map(History::record).collect(),
+                answer: (answer, Expiry::limit(image)),
+            }
         };
-        self.history =
-            self.broker.controller().decide(decide).await.ok().flatten().ok_or(BucketError::Outdated)?;
+
+        let (history, limit) =
+            self.broker.controller().decide(decide).await.map_err(|_| BucketError::Outdated)?;
+        self.history = history.ok_or(BucketError::Outdated)?;
+        self.expiry_limit = limit;
         Ok(())
     }
 }

@@ -24,6 +24,9 @@ pub enum BucketError {
     NotCovered { url: String, offset: Offset },
     #[error("{url} {cause}")]
     Damaged { url: String, cause: BadObject },
+    /// The bucket lacks records of a restore point.
+    #[error("{0}")]
+    Incomplete(String),
     /// The store is slow or down. A write may still take effect.
     #[error("{0}")]
     Unavailable(String),
@@ -35,6 +38,15 @@ pub enum BucketError {
 impl BucketError {
     pub(super) fn is_usual(&self) -> bool {
         matches!(self, Self::Outdated | Self::Conflict | Self::Expired(_))
+    }
+
+    /// The URL of an object that is missing, damaged or archived. One from a later version is none of these.
+    pub(super) fn lost_object(&self) -> Option<&str> {
+        match self {
+            Self::Damaged { cause: BadObject::Version(_), .. } => None,
+            Self::Missing(url) | Self::Damaged { url, .. } => Some(url),
+            _ => None,
+        }
     }
 }
 
@@ -54,6 +66,14 @@ impl From<ErrorCode> for BucketError {
 pub(super) fn if_present<T>(result: Result<T>) -> Result<Option<T>> {
     match result {
         Err(BucketError::Missing(_)) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// Makes a missing, damaged or archived object no error.
+pub(super) fn if_readable<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if error.lost_object().is_some() => Ok(None),
         other => other.map(Some),
     }
 }

@@ -25,9 +25,17 @@ pub(super) async fn run(broker: Arc<dyn Host>) {
         if waiting.is_empty() {
             requests.wait().await;
         }
-        waiting.extend(requests.take());
-        let fills =
-            std::mem::take(&mut waiting).into_iter().map(|id| async move { (id, fill(broker, id).await) });
+        for id in requests.take() {
+            broker.bucket().copying.note_local_end(&broker.image(), id, Offset(0));
+            waiting.insert(id);
+        }
+        let fills = std::mem::take(&mut waiting).into_iter().map(|id| async move {
+            let filled = fill(broker, id).await;
+            if filled.is_ok() {
+                broker.bucket().copying.note_local_end(&broker.image(), id, Offset(i64::MAX));
+            }
+            (id, filled)
+        });
         let mut result = Ok(());
         for (id, filled) in run_all(fills).await {
             if let Err(error) = filled {
@@ -73,6 +81,7 @@ async fn copy(broker: &dyn Host, id: TopicIdPartition, mut short: ShortLog) -> R
     }
     let (epoch, start, mut next) = (short.epoch, head.covered().start, short.end.next);
     while next < head.end {
+        broker.bucket().copying.note_local_end(&image, id, next);
         origin.check_is_kept().await?;
         if next < start {
             ask(broker, id, move |shard| shard.restart_short_log(id, &short, start)).await?;
@@ -93,7 +102,10 @@ async fn copy_block(
     short: ShortLog,
     offsets: std::ops::Range<Offset>,
 ) -> Result<Offset> {
+    let began = broker.now();
     let selection = source.read(offsets.clone(), usize::MAX).await?;
+    broker.bucket().copying.rate.lock().add(began, broker.now(), selection.records.len() as u64);
+
     source.read_ahead(selection.next..offsets.end, READ_AHEAD_BLOCKS / 4);
     let image = broker.image();
     let topic = image.topic_by_id(id.topic).ok_or(BucketError::Outdated)?;

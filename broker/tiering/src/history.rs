@@ -89,7 +89,7 @@ pub(super) async fn first_point(store: &Store, history: &History) -> Result<Opti
     Ok(boundary.first_without.and_then(|entry| entry.point))
 }
 
-async fn entry_if_present(store: &Store, number: u64) -> Result<Option<Entry>> {
+pub(super) async fn entry_if_present(store: &Store, number: u64) -> Result<Option<Entry>> {
     if_present(store.read(&names::entry(number), Entry::decode).await)
 }
 

@@ -6,7 +6,7 @@ use klamm_metadata::Image;
 use klamm_partition::{AbortedRange, LocalPartition, ReadResult, Shards};
 use klamm_protocol::ErrorCode;
 use klamm_settings::Settings;
-use klamm_types::{BrokerId, Bytes, Mono, Str};
+use klamm_types::{BrokerId, Bytes, Mono, PartitionIndex, Str};
 use klamm_world::{BoxFuture, World};
 use std::sync::Arc;
 use tokio::sync::futures::Notified;
@@ -56,6 +56,9 @@ pub trait Host: Send + Sync {
 
     /// The transactional ids of this broker whose commit is decided, and lacks markers. `None` while that is unknown.
     fn committing_ids(&self) -> BoxFuture<'_, Option<Vec<Str>>>;
+
+    /// The partitions that may lack the marker of this id's commit. `None` while that is unknown.
+    fn unmarked_partitions<'a>(&'a self, id: &'a Str) -> BoxFuture<'a, Option<Vec<(Str, PartitionIndex)>>>;
 
     fn now(&self) -> Mono {
         self.world().clock.now().mono

@@ -9,22 +9,26 @@ use crate::{
     store::Store,
     until_error,
 };
-use klamm_archive::{Entry, names};
+use klamm_archive::{Entry, Expiry, names};
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image,
     decide::{DeletedTopic, History, Origin},
 };
 use klamm_settings::keys;
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 const DEFAULT_HISTORY: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// Limits the memory of the calls that wait for their turn.
+const DELETIONS_MAX: usize = 1000;
+
 pub(super) async fn run(broker: &dyn Host, store: &Store) {
+    let mut empty_periods = BTreeSet::new();
     loop {
         broker.world().sleep(broker.bucket().limits.interval).await;
         let result = match broker.bucket().board.last_entry() {
-            Some(last) => clean(broker, store, &last).await,
+            Some(last) => clean(broker, store, &last, &mut empty_periods).await,
             None => Ok(()),
         };
         broker.bucket().status.report(Task::Janitor, result);
@@ -46,21 +50,22 @@ fn is_in_use(image: &Image) -> bool {
     Origin::own_restores(image).next().is_some() && !mutants::ForgetLoans.active()
 }
 
-async fn clean(broker: &dyn Host, store: &Store, last: &Entry) -> Result<()> {
+async fn clean(
+    broker: &dyn Host,
+    store: &Store,
+    last: &Entry,
+    empty_periods: &mut BTreeSet<u32>,
+) -> Result<()> {
     shorten(broker, store, last).await?;
 
     let image = broker.image();
     let Some(history) = History::of(&image).filter(|_| !is_in_use(&image)) else { return Ok(()) };
-    for period in [vec![0], history::periods(store).await?].concat() {
-        if period < history.kept_period {
-            delete_folder(store, &names::period(period)).await?;
-        }
-    }
+    delete_periods(store, history.kept_period, empty_periods).await?;
 
     let due: Vec<_> = DeletedTopic::all(&image).filter(|topic| topic.entry < history.kept).collect();
     for topic in due {
         delete_folder(store, &names::topic(topic.id)).await?;
-        let forget = move |_: &Image| Decision { records: vec![topic.forget()], answer: () };
+        let forget = move |_: &Image| Decision { records: topic.forget(), answer: () };
         broker.controller().decide(forget).await.map_err(|_| BucketError::Outdated)?;
     }
     Ok(())
@@ -75,6 +80,7 @@ async fn shorten(broker: &dyn Host, store: &Store, last: &Entry) -> Result<()> {
     let oldest = history::last_entry_with(store, &|entry| entry.elapsed_ms <= limit).await?;
     let expiry = oldest.and_then(|oldest| oldest.as_oldest(bucket.limits.has_backup));
     if let Some(expiry) = expiry.filter(|_| !is_in_use(&broker.image())) {
+        let expiry = expiry.within(Expiry::limit(&broker.image()));
         bucket.board.propose(expiry);
         let is_committed =
             |image: &Image| History::of(image).is_some_and(|history| history.kept >= expiry.kept);
@@ -83,6 +89,33 @@ async fn shorten(broker: &dyn Host, store: &Store, last: &Entry) -> Result<()> {
     Ok(())
 }
 
-async fn delete_folder(store: &Store, folder: &str) -> Result<()> {
-    until_error(store.list(folder).await?.into_iter().map(|object| store.delete(object.key))).await.1
+/// Azure's hierarchical namespace and versioned SeaweedFS keep empty folders. Those that cannot be deleted by their
+/// name stay in `empty`, and are not listed again.
+async fn delete_periods(store: &Store, kept_period: u32, empty: &mut BTreeSet<u32>) -> Result<()> {
+    if kept_period == 0 {
+        return Ok(());
+    }
+    delete_folder(store, names::JOURNAL).await?;
+
+    let periods = history::periods(store).await?;
+    empty.retain(|period| periods.binary_search(period).is_ok());
+
+    for period in periods.into_iter().filter(|period| *period < kept_period) {
+        let folder = names::period(period);
+        if !empty.contains(&period) && delete_folder(store, &folder).await? == 0 {
+            let _ = store.delete(folder).await; // it has no data, so a refusal costs nothing
+            empty.insert(period);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the number of objects.
+async fn delete_folder(store: &Store, folder: &str) -> Result<usize> {
+    let objects = store.list(folder).await?;
+    for step in objects.chunks(DELETIONS_MAX) {
+        until_error(step.iter().map(|object| store.delete(object.key.clone()))).await.1?;
+    }
+
+    Ok(objects.len())
 }

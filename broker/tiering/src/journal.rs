@@ -28,7 +28,8 @@ pub(super) struct Round {
     pub stored: Vec<(Piece, JournalRef)>,
     /// The logs after they were read, if compaction may have run meanwhile.
     pub logs: Vec<LogView>,
-    /// These logs may lack tombstones. Only the head can note that, so it must take their records.
+    /// The head must take the records of these logs. They did not fit into a piece, or they may lack tombstones, which
+    /// only the head can note.
     pub declined: Vec<TopicIdPartition>,
     pub result: Result<()>,
 }
@@ -41,7 +42,7 @@ pub(super) async fn write(broker: &dyn Host, store: &Store, backlogs: Vec<Backlo
         let period = names::period_of(History::of(&broker.image()).unwrap_or_default().number);
         let name = Dated { period, unique: broker.world().random_u64() };
         let mut object = JournalBuilder::new(broker.id(), name, limits.block_bytes());
-        while object.bytes() + limits.piece_bytes() <= limits.object_bytes
+        while object.bytes() < limits.journal_bytes()
             && let Some(backlog) = backlogs.next()
         {
             // one log that cannot be read must not keep the others from the backup
@@ -91,6 +92,9 @@ async fn add(
             round.logs.push(local_log::on_leader(broker, &log, |leader| leader.view()).await?);
         }
         end = content.end;
+        if end < log.stable {
+            round.declined.push(log.id);
+        }
         object.add((log.id, log.epoch), content, epochs.clone(), now);
     }
 

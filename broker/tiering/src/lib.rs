@@ -3,10 +3,11 @@
 //!
 //! - `leaders` runs an `archiver` for each led partition, and the `journal` for all of them.
 //! - `replicas` deletes local segments that the bucket has, and starts followers after them.
+//! - `scrub` finds lost objects, `lost_logs` copies lost logs from the bucket, and `repairs` reports both.
 //! - `reads` serves consumers through `reader` and `cache`.
 //! - `points` takes restore points, and `ownership` stops all writes if the bucket belongs to a copy of the cluster.
 //! - The active controller runs `chain`, `metadata`, `janitor` and `restore`.
-//! - `history`, `heads`, `oldest_point`, `source` and `inspect` only read.
+//! - `choice`, `history`, `heads`, `oldest_point`, `source` and `inspect` only read.
 //!
 //! The crate knows the broker only through [`Host`]. Each log line names a target below `klamm_server::bucket`, because
 //! users have that logger in `KLAMM_LOG`, in changes of levels at run time, and in queries of exported logs.
@@ -14,6 +15,7 @@
 mod archiver;
 mod cache;
 mod chain;
+mod choice;
 mod claim;
 mod copies;
 mod error;
@@ -26,6 +28,7 @@ mod janitor;
 mod journal;
 mod leaders;
 mod local_log;
+mod lost_logs;
 mod metadata;
 mod metrics;
 pub mod mutants;
@@ -35,23 +38,30 @@ mod points;
 mod presence;
 mod reader;
 mod reads;
+mod repairs;
 mod replicas;
 mod restore;
+mod scrub;
 mod source;
 mod status;
 mod store;
 
 pub use copies::read_copy;
+pub use error::BucketError;
 pub use host::Host;
 pub use metrics::{BucketRequests, MethodLabel};
-pub use points::{CommitGate, back_up_before_deletion, complete_backup, serve_poll};
+pub use points::{
+    CommitGate, HOLD_RESOURCE_TYPE, back_up_before_deletion, complete_backup, hold_point, release_hold,
+    serve_poll,
+};
 pub use reads::{ArchivedRecords, READ_AHEAD_BLOCKS, find_offset, read};
-pub use restore::{TopicRestore, import};
+pub use repairs::report_repairs;
+pub use restore::{SavedLogs, TopicRequest, TopicRestore, import, report_group_restore};
 pub use status::{BucketReport, report};
-pub use store::{OpenStore, Stores};
+pub use store::{OpenStore, OpenUrl, Stores};
 
 use cache::Cache;
-use error::{BucketError, Result};
+use error::Result;
 use futures::{StreamExt, stream};
 use klamm_archive::{Limits, Pace};
 use klamm_broker_controller::Decision;
@@ -80,13 +90,17 @@ pub struct Bucket {
     own: Option<Arc<Store>>,
     source: Option<Arc<Store>>,
     sources: Sources,
+    copying: restore::Copying,
     board: Board,
     oldest_point: OldestPoint,
+    last_search: restore::LastSearch,
     requests: Requests,
     pub commits: CommitGate,
     cache: Arc<Cache>,
     status: Status,
     late_followers: LateFollowers,
+    scrub: scrub::Targets,
+    repairs: repairs::Repairs,
     limits: Limits,
     pace: Mutex<Pace>,
     /// `klamm.backup.interval.ms`
@@ -95,7 +109,11 @@ pub struct Bucket {
 
 impl Bucket {
     pub fn new(world: &World, settings: &Settings, stores: Stores, requests: &BucketRequests) -> Self {
-        let store = |open| Store::new(world.clone(), open, requests.clone());
+        let store = |open| {
+            let store = Store::new(world.clone(), open, requests.clone());
+            stores.parents.iter().for_each(|open| store.open_parents_with(open));
+            store
+        };
         let cache_bytes =
             usize::try_from(settings.read(keys::KLAMM_BUCKET_CACHE_BYTES)).unwrap_or(usize::MAX);
         Self {
@@ -108,13 +126,17 @@ impl Bucket {
             own: stores.own.map(|open| Arc::new(store(open))),
             source: stores.source.map(|open| Arc::new(store(open))),
             sources: Sources::default(),
+            copying: restore::Copying::default(),
             board: Board::default(),
             oldest_point: OldestPoint::default(),
+            last_search: restore::LastSearch::default(),
             requests: Requests::default(),
             commits: CommitGate::new(world.clone()),
             cache: Cache::new(world.clone(), cache_bytes),
             status: Status::new(world.clone()),
             late_followers: LateFollowers::default(),
+            scrub: scrub::Targets::default(),
+            repairs: repairs::Repairs::default(),
             pace: Mutex::default(),
         }
     }
@@ -136,6 +158,12 @@ impl Bucket {
         self.requests.doubt(id);
     }
 
+    /// Has the leader check what a reader could not read.
+    fn doubt_after(&self, id: TopicIdPartition, error: &BucketError) {
+        self.requests.doubt_after(id, error);
+        self.scrub.suspect_after(id, error);
+    }
+
     /// The pause after a failure of something that clients wait for.
     fn retry_after(&self) -> Duration {
         self.tick.min(Duration::from_secs(1))
@@ -148,6 +176,7 @@ pub fn start(broker: Arc<dyn Host>, shutdown: &ShutdownSignal) {
     let mut tasks: Vec<BoxFuture<'static, ()>> = Vec::new();
     if let Some(store) = &bucket.own {
         tasks.push(Box::pin(maintain(Arc::clone(&broker), Arc::clone(store))));
+        tasks.push(Box::pin(lost_logs::run(Arc::clone(&broker), Arc::clone(store))));
     }
     if bucket.own.is_some() || bucket.source.is_some() {
         tasks.push(Box::pin(fill::run(Arc::clone(&broker))));
@@ -188,13 +217,20 @@ async fn maintain(broker: Arc<dyn Host>, store: Arc<Store>) {
 /// Ends when the bucket belongs to a copy of the cluster.
 async fn work(broker: &dyn Host, store: &Store) {
     while let Some(term) = ownership::wait_for_permit(broker, store).await {
-        let tasks: [BoxFuture<'_, ()>; 8] = [
+        let recorded = restore::parent::record(broker, store).await;
+        if broker.bucket().status.report(Task::Progress, recorded).is_none() {
+            broker.world().sleep(broker.bucket().retry_after()).await;
+            continue;
+        }
+
+        let tasks: [BoxFuture<'_, ()>; 9] = [
             Box::pin(ownership::guard(broker, store, term)),
             Box::pin(leaders::run(broker, store)),
             Box::pin(points::take_part(broker, store)),
             Box::pin(replicas::offload(broker)),
             Box::pin(replicas::start_followers(broker)),
             Box::pin(metadata::run(broker, store)),
+            Box::pin(scrub::run(broker, store)),
             Box::pin(janitor::run(broker, store)),
             Box::pin(restore::finish(broker, store)),
         ];

@@ -21,8 +21,14 @@ struct Stored {
 
 pub(super) async fn run(broker: &dyn Host, store: &Store) {
     let (status, mut stored, mut was_active) = (&broker.bucket().status, None, false);
+    let mut read_at = broker.now();
     loop {
         let began = broker.now();
+        if began.since(read_at) >= crate::scrub::interval(broker) {
+            stored = None; // the object may be lost or damaged by now
+            read_at = began;
+        }
+
         // In a bucket without entries this object means the backup of an earlier version.
         let may_write =
             broker.bucket().board.last_entry().is_some() || !History::is_possible(&broker.image());

@@ -3,16 +3,18 @@
 //! A change has the entry that its leader knew. A deposed leader knows an old one, and its successor may have named the
 //! generation since. Such a change counts only if the bucket loses the successor's head, but then its entry is no
 //! proof.
+//!
+//! Nor is it one for a late partition, whose mark is older than its point. If a kept point has a mark from before the
+//! history, the partition has been late ever since, so the oldest kept point lists it too.
 
 use crate::{
     error::{Result, if_present},
-    history,
+    history, mutants,
     store::Store,
 };
-use klamm_archive::{Head, Mark, Point};
+use klamm_archive::{Head, Point};
 use klamm_metadata::decide::History;
 use klamm_types::{TopicIdPartition, Wall};
-use std::collections::BTreeMap;
 use tokio::sync::Mutex;
 
 /// The partitions of a broker share one read of the point.
@@ -23,7 +25,7 @@ struct Marks {
     /// [`History::kept`] at the time of the read.
     kept: u64,
     /// `None` if the bucket lacks the point.
-    by_partition: Option<BTreeMap<TopicIdPartition, Mark>>,
+    point: Option<Point>,
 }
 
 impl OldestPoint {
@@ -34,6 +36,7 @@ impl OldestPoint {
         history: &History,
         id: TopicIdPartition,
         last: &Head,
+        is_own_change: bool,
     ) -> Result<bool> {
         let has_point = history.latest > Wall(0);
         if !has_point {
@@ -43,17 +46,19 @@ impl OldestPoint {
         let mut known = self.0.lock().await;
         let marks = match known.take().filter(|known| known.kept == history.kept) {
             Some(marks) => marks,
-            None => Marks { kept: history.kept, by_partition: read(store, history).await? },
+            None => Marks { kept: history.kept, point: read(store, history).await? },
         };
 
-        let by_partition = known.insert(marks).by_partition.as_ref();
-        Ok(by_partition.is_none_or(|all| all.get(&id).is_some_and(|oldest| oldest.may_lead_to(last))))
+        let Some(point) = &known.insert(marks).point else { return Ok(true) };
+        let mark = point.marks.get(&id);
+        if point.lag.late.contains_key(&id) && !mutants::DeleteBehindLateMark.active() {
+            return Ok(mark.is_none_or(|mark| mark.generation <= last.generation()));
+        }
+        Ok(!is_own_change && mark.is_some_and(|mark| mark.may_lead_to(last)))
     }
 }
 
-async fn read(store: &Store, history: &History) -> Result<Option<BTreeMap<TopicIdPartition, Mark>>> {
+async fn read(store: &Store, history: &History) -> Result<Option<Point>> {
     let Some(oldest) = history::first_point(store, history).await? else { return Ok(None) };
-    let point = if_present(store.read(&oldest.name.key("point"), Point::decode).await)?;
-
-    Ok(point.map(|point| point.marks))
+    if_present(store.read(&oldest.name.key("point"), Point::decode).await)
 }

@@ -46,12 +46,11 @@ impl Bucket {
 
     pub(super) fn source_reader(&self, image: &Image, id: TopicIdPartition) -> Result<Reader> {
         let (source, id) = self.origin_of(image, id)?;
-        Ok(Reader {
-            id,
-            store: Arc::clone(&source.store),
-            source: Some(source),
-            cache: Arc::clone(&self.cache),
-        })
+        Ok(self.reader_of(source, id))
+    }
+
+    pub(super) fn reader_of(&self, source: Arc<Source>, id: TopicIdPartition) -> Reader {
+        Reader { id, store: Arc::clone(&source.store), source: Some(source), cache: Arc::clone(&self.cache) }
     }
 }
 

@@ -150,7 +150,7 @@ async fn handle_error(
         let (id, start) = (range.id, range.restored_end.min(*start));
         let _ = ask(broker, id, move |shard| shard.leader(id, LeaderEpoch::NONE)?.expire_before(start)).await;
     }
-    broker.bucket().requests.doubt_after(range.id, &error);
+    broker.bucket().doubt_after(range.id, &error);
     let passes = error.is_usual() || matches!(error, BucketError::Unavailable(_));
     broker.bucket().status.report::<()>(Task::Reads, Err(error));
     if passes { Ok(()) } else { Err(ErrorCode::KafkaStorageError) }

@@ -3,10 +3,13 @@
 use super::{
     ask,
     error::{Result, if_present},
-    presence, run_all,
+    presence,
+    reader::Reader,
+    run_all,
     status::Task,
 };
 use crate::Host;
+use klamm_archive::Head;
 use klamm_log::decode_snapshot;
 use klamm_partition::{ArchiveStart, FetchPosition};
 use klamm_types::{Offset, TopicIdPartition};
@@ -40,15 +43,15 @@ pub(super) async fn offload(broker: &dyn Host) {
 }
 
 async fn offload_one(broker: &dyn Host, id: TopicIdPartition, offsets: Range<Offset>) -> Result<()> {
-    let requests = &broker.bucket().requests;
-    let reader = broker.bucket().own_reader(id)?;
-    let head = reader.fresh_head().await.inspect_err(|error| requests.doubt_after(id, error));
+    let bucket = broker.bucket();
+    let reader = bucket.own_reader(id)?;
+    let head = reader.fresh_head().await.inspect_err(|error| bucket.doubt_after(id, error));
     let Some(head) = if_present(head)? else { return Ok(()) };
 
     // the disks have the last copy of an object that the bucket has lost since its upload
     let (confirmed, result) = presence::confirm(&reader.store, id, &head, offsets).await;
     ask(broker, id, move |shard| shard.offload(id, &head, confirmed)).await?;
-    result.inspect_err(|error| requests.doubt_after(id, error))
+    result.inspect_err(|error| bucket.doubt_after(id, error))
 }
 
 /// Starts late followers after the last record in the bucket (KIP-1023).
@@ -73,12 +76,17 @@ pub(super) async fn start_followers(broker: &dyn Host) {
 async fn start_follower(broker: &dyn Host, id: TopicIdPartition, position: FetchPosition) -> Result<()> {
     let reader = broker.bucket().own_reader(id)?;
     let head = reader.fresh_head().await?;
-    let mut start =
-        ArchiveStart { end: head.end, epochs: head.epochs.clone(), producers: Default::default() };
-    if !head.covered().is_empty() {
-        let footer = reader.footer(reader.extent(&head, head.end.plus(-1)).await?).await?;
+    let start = archive_start(&reader, &head, head.end).await?;
+    ask(broker, id, move |shard| shard.begin_after_archive(id, position, start)).await.map(drop)
+}
+
+/// The state of a log that begins at `end`, which is the end of an extent.
+pub(super) async fn archive_start(reader: &Reader, head: &Head, end: Offset) -> Result<ArchiveStart> {
+    let mut start = ArchiveStart { end, epochs: head.epochs.clone(), producers: Default::default() };
+    if head.covered().start < end {
+        let footer = reader.footer(reader.extent(head, end.plus(-1)).await?).await?;
         // an object that a restore has copied has no producers
         start.producers = decode_snapshot(&footer.producers).map(|one| one.producers).unwrap_or_default();
     }
-    ask(broker, id, move |shard| shard.begin_after_archive(id, position, start)).await.map(drop)
+    Ok(start)
 }

@@ -10,13 +10,14 @@ use crate::{
     store::Store,
     until_error, utc,
 };
-use klamm_archive::{Extent, Head, Mark, MetadataObject, Piece, Point, PointRef, names};
-use klamm_log::LeaderEpochCache;
+use klamm_archive::{
+    Candidates, Changes, Extent, Head, Mark, MetadataObject, Piece, Point, PointRef, Undecided, names,
+};
 use klamm_metadata::{
     Image,
     decide::{Backup, Origin},
 };
-use klamm_types::{Mono, Offset, TopicIdPartition};
+use klamm_types::{Mono, TopicIdPartition};
 use klamm_world::ListedObject;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{Mutex, OnceCell};
@@ -81,8 +82,8 @@ struct Journals {
     looked_at: Option<Mono>,
     /// The source's cluster has given the point up, and may delete its journal and its heads.
     has_expired: bool,
-    /// By the key of the object.
-    pieces: BTreeMap<String, BTreeMap<TopicIdPartition, Vec<Piece>>>,
+    /// By the key of the object, and sorted by partition. A map for each object would take several times the memory.
+    pieces: BTreeMap<String, Box<[Piece]>>,
 }
 
 pub(super) struct Source {
@@ -92,8 +93,8 @@ pub(super) struct Source {
     content: OnceCell<Point>,
     journals: Mutex<Journals>,
     scans: parking_lot::Mutex<BTreeMap<TopicIdPartition, Scan>>,
-    /// The points that loans have led to, by their samples.
-    others: parking_lot::Mutex<BTreeMap<u64, Arc<Source>>>,
+    /// The points that loans have led to, by their samples and revisions.
+    others: parking_lot::Mutex<BTreeMap<(u64, names::Dated), Arc<Source>>>,
 }
 
 impl Source {
@@ -138,25 +139,7 @@ impl Source {
     }
 
     async fn head_of(&self, id: TopicIdPartition, mark: &Mark, pieces: &[Piece]) -> Result<Head> {
-        // Later uploads of a compacted log may lack records because of others after the point, and the log may have
-        // become compacted since. So they count only if a journal object is lost.
-        let whole = self.archived_head(id, mark).await?;
-        let mut head = whole.clone();
-        head.cut(mark.archived);
-        mark.complete(&mut head, pieces);
-        if head.end < mark.end && !mark.is_compacted {
-            head = whole;
-            mark.complete(&mut head, pieces);
-        }
-
-        let missing = if head.covered().start > mark.start { mark.start } else { head.end };
-        if missing < mark.end {
-            return Err(BucketError::NotCovered {
-                url: self.store.url(&names::partition(id)).await,
-                offset: missing,
-            });
-        }
-        Ok(head)
+        self.decide(id, |candidates| candidates.at_mark(mark, pieces)).await
     }
 
     /// A log that is copied to the disks must be exactly that of the point.
@@ -171,45 +154,39 @@ impl Source {
         }
     }
 
-    /// The head of the mark's generation, or what can take its place.
-    async fn archived_head(&self, id: TopicIdPartition, mark: &Mark) -> Result<Head> {
-        let empty = Head::empty(mark.start, mark.start);
-        let fits = |head: &Head| head.covered().start <= mark.start && head.end >= mark.archived;
-        let current = self.store.head(id).await?.map(|(head, _)| head);
-        let exact = match &current {
-            Some(head) if head.generation() == mark.generation && fits(head) => current.clone(),
-            _ => heads::change(&self.store, id, mark.generation).await?.map(|change| change.before),
-        };
-        if let Some(head) = exact.clone().filter(fits) {
-            return Ok(head);
-        }
-        if mark.archived <= mark.start {
-            return Ok(empty);
-        }
+    /// Reads the candidates that a decision asks for, until it has its result.
+    async fn decide<T>(
+        &self,
+        id: TopicIdPartition,
+        decision: impl Fn(&Candidates) -> std::result::Result<T, Undecided>,
+    ) -> Result<T> {
+        let store = &*self.store;
+        let current = store.head(id).await?.map(|(head, _)| head);
+        let mut candidates = Candidates { current, ..Candidates::default() };
 
-        let newest = heads::newest(&self.store, id, current).await?.0;
-        // a rewrite has objects that overlap the former ones, with other records
-        let may_be_rewritten = newest.as_ref().is_some_and(|head| head.generation() > mark.generation);
-        if mark.is_compacted && may_be_rewritten {
-            return Err(BucketError::Missing(self.store.url(&names::change(id, mark.generation)).await));
-        }
-        let mut head =
-            exact.or(newest).filter(|head| head.covered().start <= mark.start).unwrap_or(empty.clone());
-        if head.end < mark.start {
-            head = empty;
-        }
-        if head.end < mark.archived {
-            let mut found = self.scan(id).await?;
-            // a later leader may have uploaded the same records again, but only those of the point's are certain
-            found.retain(|extent| extent.object.epoch() <= Some(mark.epoch));
-            if let Err(hole) = head.rebuild(&found, mark.archived, &LeaderEpochCache::default()) {
-                return Err(BucketError::NotCovered {
-                    url: self.store.url(&names::partition(id)).await,
-                    offset: hole.start,
-                });
+        loop {
+            match decision(&candidates) {
+                Ok(result) => return Ok(result),
+                Err(Undecided::NeedsChange(generation)) => {
+                    let change = heads::change(store, id, generation).await?;
+                    candidates.ended.insert(generation, change.map(|change| change.before));
+                }
+                Err(Undecided::NeedsChanges) => {
+                    let (newest, generations) = heads::newest(store, id, candidates.current.clone()).await?;
+                    candidates.changes = Some(Changes { generations, newest });
+                }
+                Err(Undecided::NeedsObjects) => candidates.objects = Some(self.scan(id).await?),
+                Err(Undecided::LostChange(generation)) => {
+                    return Err(BucketError::Missing(store.url(&names::change(id, generation)).await));
+                }
+                Err(Undecided::LostRecords(offset)) => {
+                    return Err(BucketError::NotCovered {
+                        url: store.url(&names::partition(id)).await,
+                        offset,
+                    });
+                }
             }
         }
-        Ok(head)
     }
 
     async fn scan(&self, id: TopicIdPartition) -> Result<Vec<Extent>> {
@@ -220,12 +197,8 @@ impl Source {
     }
 
     async fn latest_head(&self, id: TopicIdPartition, pieces: &[Piece]) -> Result<Option<Head>> {
-        let mut head = match self.store.head(id).await? {
-            Some((head, _)) => head,
-            None => match self.lost_head(id, pieces).await? {
-                Some(head) => head,
-                None => return Ok(None),
-            },
+        let Some(mut head) = self.decide(id, |candidates| candidates.latest(pieces)).await? else {
+            return Ok(None);
         };
         if !head.is_complete() {
             self.use_last_loan(id, &mut head).await?;
@@ -245,19 +218,6 @@ impl Source {
         Ok(Some(head))
     }
 
-    /// After a hole the head is incomplete, and has the later records.
-    async fn lost_head(&self, id: TopicIdPartition, pieces: &[Piece]) -> Result<Option<Head>> {
-        let found = self.scan(id).await?;
-        let starts = found.iter().chain(pieces.iter().map(|piece| &piece.extent)).map(|extent| extent.start);
-        let Some(start) = starts.min() else { return Ok(None) };
-
-        let mut head = heads::newest(&self.store, id, None).await?.0.unwrap_or(Head::empty(start, start));
-        let end = found.iter().map(|extent| extent.end).max().unwrap_or(Offset(0));
-        let _ = head.rebuild(&found, end, &LeaderEpochCache::default());
-        head.claim = found.iter().filter_map(|extent| extent.object.epoch()).fold(head.claim, Ord::max);
-        Ok(Some(head))
-    }
-
     async fn pieces(&self, id: TopicIdPartition) -> Result<(Vec<Piece>, bool)> {
         let mut journals = self.journals.lock().await;
         let now = || self.store.world.clock.now().mono;
@@ -265,8 +225,12 @@ impl Source {
             self.load(&mut journals).await?;
             journals.looked_at = Some(now());
         }
-        let pieces =
-            journals.pieces.values().filter_map(|object| object.get(&id)).flatten().cloned().collect();
+
+        let mut pieces = Vec::new();
+        for object in journals.pieces.values() {
+            let first = object.partition_point(|piece| piece.id < id);
+            pieces.extend(object[first..].iter().take_while(|piece| piece.id == id).cloned());
+        }
         Ok((pieces, journals.has_expired))
     }
 
@@ -291,9 +255,9 @@ impl Source {
             Ok(if_present(self.store.journal(&object).await)?.map(|index| (object.key, index)))
         }))
         .await;
-        for (key, index) in indexes.into_iter().flatten() {
-            let object = journals.pieces.entry(key).or_default();
-            index.pieces.into_iter().for_each(|piece| object.entry(piece.id).or_default().push(piece));
+        for (key, mut index) in indexes.into_iter().flatten() {
+            index.pieces.sort_by_key(|piece| piece.id);
+            journals.pieces.insert(key, index.pieces.into());
         }
         result
     }

@@ -18,7 +18,9 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Task {
     Restore,
+    Groups,
     Claim,
+    LostLogs,
     Journal,
     Archive,
     Metadata,
@@ -28,21 +30,28 @@ pub(super) enum Task {
     Followers,
     Reads,
     Progress,
+    Scrub,
+    Deletion,
     Janitor,
+    LatePartitions,
 }
 
 impl Task {
     fn effect(self) -> &'static str {
         match self {
             Self::Restore | Self::Progress => "the restore waits",
+            Self::Groups => "consumers of a restored topic wait for their offsets",
             Self::Claim => "the bucket is not used",
             Self::Journal | Self::Archive => "records are not uploaded",
             Self::Metadata => "topics, settings and users are not uploaded",
             Self::History | Self::Point => "no restore point is taken",
+            Self::LatePartitions => "new restore points lack some partitions",
             Self::Offload => "tiered segments stay on the disk",
             Self::Followers => "a new replica cannot begin",
             Self::Reads => "old records cannot be read",
-            Self::Janitor => "unused objects are not deleted",
+            Self::LostLogs => "a partition that has lost its log stays offline",
+            Self::Scrub => "the bucket fails its scrub",
+            Self::Deletion | Self::Janitor => "unused objects are not deleted",
         }
     }
 }
@@ -65,6 +74,9 @@ pub struct BucketReport {
     pub is_restoring: bool,
     /// The time to which the cluster was restored.
     pub restored_time: Option<Wall>,
+    /// What the point of that time lacked.
+    pub accepted_loss: Option<String>,
+    pub restore: klamm_evidence::Restore,
     /// False until the first attempt to use a bucket has ended.
     pub is_tried: bool,
 }
@@ -76,7 +88,9 @@ struct State {
     is_tried: bool,
     /// The bucket has the records before this time, though perhaps in no restore point.
     records_at: Option<Mono>,
+    /// The last exact point, and the last one that has all uploads of this broker.
     point_at: Option<Mono>,
+    any_point_at: Option<Mono>,
     is_stopping: bool,
     /// Set while the broker waits for its last point.
     stopping_since: Option<Mono>,
@@ -134,7 +148,19 @@ impl Status {
     }
 
     pub fn set_point(&self, complete_at: Mono) {
-        self.state.lock().point_at = Some(complete_at);
+        self.set_lagging_point(complete_at);
+
+        let mut state = self.state.lock();
+        state.point_at = state.point_at.max(Some(complete_at));
+    }
+
+    pub fn any_point_at(&self) -> Option<Mono> {
+        self.state.lock().any_point_at
+    }
+
+    pub fn set_lagging_point(&self, began: Mono) {
+        let mut state = self.state.lock();
+        state.any_point_at = state.any_point_at.max(Some(began));
     }
 
     pub fn is_unclaimed(&self) -> bool {
@@ -159,14 +185,14 @@ impl Status {
     /// Returns true if the broker stops, and no restore point was begun and written since.
     pub fn lacks_last_point(&self) -> bool {
         let state = self.state.lock();
-        state.point_at < state.stopping_since
+        state.any_point_at < state.stopping_since
     }
 
     /// Returns true if the last point is still lacking.
     pub fn end_stop(&self) -> bool {
         let mut state = self.state.lock();
         let since = state.stopping_since.take();
-        state.point_at < since
+        state.any_point_at < since
     }
 
     pub fn set_metadata(&self, complete_at: Option<Option<Mono>>) {
@@ -178,6 +204,7 @@ impl Status {
         state.errors.retain(|task, _| *task <= Task::Claim);
         (state.records_at, state.metadata_at, state.bytes) = (None, None, 0);
         state.point_at = None;
+        state.any_point_at = None;
     }
 }
 
@@ -225,6 +252,8 @@ pub fn report(broker: &dyn Host) -> Option<BucketReport> {
         bytes: state.bytes,
         error,
         is_restoring,
+        restore: super::restore::report(broker, &image),
+        accepted_loss: Origin::accepted_loss(&image).map(ToString::to_string),
         restored_time: Origin::restored_point(&image)
             .and_then(|text| PointRef::of_text(text))
             .map(|point| point.time),

@@ -4,10 +4,14 @@
 //! after growing, random pauses. So a call fails only if the store has failed for seconds.
 
 mod link;
+mod listing;
 #[cfg(test)]
 pub(crate) mod memory;
+mod parent;
 #[cfg(test)]
 mod tests;
+
+pub use parent::OpenUrl;
 
 use super::error::{BucketError, Result, if_present};
 use crate::BucketRequests;
@@ -46,6 +50,8 @@ pub struct Stores {
     pub own: Option<OpenStore>,
     /// `klamm.restore.url`
     pub source: Option<OpenStore>,
+    /// The buckets from which those two were restored.
+    pub parents: Option<OpenUrl>,
 }
 
 struct Opened {
@@ -74,6 +80,7 @@ pub(super) struct Store {
     open: OpenStore,
     opened: Mutex<Option<Opened>>,
     link: Link,
+    parent: parent::ParentLink,
     /// A call has used up its attempts, and the store has served none since. Calls then have one attempt, so that an
     /// outage multiplies neither the requests nor the time of a round.
     is_down: AtomicBool,
@@ -87,6 +94,7 @@ impl Store {
             open,
             opened: Mutex::default(),
             link: Link::default(),
+            parent: Default::default(),
             is_down: AtomicBool::new(false),
             requests,
         }
@@ -105,7 +113,8 @@ impl Store {
 
     /// The URL of an object, or of the prefix for an empty key.
     pub async fn url(&self, key: &str) -> String {
-        let opened = self.opened.lock().await;
+        let (store, key) = self.resolve(key);
+        let opened = store.opened.lock().await;
         let prefix = opened.as_ref().map_or("the bucket", |one| one.objects.url());
         if key.is_empty() { prefix.to_owned() } else { format!("{prefix}/{key}") }
     }
@@ -170,6 +179,9 @@ impl Store {
             Ok(value) => return Ok(value),
             Err(ObjectError::NotFound) => return Err(BucketError::Missing(self.url(key).await)),
             Err(ObjectError::Conflict) => return Err(BucketError::Conflict),
+            Err(ObjectError::Archived) => {
+                return Err(BucketError::Damaged { url: self.url(key).await, cause: BadObject::Archived });
+            }
             Err(ObjectError::Refused(cause)) => BucketError::Refused(cause),
             Err(ObjectError::Unavailable(cause)) => BucketError::Unavailable(cause),
         };
@@ -179,6 +191,10 @@ impl Store {
     }
 
     pub async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Object> {
+        if let Some(key) = key.strip_prefix(names::IN_PARENT) {
+            return self.get_in_parent(key, range).await;
+        }
+
         let objects = self.objects().await?;
         let request =
             Request { method: "get", key, bytes: range.as_ref().map(|range| range.end - range.start) };
@@ -236,16 +252,6 @@ impl Store {
             self.requests.uploaded.inc_by(bytes);
         }
         (result, attempts)
-    }
-
-    pub async fn list(&self, folder: &str) -> Result<Vec<ListedObject>> {
-        let objects = self.objects().await?;
-        self.call(Request { method: "list", key: folder, bytes: None }, || objects.list(folder)).await
-    }
-
-    pub async fn folders(&self, folder: &str) -> Result<Vec<String>> {
-        let objects = self.objects().await?;
-        self.call(Request { method: "list", key: folder, bytes: None }, || objects.folders(folder)).await
     }
 
     pub async fn delete(&self, key: String) -> Result<()> {

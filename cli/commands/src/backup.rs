@@ -1,4 +1,6 @@
-//! `klamm backup`. It reads a bucket with the code of a restore, and writes nothing.
+//! `klamm backup`. It reads a bucket with the code of a restore, and writes nothing to it.
+
+mod holds;
 
 use crate::output::{self, Bar, Format, escape};
 use anyhow::{anyhow, ensure};
@@ -6,7 +8,6 @@ use clap::{Args, Subcommand};
 use klamm_bucket::Options;
 use klamm_tiering::inspect::{Description, Inspector};
 use klamm_types::Wall;
-use klamm_units::TimeError;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ enum Action {
         /// Bucket or folder, such as s3://acme/orders or ./lake; the keys come from the environment
         url: String,
         /// Time such as 2027-01-31T09:30:00Z, or 10m (ago) [default: the latest restore point]
-        #[arg(long, value_parser = parse_time)]
+        #[arg(long, value_parser = parse_past_time)]
         time: Option<i64>,
     },
     /// Read all objects, and check their checksums and links
@@ -36,12 +37,23 @@ enum Action {
         /// Bucket or folder, such as s3://acme/orders or ./lake; the keys come from the environment
         url: String,
     },
+    #[command(flatten)]
+    Holds(Box<holds::Action>),
 }
 
 /// Returns milliseconds since 1970.
-pub fn parse_time(text: &str) -> Result<i64, TimeError> {
-    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-    klamm_units::parse_time(text, now.as_millis() as i64)
+/// A future time would select the latest restore point. It is usually a local time east of UTC.
+pub fn parse_past_time(text: &str) -> anyhow::Result<i64> {
+    const CLOCK_TOLERANCE_MS: i64 = 60_000;
+
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+    let time = klamm_units::parse_time(text, now)?;
+    anyhow::ensure!(
+        time <= now + CLOCK_TOLERANCE_MS,
+        "this is in the future: it is {} now, and a time without a zone is UTC",
+        iso(Wall(now))
+    );
+    Ok(time)
 }
 
 /// A form that `--time` accepts.
@@ -54,13 +66,21 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Action::Describe { url, time } => {
             print(&open(&url).await?.describe(time.map(Wall)).await?, arguments.output)
         }
+        Action::Holds(action) => holds::run(*action, arguments.output).await,
         Action::Verify { url } => verify(&open(&url).await?, arguments.output).await,
     }
 }
 
 async fn open(url: &str) -> anyhow::Result<Inspector> {
     let objects = klamm_bucket::open(url, &Options::from_environment()).map_err(|cause| anyhow!(cause))?;
-    Ok(Inspector::open(klamm_world::real::world(), Arc::new(move || Ok(Arc::clone(&objects)))).await?)
+    let inspector =
+        Inspector::open(klamm_world::real::world(), Arc::new(move || Ok(Arc::clone(&objects)))).await?;
+
+    let parents: klamm_tiering::OpenUrl = Arc::new(|url| {
+        let url = url.to_owned();
+        Arc::new(move || klamm_bucket::open(&url, &Options::from_environment()))
+    });
+    Ok(inspector.with_parents(&parents))
 }
 
 fn print(backup: &Description, format: Format) -> anyhow::Result<()> {
@@ -76,6 +96,7 @@ fn print(backup: &Description, format: Format) -> anyhow::Result<()> {
             "earliestTime": backup.points.map(|(earliest, _)| iso(earliest)),
             "latestTime": backup.points.map(|(_, latest)| iso(latest)),
             "time": backup.time.map(iso),
+            "latePartitions": backup.late_partitions,
             "topics": output::objects(&HEADERS, &rows),
         }));
     }
@@ -93,6 +114,9 @@ fn print(backup: &Description, format: Format) -> anyhow::Result<()> {
     ];
     for (name, value) in facts {
         value.map_or(Ok(()), |value| output::line(format_args!("{name:16}{value}")))?;
+    }
+    for late in &backup.late_partitions {
+        output::line(format_args!("{:16}{}", "Late", escape(late)))?;
     }
     output::line("")?;
     output::rows(format, &HEADERS, &rows)

@@ -73,7 +73,7 @@ enum Command {
     Groups(groups::Arguments),
     /// Show brokers, quorum and health; elect leaders, move replicas and change settings
     Cluster(cluster::Arguments),
-    /// Show what a bucket holds, and verify it, without a cluster
+    /// Describe and verify a backup, and hold its restore points
     Backup(backup::Arguments),
     /// List, describe and abort transactions
     Transactions(transactions::Arguments),

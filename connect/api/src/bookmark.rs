@@ -11,21 +11,8 @@
 //! If a log forks or a topic is created again under a running task, the worker closes the partitions and repeats steps
 //! 2 and 3. So all records of a partition between `open` and `close` belong to one history.
 
-use crate::TopicPartition;
+use crate::{LogId, TopicPartition};
 use std::{collections::BTreeMap, sync::Arc};
-
-/// The identity of a topic. An empty id is unknown, and is not compared.
-///
-/// A restored cluster keeps the ids of its topics, and may have another id itself. So another `cluster` with the same
-/// `topic` is a restore or a copy. Whether it may write to the same destination is for the sink to decide.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct LogId {
-    pub cluster: String,
-    pub topic: String,
-}
-
-/// The partitions of a task.
-pub type Logs = BTreeMap<TopicPartition, Arc<LogId>>;
 
 /// A position in one history of a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,6 +55,6 @@ pub enum Gap {
     Forked { from: i64 },
     /// The log has forked at an unknown offset. It is read from its beginning, so records can come a second time.
     Rewound { from: i64 },
-    /// The topic has another id. It is read from its beginning, and all its records are new.
+    /// The topic has another id, and was not restored from the former. It is read from its beginning.
     Recreated,
 }

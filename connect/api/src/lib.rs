@@ -4,15 +4,17 @@
 mod bookmark;
 mod converter;
 mod error;
+mod log;
 pub mod panics;
 mod plugin;
 mod sink;
 mod source;
 
 pub use async_trait::async_trait;
-pub use bookmark::{Bookmark, Gap, LogId, Logs, Start, Starts, Stored};
+pub use bookmark::{Bookmark, Gap, Start, Starts, Stored};
 pub use converter::{Converter, Surroundings, TopicSchemas, is_foreign};
 pub use error::{Error, Result, with_causes};
+pub use log::{Log, LogId, Logs, Relation};
 pub use plugin::{About, Context, Direction, Plugin, Reply, Task};
 pub use sink::{COMMIT_MARK, INSTANCE_MARK, Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
 pub use source::{Position, SourceOffsets, SourceRecord, SourceTask};

@@ -30,9 +30,21 @@ pub struct Origin {
     pub log: Arc<LogId>,
     /// The epoch of the leader that has appended the record.
     pub leader_epoch: Option<i32>,
+    /// The [generation](LogId::generation) in which the record was written.
+    pub generation: i64,
 }
 
 impl Origin {
+    /// Returns `topic`, or `topic@GENERATION` for a record that was written after a restore. A sink that identifies
+    /// rows by topic, partition and offset needs it, because a lost record may have had the same offset.
+    #[must_use]
+    pub fn qualify(&self, topic: &str) -> String {
+        match self.generation {
+            0 => topic.to_owned(),
+            generation => format!("{topic}@{generation}"),
+        }
+    }
+
     /// The position after the record.
     #[must_use]
     pub fn next(&self) -> Bookmark {

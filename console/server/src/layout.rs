@@ -31,7 +31,7 @@ const SECTIONS: [(&str, &[&str]); 9] = [
     ("Overview", &["", "brokers"]),
     ("Flow", &["flow"]),
     ("Timeline", &["timeline"]),
-    ("Topics", &["topics"]),
+    ("Topics", &["topics", "deleted-topics"]),
     ("Groups", &["groups"]),
     ("Schemas", &["schemas", "new-schema"]),
     ("Connectors", &["connectors", "new-connector"]),
@@ -88,10 +88,12 @@ pub enum Done {
     Requested,
     Aborted,
     Emptied,
+    Undeleted,
+    RestoredWithoutOffsets,
 }
 
 impl Done {
-    const TEXTS: [&str; 8] = [
+    const TEXTS: [&str; 10] = [
         "Created.",
         "Saved.",
         "Deleted.",
@@ -100,6 +102,8 @@ impl Done {
         "Kafka Connect has accepted the request.",
         "The transaction is aborted, and its producer is fenced.",
         "The records are deleted.",
+        "The topic is restored. Its groups continue at their former offsets in a moment.",
+        "The topic is restored, without consumer group offsets.",
     ];
 
     pub fn at(self, address: &str) -> Answer<Redirect> {

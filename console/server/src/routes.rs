@@ -4,7 +4,7 @@ use crate::{
     connectors::{choice, edit},
     layout,
     pages::{acls, connectors, groups, login, overview, quotas, reset, schemas, settings, topic, topics},
-    pages::{empty, flow, register, timeline, topic_uses, transactions, users},
+    pages::{deleted_topics, empty, flow, register, timeline, topic_uses, transactions, users},
     problem::Problem,
     records,
 };
@@ -41,6 +41,7 @@ pub fn all() -> Router {
         .route("/topics/{name}/record/bytes", get(records::single::download))
         .route("/topics/{name}/record/header", get(records::headers::page))
         .route("/topics/{name}/record/header/bytes", get(records::headers::download))
+        .route("/deleted-topics", get(deleted_topics::page).post(deleted_topics::restore))
         .route("/groups", get(groups::list))
         .route("/groups/{name}", get(groups::page))
         .route("/groups/{name}/delete", post(groups::delete))

@@ -43,7 +43,9 @@ ALERTS = {
     "CompactionFails": ("klamm_compaction_uncleanable_partitions", STEADY, ONE),
     "CompactionHeldBack": ('klamm_compaction_held_back_partitions{replica="2"}', "0+0x20 1+0x20", ONE),
     "TelemetryDropped": ("klamm_otlp_dropped_items_total", ONE, GROWING),
+    "SpreadLost": ("klamm_operator_spread_lost", STEADY, ONE),
     "OperatorWithoutLeader": ('klamm_operator_leading{job="operator"}', ONE, STEADY),
+    "ClusterStalled": ("klamm_operator_cluster_stalled", STEADY, ONE),
     "ReconciliationsFail": ('klamm_operator_reconciliations_total{outcome="failed"}', ONE, GROWING),
 }
 # An alert on `klamm_health` needs no row. Its healthy values have a failure that lasts for one sample.

@@ -119,14 +119,18 @@ impl<'a> Cluster<'a> {
     /// Returns the output of `klamm plan` for a changed Cluster.
     pub async fn plan(&self, yaml: &str) -> Result<String> {
         let mut klamm = tokio::process::Command::new(std::env::current_exe()?.with_file_name("../klamm"));
-        crate::inside::output_with_input(klamm.args(["plan", "-n", self.space.name(), "-f", "-"]), yaml).await
+        crate::inside::output_with_input(
+            klamm.args(["plan", "-n", self.space.name(), "-f", "-"]),
+            &self.space.reshape(yaml)?,
+        )
+        .await
     }
 
-    /// Returns the pods of all brokers with this role in the metadata quorum: `Leader`, `Voter` or `Observer`.
+    /// Returns the pods of all nodes with this role in the metadata quorum: `Leader`, `Voter` or `Observer`.
     pub async fn controllers(&self, role: &str) -> Result<Vec<String>> {
         let status = self.wait_in_sync().await?.data["status"].take();
-        let brokers = status["brokers"].as_array().into_iter().flatten();
-        let mine = brokers.filter(|broker| broker["controller"] == role);
+        let nodes = ["brokers", "controllers"].into_iter().filter_map(|list| status[list].as_array());
+        let mine = nodes.flatten().filter(|broker| broker["controller"] == role);
         Ok(mine.filter_map(|broker| broker["pod"].as_str().map(str::to_owned)).collect())
     }
 

@@ -77,17 +77,19 @@ fn node<'a>(machine: &'a Machine, name: &str) -> Result<Node<'a>> {
     Ok(machine.node(name.trim_start_matches('n').parse()?))
 }
 
-/// Deletes the volume of a pod. The pod is recreated with a new volume.
+/// Deletes the volumes of a pod. The pod is recreated with new ones.
 pub async fn lose_volume_of(space: &Space, pod: &str) -> Result<()> {
     let claims = space.api::<PersistentVolumeClaim>();
-    let name = format!("data-{pod}");
-    let before = claims.get(&name).await?.uid();
-    claims.delete(&name, &DeleteParams::default()).await?;
+    let names = space.shape().claims(pod);
+    let before = claims.get(&names[0]).await?.uid();
+    for name in &names {
+        claims.delete(name, &DeleteParams::default()).await?;
+    }
     kill_pod_for_good(space, pod).await?;
     let another = |claim: Option<&PersistentVolumeClaim>| {
         claim.is_some_and(|claim| claim.uid() != before && claim.metadata.deletion_timestamp.is_none())
     };
-    space.wait(&claims, &name, "recreated", NODE_WITHIN, another).await.map(drop)
+    space.wait(&claims, &names[0], "recreated", NODE_WITHIN, another).await.map(drop)
 }
 
 fn ready(node: &core::Node) -> Option<&str> {
@@ -142,7 +144,7 @@ pub async fn wait_volume_assigned(space: &Space, pod: &str) -> Result<()> {
         claim.is_some_and(|claim| claim.annotations().contains_key("klamm.dev/cluster-id"))
     };
     let claims = space.api::<PersistentVolumeClaim>();
-    space.wait(&claims, &format!("data-{pod}"), "assigned", NODE_WITHIN, assigned).await.map(drop)
+    space.wait(&claims, &space.shape().claims(pod)[0], "assigned", NODE_WITHIN, assigned).await.map(drop)
 }
 
 /// Finds the processes of a pod by their cgroups, without the pause process that holds its namespaces.

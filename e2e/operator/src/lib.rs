@@ -23,6 +23,7 @@ pub mod poll;
 pub mod processes;
 mod report;
 pub mod scenario;
+mod shape;
 pub mod shop;
 pub mod space;
 pub mod store;
@@ -31,5 +32,6 @@ pub mod user;
 
 pub use clients::Clients;
 pub use cluster::Cluster;
-pub use scenario::scenario;
+pub use scenario::{scenario, scenario_in};
+pub use shape::Shape;
 pub use space::Space;

@@ -5,14 +5,23 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 use anyhow::Result;
 use futures::FutureExt;
 
-use crate::report;
 use crate::space::Space;
+use crate::{Shape, report};
 
 /// Runs a test in a new namespace. If it fails, prints the state and the logs of the namespace.
 pub fn scenario(name: &str, behaviour: impl AsyncFnOnce(&Space) -> Result<()>) -> Result<()> {
+    scenario_in(Shape::selected()?, name, behaviour)
+}
+
+/// Like [`scenario`], for a test that is about one shape.
+pub fn scenario_in(
+    shape: Shape,
+    name: &str,
+    behaviour: impl AsyncFnOnce(&Space) -> Result<()>,
+) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let space = Space::fresh(name).await?;
+        let space = Space::fresh(name).await?.with_shape(shape);
         let outcome = AssertUnwindSafe(behaviour(&space)).catch_unwind().await;
         if let Ok(Err(error)) = &outcome {
             eprintln!("{name} failed: {error:#}"); // the summary of a test run has only the first lines of a failure

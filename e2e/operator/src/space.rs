@@ -13,7 +13,7 @@ use kube::runtime::wait::await_condition;
 use kube::{Api, Client, Resource, ResourceExt};
 use serde_json::json;
 
-use crate::documents;
+use crate::{Shape, documents};
 
 /// Label of all namespaces that tests create.
 pub const TEST: &str = "klamm.dev/e2e";
@@ -22,6 +22,7 @@ pub const TEST: &str = "klamm.dev/e2e";
 pub struct Space {
     client: Client,
     name: String,
+    shape: Shape,
 }
 
 impl Space {
@@ -35,12 +36,34 @@ impl Space {
             },
         }))?;
         let made = Api::all(client.clone()).create(&PostParams::default(), &namespace).await?;
-        Ok(Space { client, name: made.name_any() })
+        Ok(Space { client, name: made.name_any(), shape: Shape::selected()? })
     }
 
     /// Opens an existing namespace, such as the operator's.
     pub async fn existing(name: &str) -> Result<Space> {
-        Ok(Space { client: client().await?, name: name.into() })
+        Ok(Space { client: client().await?, name: name.into(), shape: Shape::selected()? })
+    }
+
+    pub(crate) fn with_shape(self, shape: Shape) -> Self {
+        Self { shape, ..self }
+    }
+
+    pub fn shape(&self) -> Shape {
+        self.shape
+    }
+
+    /// Returns the YAML with its Clusters in the shape of this namespace.
+    pub fn reshape(&self, yaml: &str) -> Result<String> {
+        if self.shape == Shape::COMBINED {
+            return Ok(yaml.to_owned());
+        }
+
+        let mut reshaped = String::new();
+        for mut object in documents::parse(yaml)? {
+            self.shape.apply_to(&mut object);
+            reshaped += &format!("---\n{}\n", serde_json::to_string(&object)?);
+        }
+        Ok(reshaped)
     }
 
     pub fn name(&self) -> &str {
@@ -67,7 +90,7 @@ impl Space {
 
     /// Applies YAML as `kubectl apply --server-side` does, and returns the resulting objects.
     pub async fn apply(&self, yaml: &str) -> Result<Vec<DynamicObject>> {
-        apply(&self.client, &self.name, yaml).await
+        apply(&self.client, &self.name, &self.reshape(yaml)?).await
     }
 
     /// Runs kubectl in the namespace and returns its output. Blanks separate the arguments.

@@ -8,7 +8,7 @@ use klamm_e2e::clients::records;
 use klamm_e2e::poll::until;
 use klamm_e2e::{Cluster, Space, cluster, operator, scenario, store};
 use kube::api::ListParams;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const RECORDS: u32 = 2000;
 
@@ -66,6 +66,37 @@ fn a_deleted_cluster_is_restored() -> Result<()> {
         cluster.wait_in_sync().await?;
         clients.produce("events", &records(RECORDS..RECORDS + 1)).await?;
         ensure!(clients.consume("events").await? == records(0..RECORDS + 1));
+        Ok(())
+    })
+}
+
+#[test]
+fn a_topic_resource_rewinds_its_topic() -> Result<()> {
+    scenario("undelete", async |space| {
+        operator::install().await?;
+        store::start(space).await?;
+        let cluster = Cluster::apply(space, &yaml(&[("bucket", "acme/undelete")])).await?;
+        let clients = cluster.clients().await?;
+        clients.produce("events", &records(0..10)).await?;
+        ensure!(clients.consume_as("readers", "events").await? == records(0..10));
+        clients.produce("events", &records(10..20)).await?;
+        wait_for_backup(&cluster).await?;
+
+        let time = k8s_openapi::jiff::Timestamp::now();
+        let name = cluster.wait_ready().await?.metadata.name;
+        clients.produce("events", &records(20..30)).await?;
+        ensure!(clients.consume_as("readers", "events").await? == records(10..30));
+
+        let topic = json!({
+            "apiVersion": "klamm.dev/v1alpha1", "kind": "Topic", "metadata": {"name": "events"},
+            "spec": {"clusterRef": {"name": name}, "restoreFrom": {"time": format!("{time:.3}"), "replace": true}},
+        });
+        space.apply(&topic.to_string()).await?;
+        until("the topic is rewound", async || {
+            Ok(clients.consume("events").await.is_ok_and(|all| all == records(0..20)))
+        })
+        .await?;
+        ensure!(clients.consume_as("readers", "events").await? == records(10..20));
         Ok(())
     })
 }

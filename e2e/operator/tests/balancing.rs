@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use klamm_e2e::measured_load::MeasuredLoad;
-use klamm_e2e::{Cluster, cluster, operator, scenario};
+use klamm_e2e::{Clients, Cluster, Shape, cluster, operator, poll, scenario, scenario_in};
 
 /// Time for which the latency without a change is measured.
 const BASELINE: Duration = Duration::from_secs(10);
@@ -95,4 +95,47 @@ fn busy_partitions_get_different_brokers() -> Result<()> {
         ensure!(all == [0, 0, 1, 1, 2, 2], "the replicas are on {all:?}");
         Ok(())
     })
+}
+
+#[test]
+fn logs_move_to_the_emptier_volume() -> Result<()> {
+    scenario_in(Shape { has_two_volumes: true, ..Shape::selected()? }, "logs", async |space| {
+        operator::install().await?;
+        let cluster = Cluster::apply(space, &cluster::yaml("Delete").replace("1Gi", "300Mi")).await?;
+        let clients = cluster.clients().await?;
+        let records = vec!["x".repeat(100_000); 300];
+        for topic in ["a", "b", "c"] {
+            clients.produce(topic, &records[..1]).await?;
+        }
+
+        let together = topics_by_volume(&clients).await?.into_iter().find(|topics| topics.len() >= 2);
+        let large = &together.context("no two of three logs share one of two volumes")?[..2];
+        for topic in large {
+            clients.produce(topic, &records[1..]).await?;
+        }
+
+        space.kubectl("annotate kcl/orders klamm.dev/rebalance=1", "").await?;
+        poll::until("each volume has one large log", async || {
+            let has_one = |topics: &Vec<String>| large.iter().filter(|one| topics.contains(one)).count() == 1;
+            Ok(topics_by_volume(&clients).await?.iter().filter(|topics| has_one(topics)).count() == 2)
+        })
+        .await?;
+
+        cluster.wait_in_sync().await?;
+        for topic in large {
+            ensure!(clients.consume(topic).await? == records, "{topic} has other records");
+        }
+        Ok(())
+    })
+}
+
+async fn topics_by_volume(clients: &Clients) -> Result<Vec<Vec<String>>> {
+    let output = clients.tool("kafka-log-dirs", &["--describe", "--topic-list", "a,b,c"]).await?;
+    let report: serde_json::Value = serde_json::from_str(output.lines().last().unwrap_or_default())?;
+
+    let topics = |dir: &serde_json::Value| {
+        let logs = dir["partitions"].as_array().into_iter().flatten();
+        logs.filter_map(|log| Some(log["partition"].as_str()?.strip_suffix("-0")?.to_owned())).collect()
+    };
+    Ok(report["brokers"][0]["logDirs"].as_array().into_iter().flatten().map(topics).collect())
 }

@@ -61,7 +61,7 @@ fn brokers_share_a_node_if_another_is_full() -> Result<()> {
 }
 
 async fn nodes_of_brokers(space: &Space) -> Result<Vec<String>> {
-    let pods = space.api::<Pod>().list(&ListParams::default().labels("klamm.dev/cluster=orders")).await?;
+    let pods = space.api::<Pod>().list(&ListParams::default().labels("klamm.dev/pool=brokers")).await?;
     let node = |pod: Pod| pod.spec.and_then(|spec| spec.node_name).context("a ready broker has a node");
     pods.into_iter().map(node).collect()
 }

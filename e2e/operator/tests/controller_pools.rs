@@ -3,7 +3,7 @@
 
 use anyhow::{Result, ensure};
 use klamm_e2e::load::{EVENTS, Load};
-use klamm_e2e::{Cluster, Space, documents, operator, scenario};
+use klamm_e2e::{Cluster, Shape, Space, documents, operator, scenario_in};
 use serde_json::Value;
 
 const COMBINED: &str = "
@@ -32,7 +32,7 @@ async fn move_quorum(cluster: &Cluster<'_>, operators: &Space, from: [i64; 3], t
 
 #[test]
 fn the_quorum_moves_to_controllers_and_back() -> Result<()> {
-    scenario("controllers", async |space| {
+    scenario_in(Shape::COMBINED, "controllers", async |space| {
         let operators = operator::install().await?;
         let cluster = Cluster::apply(space, &format!("{COMBINED}---{EVENTS}")).await?;
         let clients = cluster.clients().await?;

@@ -9,11 +9,12 @@ use klamm_e2e::{Cluster, Space, cluster, operator, scenario};
 #[test]
 fn retained() -> Result<()> {
     scenario("retained", async |space| {
-        let left = left_after_deletion(space, "Retain", 5).await?;
+        let claims = space.shape().pods(0).iter().flat_map(|pod| space.shape().claims(pod)).count();
+        let left = left_after_deletion(space, "Retain", claims + 4).await?;
         let count = |prefix: &str| left.iter().filter(|title| title.starts_with(prefix)).count();
         let counts =
             ["", "PersistentVolumeClaim/", "Secret/orders-ca", "Secret/orders-clients-ca"].map(count);
-        ensure!(counts == [5, 1, 2, 2], "objects left: {left:?}");
+        ensure!(counts == [claims + 4, claims, 2, 2], "objects left: {left:?}");
         Ok(())
     })
 }
@@ -42,8 +43,9 @@ fn refused_until_retain_takes_effect() -> Result<()> {
         space.kubectl("annotate kcl orders klamm.dev/pause-", "").await?;
         cluster.wait_status("retaining", |status| status["poolsWithOwnedVolumes"].is_null()).await?;
         cluster.delete().await?;
-        let deleted =
-            space.kubectl("get pvc data-orders-brokers-0 -o jsonpath={.metadata.deletionTimestamp}", "");
+        let claim = space.shape().claims(Cluster::POD).remove(0);
+        let get = format!("get pvc {claim} -o jsonpath={{.metadata.deletionTimestamp}}");
+        let deleted = space.kubectl(&get, "");
         ensure!(deleted.await?.is_empty(), "the claim is deleted");
         Ok(())
     })

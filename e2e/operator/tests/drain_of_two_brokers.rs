@@ -19,10 +19,10 @@ fn one_broker_gets_a_new_volume() -> Result<()> {
         let cluster = cluster?;
         let clients = cluster.clients().await?;
         space.kubectl("wait --for=condition=Ready --timeout=60s ktp/events", "").await?;
-        let nodes =
-            space.kubectl("get pods -l klamm.dev/cluster=orders -o jsonpath={..nodeName}", "").await?;
+        let nodes = space.kubectl("get pods -l klamm.dev/pool=brokers -o jsonpath={..nodeName}", "").await?;
         let node = if nodes.matches("n1").count() >= 2 { "n1" } else { "n2" };
-        let claims = || space.kubectl("get pvc -o jsonpath={.items[*].metadata.uid}", "");
+        let claims =
+            || space.kubectl("get pvc -l klamm.dev/pool=brokers -o jsonpath={.items[*].metadata.uid}", "");
         let (load, before) = (Load::start(&clients, "events")?, claims().await?);
 
         let maintain = async {
@@ -41,7 +41,8 @@ fn one_broker_gets_a_new_volume() -> Result<()> {
         };
         let after = claims().await?;
         ensure!(
-            before.split_whitespace().filter(|uid| after.contains(uid)).count() == 2,
+            before.split_whitespace().filter(|uid| after.contains(uid)).count()
+                == 2 * space.shape().claims(Cluster::POD).len(),
             "{nodes}: {before}, then {after}"
         );
         ensure!(space.kubectl("get events", "").await?.contains("ReplacingVolume"));

@@ -1,6 +1,8 @@
 //! End-to-end tests. Each file tests one behaviour that users rely on, in its own namespace.
 
+mod adoption_under_argo_cd;
 mod applying_twice_changes_nothing;
+mod argo_cd_server;
 mod argocd_health;
 mod autoscaling;
 mod backup_in_a_bucket;
@@ -14,6 +16,7 @@ mod controller_pools;
 mod debezium;
 mod deletion_follows_on_delete;
 mod drain_of_two_brokers;
+mod drains_and_lost_zone;
 mod drift;
 mod gateway_api;
 mod gitops;

@@ -64,7 +64,8 @@ fn the_published_disruption_is_that_of_a_client() -> Result<()> {
             cluster.wait_in_sync().await?;
         }
         let levels = features(&["describe"]).await?;
-        ensure!(levels.contains("FinalizedVersionLevel: 4.3-IV0"), "{levels}");
+        // the tool of Kafka 4.3 has no name for 4.4-IV2
+        ensure!(levels.contains("FinalizedVersionLevel: UNKNOWN 33"), "{levels}");
         load.finish().await
     })
 }

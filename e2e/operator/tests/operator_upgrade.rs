@@ -28,6 +28,12 @@ fn from_309b13e5() -> Result<()> {
     check("309b13e5", "registry: {}", Some(r#"{"config":{"log.retention.ms":7200000}}"#))
 }
 
+/// The first operator with roles and several volumes, so this test runs in each shape.
+#[test]
+fn from_84087ec0() -> Result<()> {
+    check("84087ec0", "registry: {}", Some(r#"{"config":{"log.retention.ms":7200000}}"#))
+}
+
 /// `fields` are added to the Cluster's spec. The earlier operator carries out `live_change` before it is replaced.
 fn check(revision: &str, fields: &str, live_change: Option<&str>) -> Result<()> {
     scenario("earlier", async |space| {
@@ -77,6 +83,9 @@ async fn upgrade(space: &Space, manifest: &str, fields: &str, live_change: Optio
     let after = space.kubectl(PODS, "").await?;
     ensure!(after == before, "the new operator has changed pods:\n{before}{after}");
     ensure!(load.log()? == log, "a client has seen an error");
+    // Kubernetes refuses this while the earlier disruption budget overlaps with a new one.
+    let pods = "--pod-selector=klamm.dev/pool --dry-run=server --timeout=110s";
+    space.kubectl(&format!("drain n1 {pods}"), "").await?;
 
     // A broker of the earlier version must start with the files that the new operator writes.
     let mut pods = cluster::pods(space).await?;

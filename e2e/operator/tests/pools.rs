@@ -13,10 +13,9 @@ fn a_pool_is_replaced_and_comes_back() -> Result<()> {
         let clients = cluster.clients().await?;
         space.kubectl("wait --for=condition=Ready --timeout=60s ktp/events", "").await?;
         let load = Load::start(&clients, "events")?;
+        let name = space.shape().claims(Cluster::POD).remove(0);
         let claim = async |field: &str| {
-            space
-                .kubectl(&format!("get pvc/data-orders-brokers-0 -o jsonpath={{.metadata.{field}}}"), "")
-                .await
+            space.kubectl(&format!("get pvc/{name} -o jsonpath={{.metadata.{field}}}"), "").await
         };
         let first_claim = claim("uid").await?;
         let replace = async |yaml: &str, old: &str, brokers: usize| {

@@ -11,7 +11,7 @@ const DELETE: &str = "delete kcl orders --cascade=foreground";
 fn kept_volumes_two_of_three() -> Result<()> {
     scenario("two-volumes", async |space| {
         let kept = Kept::of_three_brokers(space).await?;
-        space.kubectl("delete pvc data-orders-brokers-0", "").await?;
+        delete_claims(space, &[0]).await?;
         let cluster = Cluster::apply(space, &cluster::yaml_of(3, "Retain")).await?;
         kept.check(space, &cluster).await?;
         ensure!(cluster.controllers("Voter").await?.len() == 2);
@@ -23,7 +23,7 @@ fn kept_volumes_two_of_three() -> Result<()> {
 fn kept_volumes_one_of_three() -> Result<()> {
     scenario("one-volume", async |space| {
         let kept = Kept::of_three_brokers(space).await?;
-        space.kubectl("delete pvc data-orders-brokers-0 data-orders-brokers-1", "").await?;
+        delete_claims(space, &[0, 1]).await?;
         let cluster = Cluster::apply(space, &cluster::yaml_of(3, "Retain")).await?;
         cluster.wait_reason("QuorumLost").await?;
         let id = space.kubectl("get kcl orders -o jsonpath={.status.clusterId}", "").await?;
@@ -40,8 +40,9 @@ fn kept_volumes_that_no_broker_would_use() -> Result<()> {
         let kept = Kept::of_three_brokers(space).await?;
         let renamed = cluster::yaml_of(3, "Retain").replace("name: brokers", "name: other");
         let cluster = Cluster::apply(space, &renamed).await?;
-        let names_claims =
-            |status: &Value| status["conditions"].to_string().contains("data-orders-brokers-2");
+        let names_claims = |status: &Value| {
+            status["conditions"].to_string().contains(&space.shape().claims("orders-brokers-2")[0])
+        };
         cluster.wait_status("stalled by the claims", names_claims).await?;
         let started = space.kubectl("get statefulsets,pvc -l klamm.dev/pool=other -o name", "").await?;
         ensure!(started.is_empty(), "an empty Cluster has started: {started}");
@@ -73,7 +74,9 @@ fn a_lost_authority_is_restored_or_replaced() -> Result<()> {
         first.wait_reason("AuthorityLost").await?;
         first.wait_status("owning", |status| status["poolsWithOwnedVolumes"][0] == "brokers").await?;
         let retain = json!({"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}});
-        space.kubectl(&format!("patch statefulset orders-brokers -p {retain}"), "").await?;
+        for set in space.kubectl("get statefulsets -o name", "").await?.lines() {
+            space.kubectl(&format!("patch {set} -p {retain}"), "").await?;
+        }
         first.wait_status("retaining", |status| status["poolsWithOwnedVolumes"].is_null()).await?;
         space.kubectl(DELETE, "").await?;
         let secrets = "orders-ca orders-ca-cert orders-clients-ca orders-clients-ca-cert";
@@ -115,4 +118,11 @@ impl Kept {
 
 async fn authority(space: &Space) -> Result<String> {
     space.kubectl("get secret orders-ca-cert -o jsonpath={.data}", "").await
+}
+
+async fn delete_claims(space: &Space, ids: &[usize]) -> Result<()> {
+    let shape = space.shape();
+    let claims: Vec<_> =
+        ids.iter().flat_map(|id| shape.pods(*id)).flat_map(|pod| shape.claims(&pod)).collect();
+    space.kubectl(&format!("delete pvc {}", claims.join(" ")), "").await.map(drop)
 }

@@ -35,7 +35,7 @@ fn refused_fields_keep_their_values() -> Result<()> {
             let gone = |pod: Option<&Pod>| pod.is_none();
             space.wait(&space.api(), &format!("orders-brokers-{id}"), "gone", WITHIN, gone).await?;
         }
-        let pods = space.api::<Pod>().list(&ListParams::default().labels("klamm.dev/cluster=orders")).await?;
+        let pods = space.api::<Pod>().list(&ListParams::default().labels("klamm.dev/pool=brokers")).await?;
         ensure!(pods.items.len() == 3, "{} pods run", pods.items.len());
         Ok(())
     })

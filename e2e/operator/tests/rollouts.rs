@@ -6,7 +6,9 @@ use klamm_e2e::load::{EVENTS, Load};
 use klamm_e2e::{Cluster, Space, cluster, operator, scenario};
 
 fn yaml(fields: &str) -> String {
-    format!("{}  {fields}\n", cluster::yaml_of(3, "Delete"))
+    // With separate roles, two drains can block each other for this long.
+    let cluster = cluster::yaml_of(3, "Delete").replace("onDelete:", "replaceOnDrainAfter: 10s, onDelete:");
+    format!("{cluster}  {fields}\n")
 }
 
 /// `restarted` is the number of brokers that must have a new pod afterwards.

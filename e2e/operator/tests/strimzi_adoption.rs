@@ -20,7 +20,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout};
 use tokio::time::timeout;
 
-use crate::strimzi;
+use crate::strimzi::{self, SIX_NODES};
 
 /// Kinds that an adoption writes.
 const KINDS: &[(&str, &str)] = &[
@@ -67,7 +67,7 @@ fn strimzi_is_adopted_and_comes_back() -> Result<()> {
         let operators = operator::install().await?;
         let folder = std::env::temp_dir().join(space.name());
         std::fs::create_dir_all(&folder)?;
-        strimzi::install(space, &folder).await?;
+        strimzi::install(space, &SIX_NODES, &folder).await?;
 
         let test = Test { space, operators: &operators, folder: &folder };
         tokio::select! {
@@ -89,7 +89,7 @@ struct Test<'a> {
 
 impl Test<'_> {
     async fn run(&self) -> Result<()> {
-        strimzi::wait_ready(self.space).await?;
+        strimzi::wait_ready(self.space, &SIX_NODES).await?;
         let mut applications = Applications::start(self.space, self.folder)?;
         applications.report("Kafka").await?;
         let claims = self.claims().await?;
@@ -105,7 +105,7 @@ impl Test<'_> {
         applications.report("rolling restart in the trial").await?;
 
         self.kill_at_each_step("Return", "Returned").await?;
-        strimzi::wait_ready(self.space).await?;
+        strimzi::wait_ready(self.space, &SIX_NODES).await?;
         applications.report("way back with kills").await?;
 
         let plan = cluster.plan(&self.manifest("Trial").to_string()).await?;
@@ -123,7 +123,7 @@ impl Test<'_> {
     }
 
     fn manifest(&self, stage: &str) -> Value {
-        let mut manifest = strimzi::cluster(self.space.name());
+        let mut manifest = strimzi::cluster(self.space.name(), &SIX_NODES);
         manifest["spec"]["adopt"]["stage"] = json!(stage);
         manifest
     }

@@ -1,14 +1,15 @@
 //! A volume grows by hand, fills up, and grows by itself. The broker does not restart, and a blocked producer continues.
 
 use anyhow::{Result, ensure};
-use klamm_e2e::{Cluster, Space, cluster, faults, inside, operator, scenario};
+use klamm_e2e::{Cluster, Shape, Space, cluster, faults, inside, operator, scenario_in};
 use serde_json::json;
 
 const CLAIM: &str = "pvc/data-orders-brokers-0";
 
 #[test]
 fn a_full_volume_grows() -> Result<()> {
-    scenario("volume", async |space| {
+    // The test provides one volume.
+    scenario_in(Shape { has_two_volumes: false, ..Shape::selected()? }, "volume", async |space| {
         operator::install().await?;
         let class = |expands: bool| {
             json!({

@@ -312,13 +312,25 @@ pub fn kafka_jars(cache: &Path, sources: &Path) -> Result<String> {
     Ok(Installed { cache: cache.to_owned(), sources: sources.to_owned() }.jars())
 }
 
+/// Like [`kafka_jars`], for another version than that of the clients.
+pub fn kafka_jars_of(version: &str, cache: &Path, sources: &Path) -> Result<String> {
+    let folder = cache.join(format!("kafka-{version}"));
+    install_jars_with(&folder, &sources.join("pom.xml"), &[&format!("-Dkv={version}")])?;
+    Ok(folder.join("libs/*").display().to_string())
+}
+
 fn install_jars(folder: &Path, pom: &Path) -> Result<()> {
+    install_jars_with(folder, pom, &[])
+}
+
+fn install_jars_with(folder: &Path, pom: &Path, options: &[&str]) -> Result<()> {
     once(folder, &[pom.to_owned()], "Apache Kafka's jars from Maven", || {
         let output = format!("-DoutputDirectory={}", folder.join("libs").display());
         shell::fetch(
             Command::new("mvn")
                 .args(["-q", "-B", "-f"])
                 .arg(pom)
+                .args(options)
                 .args(["dependency:copy-dependencies", &output]),
         )
     })

@@ -12,6 +12,33 @@ pub struct Adopt {
     /// The state to reach. Default: Trial.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stage: Option<AdoptionStage>,
+    /// The operator fills this in when it accepts the spec. The CRD has no such field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub services: Option<InheritedServices>,
+}
+
+/// Strimzi's Services at the start of an adoption.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct InheritedServices {
+    /// The Services that the Cluster's external listeners use.
+    pub of_listeners: Vec<InheritedService>,
+    /// True if Services are named after pods, as those of a listener `external` on port 9094 are.
+    pub have_pod_names: bool,
+}
+
+/// A Service that Strimzi has created for an external listener.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct InheritedService {
+    /// Name of the Cluster's listener.
+    pub listener: String,
+    /// `None` for the bootstrap Service.
+    pub broker: Option<i32>,
+    /// Name of the Service.
+    pub name: String,
+    /// Name of its port.
+    pub port: String,
 }
 
 /// A Kafka resource of Strimzi in the namespace of the Cluster.

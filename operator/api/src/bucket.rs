@@ -38,6 +38,10 @@ pub struct RestoreSource {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub time: Option<String>,
+    /// Restores although the restore point is stale, or some of its partitions are behind the others. Without it the
+    /// restore waits, and the condition Restoring names them. Default: false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accept_loss: Option<bool>,
 }
 
 /// Reference to a Secret in the same namespace.
@@ -65,4 +69,17 @@ pub struct BackupStatus {
     /// Time of a restore point that is at most a minute before the last one, rounded up to a second.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latest_time: Option<Time>,
+}
+
+/// Progress of the running restores of the cluster and of its topics. The brokers' metrics have the exact values.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RestoreProgress {
+    /// Size of the records that are copied.
+    pub total_bytes: i64,
+    /// Size of those that are not copied yet. It follows changes of more than a hundredth of the total.
+    pub remaining_bytes: i64,
+    /// Estimate from the rate of the last minute, rounded up to minutes. It is absent while a broker copies nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remaining_seconds: Option<i64>,
 }

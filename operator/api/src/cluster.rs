@@ -218,7 +218,8 @@ pub struct Balance {
 }
 
 /// Handling of unevenly distributed partitions. Auto moves them, and Suggest lists the moves in the status. Partitions leave a
-/// removed broker in every mode. By default, partitions also move once after brokers have joined; Off prevents this.
+/// removed broker in every mode. By default, partitions also move once after brokers have joined or a rack has
+/// returned; Off prevents this.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum BalanceMode {
     /// Moves partitions to other brokers.

@@ -75,6 +75,8 @@ pub mod annotation {
     pub const LEAVE_BUCKET: &str = "klamm.dev/leave-bucket";
     /// A new value balances the partitions of the Cluster once.
     pub const REBALANCE: &str = "klamm.dev/rebalance";
+    /// While it is "true", the operator accepts the present spread of the pods over nodes and zones.
+    pub const ACCEPT_SPREAD: &str = "klamm.dev/accept-spread";
     /// A new value replaces the certificate authorities of the Cluster and all certificates that they have signed.
     pub const RENEW_CERTIFICATES: &str = "klamm.dev/renew-certificates";
 

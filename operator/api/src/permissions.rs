@@ -44,7 +44,7 @@ pub struct AclRule {
     /// Kafka's operations.
     #[schemars(length(min = 1, max = 16))]
     pub operations: Vec<AclOperation>,
-    /// IP address of the client. Default: `*`, all addresses.
+    /// IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub host: Option<String>,

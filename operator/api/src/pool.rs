@@ -10,14 +10,19 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Pool {
-    /// Name of the pool: 1 to 16 lower-case letters, digits and hyphens.
-    #[schemars(length(max = 16), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
+    /// Name of the pool: 1 to 21 lower-case letters, digits and hyphens.
+    #[schemars(length(max = 21), regex(pattern = "^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
-    /// Id of the pool's first broker. The other brokers have the ids that follow. It cannot be
+    /// Id of the pool's first node. Its other nodes get the next ids that no other pool has. It cannot be
     /// changed. Required if there are several pools. Default: 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 9999))]
     pub first_id: Option<i32>,
+    /// Ids of the pool's nodes in ascending order, beginning with `firstId`. Further replicas get the next free ids.
+    /// The id of a running node cannot be changed. Default: the next ids that no other pool has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 1000))]
+    pub node_ids: Option<Vec<i32>>,
     /// Number of brokers. A lower number takes effect when the last brokers of the pool have no partitions. Default: 3.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1000))]
@@ -73,8 +78,9 @@ pub struct Storage {
     /// Handling of the volumes when the Cluster is deleted. Default: Retain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_delete: Option<OnDelete>,
-    /// Time after which the operator replaces a local volume that blocks the drain of its node, or Never. It does so only if two other
-    /// brokers have all records of each partition on the volume. Default: 5m.
+    /// Time after which the operator replaces a local volume that blocks the drain of its node, or moves a displaced
+    /// pod back to a free node or zone. Never prevents both. Two other brokers must have all records of each partition
+    /// on the volume. Default: 5m.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16), regex(pattern = "^(Never|([0-9]+(ms|s|m|h))+)$"))]
     pub replace_on_drain_after: Option<String>,

@@ -14,7 +14,7 @@ pub struct ClusterStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
-    /// Damaged, Degraded, Established, Healthy, NodeLossTolerated, Restoring and UpgradeAvailable.
+    /// Damaged, Degraded, Established, Healthy, NodeLossTolerated, Restoring, SpreadLost and UpgradeAvailable.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
@@ -53,6 +53,10 @@ pub struct ClusterStatus {
     /// Planned and running moves of partitions. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub balance: Option<BalanceStatus>,
+    /// The activities that wait for something. One that makes no progress for too long sets the condition Stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    pub waits: Option<Vec<WaitStatus>>,
     /// Values for the columns of `kubectl get`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<ClusterSummary>,
@@ -68,9 +72,25 @@ pub struct ClusterStatus {
     /// Age and size of the backup. Absent before the first one, and with the backup off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<crate::BackupStatus>,
+    /// Bytes and time that running restores have left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<crate::RestoreProgress>,
     /// Progress of `spec.adopt`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub adoption: Option<crate::AdoptionPhase>,
+}
+
+/// The progress of an activity that waits.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WaitStatus {
+    /// Name of the activity, for example Rollout.
+    pub activity: String,
+    /// Time of the last progress. It is updated at most every 30 seconds.
+    pub last_progress_time: Time,
+    /// Hashes of the latest states. A return to one of them is no progress.
+    #[schemars(length(max = 16))]
+    pub states: Vec<String>,
 }
 
 /// Values for the columns of `kubectl get`, which cannot compute them.

@@ -80,6 +80,32 @@ pub struct TopicSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[x_kube(merge_strategy = MapMerge::Atomic)]
     pub table: Option<crate::Table>,
+    /// Restores the topic and its consumer group offsets from the Cluster's backup, instead of creating it empty. `{}`
+    /// selects the most recently deleted topic of this name. A topic that was restored in this way is left alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[x_kube(merge_strategy = MapMerge::Atomic)]
+    pub restore_from: Option<TopicRestoreSource>,
+}
+
+/// The state of a topic in the backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicRestoreSource {
+    /// Restores the topic as it was at this time, such as 2027-01-31T09:30:00Z.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub time: Option<String>,
+    /// Restores the deleted topic with this id, from `klamm topics --deleted`. It excludes `time`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub topic_id: Option<String>,
+    /// Replaces a topic that has the name, such as one that a producer has recreated. That one stays restorable.
+    /// Default: false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replace: Option<bool>,
+    /// Restores the topic even if the backup is known to lack records. Default: false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accept_loss: Option<bool>,
 }
 
 /// Reference to a Cluster in the same namespace.

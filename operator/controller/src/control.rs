@@ -8,8 +8,8 @@ use klamm_control::{
     control_client::ControlClient, operate_request,
 };
 use klamm_plan::cluster::{
-    DamagedPartition, Names, ObservedBroker, ObservedBucket, ObservedDamage, ObservedDisk, ObservedMetadata,
-    ObservedProducers, Operation, RestartTicket, port,
+    CopyProgress, DamagedPartition, ObservedBroker, ObservedBucket, ObservedDamage, ObservedDisk,
+    ObservedMetadata, ObservedProducers, ObservedRestore, Operation, RestartTicket, port,
 };
 use klamm_types::BrokerId;
 use std::{net::SocketAddr, time::Duration};
@@ -50,15 +50,9 @@ pub(crate) async fn format(
     ca: &str,
     operator: &Pair,
     cluster_id: &str,
-    names: &Names,
-    pool: &str,
     is_voter: bool,
 ) -> Result<(), Error> {
-    let voter = || Voter {
-        node_id: address.broker.0,
-        host: names.controller_host(pool, address.broker),
-        port: port::CONTROLLER,
-    };
+    let voter = || Voter { node_id: address.broker.0, host: address.host.clone(), port: port::CONTROLLER };
     let initial_voters = is_voter.then(voter).into_iter().collect();
     let request = FormatRequest { cluster_id: cluster_id.to_owned(), initial_voters };
     call(address, ca, operator, |mut client| async move { client.format(request).await }).await.map(drop)
@@ -162,6 +156,14 @@ fn seen(identity: &Identity) -> ObservedBroker {
         offline_partitions: partitions.offline,
         under_replicated_partitions: partitions.under_replicated,
         reassigning_partitions: partitions.reassigning,
+        catch_up_position: identity.catch_up_position,
+        lost_topics: identity.lost_topics.clone(),
+        is_active_controller: identity.is_active_controller,
+        is_restore_ignored: identity
+            .bucket
+            .iter()
+            .flat_map(|bucket| &bucket.restore)
+            .any(|restore| restore.ignored.is_some()),
         metadata: identity.metadata.as_ref().map(metadata),
         producers: identity.disruption.as_ref().map(producers),
         produce_p99_micros: identity.disruption.as_ref().and_then(|one| one.recent_p99_micros),
@@ -221,6 +223,7 @@ fn bucket(report: Bucket) -> ObservedBucket {
         backup_bytes,
         error,
         is_restoring,
+        restore,
         earliest_millis,
         latest_millis,
         is_read,
@@ -231,6 +234,16 @@ fn bucket(report: Bucket) -> ObservedBucket {
         points: earliest_millis.zip(latest_millis),
         error: Some(error).filter(|text| !text.is_empty()),
         is_restoring,
+        restore: restore.map(|report| ObservedRestore {
+            began_millis: report.began_millis,
+            ignored: report.ignored,
+            loss: report.loss,
+            copy: CopyProgress {
+                total_bytes: report.total_bytes,
+                remaining_bytes: report.remaining_bytes,
+                remaining_seconds: report.remaining_seconds,
+            },
+        }),
         is_read,
     }
 }

@@ -20,7 +20,7 @@ pub(crate) enum Error {
     #[error("create the key or certificate of {subject}: {source}")]
     Certificate { subject: String, source: rcgen::Error },
     /// Error of a broker's control service.
-    #[error("control service of broker {broker}: {message}")]
+    #[error("control service of node {broker}: {message}")]
     Control { broker: i32, message: String },
     /// Error of a request over the Kafka protocol.
     #[error(transparent)]

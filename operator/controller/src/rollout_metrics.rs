@@ -1,8 +1,8 @@
-//! The disruption of each Cluster's running or last rollout, as its status has it.
+//! The disruption of each Cluster's running or last rollout, and the conditions that have alerts.
 
 use crate::metric_registry::Registry;
 use klamm_operator_api::{ClusterStatus, Disruption};
-use klamm_plan::cluster::Names;
+use klamm_plan::cluster::{Names, SPREAD_LOST};
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use std::sync::atomic::AtomicU64;
 
@@ -16,11 +16,17 @@ const FIGURES: [(&str, &str, Figure); 4] = [
     ("measurement_complete", "1 if all brokers have reported their figures", |one| one.complete.into()),
 ];
 
-pub(crate) struct RolloutMetrics([(ByCluster, Figure); 4]);
+/// The name of each metric, and the type of its condition.
+const CONDITIONS: [(&str, &str); 2] = [("cluster_stalled", "Stalled"), ("spread_lost", SPREAD_LOST)];
+
+pub(crate) struct RolloutMetrics {
+    figures: [(ByCluster, Figure); 4],
+    conditions: [(ByCluster, &'static str); 2],
+}
 
 impl RolloutMetrics {
     pub(crate) fn new(registry: &mut Registry) -> Self {
-        Self(FIGURES.map(|(name, help, figure)| {
+        let figures = FIGURES.map(|(name, help, figure)| {
             let family = ByCluster::default();
             registry.register(
                 &format!("rollout_{name}"),
@@ -28,7 +34,18 @@ impl RolloutMetrics {
                 family.clone(),
             );
             (family, figure)
-        }))
+        });
+
+        let conditions = CONDITIONS.map(|(name, kind)| {
+            let family = ByCluster::default();
+            registry.register(
+                name,
+                &format!("1 if the condition {kind} of a Cluster is true"),
+                family.clone(),
+            );
+            (family, kind)
+        });
+        Self { figures, conditions }
     }
 
     /// `None` removes the series of a deleted Cluster.
@@ -38,9 +55,19 @@ impl RolloutMetrics {
         // Prometheus gives the label `namespace` to the operator's own pod.
         let labels =
             [("cluster_namespace", names.namespace.clone()), ("cluster_name", names.cluster.clone())];
-        for (family, figure) in &self.0 {
+        for (family, figure) in &self.figures {
             if let Some(disruption) = disruption {
                 family.get_or_create(&labels).set(figure(disruption));
+            } else {
+                family.remove(&labels);
+            }
+        }
+
+        for (family, kind) in &self.conditions {
+            if let Some(status) = status {
+                let mut conditions = status.conditions.iter().flatten();
+                let is_true = conditions.any(|one| one.type_ == *kind && one.status == "True");
+                family.get_or_create(&labels).set(f64::from(is_true));
             } else {
                 family.remove(&labels);
             }

@@ -45,17 +45,17 @@ async fn ends<T>(call: impl Future<Output = T>) -> T {
 
 #[tokio::test]
 async fn calls_of_the_control_service_end() {
-    let ((_listener, socket), (ca, pair), names) = (silent(), credentials(), names());
+    let ((_listener, socket), (ca, pair)) = (silent(), credentials());
     let address = Address { broker: BrokerId(0), socket, host: "localhost".into() };
     let (identity, format, operation, traffic) = ends(join4(
         control::identify(&address, &ca, &pair),
-        control::format(&address, &ca, &pair, "id", &names, "brokers", true),
+        control::format(&address, &ca, &pair, "id", true),
         control::operate(&address, &ca, &pair, &Operation::FinalizeFeatures),
         control::traffic(&address, &ca, &pair),
     ))
     .await;
     for error in [identity.err(), format.err(), operation.err(), traffic.err()] {
-        assert_eq!(error.unwrap().to_string(), "control service of broker 0: it did not answer within 6s");
+        assert_eq!(error.unwrap().to_string(), "control service of node 0: it did not answer within 6s");
     }
 }
 

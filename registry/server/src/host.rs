@@ -46,6 +46,9 @@ pub trait Host: Accounts + Send + 'static {
     /// Returns true if the topic's `cleanup.policy` deletes no record that counts.
     fn keeps_records(&self) -> bool;
 
+    /// The offsets at which restores have cut the log, oldest first.
+    fn restored_ends(&self) -> Vec<Offset>;
+
     /// Waits until [`Host::leader`] has the topic, if it exists by now. Returns false if that is uncertain.
     fn learn_topic(self: Arc<Self>) -> BoxFuture<'static, bool>;
 

@@ -23,6 +23,8 @@ pub(crate) struct Snapshot {
     pub store: Arc<Store>,
     topic: Option<TopicId>,
     position: Position,
+    /// The number of restores up to `position`.
+    restores: usize,
     /// It has once been at the end of the log. Before, the latest version of a subject may be years old.
     pub is_loaded: bool,
 }
@@ -30,14 +32,22 @@ pub(crate) struct Snapshot {
 impl Default for Snapshot {
     fn default() -> Self {
         let position = Position { next: Offset(0), epoch: LeaderEpoch::NONE };
-        Self { store: Arc::default(), topic: None, position, is_loaded: false }
+        Self { store: Arc::default(), topic: None, position, restores: 0, is_loaded: false }
     }
 }
 
 impl Snapshot {
+    /// Tells the store of the restores that have cut the log at `offset` or before.
+    fn pass_restores(&mut self, restored_ends: &[Offset], offset: Offset) {
+        while restored_ends.get(self.restores).is_some_and(|end| *end <= offset) {
+            Arc::make_mut(&mut self.store).skip_lost_ids();
+            self.restores += 1;
+        }
+    }
+
     /// Returns the number of unreadable records.
-    fn apply(&mut self, start: Offset, bytes: Bytes) -> Result<u64, String> {
-        let (store, mut unreadable) = (Arc::make_mut(&mut self.store), 0);
+    fn apply(&mut self, start: Offset, bytes: Bytes, restored_ends: &[Offset]) -> Result<u64, String> {
+        let mut unreadable = 0;
         self.position.next = self.position.next.max(start);
         for batch in Batches::new(bytes) {
             let batch = batch.map_err(|error| error.to_string())?;
@@ -48,6 +58,9 @@ impl Snapshot {
             if !batch.crc_matches() {
                 return Err(format!("the batch at offset {} has a wrong checksum", header.base_offset));
             }
+            self.pass_restores(restored_ends, header.base_offset);
+
+            let store = Arc::make_mut(&mut self.store);
             let records = batch.records(DECOMPRESSED_BYTES_MAX).map_err(|error| error.to_string())?;
             for record in records.filter(|_| !header.attributes.is_control()) {
                 let record = record.map_err(|error| error.to_string())?;
@@ -199,7 +212,8 @@ impl Registry {
                     new.position.next = new.position.next.max(start)
                 }
                 LogChunk::Batches { start, bytes } => {
-                    let applying = move || new.apply(start, bytes).map(|unreadable| (new, unreadable));
+                    let ends = self.host.restored_ends();
+                    let applying = move || new.apply(start, bytes, &ends).map(|unreadable| (new, unreadable));
                     let (applied, unreadable) =
                         self.state.world.blocking(applying).await.map_err(Failure::not_done)?;
                     self.state.metrics.unreadable_records.inc_by(unreadable);
@@ -208,6 +222,7 @@ impl Registry {
             }
             let has_changed = was_other_topic || new.position != position;
             if has_changed {
+                new.pass_restores(&self.host.restored_ends(), new.position.next);
                 let old = self.snapshot();
                 new.is_loaded = old.is_loaded && old.topic.is_none_or(|topic| topic == leader.topic);
                 self.publish(new);

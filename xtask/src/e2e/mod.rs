@@ -36,6 +36,9 @@ pub struct Args {
     /// Kubernetes to start if KUBECONFIG is not set
     #[arg(long, default_value = "local")]
     on: On,
+    /// Shape of the Clusters: separate roles, two volumes per broker, or both as in production
+    #[arg(long, default_value = "combined", value_parser = ["combined", "separate", "volumes", "production"])]
+    shape: String,
     /// Keep the local Kubernetes after the tests; `cargo xtask e2e --down` stops it
     #[arg(long)]
     keep: bool,
@@ -173,7 +176,7 @@ fn cargo_test() -> Command {
 /// Runs the tests, inside the cluster's network if this command started the cluster.
 fn test(args: &Args, cluster: Option<&Cluster>, harness: &Path, others: &OtherProjects) -> Result<()> {
     let mut cargo = cargo_test();
-    cargo.args(&args.tests);
+    cargo.args(&args.tests).env("KLAMM_E2E_SHAPE", &args.shape);
     if args.tests.is_empty() && args.on == On::Kind {
         cargo.args(selection::SMOKE);
     }

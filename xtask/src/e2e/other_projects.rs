@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::Result;
 
 use super::selection::{
-    ARGO_CD, BACKUP, CERT_MANAGER, DEBEZIUM, GATEWAY_API, KEDA, NATIVE_WORKERS, STRIMZI, UPGRADE, is_named,
+    ARGO_ADOPTION, ARGO_CD, BACKUP, CERT_MANAGER, DEBEZIUM, GATEWAY_API, KEDA, NATIVE_WORKERS, STRIMZI,
+    UPGRADE, is_named,
 };
 use super::{earlier, go};
 use crate::{images, maven, pinned, shell};
@@ -26,7 +27,7 @@ impl OtherProjects {
         if is_named(tests, DEBEZIUM) {
             others.images.push(images::from_tar(&maven::debezium()?, DEBEZIUM)?);
         }
-        if is_named(tests, ARGO_CD) {
+        if is_named(tests, ARGO_CD) || is_named(tests, ARGO_ADOPTION) {
             let argo_cd = go::argo_cd()?;
             others.programs.extend([argo_cd.programs, go::kustomize()?.programs]);
             others.sources.push(("KLAMM_E2E_ARGO_CD", argo_cd.source));
@@ -46,7 +47,7 @@ impl OtherProjects {
         if is_named(tests, GATEWAY_API) {
             others.sources.push(("KLAMM_E2E_GATEWAY_API", go::gateway_api()?.source));
         }
-        if is_named(tests, STRIMZI) {
+        if is_named(tests, STRIMZI) || is_named(tests, ARGO_ADOPTION) {
             others.images.push(images::kafka::archive()?);
         }
         if is_named(tests, UPGRADE) {

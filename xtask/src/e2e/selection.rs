@@ -6,12 +6,13 @@ use anyhow::{Result, bail};
 pub const SMOKE: &[&str] = &["quickstart", "stock_clients", "topic_life_cycle", "applying_twice", "deletion"];
 
 /// Long tests, which run only if they are named.
-pub const LONG: [&str; 26] = [
+pub const LONG: [&str; 28] = [
     "application_life",
     "assigned_user_ids",
     "autoscaling",
     "balancing",
     "drain_of_two_brokers",
+    "drains_and_lost_zone",
     "hundred_brokers",
     "kept_volumes",
     "lost_quorum",
@@ -24,6 +25,7 @@ pub const LONG: [&str; 26] = [
     "schemas_are_registered",
     "security_switched_on",
     "ten_thousand",
+    ARGO_ADOPTION,
     ARGO_CD,
     BACKUP,
     CERT_MANAGER,
@@ -38,6 +40,7 @@ pub const LONG: [&str; 26] = [
 // These tests need programs of other projects or revisions (`other_projects.rs`).
 pub const DEBEZIUM: &str = "debezium";
 pub const ARGO_CD: &str = "real_argo_cd";
+pub const ARGO_ADOPTION: &str = "adoption_under_argo_cd";
 pub const KEDA: &str = "real_keda";
 pub const CERT_MANAGER: &str = "cert_manager";
 pub const GATEWAY_API: &str = "gateway_api";

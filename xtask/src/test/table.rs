@@ -372,7 +372,7 @@ pub const SUITES: &[Suite] = &[
     Suite {
         name: "bucket-long",
         part: "counterparts",
-        seconds: 1800,
+        seconds: 3300,
         directories: &["e2e/bucket/"],
         commands: &["cargo xtask bucket --only-long"],
         ..LONG
@@ -470,7 +470,29 @@ pub const SUITES: &[Suite] = &[
         seconds: 2400,
         commands: &[
             "KUBECONFIG= cargo xtask e2e --release measured_upgrade operator_upgrade strimzi_adoption",
+            "KUBECONFIG= cargo xtask e2e --release adoption_under_argo_cd",
         ],
+        ..LONG_KUBERNETES
+    },
+    Suite {
+        name: "kubernetes-zones",
+        seconds: 420,
+        preparations: &[&BINARIES, &CLIENTS, &KUBERNETES],
+        commands: &["KUBECONFIG= cargo xtask e2e drains_and_lost_zone"],
+        ..LONG_KUBERNETES
+    },
+    Suite {
+        name: "kubernetes-production",
+        seconds: 3600,
+        preparations: &[&BINARIES, &CLIENTS, &KUBERNETES],
+        commands: &["KUBECONFIG= cargo xtask e2e --shape production applying_twice autoscaling \
+                     backup_in_a_bucket balancing::logs broker_of_a_cluster brokers_on_different_nodes \
+                     connector_life_cycle console deletion drain_of_two_brokers kept_volumes lost_authority \
+                     lost_quorum operator_killed operator_upgrade::from_84087ec0 own_authority pods_are_restricted \
+                     pools::a_pool quickstart recreated_cluster refused_fields restored_namespace \
+                     rollouts::interrupted rotation scaling_and_rolling schema_registry schemas_are_registered \
+                     security_switched_on settings_without_restart stock_clients tenants three_brokers \
+                     topic_life_cycle users volume_growth"],
         ..LONG_KUBERNETES
     },
     Suite {

@@ -3,7 +3,7 @@
 use crate::checkpoint::{self, Entry};
 use klamm_log::{FileKind, parse_file_name};
 use klamm_metadata::{ApplyError, Record, Release, Replay};
-use klamm_quorum::ControlRecord;
+use klamm_quorum::{ControlRecord, SnapshotId};
 use klamm_records::{Batch, Batches};
 use klamm_types::{Bytes, Offset};
 use klamm_world::Disk;
@@ -34,6 +34,9 @@ impl StoredMetadata {
         if let Some(id) = checkpoint::list(disk, directory)?.pop() {
             stored.read_file(disk, &directory.join(id.file_name()), Offset(0), release)?;
             next = id.end;
+            if id == SnapshotId::BOOTSTRAP {
+                stored.replay = Replay::default(); // only its voters count
+            }
         }
 
         let files = disk.list(directory)?;

@@ -60,8 +60,9 @@ async fn obstacles_in_the_metadata_are_named() {
     };
     check(&[], &[], "");
     check(&[level(METADATA_VERSION, 14)], &[], "metadata.version 14");
-    check(&[level(METADATA_VERSION, 31)], &[], "metadata.version 31");
-    check(&[level("share.version", 2)], &[], "share.version 2");
+    check(&[level(METADATA_VERSION, 34)], &[], "metadata.version 34");
+    check(&[level("share.version", 3)], &[], "share.version 3");
+    check(&[level(METADATA_VERSION, 33), level("share.version", 2)], &[], "");
     check(&[zookeeper(1)], &[], "ZooKeeper is not finished");
     check(&[zookeeper(1), zookeeper(3)], &[], "");
     check(&[ConfigRecord { resource_type: 64, ..tiered.clone() }.into()], &[], "resource of type 64");

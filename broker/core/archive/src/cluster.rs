@@ -1,8 +1,8 @@
 //! The objects of the cluster as a whole.
 
 use crate::{
-    BadObject,
-    codec::{self, Field, Kind, fields},
+    BadObject, PointRef,
+    codec::{self, Field, Kind, fields, sealed},
 };
 use klamm_metadata::{
     Record,
@@ -19,6 +19,18 @@ pub struct Identity {
     pub token: Uuid,
 }
 
+/// The backup from which the cluster was restored. Its restore points refer to it for records that are not copied yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Parent {
+    pub url: Str,
+    /// Another cluster can get the same URL later. `None` if the backup had lost its identity.
+    pub identity: Option<Identity>,
+    /// `None` for a partial restore.
+    pub point: Option<PointRef>,
+}
+
+sealed!(Parent);
+
 /// The part of the metadata that a restore needs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataObject {
@@ -29,6 +41,7 @@ pub struct MetadataObject {
 
 fields! {
     Identity { cluster_id, token }
+    Parent { url, identity, point }
     MetadataObject { position, backup }
     Backup { brokers, topics, records }
     BackupTopic { name, id, partitions, replicas }

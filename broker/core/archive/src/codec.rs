@@ -10,16 +10,19 @@ use klamm_types::{
     BrokerId, Buf, BufMut, Bytes, LeaderEpoch, Offset, PartitionIndex, ProducerId, Str, TopicId,
     TopicIdPartition, Uuid, Wall,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
 const MAGIC: &[u8; 4] = b"KLMB";
 const VERSION: u16 = 1;
+/// Only restore points with late partitions have it. An earlier version would restore them without consent.
+pub(crate) const LAGGING_VERSION: u16 = 2;
 const ENVELOPE_BYTES: usize = 11;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Kind {
     Identity = 1,
+    Parent = 20,
     Metadata = 2,
     Head = 3,
     Page = 4,
@@ -39,20 +42,30 @@ pub enum BadObject {
     Checksum,
     #[error("is damaged, or was not written by Klamm")]
     Malformed,
-    #[error("has format version {0}, and this version of Klamm reads only {VERSION}: upgrade it")]
+    #[error("is in an archive storage class, and cannot be read")]
+    Archived,
+    #[error("has format version {0}, which this version of Klamm cannot read: upgrade it")]
     Version(u16),
 }
 
 pub(crate) fn seal(kind: Kind, value: &impl Field) -> Bytes {
+    seal_version(kind, VERSION, value)
+}
+
+pub(crate) fn seal_version(kind: Kind, version: u16, value: &impl Field) -> Bytes {
     let mut out = MAGIC.to_vec();
     out.put_u8(kind as u8);
-    out.put_u16(VERSION);
+    out.put_u16(version);
     value.write(&mut out);
     out.put_u32(crc32c::crc32c(&out));
     out.into()
 }
 
-pub(crate) fn open<T: Field>(kind: Kind, mut bytes: Bytes) -> Result<T, BadObject> {
+pub(crate) fn open<T: Field>(kind: Kind, bytes: Bytes) -> Result<T, BadObject> {
+    open_version(kind, VERSION, bytes)
+}
+
+pub(crate) fn open_version<T: Field>(kind: Kind, expected: u16, mut bytes: Bytes) -> Result<T, BadObject> {
     if bytes.len() < ENVELOPE_BYTES || !bytes.starts_with(MAGIC) {
         return Err(BadObject::Malformed);
     }
@@ -62,7 +75,9 @@ pub(crate) fn open<T: Field>(kind: Kind, mut bytes: Bytes) -> Result<T, BadObjec
     bytes.advance(MAGIC.len());
     match (bytes.get_u8(), bytes.get_u16()) {
         (found, _) if found != kind as u8 => Err(BadObject::Malformed),
-        (_, VERSION) => T::read(&mut bytes).filter(|_| bytes.is_empty()).ok_or(BadObject::Malformed),
+        (_, version) if version == expected => {
+            T::read(&mut bytes).filter(|_| bytes.is_empty()).ok_or(BadObject::Malformed)
+        }
         (_, version) => Err(BadObject::Version(version)),
     }
 }
@@ -193,6 +208,16 @@ impl<T: Field> Field for Vec<T> {
 
     fn read(bytes: &mut Bytes) -> Option<Self> {
         (0..u32::read(bytes)?).map(|_| T::read(bytes)).collect()
+    }
+}
+
+impl<T: Field + Ord + Clone> Field for BTreeSet<T> {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.iter().cloned().collect::<Vec<_>>().write(out);
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        Vec::read(bytes).map(Self::from_iter)
     }
 }
 

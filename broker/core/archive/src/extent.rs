@@ -24,6 +24,9 @@ pub enum ObjectName {
     Unstable(Dated),
     /// [`Self::Records`] of the same partition of another topic. Only a [`Loan`](crate::Loan) leads to them.
     Lent(TopicId, LeaderEpoch, u64),
+    /// An object of `topic` in the bucket from which this one was restored, `depth` restores ago. The other fields are
+    /// the encoding of its name there. Only a [`Loan`](crate::Loan) leads to it.
+    Inherited { depth: u8, topic: TopicId, kind: u8, writer: i32, unique: u64 },
 }
 
 impl ObjectName {
@@ -37,6 +40,36 @@ impl ObjectName {
             Self::Lent(topic, epoch, unique) => {
                 Self::Records(epoch, unique).key(TopicIdPartition { topic, ..id })
             }
+            Self::Inherited { depth, topic, kind, writer, unique } => {
+                let name = Self::of_numbers(kind, writer, unique).expect("`inherited` has encoded a name");
+                names::IN_PARENT.repeat(depth.into()) + &name.key(TopicIdPartition { topic, ..id })
+            }
+        }
+    }
+
+    /// The name of this object of `topic` for a cluster that was restored from its bucket.
+    #[must_use]
+    pub fn inherited(self, topic: TopicId) -> Self {
+        match self {
+            Self::Inherited { depth, topic, kind, writer, unique } => {
+                Self::Inherited { depth: depth.saturating_add(1), topic, kind, writer, unique }
+            }
+            Self::Lent(lender, epoch, unique) => Self::Records(epoch, unique).inherited(lender),
+            stored => {
+                let (kind, writer, unique) = stored.numbers();
+                Self::Inherited { depth: 1, topic, kind, writer, unique }
+            }
+        }
+    }
+
+    /// Returns true if the object has one section, and nothing else.
+    #[must_use]
+    pub fn is_records(self) -> bool {
+        match self {
+            Self::Inherited { kind, writer, unique, .. } => {
+                Self::of_numbers(kind, writer, unique).is_some_and(Self::is_records)
+            }
+            other => matches!(other, Self::Records(..) | Self::Lent(..)),
         }
     }
 
@@ -49,7 +82,7 @@ impl ObjectName {
         }
     }
 
-    /// The partition whose folder has this object of the head of `id`. `None` for the journal.
+    /// The partition whose folder has this object of the head of `id`. `None` for the journal and other buckets.
     #[must_use]
     pub fn owner(self, id: TopicIdPartition) -> Option<TopicIdPartition> {
         match self {
@@ -82,28 +115,26 @@ impl ObjectName {
     pub fn epoch(self) -> Option<LeaderEpoch> {
         match self {
             Self::Records(epoch, _) | Self::Page(epoch, _) => Some(epoch),
-            Self::Journal(..) | Self::DatedJournal(_) | Self::Unstable(_) | Self::Lent(..) => None,
+            Self::Journal(..) | Self::DatedJournal(_) | Self::Unstable(_) => None,
+            Self::Lent(..) | Self::Inherited { .. } => None,
         }
     }
-}
 
-impl Field for ObjectName {
-    fn write(&self, out: &mut Vec<u8>) {
-        let (kind, writer, unique) = match *self {
+    fn numbers(self) -> (u8, i32, u64) {
+        match self {
             Self::Records(epoch, unique) => (0_u8, epoch.0, unique),
             Self::Page(epoch, unique) => (1, epoch.0, unique),
             Self::Journal(node, unique) => (2, node.0, unique),
             Self::DatedJournal(name) => (3, name.period.cast_signed(), name.unique),
             Self::Unstable(name) => (4, name.period.cast_signed(), name.unique),
-            Self::Lent(..) => unreachable!("the head of a restore point is only read"),
-        };
-        kind.write(out);
-        writer.write(out);
-        unique.write(out);
+            Self::Lent(..) | Self::Inherited { .. } => {
+                unreachable!("the head of a restore point is only read")
+            }
+        }
     }
 
-    fn read(bytes: &mut Bytes) -> Option<Self> {
-        match (u8::read(bytes)?, i32::read(bytes)?, u64::read(bytes)?) {
+    fn of_numbers(kind: u8, writer: i32, unique: u64) -> Option<Self> {
+        match (kind, writer, unique) {
             (0, epoch, unique) => Some(Self::Records(LeaderEpoch(epoch), unique)),
             (1, epoch, unique) => Some(Self::Page(LeaderEpoch(epoch), unique)),
             (2, node, unique) => Some(Self::Journal(BrokerId(node), unique)),
@@ -111,6 +142,19 @@ impl Field for ObjectName {
             (4, period, unique) => Some(Self::Unstable(Dated { period: period.cast_unsigned(), unique })),
             _ => None,
         }
+    }
+}
+
+impl Field for ObjectName {
+    fn write(&self, out: &mut Vec<u8>) {
+        let (kind, writer, unique) = self.numbers();
+        kind.write(out);
+        writer.write(out);
+        unique.write(out);
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        Self::of_numbers(u8::read(bytes)?, i32::read(bytes)?, u64::read(bytes)?)
     }
 }
 

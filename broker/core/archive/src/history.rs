@@ -5,7 +5,10 @@ use crate::{
     codec::{fields, sealed},
     mutants, names,
 };
-use klamm_metadata::decide::{History, Seal};
+use klamm_metadata::{
+    Image,
+    decide::{History, Hold, Seal},
+};
 use klamm_types::Wall;
 
 /// The part of the history that is kept.
@@ -16,6 +19,22 @@ pub struct Expiry {
     pub kept_period: u32,
     /// The time of the first restore point.
     pub earliest: Wall,
+}
+
+impl Expiry {
+    /// The most that the holds allow to expire. `None` without a hold.
+    #[must_use]
+    pub fn limit(image: &Image) -> Option<Self> {
+        let holds = Hold::all(image).filter(|_| !mutants::IgnoreHolds.active());
+        holds
+            .map(|hold| Self { kept: hold.sampled, kept_period: hold.needed_period, earliest: hold.time })
+            .min()
+    }
+
+    #[must_use]
+    pub fn within(self, limit: Option<Self>) -> Self {
+        limit.map_or(self, |limit| self.min(limit))
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

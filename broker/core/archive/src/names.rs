@@ -1,13 +1,19 @@
 //! The keys of a cluster's objects, below the prefix of its URL.
 
 use crate::codec::fields;
-use klamm_types::{BrokerId, PartitionIndex, TopicId, TopicIdPartition, Uuid};
+use klamm_metadata::decide::RestoreLoss;
+use klamm_types::{BrokerId, Offset, PartitionIndex, TopicId, TopicIdPartition, Uuid};
 
 pub const IDENTITY: &str = "cluster/identity";
+pub const PARENT: &str = "cluster/parent";
+pub const LOSSES: &str = "cluster/restore/lost";
 pub const METADATA: &str = "cluster/metadata";
 pub const JOURNAL: &str = "cluster/journal";
 pub const TOPICS: &str = "cluster/topics";
 pub const HISTORY: &str = "cluster/history";
+
+/// No object is stored below this. A key that begins with it is read from the bucket that [`PARENT`] names.
+pub const IN_PARENT: &str = "parent/";
 
 /// The entries in one folder of the history. That is about ten minutes.
 const PERIOD_ENTRIES: u64 = 64;
@@ -43,6 +49,24 @@ pub fn partition_of(key: &str) -> Option<TopicIdPartition> {
     Some(TopicIdPartition {
         topic: topic_of(parts.next()?)?,
         partition: PartitionIndex(parts.next()?.parse().ok()?),
+    })
+}
+
+/// The empty object with which a leader tells the controller of a loss.
+#[must_use]
+pub fn loss(RestoreLoss { id, offsets }: &RestoreLoss) -> String {
+    let topic = u128::from_be_bytes(id.topic.0.0);
+    format!("{LOSSES}/{topic:032x}-{}-{}-{}", id.partition, offsets.start, offsets.end)
+}
+
+#[must_use]
+pub fn loss_of(key: &str) -> Option<RestoreLoss> {
+    let name = key.rsplit('/').next()?;
+    let [topic, partition, start, end] = name.split('-').collect::<Vec<_>>()[..] else { return None };
+
+    Some(RestoreLoss {
+        id: TopicIdPartition { topic: topic_of(topic)?, partition: PartitionIndex(partition.parse().ok()?) },
+        offsets: Offset(start.parse().ok()?)..Offset(end.parse().ok()?),
     })
 }
 

@@ -13,6 +13,12 @@ const MERGED_MIN: usize = 8;
 /// An object loses its deleted records after this many intervals. In a busy partition all of it has expired by then.
 const TRIM_INTERVALS: u32 = 3;
 
+/// Records that would fill this many objects do not wait for the interval.
+const BACKLOG_OBJECTS: usize = 4;
+
+/// Expired records wait this many intervals at most for a step of retention. That is six hours by default.
+const RETENTION_INTERVALS: u32 = 36;
+
 /// A log that this broker leads.
 #[derive(Clone, Debug)]
 pub struct LogView {
@@ -92,6 +98,20 @@ impl Limits {
         self.object_bytes / 4
     }
 
+    /// A journal object of this size takes no further partition.
+    #[must_use]
+    pub fn journal_bytes(&self) -> usize {
+        2 * self.object_bytes
+    }
+
+    /// The limit for the next object of an estimated backlog. It also takes a rest of up to half an object, which would
+    /// cost a put of its own.
+    #[must_use]
+    pub fn next_object_bytes(&self, backlog: usize) -> usize {
+        let is_last = backlog <= self.object_bytes * 3 / 2;
+        if is_last { self.object_bytes.max(backlog * 4 / 3) } else { self.object_bytes }
+    }
+
     /// 128 with the default size of objects, and few with the small objects of tests.
     fn page_extents(&self) -> usize {
         (self.object_bytes >> 17).clamp(4, 128)
@@ -111,7 +131,10 @@ impl Limits {
     /// Returns true if the partition has objects, or will have some.
     #[must_use]
     pub fn concerns(&self, log: &LogView) -> bool {
-        self.uploads(log) || log.config.reads_bucket() || log.config.tiering.deletes_on_disable
+        let tiering = log.config.tiering;
+        let must_clear = tiering.deletes_on_disable || tiering.is_excluded_from_backup;
+
+        self.uploads(log) || log.config.reads_bucket() || must_clear
     }
 }
 
@@ -131,7 +154,7 @@ pub enum Action {
     ExpireSetAside,
     /// Copies the records before the first extent from the source of a restore.
     CopyRestored,
-    /// Uploads the next part of a compacted log again.
+    /// Uploads the next part of a compacted log again, or of the records in a lost object.
     Rewrite,
     /// Replaces these extents by one object, without the records before the log start.
     Merge(Range<usize>),
@@ -175,6 +198,10 @@ pub struct Agenda {
     /// [`LogView::compaction_reach`] at the start of the last rewrite.
     pub rewritten_for: Offset,
     pub sweep_at: Option<Mono>,
+    /// Deletions pause until then after a failure, so that the other steps go on.
+    pub delete_at: Mono,
+    /// The offsets of lost objects. The next rewrite is limited to them.
+    pub repair: Option<Range<Offset>>,
     /// The extents of a rewrite that has not reached the end of the head yet.
     pub rewritten: Vec<Extent>,
     /// The last stable offset at the claim. Later tombstones wait for the head. Earlier ones may not have: the backup
@@ -209,7 +236,7 @@ impl Agenda {
             return;
         }
         let waited = now.since(*self.unarchived_since.get_or_insert(now));
-        let is_large = log.stable_bytes_from(head.end) >= limits.object_bytes;
+        let is_large = log.stable_bytes_from(head.end) >= BACKLOG_OBJECTS * limits.object_bytes;
         if is_behind
             || is_large
             || waited >= limits.interval
@@ -231,11 +258,16 @@ impl Agenda {
         let is_due = |time: Mono| time <= now.mono;
         let is_expired = |extent: &Extent| extent.is_expired(log.config.retention_ms, now.wall);
         let uploads = head.end < self.upload_until.min(log.stable) && limits.uploads(log);
+        let is_repairing = self.repair.is_some() && can_rewrite(head, log);
+
+        // The pages stay as they are during a repair, which replaces whole ones. The first may be the lost object.
         follow_start(head, log, limits, self.pinned_start)
+            .filter(|action| !is_repairing || *action != Action::UnfoldFirst)
             .or(uploads.then_some(Action::Upload))
-            .or_else(|| retain(head, log, now))
+            .or_else(|| retain(head, log, limits, now))
+            .or(is_repairing.then_some(Action::Rewrite))
             .or_else(|| head.foldable(limits.page_extents()).map(Action::Fold))
-            .or_else(|| self.has_due_change(head).then_some(Action::Delete))
+            .or_else(|| (is_due(self.delete_at) && self.has_due_change(head)).then_some(Action::Delete))
             .or_else(|| head.set_aside.iter().any(is_expired).then_some(Action::ExpireSetAside))
             .or_else(|| self.sweep_at.is_some_and(is_due).then_some(Action::Sweep))
             .or_else(|| {
@@ -278,9 +310,13 @@ impl Agenda {
         // a log that is not compacted any more may become tiered
         let is_overdue = has_erased && (is_old || !is_compacted);
 
-        let is_possible = limits.uploads(log) && log.local_start < head.end && head.end <= log.stable;
+        let is_possible = limits.uploads(log) && can_rewrite(head, log);
         is_possible && (head.lacks_tombstones || is_wasteful || is_overdue || !self.rewritten.is_empty())
     }
+}
+
+fn can_rewrite(head: &Head, log: &LogView) -> bool {
+    log.local_start < head.end && head.end <= log.stable
 }
 
 /// The first run of small extents that fits into one block, which a reader gets with one request. An object expires as
@@ -321,12 +357,29 @@ fn follow_start(head: &Head, log: &LogView, limits: &Limits, pinned: Option<Offs
 
 /// Retention of the records that are only in the bucket. The log start may also be too low after a crash, because its
 /// checkpoint is older than the head. Records that the head merely lacks never raise it.
-fn retain(head: &Head, log: &LogView, now: Now) -> Option<Action> {
+fn retain(head: &Head, log: &LogView, limits: &Limits, now: Now) -> Option<Action> {
     let config = &log.config;
     let start = if head.is_complete() && config.reads_bucket() && config.cleanup_policy.delete {
-        head.retained_start(config.retention_ms_at(now.wall), config.retention_bytes, now.wall)
+        start_after_retention(head, config, limits, now.wall)
     } else {
         head.start
     };
     Some(start.min(log.stable)).filter(|start| *start > log.start).map(Action::RaiseLogStart)
+}
+
+/// A step costs two puts, so it takes a segment's worth of records, as in Kafka. It comes earlier if all records have
+/// expired, or if a limit is exceeded by an eighth.
+fn start_after_retention(head: &Head, config: &LogConfig, limits: &Limits, now: Wall) -> Offset {
+    let retention_ms = config.retention_ms_at(now);
+    let start = head.retained_start(retention_ms, config.retention_bytes, now);
+
+    let expired = head.extents.iter().take_while(|extent| extent.end <= start);
+    let share = u64::try_from(config.retention_bytes).map_or(u64::MAX, |bytes| bytes / 8);
+    let is_large = expired.map(|extent| extent.bytes).sum::<u64>() >= share.min(config.segment_bytes.into());
+
+    let delay_max = (RETENTION_INTERVALS * limits.interval).as_millis() as i64;
+    let earlier = Wall(now.0 - (retention_ms / 8).min(config.segment_ms).min(delay_max));
+    let is_late = head.extents.first().is_some_and(|first| first.is_expired(retention_ms, earlier));
+
+    if is_large || is_late || start == head.end { start } else { head.start }
 }

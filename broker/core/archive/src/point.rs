@@ -1,13 +1,13 @@
 //! A restore point is one moment of the cluster: its metadata, and the start and the end of each partition.
 
 use crate::{
-    Head, LogView, Piece,
-    codec::{fields, sealed},
+    BadObject, Head, Lag, LogView, Piece,
+    codec::{self, Field, Kind, LAGGING_VERSION, fields},
     mutants,
     names::Dated,
 };
 use klamm_metadata::decide::{SCHEMAS, is_internal};
-use klamm_types::{LeaderEpoch, Offset, Str, TopicId, TopicIdPartition, Wall};
+use klamm_types::{Bytes, LeaderEpoch, Offset, Str, TopicId, TopicIdPartition, Wall};
 use std::collections::BTreeMap;
 
 /// The order in which topics are sampled. What a record refers to was written before it, and is sampled after it.
@@ -47,14 +47,17 @@ impl Mark {
     #[must_use]
     pub fn of(log: &LogView) -> Self {
         let end = log.committed.max(log.start);
+        // an excluded topic is restored empty, and its offsets go on
+        let start = if log.belongs_in_backup { log.start } else { end };
+
         Self {
             epoch: log.epoch,
-            start: log.start,
-            stable: log.stable.clamp(log.start, end),
+            start,
+            stable: log.stable.clamp(start, end),
             end,
             is_compacted: log.config.cleanup_policy.compact,
             generation: 0,
-            archived: log.start,
+            archived: start,
         }
     }
 
@@ -113,6 +116,20 @@ pub struct Loan {
     pub end: Offset,
 }
 
+impl Loan {
+    /// A restored cluster keeps the ids of its topics, and a restored topic never does. So a topic's own id stands for
+    /// the [`Parent`](crate::Parent) of the bucket, which also names the point.
+    #[must_use]
+    pub fn of_parent(id: TopicIdPartition, end: Offset) -> Self {
+        Self { point: PointRef { name: Dated::default(), sampled: 0, time: Wall(0) }, topic: id.topic, end }
+    }
+
+    #[must_use]
+    pub fn is_of_parent(&self, id: TopicIdPartition) -> bool {
+        self.topic == id.topic
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Point {
     pub metadata: Dated,
@@ -120,14 +137,82 @@ pub struct Point {
     pub marks: BTreeMap<TopicIdPartition, Mark>,
     pub journals: Vec<JournalRef>,
     pub loans: BTreeMap<TopicIdPartition, Loan>,
+    pub lag: Lag,
 }
 
 impl Point {
+    /// Returns true if all partitions are from the same moment.
+    #[must_use]
+    pub fn is_exact(&self) -> bool {
+        self.lag.late.is_empty()
+    }
+
     #[must_use]
     pub fn needed_period(&self) -> u32 {
         let journals = self.journals.iter().filter(|_| !mutants::DeleteJournalEarly.active());
-        journals.map(|journal| journal.period).fold(self.metadata.period, u32::min)
+        let for_late = (!self.is_exact()).then_some(self.lag.needed_period);
+
+        journals.map(|journal| journal.period).chain(for_late).fold(self.metadata.period, u32::min)
     }
+
+    /// Gives a partition the mark and the loan that it has in `other`.
+    pub(crate) fn copy_partition(&mut self, id: TopicIdPartition, other: &Self) {
+        self.marks.remove(&id);
+        self.marks.extend(other.marks.get(&id).filter(|mark| mark.end > Offset(0)).map(|mark| (id, *mark)));
+
+        self.loans.remove(&id);
+        self.loans.extend(other.loans.get(&id).map(|loan| (id, *loan)));
+    }
+
+    pub(crate) fn add_journals(&mut self, journals: &[JournalRef]) {
+        self.journals.extend_from_slice(journals);
+        self.journals.sort();
+        self.journals.dedup();
+    }
+
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        if self.is_exact() {
+            return codec::seal(Kind::Point, self);
+        }
+
+        let lagging = LaggingPoint { point: self.clone(), lag: self.lag.clone() };
+        codec::seal_version(Kind::Point, LAGGING_VERSION, &lagging)
+    }
+
+    pub fn decode(bytes: Bytes) -> Result<Self, BadObject> {
+        match codec::open_version(Kind::Point, LAGGING_VERSION, bytes.clone()) {
+            Ok(LaggingPoint { point, lag }) => Ok(Self { lag, ..point }),
+            Err(BadObject::Version(_)) => codec::open(Kind::Point, bytes),
+            Err(other) => Err(other),
+        }
+    }
+}
+
+/// Format version 1, which has no lag.
+impl Field for Point {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.metadata.write(out);
+        self.marks.write(out);
+        self.journals.write(out);
+        self.loans.write(out);
+    }
+
+    fn read(bytes: &mut Bytes) -> Option<Self> {
+        Some(Self {
+            metadata: Field::read(bytes)?,
+            marks: Field::read(bytes)?,
+            journals: Field::read(bytes)?,
+            loans: Field::read(bytes)?,
+            lag: Lag::default(),
+        })
+    }
+}
+
+/// Format version 2.
+struct LaggingPoint {
+    point: Point,
+    lag: Lag,
 }
 
 /// The points of a quiet cluster share one object.
@@ -141,6 +226,12 @@ pub struct PointRef {
 }
 
 impl PointRef {
+    /// The name under which the same moment is written again, once more of its uploads have ended.
+    #[must_use]
+    pub fn next_revision(self) -> Self {
+        Self { name: Dated { unique: self.name.unique.wrapping_add(1), ..self.name }, ..self }
+    }
+
     /// The form in the metadata of a restored cluster or topic.
     #[must_use]
     pub fn to_text(self) -> Str {
@@ -159,7 +250,6 @@ fields! {
     Mark { epoch, start, stable, end, is_compacted, generation, archived }
     JournalRef { period, key, bytes }
     Loan { point, topic, end }
-    Point { metadata, marks, journals, loans }
+    LaggingPoint { point, lag }
     PointRef { name, sampled, time }
 }
-sealed!(Point);

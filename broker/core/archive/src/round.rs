@@ -2,14 +2,14 @@
 //! controller may have no way to connect to them.
 
 use crate::{
-    Point, Rank,
+    Delay, Point, Rank,
     codec::{Field, fields, sealed},
 };
-use klamm_types::{BrokerId, Bytes, Offset, Str};
-use std::collections::BTreeMap;
+use klamm_types::{BrokerId, Bytes, Offset, Str, TopicIdPartition};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The steps of a round, in their order. Each begins when all leaders have answered the one before.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Order {
     /// No round runs.
     #[default]
@@ -21,8 +21,59 @@ pub enum Order {
     /// All brokers stop. Accept no more records, so that this point has all that was ever acknowledged.
     Close,
     Sample(Rank),
-    /// Let commits go on, and upload what was sampled. Journal objects before this period do not count.
+    /// Let commits go on, upload what was sampled, and say how far that is.
+    Report(ReportRequest),
+    /// The same for all partitions or none, while a node does not know late partitions. It has the first period.
     Store(u32),
+    /// The point of the round is in the history, with late partitions.
+    Lagging,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReportRequest {
+    /// Journal objects before this period do not count.
+    pub first_period: u32,
+    /// The earlier rounds whose uploads go on.
+    pub unfinished: Vec<u64>,
+    /// A transaction coordinator has not taken part, so each partition with transactions is unconfirmed.
+    pub lacks_coordinator: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// By the round.
+    pub uploads: BTreeMap<u64, Uploads>,
+    /// The partitions that may have got the marker of a commit during the sample, or still lacked one.
+    pub unconfirmed: BTreeSet<TopicIdPartition>,
+    /// A transaction coordinator of this broker could not list its commits.
+    pub lacks_coordinator: bool,
+}
+
+/// A broker's marks of one round.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Uploads {
+    pub stored: Point,
+    pub delays: BTreeMap<TopicIdPartition, Delay>,
+}
+
+impl Report {
+    /// The answer to [`Order::Store`]. A controller that sends it notices by itself that a mark is missing.
+    #[must_use]
+    pub fn into_all_or_nothing(mut self, round: u64, first_period: u32) -> Answer {
+        let Uploads { stored, delays } = self.uploads.remove(&round).unwrap_or_default();
+
+        if self.lacks_coordinator || !self.unconfirmed.is_empty() {
+            Answer::Failed(Delay::Commit.to_string().into())
+        } else if let Some(delay) = delays.values().find(|delay| **delay != Delay::Uploading) {
+            Answer::Failed(delay.to_string().into())
+        } else if stored.journals.iter().any(|journal| journal.period < first_period) {
+            Answer::Failed("its journal is older than the last point".into())
+        } else if delays.is_empty() {
+            Answer::Stored(stored)
+        } else {
+            Answer::Waiting
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +81,7 @@ pub enum Answer {
     Done,
     /// With the broker's defaults for topics.
     Checked(BTreeMap<Str, Str>),
+    Reported(Report),
     /// The broker's part of the point.
     Stored(Point),
     /// The uploads go on.
@@ -55,18 +107,21 @@ pub struct Stop {
     pub lacks_point: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notice {
     /// Random, like the numbers of the rounds.
     pub id: u64,
     pub round: u64,
     pub order: Order,
-    /// The last round whose point is in the history.
+    /// The last round whose exact point is in the history.
     pub completed: u64,
 }
 
 fields! {
     Poll { node, notice, answer, stop }
+    ReportRequest { first_period, unfinished, lacks_coordinator }
+    Report { uploads, unconfirmed, lacks_coordinator }
+    Uploads { stored, delays }
     Stop { lacks_point }
     Notice { id, round, order, completed }
 }
@@ -86,6 +141,8 @@ impl Field for Order {
             Self::Sample(rank) => tagged(3, &rank.0, out),
             Self::Store(period) => tagged(4, period, out),
             Self::Close => out.push(5),
+            Self::Report(request) => tagged(6, request, out),
+            Self::Lagging => out.push(7),
         }
     }
 
@@ -97,6 +154,8 @@ impl Field for Order {
             3 => Field::read(bytes).map(Rank).map(Self::Sample),
             4 => Field::read(bytes).map(Self::Store),
             5 => Some(Self::Close),
+            6 => Field::read(bytes).map(Self::Report),
+            7 => Some(Self::Lagging),
             _ => None,
         }
     }
@@ -110,6 +169,7 @@ impl Field for Answer {
             Self::Stored(part) => tagged(2, part, out),
             Self::Waiting => out.push(3),
             Self::Failed(reason) => tagged(4, reason, out),
+            Self::Reported(report) => tagged(5, report, out),
         }
     }
 
@@ -120,6 +180,7 @@ impl Field for Answer {
             2 => Field::read(bytes).map(Self::Stored),
             3 => Some(Self::Waiting),
             4 => Field::read(bytes).map(Self::Failed),
+            5 => Field::read(bytes).map(Self::Reported),
             _ => None,
         }
     }

@@ -1,3 +1,5 @@
+mod upkeep;
+
 use crate::*;
 use klamm_log::{AbortedRange, LeaderEpochCache, LogConfig};
 use klamm_metadata::decide::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
@@ -108,23 +110,27 @@ fn a_read_has_only_the_aborted_transactions_that_reach_into_it() {
     assert_eq!(first_record_at(block, Wall(2), Offset(5)..Offset(9)).map(|found| found.1), Some(Offset(5)));
 }
 
+fn log(end: i64, config: LogConfig) -> LogView {
+    LogView {
+        id: ID,
+        epoch: LeaderEpoch(9),
+        start: Offset(0),
+        local_start: Offset(0),
+        stable: Offset(end),
+        committed: Offset(end),
+        end: Offset(end),
+        local_bytes: 0,
+        offloadable: Offset(0),
+        compaction_reach: Offset(0),
+        belongs_in_backup: true,
+        config: Arc::new(config),
+    }
+}
+
 #[test]
 fn a_new_leader_sets_aside_what_it_lacks() {
     let check = |end: i64, entries: &[(i32, i64)], kept: i64, set_aside: usize| {
-        let log = LogView {
-            id: ID,
-            epoch: LeaderEpoch(9),
-            start: Offset(0),
-            local_start: Offset(0),
-            stable: Offset(end),
-            committed: Offset(end),
-            end: Offset(end),
-            local_bytes: 0,
-            offloadable: Offset(0),
-            compaction_reach: Offset(0),
-            belongs_in_backup: true,
-            config: Arc::new(LogConfig::default()),
-        };
+        let log = log(end, LogConfig::default());
         let mut head = head(30, &[(0, 0), (3, 15)]);
         head.take_over(&log, &epochs(entries));
         assert_eq!((head.end, head.set_aside.len(), head.claim), (Offset(kept), set_aside, LeaderEpoch(9)));

@@ -43,6 +43,8 @@ pub struct Traffic {
 pub enum Goal {
     /// Only replicas on leaving brokers move.
     Drain,
+    /// Replicas also move to racks that their partitions lack.
+    Racks,
     /// Other replicas move too, in this order of importance: racks, number of replicas, bytes, bytes in, preferred leaders, bytes out.
     Balance,
 }
@@ -59,6 +61,7 @@ pub struct Move {
 pub fn solve(brokers: &[Broker], partitions: &[Partition], goal: Goal) -> Vec<Move> {
     let goals: &[fn(&mut Layout)] = match goal {
         Goal::Drain => &[goals::drain],
+        Goal::Racks => &[goals::drain, goals::spread_over_racks],
         Goal::Balance => &[
             goals::drain,
             goals::spread_over_racks,

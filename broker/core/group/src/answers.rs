@@ -31,6 +31,7 @@ answers! {
     CommitOffsets(OffsetCommitResponse);
     FetchOffsets(OffsetFetchResponseGroup);
     DeleteOffsets(OffsetDeleteResponse);
+    RestoreOffsets(crate::UnrestoredGroups);
     Share(crate::ShareResponse);
     ConsumerHeartbeat(klamm_protocol::ConsumerGroupHeartbeatResponse);
     DescribeConsumer(klamm_protocol::consumer_group_describe_response::DescribedGroup);

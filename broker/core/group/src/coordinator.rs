@@ -338,7 +338,12 @@ impl GroupCoordinator {
         Turn { now, config, cluster, in_flight: &mut self.in_flight, tally: &mut self.tally, out }
     }
 
-    fn for_all(&mut self, now: Now, out: &mut Vec<Effect>, mut act: impl FnMut(&mut Group, &mut Turn<'_>)) {
+    pub(crate) fn for_all(
+        &mut self,
+        now: Now,
+        out: &mut Vec<Effect>,
+        mut act: impl FnMut(&mut Group, &mut Turn<'_>),
+    ) {
         let ids: Vec<Str> = self.groups.keys().cloned().collect();
         for id in ids {
             self.with(now, out, &id, &mut act);

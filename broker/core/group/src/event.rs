@@ -75,6 +75,8 @@ pub enum Request {
     DescribeConsumer(Str),
     StreamsHeartbeat(klamm_protocol::StreamsGroupHeartbeatRequest),
     DescribeStreams(Str),
+    /// From the broker itself, for all groups of the partition.
+    RestoreOffsets(Arc<crate::SavedOffsets>),
 }
 
 /// The response to the [`Request`] of the same name.
@@ -97,6 +99,7 @@ pub enum Response {
     DescribeConsumer(consumer_group_describe_response::DescribedGroup),
     StreamsHeartbeat(crate::StreamsHeartbeatAnswer),
     DescribeStreams(klamm_protocol::streams_group_describe_response::DescribedGroup),
+    RestoreOffsets(crate::UnrestoredGroups),
 }
 
 /// Comparable state of a group, for tests and for the invariants of the simulation.

@@ -46,6 +46,7 @@ impl Response {
                 *group = streams::describe_error(&group.group_id, refusal(error))
             }
             Response::Share(response) => response.0 = Err(refusal(error)),
+            Response::RestoreOffsets(groups) => groups.0 = Err(error),
             Response::List(list) => *list = Err(error),
             Response::FetchOffsets(group) => group.error_code = error.code(),
             Response::DeleteOffsets(response) => {

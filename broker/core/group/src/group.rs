@@ -13,10 +13,12 @@ use crate::{
     },
     modern::{Journal, Membership, Step, Summary},
     offsets::Offsets,
+    restore::Release,
     snapshot::Turnover,
 };
 use klamm_protocol::{ErrorCode, list_groups_response::ListedGroup};
-use klamm_types::{Mono, Now, Str};
+use klamm_types::{Mono, Now, Str, Uuid};
+use std::collections::BTreeMap;
 
 #[derive(Debug)]
 pub(crate) struct Group {
@@ -27,6 +29,8 @@ pub(crate) struct Group {
     pub(crate) turnover: Turnover,
     /// The tombstones of the group are in progress. It refuses members and commits until they are committed or fail.
     pub(crate) is_being_deleted: bool,
+    /// By the id of a restored topic.
+    pub(crate) releases: BTreeMap<Uuid, Release>,
 }
 
 impl Group {
@@ -39,6 +43,7 @@ impl Group {
             journal: Journal::default(),
             turnover: Turnover::new(now.mono),
             is_being_deleted: false,
+            releases: BTreeMap::new(),
         }
     }
 

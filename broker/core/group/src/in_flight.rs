@@ -87,6 +87,10 @@ impl InFlight {
         self.appends.values().any(|append| append.group == *group)
     }
 
+    pub(crate) fn changes_members(&self, group: &str) -> bool {
+        self.appends.values().any(|append| append.group == *group && !append.changes_offsets(group))
+    }
+
     /// The last append in progress that changes offsets of the group.
     pub(crate) fn last_offset_change(&self, group: &str) -> Option<AppendId> {
         let changes = self.appends.iter().rev().find(|(_, append)| append.changes_offsets(group));

@@ -24,6 +24,7 @@ mod outcomes;
 mod partitioning;
 mod records;
 mod request;
+mod restore;
 mod share;
 mod sizes;
 mod snapshot;
@@ -45,6 +46,7 @@ pub use event::{
 pub use modern::{AnswerDelay, Cluster, Patience, TopicFilter, TopicInfo};
 pub use offsets::CommittedOffset;
 pub use partitioning::partition_for;
+pub use restore::{SavedOffsets, UnrestoredGroups};
 pub use share::{ShareAnswer, ShareRequest, ShareResponse, SharedTopic};
 pub use snapshot::{Assignments, GroupSnapshot, Turnover};
 pub use stats::{GroupStats, KindStats, Phase, Tally, TopicOffsets};

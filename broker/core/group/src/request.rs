@@ -1,13 +1,14 @@
 //! Dispatch of requests to their groups, and the responses if there is no such group.
 
 use crate::{
+    UnrestoredGroups,
     classic::{self, ClassicGroup, Join},
     consumer,
     coordinator::GroupCoordinator,
     event::{Caller, Context, Effect, Request, Response},
     failure::refusal,
     kind::Kind,
-    modern::{COMMITS_WITH_EPOCH_FROM, Commit},
+    modern::Commit,
     offsets, sizes, streams,
 };
 use klamm_protocol::{
@@ -40,6 +41,10 @@ impl GroupCoordinator {
             Request::StreamsHeartbeat(beat) => self.streams_heartbeat(now, caller, context, beat, out),
             Request::DescribeStreams(id) => self.describe_streams_group(now, caller, id, out),
             Request::Share(id, request) => self.serve_share(now, (caller, context), id, request, out),
+            Request::RestoreOffsets(saved) => {
+                let groups = UnrestoredGroups(Ok(self.restore_offsets(now, saved, out)));
+                self.turn(now, out).answer(caller, Response::RestoreOffsets(groups));
+            }
             Request::Join(request, fresh) => self.join(now, caller, context, (request, *fresh), out),
             Request::Leave(request) => self.leave(now, caller, request, out),
             Request::CommitOffsets(request) => {
@@ -202,7 +207,7 @@ impl GroupCoordinator {
             .with(now, out, &request.group_id, |group, turn| group.commit_offsets(turn, caller, commit))
             .is_none()
         {
-            let error = if commit.api_version >= COMMITS_WITH_EPOCH_FROM {
+            let error = if commit.knows_newer_errors() {
                 ErrorCode::GroupIdNotFound
             } else {
                 ErrorCode::IllegalGeneration
@@ -257,6 +262,7 @@ impl Request {
                 Response::DescribeStreams(streams::describe_error(id, refusal(error)))
             }
             Request::Share(..) => Response::Share(crate::ShareResponse(Err(refusal(error)))),
+            Request::RestoreOffsets(_) => Response::RestoreOffsets(UnrestoredGroups(Err(error))),
             Request::List { .. } => Response::List(Err(error)),
             Request::Delete(_) => Response::Delete(error),
             Request::CommitOffsets(request) | Request::CommitInTransaction(request, _) => {

@@ -11,6 +11,8 @@ pub struct Tiering {
     pub is_paused: bool,
     /// `remote.log.delete.on.disable`
     pub deletes_on_disable: bool,
+    /// `klamm.backup.exclude`
+    pub is_excluded_from_backup: bool,
     /// `local.retention.ms`. −1 means no limit, −2 the value of `retention.ms`.
     pub local_retention_ms: i64,
     /// `local.retention.bytes`, with the same special values.

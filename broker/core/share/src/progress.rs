@@ -42,6 +42,16 @@ impl Progress {
         Self { start, finished: if start == Offset::NONE { -1 } else { 0 }, batches: Vec::new() }
     }
 
+    /// Forgets the records from `end` on, which a restored partition lacks. Others will get their offsets.
+    pub fn cut(&mut self, end: Offset) {
+        if self.start > end || self.batches.iter().any(|batch| batch.last >= end) {
+            self.start = self.start.min(end);
+            self.finished = 0;
+            self.batches.retain(|batch| batch.first < end);
+            self.batches.iter_mut().for_each(|batch| batch.last = batch.last.min(Offset(end.0 - 1)));
+        }
+    }
+
     /// Applies a change. Of two states of a record, the one with more deliveries wins, and then the higher number. So
     /// the order of changes does not matter for the batches, and a change may be applied twice.
     pub(crate) fn merge(&mut self, change: &Self) {

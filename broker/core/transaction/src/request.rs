@@ -10,6 +10,8 @@ pub enum Request {
     /// The requests of one transactional id are decided one at a time, in the order of their arrival.
     Change(Str, Change),
     Describe(Str),
+    /// Asks for the partitions that may still lack the marker of a decided commit.
+    Unmarked(Str),
     List(Arc<Filter>),
 }
 
@@ -19,7 +21,7 @@ impl Request {
     #[must_use]
     pub fn needs_confirmed_leadership(&self) -> bool {
         match self {
-            Self::Describe(_) | Self::List(_) | Self::Change(_, Change::Verify { .. }) => true,
+            Self::Describe(_) | Self::Unmarked(_) | Self::List(_) | Self::Change(_, Change::Verify { .. }) => true,
             Self::Change(_, Change::Add { protocol, .. }) => *protocol == Protocol::SameEpoch,
             Self::Change(_, Change::Init { .. } | Change::End { .. }) => false,
         }
@@ -44,6 +46,7 @@ pub enum Answer {
     Producer(Producer),
     /// For `Add` and `Verify`: the partitions of the request that the transaction lacks.
     Missing(Partitions),
+    Unmarked(Partitions),
     Described(Box<Transaction>),
     Listed(Vec<TransactionState>),
 }

@@ -27,8 +27,8 @@ pub(crate) enum Step {
     Idle,
     Allocating,
     Appending(Box<Append>),
-    /// The markers are on their way.
-    Marking(Box<Backoff>),
+    /// The markers are on their way to these partitions.
+    Marking(Box<(Partitions, Backoff)>),
     /// These partitions get their markers again at [`Slot::due`].
     Pausing(Box<(Partitions, Backoff)>),
 }
@@ -73,6 +73,15 @@ impl Slot {
 
     pub(crate) fn state(&self) -> Option<State> {
         self.stored.as_ref().map(|stored| stored.state)
+    }
+
+    /// The partitions that may lack the marker of a decided commit.
+    pub(crate) fn unmarked(&self) -> Option<&Partitions> {
+        let stored = self.stored.as_ref().filter(|stored| stored.state == State::PrepareCommit)?;
+        match &self.step {
+            Step::Marking(attempt) | Step::Pausing(attempt) => Some(&attempt.0),
+            _ => Some(&stored.partitions),
+        }
     }
 
     pub(crate) fn is_idle(&self) -> bool {

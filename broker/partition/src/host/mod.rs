@@ -288,7 +288,8 @@ impl Shard {
         let dir = self.dirs.dir_for_new_log(replica.id);
         self.dirs.set_device(replica.id, placement, dir.device());
 
-        let log = self.create(dir, replica)?;
+        let mut log = self.create(dir, replica)?;
+        self.mark_if_replacement(&mut log, replica);
         if self.dirs.is_cordoned(dir.device()) {
             tracing::warn!(partition = %replica.name, "a new log is in a cordoned directory: no other one is online");
         }

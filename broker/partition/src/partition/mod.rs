@@ -62,6 +62,8 @@ pub struct Partition {
     pub(super) repeated_fetches: RepeatedFetches,
     /// A leadership that waits until the log is complete.
     pub(super) deferred: Option<Box<(Leadership, ReplicaSettings)>>,
+    /// The log ends below its checkpointed high watermark, and no other replica has the rest.
+    pub(super) lacks_committed: bool,
     /// The leader epoch, while a reassignment adds this replica and its compacted log belongs to that reassignment.
     pub(super) added_in: Option<LeaderEpoch>,
     /// From the last leadership of this process that has written to the bucket.
@@ -100,6 +102,7 @@ impl Partition {
             outbox,
             repeated_fetches: RepeatedFetches::default(),
             deferred: None,
+            lacks_committed: false,
             added_in: None,
             backup_end: None,
         }

@@ -160,11 +160,11 @@ served! {
         AlterReplicaLogDirs 1..=2, resources => cluster::alter_replica_log_dirs::handle;
         GetTelemetrySubscriptions 0..=0, nothing => cluster::telemetry::subscriptions;
         PushTelemetry 0..=0, nothing => cluster::telemetry::push;
-        ApiVersions 0..=4, nothing => cluster::api_versions::handle;
+        ApiVersions 0..=5, nothing => cluster::api_versions::handle;
         DeleteRecords 0..=2, resources => records::delete_records::handle;
         OffsetForLeaderEpoch 2..=4, resources => records::offset_for_leader_epoch::handle;
         OffsetCommit 2..=10, resources => groups::offset_commit::handle;
-        TxnOffsetCommit 0..=5, resources => groups::txn_offset_commit::handle;
+        TxnOffsetCommit 0..=6, resources => groups::txn_offset_commit::handle;
         OffsetFetch 1..=10, resources => groups::offset_fetch::handle;
         WriteTxnMarkers 1..=2, resources => transactions::write_txn_markers::handle;
         DescribeProducers 0..=0, resources => transactions::describe_producers::handle;
@@ -175,12 +175,13 @@ served! {
         SyncGroup 0..=5, resources => groups::sync_group::handle;
         DescribeGroups 0..=6, resources => groups::describe_groups::handle;
         ListGroups 0..=5, resources => groups::list_groups::handle;
-        DeleteGroups 0..=2, resources => groups::delete_groups::handle;
+        DeleteGroups 0..=3, resources => groups::delete_groups::handle;
         OffsetDelete 0..=0, resources => groups::offset_delete::handle;
         ConsumerGroupHeartbeat 0..=1, resources => groups::consumer_group_heartbeat::handle;
         ConsumerGroupDescribe 0..=1, resources => groups::consumer_group_describe::handle;
-        StreamsGroupHeartbeat 0..=0, resources => groups::streams_group_heartbeat::handle;
-        StreamsGroupDescribe 0..=0, resources => groups::streams_group_describe::handle;
+        StreamsGroupHeartbeat 0..=1, resources => groups::streams_group_heartbeat::handle;
+        StreamsGroupDescribe 0..=1, resources => groups::streams_group_describe::handle;
+        StreamsGroupTopologyDescriptionUpdate 0..=0, resources => groups::streams_topology_description::handle;
         ShareGroupHeartbeat 1..=1, resources => share::membership::heartbeat;
         ShareGroupDescribe 1..=1, resources => share::membership::describe;
         ShareFetch 1..=2, resources => share::fetch::handle;
@@ -219,6 +220,7 @@ served! {
         ListPartitionReassignments 0..=0, (cluster Describe) => topics::list_partition_reassignments;
         UpdateFeatures 0..=2, (cluster Alter) => cluster::update_features;
         UnregisterBroker 0..=0, (cluster Alter) => cluster::unregister_broker;
+        UnregisterController 0..=0, (cluster Alter) => cluster::unregister_controller;
         AddRaftVoter 0..=1, (cluster Alter) => controller::add_raft_voter;
         RemoveRaftVoter 0..=0, (cluster Alter) => controller::remove_raft_voter;
     }

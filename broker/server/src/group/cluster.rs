@@ -1,7 +1,11 @@
 //! The metadata image as the group coordinators see it.
 
+use super::Groups;
 use klamm_group::{Cluster, TopicInfo};
-use klamm_metadata::{Delta, Image, Resource, ResourceKind, Topic, decide::CONSUMER_OFFSETS};
+use klamm_metadata::{
+    Delta, Image, Resource, ResourceKind, Topic,
+    decide::{CONSUMER_OFFSETS, GroupRestore},
+};
 use klamm_settings::{GroupSettings, TopicSettings, Values};
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicId, Uuid};
 use std::{collections::BTreeMap, fmt, sync::Arc};
@@ -9,7 +13,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 #[derive(Default)]
 pub struct ClusterView {
     image: Image,
-    /// Counts the changes of topics, partition counts and racks.
+    /// Counts the changes of topics, partition counts, racks and restores.
     version: i64,
     /// The settings of a group without its own.
     defaults: GroupSettings,
@@ -23,7 +27,11 @@ impl ClusterView {
         let count = |image: &Image, id: &TopicId| image.topic_by_id(*id).map(|topic| topic.partitions.len());
         let mut touched = delta.created.iter().chain(delta.deleted.keys()).chain(delta.partitions.keys());
         let has_other_topics = touched.any(|id| count(&self.image, id) != count(image, id))
-            || has_other_racks(&self.image, image, delta);
+            || has_other_racks(&self.image, image, delta)
+            || delta
+                .configs
+                .iter()
+                .any(|one| GroupRestore::of(&self.image, &one.name) != GroupRestore::of(image, &one.name));
         let has_other_settings = self.version == 0
             || delta
                 .configs
@@ -74,6 +82,11 @@ impl Cluster for ClusterView {
 
     fn settings(&self, group: &str) -> GroupSettings {
         self.own.get(group).unwrap_or(&self.defaults).clone()
+    }
+
+    fn is_restoring(&self, topic: &Str, group: &str) -> bool {
+        let Some(pending) = GroupRestore::of(&self.image, topic) else { return false };
+        Groups::partition_of(&self.image, group).is_some_and(|index| pending.holds_groups_of(index))
     }
 
     fn version(&self) -> i64 {

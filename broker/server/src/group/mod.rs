@@ -13,14 +13,25 @@ use klamm_group::{
     Assignor, Cluster, Context, GroupConfig, GroupCoordinator, GroupStats, Notice, Request, Response,
     TopicOffsets, partition_for,
 };
-use klamm_metadata::{Delta, Image, decide::CONSUMER_OFFSETS};
+use klamm_metadata::{
+    Delta, Image,
+    decide::{CONSUMER_OFFSETS, GroupRestore},
+};
 use klamm_partition::Shards;
 use klamm_protocol::ErrorCode;
 use klamm_settings::{GroupSettings, Settings, Values, elements, keys};
 use klamm_types::{BrokerId, Mono, PartitionIndex, Str};
 use klamm_world::World;
 use parking_lot::Mutex;
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    convert::Infallible,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 pub struct GroupService {
     config: GroupConfig,
@@ -87,6 +98,9 @@ pub struct Groups {
     /// A new coordinator starts with it.
     cluster: Arc<Mutex<Arc<ClusterView>>>,
     file: Values,
+    /// The topics whose offsets are being restored. Each fetch reads the flag, which needs no lock.
+    restoring: Mutex<BTreeSet<Str>>,
+    has_restores: AtomicBool,
 }
 
 impl Groups {
@@ -101,12 +115,16 @@ impl Groups {
             history: Mutex::default(),
             cluster,
             file: settings.values().clone(),
+            restoring: Mutex::default(),
+            has_restores: AtomicBool::new(false),
         }
     }
 
     /// See [`Coordinators::apply_metadata`]. Also tells the coordinators of changed topics and settings, before
     /// a client can name them.
     pub fn apply_metadata(&self, me: BrokerId, shards: &Shards, image: &Image, delta: &Delta) {
+        self.follow_restores(image, delta);
+
         let next = self.cluster.lock().next(me, &self.file, image, delta).map(Arc::new);
         if let Some(cluster) = next {
             *self.cluster.lock() = Arc::clone(&cluster);
@@ -117,6 +135,17 @@ impl Groups {
         if !deleted.is_empty() {
             self.coordinators.notify_all(&Notice::TopicsDeleted(deleted));
         }
+    }
+
+    fn follow_restores(&self, image: &Image, delta: &Delta) {
+        let mut restoring = self.restoring.lock();
+        restoring.extend(delta.configs.iter().map(|resource| resource.name.clone()));
+        restoring.retain(|topic| GroupRestore::of(image, topic).is_some());
+        self.has_restores.store(!restoring.is_empty(), Ordering::Release);
+    }
+
+    pub(crate) fn has_restores(&self) -> bool {
+        self.has_restores.load(Ordering::Acquire)
     }
 
     /// The settings in force for a group.

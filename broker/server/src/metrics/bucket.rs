@@ -15,12 +15,15 @@ pub struct BucketMetrics {
     bytes: Gauge,
     failing: Gauge,
     restoring: Gauge,
+    restore_bytes: Gauge,
+    restore_remaining_bytes: Gauge,
+    restore_remaining_seconds: Gauge,
 }
 
 impl BucketMetrics {
     pub(super) fn new(registry: &mut MetricRegistry) -> Self {
         let by_method = Family::<MethodLabel, Counter>::default();
-        for method in ["get", "put", "list", "delete"] {
+        for method in ["get", "put", "list", "delete", "copy"] {
             drop(by_method.get_or_create(&MethodLabel { method })); // so that a rate counts the first call
         }
         let mut gauge = |name, help, kafka| registry.add::<(), _>(name, help, kafka, Gauge::default());
@@ -36,6 +39,21 @@ impl BucketMetrics {
                 "",
             ),
             restoring: gauge("restoring", "1 while the cluster needs the source of its restore", ""),
+            restore_bytes: gauge(
+                "restore_bytes",
+                "Size of the running restores, in the partitions that this broker leads",
+                "",
+            ),
+            restore_remaining_bytes: gauge(
+                "restore_remaining_bytes",
+                "Bytes of the running restores that this broker has yet to copy",
+                "",
+            ),
+            restore_remaining_seconds: gauge(
+                "restore_remaining_seconds",
+                "Time that this broker needs for them at the rate of the last minute; -1 if it has copied nothing",
+                "",
+            ),
             backup_age: registry.add::<(), _>(
                 "backup_age_seconds",
                 "The backup has all that this broker had acknowledged this long ago; 0 without a backup",
@@ -45,7 +63,7 @@ impl BucketMetrics {
             requests: BucketRequests {
                 by_method: registry.add::<MethodLabel, _>(
                     "bucket_requests",
-                    "Calls of the bucket: get, put, list or delete",
+                    "Calls of the bucket: get, put, list, delete or copy",
                     "",
                     by_method,
                 ),
@@ -70,5 +88,10 @@ impl BucketMetrics {
         self.bytes.set(report.bytes.cast_signed());
         self.failing.set(report.error.is_some().into());
         self.restoring.set(report.is_restoring.into());
+
+        let copy = report.restore.copy;
+        self.restore_bytes.set(copy.total_bytes.cast_signed());
+        self.restore_remaining_bytes.set(copy.remaining_bytes.cast_signed());
+        self.restore_remaining_seconds.set(copy.remaining_seconds.map_or(-1, u64::cast_signed));
     }
 }

@@ -6,6 +6,7 @@ use futures::future::join;
 use klamm_evidence::{
     Bucket, Coordinators, Evidence, ListenerCertificate, Probe, ProbeResult, QuorumView, RecentEvents, Vitals,
 };
+use klamm_metadata::decide::Hold;
 use klamm_net::Counters;
 use klamm_protocol::ApiKey;
 use klamm_settings::keys;
@@ -55,6 +56,8 @@ fn bucket(broker: &Broker, report: BucketReport) -> Bucket {
     let interval = broker.node.settings.read(keys::KLAMM_BACKUP_INTERVAL_MS);
     Bucket {
         is_used: true,
+        blocking_hold: Hold::blocking(&broker.metadata.image()).map(|hold| hold.name.to_string()),
+        restore: report.restore,
         is_tried: report.is_tried,
         error: report.error.map(|error| error.chars().take(ERROR_CHARS_MAX).collect()),
         backup_age_millis: report.estimated_age.as_millis() as u64,
@@ -103,6 +106,7 @@ fn vitals(broker: &Broker) -> Vitals {
         isolation: broker.isolation_reason().map(str::to_owned),
         damaged_partitions: damaged.len() as u64,
         damaged_examples: names.take(EXAMPLES_MAX).collect(),
+        bucket_repairs: klamm_tiering::report_repairs(broker),
         uncleanable_partitions: compaction.uncleanable_partitions(),
         held_back_compactions: compaction.held_back_replicas(),
         request_memory_percent: percent(memory.saturating_sub(broker.budget.free_bytes()), memory),

@@ -1,6 +1,7 @@
 //! The control service for the operator (gRPC with mutual TLS): it reports the broker's state and carries out the operator's steps.
 
 mod operations;
+mod progress;
 #[cfg(test)]
 mod tests;
 
@@ -70,6 +71,14 @@ impl ControlService {
             backup_bytes: report.bytes,
             error: report.error.unwrap_or_default(),
             is_restoring: report.is_restoring,
+            restore: Some(klamm_control::Restore {
+                began_millis: report.restore.began_millis,
+                ignored: report.restore.ignored,
+                loss: report.restore.loss,
+                total_bytes: report.restore.copy.total_bytes,
+                remaining_bytes: report.restore.copy.remaining_bytes,
+                remaining_seconds: report.restore.copy.remaining_seconds,
+            }),
             earliest_millis: report.points.map(|(earliest, _)| earliest.0),
             latest_millis: report.points.map(|(_, latest)| latest.0),
             is_read: Some(klamm_metadata::decide::reads_bucket(&broker.metadata.image())),
@@ -91,6 +100,14 @@ impl ControlService {
         certificates.extend(serving.into_iter().flat_map(|broker| broker.certificates.in_use()));
         Ok(Identity {
             certificates,
+            catch_up_position: None, // only the log threads know it
+            lost_topics: serving
+                .map(|broker| progress::lost_topics(&broker.metadata.image()))
+                .unwrap_or_default(),
+            is_active_controller: self
+                .status
+                .broker()
+                .is_some_and(|broker| broker.controller.leadership().active),
             bucket: self.bucket(),
             metadata: self.status.broker().map(|broker| operations::metadata_state(broker)),
             health: self.status.broker().and_then(|broker| health(broker)),
@@ -180,7 +197,12 @@ fn log_directories(broker: &Broker) -> Vec<LogDirectory> {
 #[tonic::async_trait]
 impl Control for ControlService {
     async fn identify(&self, _: Request<IdentifyRequest>) -> Result<Response<Identity>, Status> {
-        self.identity().map(Response::new)
+        let mut identity = self.identity()?;
+        if let Some(broker) = self.status.broker() {
+            identity.catch_up_position = Some(progress::catch_up_position(broker).await);
+        }
+
+        Ok(Response::new(identity))
     }
 
     async fn operate(&self, request: Request<OperateRequest>) -> Result<Response<OperateResponse>, Status> {

@@ -4,6 +4,7 @@ mod check;
 mod config;
 mod export;
 mod log_filter;
+mod release_version;
 mod stores;
 
 use crate::{HostInfo, start_with_stores};
@@ -16,6 +17,7 @@ use klamm_security::scram::NewUser;
 use klamm_settings::Settings;
 use klamm_storage::LogDir;
 use klamm_world::{World, real};
+use release_version::ReleaseVersion;
 use std::{io::IsTerminal, path::PathBuf, process::ExitCode};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::{layer::SubscriberExt, util::SubscriberInitExt};
@@ -55,6 +57,9 @@ enum Command {
         /// A user of a new cluster: SCRAM-SHA-256=[name=alice,password=secret]; may be repeated
         #[arg(long, short = 'S', value_name = "USER")]
         add_scram: Vec<String>,
+        /// The release of Apache Kafka whose feature levels a new cluster gets
+        #[arg(long, short, value_name = "VERSION", default_value = "4.4")]
+        release_version: ReleaseVersion,
     },
     /// Print what would stop or change at a start, as JSON for `klamm migrate check`
     #[command(hide = true)]
@@ -139,12 +144,13 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
     let settings =
         node.as_ref().map_or_else(|| read_file(&arguments, &mut notes), |node| Ok(node.settings.clone()));
     notes.iter().for_each(|note| tracing::warn!("{note}"));
-    let settings = settings?;
+    let mut settings = settings?;
     let files_max = real::raise_open_files();
     let runtime = real::runtime()?;
     let done = runtime.block_on(async {
         match arguments.command {
-            Some(Command::Format { cluster_id, voters, add_scram }) => {
+            Some(Command::Format { cluster_id, voters, add_scram, release_version }) => {
+                settings.release = release_version.release();
                 format(&settings, cluster_id, &voters.initial(&settings, node.as_ref())?, &add_scram)
             }
             _ => {

@@ -3,21 +3,30 @@
 use crate::{OpenStore, Stores};
 use klamm_bucket::{OnOwnThreads, Options};
 use klamm_settings::{Key, Settings, keys};
+use klamm_tiering::OpenUrl;
 use klamm_types::Str;
 use std::sync::Arc;
 
 /// A wrong URL or missing keys do not stop the broker. Its status names them.
 pub(super) fn of(settings: &Settings) -> Stores {
+    let own = opener(settings, keys::KLAMM_BUCKET_URL.name, keys::KLAMM_BUCKET_CREDENTIALS_DIR);
+    let source = opener(settings, keys::KLAMM_RESTORE_URL.name, keys::KLAMM_RESTORE_CREDENTIALS_DIR);
+    let url = |key: Key<Option<Str>>| settings.read(key).filter(|url| !url.trim().is_empty());
+
     Stores {
-        own: opener(settings, keys::KLAMM_BUCKET_URL, keys::KLAMM_BUCKET_CREDENTIALS_DIR),
-        source: opener(settings, keys::KLAMM_RESTORE_URL, keys::KLAMM_RESTORE_CREDENTIALS_DIR),
+        own: url(keys::KLAMM_BUCKET_URL).map(|url| own(&url)),
+        source: url(keys::KLAMM_RESTORE_URL).map(|url| source(&url)),
+        parents: Some(source),
     }
 }
 
-fn opener(settings: &Settings, url: Key<Option<Str>>, folder: Key<Option<Str>>) -> Option<OpenStore> {
-    let (setting, folder) = (url.name, settings.read(folder));
-    let url = settings.read(url).filter(|url| !url.trim().is_empty())?;
-    Some(Arc::new(move || {
+fn opener(settings: &Settings, setting: &'static str, folder: Key<Option<Str>>) -> OpenUrl {
+    let folder = settings.read(folder);
+    Arc::new(move |url| store(url.into(), setting, folder.clone()))
+}
+
+fn store(url: Str, setting: &'static str, folder: Option<Str>) -> OpenStore {
+    Arc::new(move || {
         let mut options = Options::from_environment();
         if let Some(folder) = &folder {
             // The folder of a missing Secret is empty. Without keys the client would ask the cloud for others.
@@ -29,5 +38,5 @@ fn opener(settings: &Settings, url: Key<Option<Str>>, folder: Key<Option<Str>>) 
 
         let store = klamm_bucket::open(&url, &options).map_err(|cause| format!("{setting}: {cause}"))?;
         Ok(Arc::new(OnOwnThreads(store)) as _)
-    }))
+    })
 }

@@ -77,7 +77,7 @@ impl LocalReplicas<'_> {
         let settings = self.image.config(&Resource::topic(topic.name.clone()));
         let Some(partition) = RestoredPartition::of(settings, index) else { return Arc::clone(config) };
 
-        let RestoredPartition { start, end, newest, is_local, tail_end } = partition;
+        let RestoredPartition { start, end, newest, is_local, tail_end, .. } = partition;
         let is_copying = Origin::of(self.image, topic.id).is_some();
         let restored = RestoredLog { start, end, newest, is_local, tail_end, is_copying };
         let restored = (is_copying || !is_local).then_some(restored);
@@ -171,6 +171,7 @@ impl LocalReplicas<'_> {
                 is_enabled: settings.is_tiered,
                 is_paused: settings.remote_log_copy_disable,
                 deletes_on_disable: settings.remote_log_delete_on_disable,
+                is_excluded_from_backup: settings.is_excluded_from_backup,
                 local_retention_ms: settings.local_retention_ms,
                 local_retention_bytes: settings.local_retention_bytes,
             },

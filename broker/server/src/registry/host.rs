@@ -4,7 +4,7 @@ use crate::{group::confirm_leadership, state::Broker};
 use klamm_auth::session::Client;
 use klamm_client::{ClientError, Connection};
 use klamm_coordinator_runtime::{CoordinatorLog, outcome_of};
-use klamm_metadata::decide::{SCHEMAS, keeps_schemas};
+use klamm_metadata::decide::{RestoreRequest, SCHEMAS, keeps_schemas, lineage};
 use klamm_partition::Partition;
 use klamm_protocol::ErrorCode;
 use klamm_records::Batch;
@@ -38,6 +38,17 @@ impl Host for Broker {
     fn keeps_records(&self) -> bool {
         let image = self.metadata.image();
         image.topic(SCHEMAS).is_none_or(|topic| keeps_schemas(&self.node.topic_settings(&image, topic)))
+    }
+
+    fn restored_ends(&self) -> Vec<Offset> {
+        let image = self.metadata.image();
+        let forks = lineage(image.config(&klamm_metadata::Resource::topic(SCHEMAS.into()))).forks;
+
+        // The source may have registered its first schema after the restore point.
+        if forks.is_empty() && RestoreRequest::began(&image).is_some() {
+            return vec![Offset(0)];
+        }
+        forks.iter().map(|fork| fork.end(PARTITION)).collect()
     }
 
     fn learn_topic(self: Arc<Self>) -> BoxFuture<'static, bool> {

@@ -52,7 +52,9 @@ async fn attempt_all(
     let (mut peers, mut waiting) = (PeerLogs::new(broker), Vec::new());
     for (id, since) in lane.iter().copied() {
         let mut since = since.unwrap_or_else(|| broker.node.now());
-        while let Some(short) = ask(broker, id, move |shard| shard.short_log(id)).await.flatten() {
+        while let Some(short) = ask(broker, id, move |shard| shard.short_log(id)).await.flatten()
+            && !short.waits_for_bucket
+        {
             let Some(silent) = extend(broker, &mut peers, id, short).await else {
                 since = broker.node.now();
                 continue;

@@ -31,7 +31,7 @@ use klamm_auth::tls::{self, Members};
 use klamm_broker_controller::{self as controller, Controller, ControllerChannel, Peers, leader_balancing};
 use klamm_metadata::{
     FeatureRange,
-    decide::{BUCKET_FEATURE, HISTORY_LEVEL, Registration, allows_periodic_flush},
+    decide::{BUCKET_FEATURE, LATE_PARTITIONS_LEVEL, Registration, UNDELETE_FEATURE, allows_periodic_flush},
 };
 use klamm_net::{Budget, Service, ShutdownSignal, serve};
 use klamm_partition::{LogDirs, Shards, trace::FirstBytes};
@@ -108,10 +108,11 @@ pub async fn start_with_stores(
     let for_partitions = directories::count_for_partitions(&settings, &dirs);
     let mut registrations = node_registrations(&world, &settings, &bound, &dirs[..for_partitions]);
     if stores.own.is_some() {
+        registrations.broker.features.push(FeatureRange { name: UNDELETE_FEATURE.into(), min: 0, max: 1 });
         registrations.broker.features.push(FeatureRange {
             name: BUCKET_FEATURE.into(),
             min: 0,
-            max: HISTORY_LEVEL,
+            max: LATE_PARTITIONS_LEVEL,
         });
     }
     dirs.iter().for_each(|dir| {
@@ -120,6 +121,7 @@ pub async fn start_with_stores(
     });
     let dirs = LogDirs::new(dirs).with_partitions_in_first(for_partitions);
     let shards = Shards::start(&world, settings.node_id(), dirs, world.spawn.cores());
+    shards.outbox().has_bucket.store(stores.own.is_some(), std::sync::atomic::Ordering::Relaxed);
     status.set_logs(Arc::clone(shards.dirs()));
     let heartbeats = ControllerChannel::new(world.clone(), &settings, controller.clone(), peers.clone());
     let cluster_id = Str::from(controller.meta().cluster_id.as_str());
@@ -163,10 +165,12 @@ pub async fn start_with_stores(
         broker.spawn_until("keep periodic flush", &shutdown, crate::membership::periodic_flush::keep);
     }
     Box::pin(peer_clocks::check_before_serving(&broker)).await;
-    tokio::select! {
-        biased;
-        Some(reason) = failed.recv() => return Err(StartError::Failed(reason)),
-        () = Box::pin(klamm_tiering::import(&*broker)) => {}
+    if broker.node.settings.is_broker() {
+        tokio::select! {
+            biased;
+            Some(reason) = failed.recv() => return Err(StartError::Failed(reason)),
+            () = Box::pin(klamm_tiering::import(&*broker)) => {}
+        }
     }
     replicate::start(&broker, new_fetchers, &shutdown);
     start_isr_changes(&broker, &shutdown);
@@ -175,7 +179,8 @@ pub async fn start_with_stores(
     compaction::start(&broker, &shutdown);
     crate::lag::start_sampling(&broker, &shutdown);
     crate::repair::start(&broker, &shutdown);
-    klamm_tiering::start(broker.clone(), &shutdown);
+    start_bucket(&broker, &shutdown);
+    crate::undelete::start(&broker, &shutdown);
     certificates::start(&broker, &shutdown).await;
     crate::registry::start(&broker, registry_socket, &for_clients, members.as_ref(), &shutdown);
     serve_listeners(&broker, for_clients, members);
@@ -184,6 +189,20 @@ pub async fn start_with_stores(
     start_dynamic_listeners(&broker, host_info, &shutdown);
     status.set_stage(Stage::Serving);
     Ok(Running { broker, addresses, failed, shutdown, admin_shutdown, status, registration })
+}
+
+/// A node that is only a controller is ready before it has imported a backup. It has no clients to keep out, and the
+/// import needs brokers, which are usually started after their controllers are ready.
+fn start_bucket(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
+    if broker.node.settings.is_broker() {
+        return klamm_tiering::start(broker.clone(), shutdown);
+    }
+
+    let signal = shutdown.clone();
+    broker.spawn_until("import", shutdown, |broker| async move {
+        klamm_tiering::import(&*broker).await;
+        klamm_tiering::start(broker, &signal);
+    });
 }
 
 /// The driver of the metadata log blocks if its disk hangs, so it has a thread. It ends with the runtime, whose timers

@@ -163,10 +163,13 @@ impl Health for BrokerHealth {
             Some(age) => format!("the backup is {:.1} s old", age.as_secs_f64()),
             None => "the bucket works".to_owned(),
         };
+        let copy = report.restore.copy;
+        let text = if copy.remaining_bytes > 0 { format!("{text}; this broker has {copy}") } else { text };
         let restored =
             report.restored_time.map(|time| format!("; restored to {} UTC", klamm_units::time(time.0)));
-        let text = text + &restored.unwrap_or_default();
-        report.error.map_or(Ok(report.is_tried.then_some(text)), Err)
+        let accepted = report.accepted_loss.map(|loss| format!(", with an accepted loss: {loss}"));
+        let text = text + &restored.unwrap_or_default() + &accepted.unwrap_or_default();
+        report.error.or(report.restore.loss).map_or(Ok(report.is_tried.then_some(text)), Err)
     }
 
     fn metrics(&self) -> BoxFuture<'_, String> {

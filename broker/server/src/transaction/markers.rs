@@ -19,7 +19,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(35);
 /// Returns the partitions in which the marker may not be committed. Partitions of deleted topics need none.
 pub(super) async fn write(broker: &Broker, markers: &Markers) -> Partitions {
     if markers.commits {
-        broker.bucket.commits.count_delivery();
+        broker.bucket.commits.note_delivery(markers.partitions.iter());
     }
     // A coordinator starts before its image is published. In an earlier image, a new topic looks like a deleted one.
     let is_recent = |image: &Image| {

@@ -8,7 +8,7 @@ mod service;
 mod verify;
 
 pub use orphans::{Standing, confirm_complete, find_standing};
-pub use queries::{describe, list};
+pub use queries::{describe, list, unmarked};
 pub use verify::{Enlist, Writer, add_partitions, enlist};
 
 use crate::{group::confirm_leadership, metrics::TransactionCounters, state::Broker};

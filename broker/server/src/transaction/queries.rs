@@ -7,7 +7,7 @@ use klamm_protocol::{
     ErrorCode, ListTransactionsRequest, ListTransactionsResponse,
     describe_transactions_response::{TopicData, TransactionState},
 };
-use klamm_transaction::{Answer, Filter, Request};
+use klamm_transaction::{Answer, Filter, Partitions, Request};
 use klamm_types::Str;
 use std::sync::Arc;
 
@@ -32,6 +32,14 @@ pub async fn describe(broker: &Broker, id: &Str) -> TransactionState {
             error_code: other.err().unwrap_or(ErrorCode::UnknownServerError).code(),
             ..blank
         },
+    }
+}
+
+/// The partitions that may lack the marker of a decided commit. `None` if the coordinator does not answer.
+pub async fn unmarked(broker: &Broker, id: &Str) -> Option<Partitions> {
+    match ask(broker, partition_of(broker, id).ok()?, Request::Unmarked(id.clone())).await {
+        Ok(Answer::Unmarked(partitions)) => Some(partitions),
+        _ => None,
     }
 }
 

@@ -161,7 +161,7 @@ async fn answered_decisions_survive_a_restart() {
     let first = running.register().await;
     running.create("a").await;
     let image = running.published.last();
-    assert_eq!(image.features.level("metadata.version"), 30);
+    assert_eq!(image.features.level("metadata.version"), 33);
     assert_eq!(image.broker(BrokerId(3)).map(|broker| (broker.epoch, broker.fenced)), Some((first, false)));
     let registered = running.controller.quorum().committed().expect("a leader knows what is committed");
     assert!(first.0 < registered.0);

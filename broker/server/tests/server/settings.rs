@@ -1,6 +1,6 @@
 //! The table of settings matches the code: a setting is read if and only if the table says that it has an effect.
 
-use klamm_settings::{Support, TOPIC, broker_definitions};
+use klamm_settings::{GROUP, Support, TOPIC, broker_definitions};
 use std::{collections::BTreeSet, fs, path::Path};
 
 /// The source text of the broker, without tests and without the table of settings.
@@ -12,7 +12,8 @@ fn source() -> String {
         for entry in fs::read_dir(folder).expect("the folder exists") {
             let path = entry.expect("the folder is readable").path();
             let excluded = ["sim", "tests", "examples", "tests.rs", "topic.rs", "generated_keys.rs"];
-            if excluded.iter().any(|name| path.ends_with(name)) || path.ends_with("settings/src/broker") {
+            let tables = ["settings/src/broker", "settings/src/group.rs"];
+            if excluded.iter().chain(&tables).any(|name| path.ends_with(name)) {
                 continue;
             }
             if path.is_dir() {
@@ -38,6 +39,12 @@ fn is_read(source: &str, name: &str) -> bool {
     source.match_indices(&key).any(is_whole) || source.contains(&format!("\"{name}\""))
 }
 
+/// It is read together with a group setting that has an effect.
+fn is_default_for_groups(name: &str) -> bool {
+    let honoured = GROUP.iter().filter(|one| matches!(one.support, Support::Yes));
+    honoured.flat_map(|one| one.synonyms).any(|synonym| synonym.name == name)
+}
+
 #[test]
 fn settings_are_read_if_they_have_an_effect() {
     let source = source();
@@ -49,7 +56,7 @@ fn settings_are_read_if_they_have_an_effect() {
     let mut complaints = Vec::new();
     for one in broker_definitions().filter(|one| !synonyms.contains(one.name)) {
         let name = one.name;
-        match (one.support, is_read(&source, name)) {
+        match (one.support, is_read(&source, name) || is_default_for_groups(name)) {
             (Support::Yes, false) => {
                 complaints.push(format!("{name} is not read, but should have an effect"))
             }

@@ -1,6 +1,7 @@
 //! Fixed sequences of faults for bugs that few random seeds reach. Such seeds stop finding their bugs after most changes of the broker.
 
 mod bucket;
+mod bucket_repairs;
 mod clocks;
 mod compacted_backup;
 mod compaction;
@@ -10,12 +11,15 @@ mod full_disk;
 mod health;
 mod isolation;
 mod last_point;
+mod late_partitions;
 mod metadata_damage;
 mod operations;
 mod producers;
+mod restored_cluster;
 mod slow_election;
 mod steps;
 mod topics;
+mod undelete;
 
 use super::{
     client::Client,

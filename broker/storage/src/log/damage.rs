@@ -1,6 +1,6 @@
 //! What a log knows of its own damage. `docs/internals/repair.md` describes how it is found and repaired.
 
-use super::{Log, place};
+use super::{Log, incomplete::Completeness, place};
 use crate::{
     StorageError,
     scan::{NEAR_BYTES, Scan, Step},
@@ -26,6 +26,7 @@ pub(super) struct Health {
     /// Counts truncations and replaced segments. The file positions of an earlier layout are void.
     pub(super) layout: u64,
     pub(super) lost_end: Option<Offset>,
+    pub(super) completeness: Completeness,
 }
 
 impl Log {

@@ -104,6 +104,7 @@ impl Log {
         }
         let before = self.before();
         self.durable_end = self.durable_end.max(flushed.up_to);
+        self.remove_incomplete_file();
         let mut moved = false;
         if flushed.depth != FlushDepth::Log {
             self.unflushed_bytes -= flushed.bytes;

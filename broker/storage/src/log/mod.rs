@@ -10,6 +10,7 @@ mod compact;
 mod damage;
 mod empty;
 mod flush;
+mod incomplete;
 mod invariants;
 mod open;
 mod producers;

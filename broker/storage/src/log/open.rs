@@ -5,6 +5,7 @@
 use super::{
     Change, EPOCHS_FILE, Log,
     compact::list_after_replacement,
+    incomplete::{Completeness, INCOMPLETE_FILE},
     tail::{Mark, Tail},
 };
 use crate::{
@@ -175,6 +176,9 @@ impl Log {
             if is_temporary_file(&entry.name) {
                 disk.remove_file(&self.directory.join(&entry.name))?;
                 continue;
+            }
+            if entry.name == INCOMPLETE_FILE {
+                self.health.completeness = Completeness::Incomplete;
             }
             self.has_side_files |= entry.name == EPOCHS_FILE;
             let Some((base, kind)) = parse_file_name(&entry.name) else { continue };

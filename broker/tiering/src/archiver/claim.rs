@@ -4,21 +4,23 @@
 use super::Step;
 use crate::{
     claim,
-    error::{BucketError, Result},
+    error::{BucketError, Result, if_present, if_readable},
     heads::{self, Scan},
     local_log::on_leader,
     mutants, ownership,
+    repairs::{self, Repair},
 };
 use klamm_archive::{Head, LogView, Stage, names};
 use klamm_log::LeaderEpochCache;
 use klamm_metadata::decide::History;
+use klamm_world::ObjectVersion;
 
 impl Step<'_> {
     pub(super) async fn claim(&mut self) -> Result<()> {
         let id = self.log.id;
         self.archiver.claimed = None;
         self.archiver.doomed.clear();
-        let (found, version) = self.store.head(id).await?.unzip();
+        let (found, version) = self.read_head().await?;
         let (before, generations) = heads::newest(self.store, id, found).await?;
         self.archiver.agenda.changes =
             generations.into_iter().map(|generation| (generation, Stage::Unread)).collect();
@@ -67,11 +69,20 @@ impl Step<'_> {
             );
         }
         self.plan_sweep(); // for what earlier leaders, and lost answers, have left
-
-        if std::mem::take(&mut self.archiver.is_doubted) {
-            self.replace_lost().await?;
-        }
         Ok(())
+    }
+
+    /// A damaged head counts as lost. Its version lets the claim replace it.
+    async fn read_head(&self) -> Result<(Option<Head>, Option<ObjectVersion>)> {
+        let key = names::head(self.log.id);
+        let Some(object) = if_present(self.store.get(&key, None).await)? else { return Ok((None, None)) };
+
+        let head = if_readable(self.store.checked(&key, Head::decode(object.bytes)).await)?;
+        if head.is_none() {
+            let url = self.store.url(&key).await;
+            repairs::note(self.broker, Repair::ReplacedObject, self.log.id, &format!("{url} is damaged"));
+        }
+        Ok((head, Some(object.version)))
     }
 
     /// Adds the records between the head and the disk. If some are not there, they may still be on their way into this

@@ -6,7 +6,7 @@
 use super::Step;
 use crate::{
     LANES,
-    error::{BucketError, Result, if_present},
+    error::{BucketError, Result, if_readable},
     heads, until_error,
 };
 use klamm_archive::{Change, Extent, Head, ObjectName, Stage, names};
@@ -69,8 +69,24 @@ impl Step<'_> {
         Ok(())
     }
 
+    /// A failure delays no upload, so it is reported on its own, and the other steps go on.
+    pub(super) async fn delete(&mut self, head: &Head) -> Result<()> {
+        let bucket = self.broker.bucket();
+        self.archiver.deletion_error = None;
+
+        match self.execute_change(head).await {
+            Err(error) if !error.is_usual() => {
+                self.archiver.agenda.delete_at =
+                    self.broker.now().plus(bucket.tick.max(bucket.limits.interval / 10));
+                self.archiver.deletion_error = Some(error);
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
     /// Deletes some objects of the oldest change, and at last the change itself.
-    pub(super) async fn execute_change(&mut self, head: &Head) -> Result<()> {
+    async fn execute_change(&mut self, head: &Head) -> Result<()> {
         let Self { store, log, .. } = *self;
         let generation = self.archiver.agenda.changes[0].0;
         let Some(change) = heads::change(store, log.id, generation).await? else {
@@ -113,14 +129,15 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Only the entry in a change of this leader proves that no kept point names its generation.
     async fn may_be_needed(&self, change: &Change) -> Result<bool> {
-        if change.after.claim == self.log.epoch {
-            return Ok(false);
-        }
-
         let history = History::of(&self.broker.image()).unwrap_or_default();
-        self.broker.bucket().oldest_point.may_name(self.store, &history, self.log.id, &change.before).await
+        let is_own = change.after.claim == self.log.epoch;
+
+        self.broker
+            .bucket()
+            .oldest_point
+            .may_name(self.store, &history, self.log.id, &change.before, is_own)
+            .await
     }
 
     /// The objects that the change has dropped and no later head names, pages first. `after` alone is no proof: a late
@@ -131,7 +148,7 @@ impl Step<'_> {
         let mut doomed = BTreeSet::from_iter(change.strays.iter().copied());
         for extent in &dropped {
             // a page is deleted after its objects
-            doomed.extend(if_present(self.objects_of(&[*extent]).await)?.unwrap_or_default());
+            doomed.extend(if_readable(self.objects_of(&[*extent]).await)?.unwrap_or_default());
         }
         if doomed.is_empty() {
             return Ok(Vec::new());
@@ -153,7 +170,8 @@ impl Step<'_> {
         for extent in later {
             match self.objects_of(&[extent]).await {
                 // a late put has brought this change back after the next one was executed
-                Err(BucketError::Missing(_)) if !head.named().any(|named| named == extent) => {}
+                Err(error) if error.lost_object().is_some() && !head.named().any(|named| named == extent) => {
+                }
                 objects => used.extend(objects?),
             }
         }
@@ -178,22 +196,23 @@ impl Step<'_> {
     /// and the past needs one only until the history has passed this change.
     pub(super) async fn sweep(&mut self, head: Head) -> Result<()> {
         let extents: Vec<_> = head.named().chain(self.archiver.agenda.rewritten.iter().copied()).collect();
-        let used = self.objects_of(&extents).await;
+        let used = if_readable(self.objects_of(&extents).await)?;
         let listed = self.store.list(&names::partition(self.log.id)).await?;
         let listed: BTreeSet<_> =
             listed.iter().filter_map(|object| ObjectName::of_key(&object.key)).collect();
 
-        let is_whole = used.as_ref().is_ok_and(|used| used.is_subset(&listed));
-        if !is_whole && self.replace_lost().await? {
-            self.plan_sweep();
+        // a stray may be the last copy of records whose object is lost
+        let Some(used) = used.filter(|used| used.is_subset(&listed)) else {
+            self.broker.bucket().scrub.suspect(self.log.id, None);
+            self.archiver.agenda.sweep_at = None;
+            self.plan_routine_sweep();
             return Ok(());
-        }
+        };
 
         // A deposed leader that has rebuilt a lost head does not know the objects of its successor.
         let is_ours = |name: &ObjectName| name.epoch().is_some_and(|epoch| epoch <= self.log.epoch);
-        let strays: Vec<_> = listed.difference(&used?).copied().filter(is_ours).collect();
-        // a stray may be the last copy of records whose object is lost
-        if !strays.is_empty() && is_whole {
+        let strays: Vec<_> = listed.difference(&used).copied().filter(is_ours).collect();
+        if !strays.is_empty() {
             self.change(head, strays).await?;
         }
         self.archiver.agenda.sweep_at = None;

@@ -1,77 +1,20 @@
-//! The steps that copy records from objects to an object: from the source of a restore, or within the partition.
+//! Joins the records of several objects, for a merge within the partition or for a restore.
 
-use super::{
-    Step,
-    upload::{BATCH_FOR, reserve},
-};
-use crate::{
-    error::{BucketError, Result},
-    reader::Reader,
-    source::explain,
-    store::Store,
-    until_error,
-};
+use super::{Step, upload::reserve};
+use crate::{error::Result, store::Store, until_error};
 use klamm_archive::{BadObject, Content, Extent, Footer, Head, Selection};
 use klamm_types::{Bytes, Offset, TopicIdPartition};
 use std::ops::Range;
 
-/// The most extents of the source that are merged into one object.
-const MERGED_MAX: usize = 128;
-
 /// The records of consecutive extents.
-struct Joined {
-    content: Content,
+pub(super) struct Joined {
+    pub content: Content,
     /// The producer snapshot of the last extent.
     producers: Bytes,
     extents: usize,
 }
 
 impl Step<'_> {
-    /// Copies backwards, so that the extents of the head have no hole.
-    pub(super) async fn copy_restored(&mut self, mut head: Head) -> Result<()> {
-        let image = self.broker.image();
-        let source = self.broker.bucket().source_reader(&image, self.log.id)?;
-        let until = self.broker.now().plus(BATCH_FOR);
-        match self.prepend(&source, &mut head).await {
-            // the retention of the source was faster
-            Err(BucketError::Expired(_)) => return self.raise_log_start(head.covered().start).await,
-            result => result.map_err(|error| explain(&image, self.log.id, error))?,
-        }
-
-        // the next step reports an error
-        while !head.is_complete()
-            && self.broker.now() < until
-            && self.prepend(&source, &mut head).await.is_ok()
-        {}
-        self.write(head).await
-    }
-
-    async fn prepend(&mut self, source: &Reader, head: &mut Head) -> Result<()> {
-        let _memory = reserve(self.memory, self.broker.bucket().limits.object_bytes).await;
-        let content = match self.read_restored(source, head).await {
-            Err(error) if source.may_retry(&error) => self.read_restored(source, head).await,
-            content => content,
-        };
-        head.prepend(self.put_content(content?, Bytes::new()).await?);
-        Ok(())
-    }
-
-    async fn read_restored(&self, source: &Reader, head: &Head) -> Result<Content> {
-        let theirs = source.head().await?;
-        let offsets = head.start.max(theirs.covered().start)..head.covered().start;
-        let mut extents = vec![source.extent(&theirs, offsets.end.plus(-1)).await?];
-        let mut bytes = extents[0].bytes;
-        while extents[0].start > offsets.start && extents.len() < MERGED_MAX {
-            let earlier = source.extent(&theirs, extents[0].start.plus(-1)).await?;
-            bytes += earlier.bytes;
-            if bytes > self.broker.bucket().limits.object_bytes as u64 {
-                break;
-            }
-            extents.insert(0, earlier);
-        }
-        Ok(join_last(&source.store, source.id, &extents, offsets, 1).await?.content)
-    }
-
     pub(super) async fn merge(&mut self, mut head: Head, indexes: Range<usize>) -> Result<()> {
         let extents = &head.extents[indexes.clone()];
         let bytes = extents.iter().map(|extent| extent.bytes as usize).sum::<usize>();
@@ -91,7 +34,7 @@ impl Step<'_> {
 }
 
 /// Reads `offsets` of the last extents: as many as the store gives before an error, but at least `count_min`.
-async fn join_last(
+pub(super) async fn join_last(
     store: &Store,
     id: TopicIdPartition,
     extents: &[Extent],

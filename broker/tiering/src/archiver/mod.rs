@@ -7,6 +7,7 @@
 mod claim;
 mod cleanup;
 mod copy;
+mod restore;
 mod upload;
 
 use super::{
@@ -30,8 +31,8 @@ pub(super) struct Archiver {
     /// Restore points use the head during the next step, so that is [`Action::CopyRestored`] or none.
     pub only_copies: bool,
     scan: Scan,
-    /// The next claim also looks for lost objects.
-    is_doubted: bool,
+    /// The failure of the last [`Action::Delete`].
+    pub deletion_error: Option<BucketError>,
     /// [`LogView::compaction_reach`] at the start of the running rewrite.
     rewriting_for: Offset,
     /// The objects of the oldest change that are still to be deleted, from the back.
@@ -63,12 +64,6 @@ impl Archiver {
     /// Has the next step read the head again.
     pub fn forget_head(&mut self) {
         self.claimed = None;
-    }
-
-    /// Notes that a reader has missed the head, or one of its objects.
-    pub fn doubt(&mut self) {
-        self.forget_head();
-        self.is_doubted = true;
     }
 
     pub fn next_action(&self, broker: &dyn Host, log: &LogView) -> Option<Action> {
@@ -108,7 +103,7 @@ impl Step<'_> {
             Action::Rewrite => self.rewrite(head).await,
             Action::CopyRestored => self.copy_restored(head).await,
             Action::Merge(indexes) => self.merge(head, indexes).await,
-            Action::Delete => self.execute_change(&head).await,
+            Action::Delete => self.delete(&head).await,
             Action::Sweep => self.sweep(head).await,
             Action::Fold(indexes) => self.fold(head, indexes).await,
             Action::RaiseLogStart(start) => self.raise_log_start(start).await,
@@ -116,10 +111,7 @@ impl Step<'_> {
                 head.drop_before(start);
                 self.change(head, Vec::new()).await
             }
-            Action::UnfoldFirst => {
-                head.unfold_first(&self.store.page(self.log.id, head.extents[0]).await?);
-                self.change(head, Vec::new()).await
-            }
+            Action::UnfoldFirst => self.unfold_first(head).await,
             Action::Clear => {
                 head.clear(self.log.start, self.log.local_start);
                 self.change(head, Vec::new()).await
@@ -143,6 +135,7 @@ impl Step<'_> {
         self.archiver.claimed = None;
         let when = version.map_or(When::Absent, When::Unchanged);
         let version = self.store.put(&names::head(self.log.id), vec![head.encode()], when).await?;
+        self.broker.bucket().copying.note_head(&self.broker.image(), self.log.id, &head);
         self.archiver.claimed = Some((head, version));
         Ok(())
     }
@@ -159,6 +152,20 @@ impl Step<'_> {
         self.put(name, vec![bytes]).await?;
         head.extents.splice(indexes, [page]);
         self.write(head).await
+    }
+
+    /// A lost page can only leave the head whole, once all its records are deleted.
+    async fn unfold_first(&mut self, mut head: Head) -> Result<()> {
+        let first = head.extents[0];
+        match self.store.page(self.log.id, first).await {
+            Err(error) if error.lost_object().is_some() && first.end <= self.log.start => {
+                head.extents.remove(0);
+                head.drop_before(first.end);
+            }
+            page => head.unfold_first(&page?),
+        }
+
+        self.change(head, Vec::new()).await
     }
 
     async fn raise_log_start(&mut self, start: Offset) -> Result<()> {

@@ -4,12 +4,11 @@ use super::Step;
 use crate::{
     error::Result,
     local_log::{self, on_leader},
-    presence,
 };
-use klamm_archive::{Content, Extent, Head, ObjectBuilder, ObjectName};
+use klamm_archive::{Content, Extent, Head, LogView, ObjectBuilder, ObjectName};
 use klamm_log::{AbortedIndexState, encode_snapshot};
 use klamm_types::{Bytes, Offset};
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// The least memory of an upload, because the size of its records is only estimated.
@@ -32,12 +31,15 @@ impl Step<'_> {
         self.put(name, parts).await.map(|()| extent)
     }
 
-    /// Uploads one object from `offset` on. Also returns whether compaction has removed some of its records.
-    async fn put_local(&mut self, offset: Offset) -> Result<(Extent, bool)> {
-        let object_bytes = self.broker.bucket().limits.object_bytes;
-        let bytes = (2 * self.log.stable_bytes_from(offset)).max(READ_BYTES_MIN).min(object_bytes);
+    /// Uploads one object with the first of `offsets`. Also returns whether compaction has removed some of its records.
+    async fn put_local(&mut self, offsets: Range<Offset>) -> Result<(Extent, bool)> {
+        let log = LogView { stable: offsets.end, ..self.log.clone() };
+        let backlog = log.stable_bytes_from(offsets.start);
+        let bytes =
+            (2 * backlog).max(READ_BYTES_MIN).min(self.broker.bucket().limits.next_object_bytes(backlog));
+
         let _memory = reserve(self.memory, bytes).await;
-        let content = local_log::content(self.broker, self.log, offset, bytes).await?;
+        let content = local_log::content(self.broker, &log, offsets.start, bytes).await?;
         let (end, has_gaps) = (content.end, content.has_gaps());
         let producers =
             on_leader(self.broker, self.log, move |leader| leader.log().producers_before(end)).await?;
@@ -46,7 +48,8 @@ impl Step<'_> {
     }
 
     pub(super) async fn upload(&mut self, mut head: Head) -> Result<()> {
-        let until = self.broker.now().plus(BATCH_FOR);
+        // longer than the paced part of a round, which would otherwise cost a head for each object
+        let until = self.broker.now().plus((self.broker.bucket().tick / 2).clamp(BATCH_FOR, 5 * BATCH_FOR));
         self.extend(&mut head).await?;
 
         let mut result = Ok(());
@@ -59,7 +62,7 @@ impl Step<'_> {
 
     async fn extend(&mut self, head: &mut Head) -> Result<()> {
         let epochs = local_log::epochs(self.broker, self.log).await?;
-        let (extent, has_gaps) = self.put_local(head.end).await?;
+        let (extent, has_gaps) = self.put_local(head.end..self.log.stable).await?;
         head.lacks_tombstones |=
             has_gaps && self.archiver.agenda.may_have_missed_tombstones(head, self.log, extent.uploaded);
         head.append(extent, &epochs);
@@ -69,49 +72,42 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Begins a rewrite if the bucket has lost records that the disk has. Returns true in that case.
-    pub(super) async fn replace_lost(&mut self) -> Result<bool> {
-        let Some(head) = self.archiver.head().cloned() else { return Ok(false) };
-        if !self.archiver.agenda.rewritten.is_empty() || head.end > self.log.stable {
-            return Ok(false);
-        }
-        let from = self.log.local_start.max(head.start);
-        let Some(lost) = presence::last_lost(self.store, self.log.id, &head, from).await? else {
-            return Ok(false);
-        };
-
-        let url = self.store.url(&lost.object.key(self.log.id)).await;
-        tracing::warn!(
-            target: "klamm_server::bucket::archiver",
-            object = url, "the bucket has lost an object, so the local log is uploaded again"
-        );
-        self.rewrite(head).await.map(|()| true)
-    }
-
     /// The head keeps its old extents until the new ones reach as far.
     pub(super) async fn rewrite(&mut self, mut head: Head) -> Result<()> {
-        let (local_start, rewritten) = (self.log.local_start, &mut self.archiver.agenda.rewritten);
-        rewritten.retain(|extent| extent.end > local_start);
-        let next = rewritten.last().map_or(local_start, |last| last.end);
-        if rewritten.is_empty() {
+        let agenda = &mut self.archiver.agenda;
+        agenda.rewritten.retain(|extent| extent.end > self.log.local_start);
+        if agenda.rewritten.is_empty() {
             self.archiver.rewriting_for = self.log.compaction_reach;
         }
-        if next < head.end {
+
+        let offsets = agenda.rewrite_range(&head, self.log);
+        let is_whole = agenda.rewrites_whole_log();
+        let next = agenda.rewritten.last().map_or(offsets.start, |last| last.end);
+        if next < offsets.end {
             // Before the read: it may get a value, whose tombstone a later step must still find.
             on_leader(self.broker, self.log, move |leader| leader.note_backup_end(next)).await?;
 
-            let (extent, _) = self.put_local(next).await?;
-            self.archiver.agenda.rewritten.push(extent);
+            let end = if is_whole { self.log.stable } else { offsets.end };
+            let (extent, has_gaps) = self.put_local(next..end).await?;
+            self.archiver.agenda.add_rewritten(extent, has_gaps);
             return Ok(());
         }
+
         let epochs = local_log::epochs(self.broker, self.log).await?;
-        head.cut(local_start);
-        std::mem::take(&mut self.archiver.agenda.rewritten)
-            .into_iter()
-            .for_each(|one| head.append(one, &epochs));
-        head.lacks_tombstones = false;
+        let rewritten = std::mem::take(&mut agenda.rewritten);
+        if agenda.repair.take().is_some() {
+            self.plan_sweep(); // for the objects of a lost page
+        }
+        if offsets.is_empty() {
+            return Ok(()); // the lost records have left the disk or the head meanwhile
+        }
+
+        head.replace(offsets.start, &rewritten, &epochs);
+        head.lacks_tombstones &= !is_whole;
         self.change(head, Vec::new()).await?;
-        self.archiver.agenda.rewritten_for = self.archiver.rewriting_for;
+        if is_whole {
+            self.archiver.agenda.rewritten_for = self.archiver.rewriting_for;
+        }
         Ok(())
     }
 }

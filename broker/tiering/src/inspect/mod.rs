@@ -1,12 +1,15 @@
 //! Shows and checks a backup without a cluster. It only reads.
 
+mod inventory;
 mod verify;
 
 pub use crate::error::BucketError;
+pub(crate) use verify::check_records;
 pub use verify::{Progress, Verified};
 
 use crate::{
     BucketRequests, OpenStore,
+    choice::{LoadedPoint, Scope, losses},
     error::{Result, if_present},
     history,
     restore::ids,
@@ -33,6 +36,8 @@ pub struct Description {
     /// The time of the point that `topics` shows. Without one they are what a partial restore would give.
     pub time: Option<Wall>,
     pub topics: Vec<TopicSummary>,
+    /// A sentence for each partition that is behind `time`.
+    pub late_partitions: Vec<String>,
 }
 
 pub struct TopicSummary {
@@ -55,6 +60,13 @@ impl Inspector {
         Ok(Self { store, identity: object.and_then(|object| Identity::decode(object.bytes).ok()) })
     }
 
+    /// The backup of a restored cluster needs the bucket of its source until the copy has ended.
+    #[must_use]
+    pub fn with_parents(self, open: &crate::OpenUrl) -> Self {
+        self.store.open_parents_with(open);
+        self
+    }
+
     /// Describes what a restore to `time` would give.
     ///
     /// # Errors
@@ -70,9 +82,16 @@ impl Inspector {
             (_, None) => latest,
         };
 
-        let source = Source::new(Arc::clone(&self.store), point);
-        let backup = match point {
-            Some(_) => Some(source.backup().await?),
+        let loaded = match point {
+            Some(point) => Some(LoadedPoint::read(&self.store, point).await?),
+            None => None,
+        };
+        let late_partitions =
+            loaded.iter().flat_map(|one| losses::late_partitions(one, Scope(None))).collect();
+
+        let source = Source::new(Arc::clone(&self.store), loaded.as_ref().map(|loaded| loaded.reference));
+        let backup = match loaded {
+            Some(loaded) => Some(loaded.backup),
             None => if_present(source.backup().await)?,
         };
         let saved = backup.map(|backup| backup.topics).unwrap_or_default();
@@ -98,6 +117,7 @@ impl Inspector {
             points: last.zip(latest).map(|(last, latest)| (last.expiry.earliest, latest.time)),
             time: point.map(|point| point.time),
             topics: topics.collect(),
+            late_partitions,
         })
     }
 }

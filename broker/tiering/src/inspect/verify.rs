@@ -3,25 +3,29 @@
 //! The cluster may run meanwhile. So a link that leads nowhere counts only if its target is missing at a second look,
 //! and the history still keeps its source.
 
-use super::Inspector;
+use super::{
+    Inspector,
+    inventory::{Inventory, kind_of},
+};
 use crate::{
     error::{BucketError, Result, if_present},
     heads, history,
 };
-use futures::{StreamExt, stream};
+use futures::{StreamExt, stream::FuturesOrdered};
 use klamm_archive::{
     BadObject, Change, Entry, Footer, Head, Identity, Journal, MetadataObject, Page, Point, names,
 };
 use klamm_records::Batches;
 use klamm_types::{Bytes, Offset, TopicIdPartition};
-use klamm_world::ListedObject;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
+    sync::Arc,
 };
 
-/// Whole objects are in memory.
-const LANES: usize = 8;
+/// Whole objects are in memory. No further read starts at either limit.
+const READS_MAX: usize = 64;
+const READ_BYTES_MAX: u64 = 48 << 20;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Progress {
@@ -40,9 +44,11 @@ pub struct Verified {
 /// Links, each with the last entry of the history that needs it.
 #[derive(Default)]
 struct Links {
+    listed: Arc<Inventory>,
     /// The samples of all restore points.
     samples: BTreeSet<u64>,
-    objects: BTreeMap<String, u64>,
+    /// The targets that were not listed, or were gone at their turn.
+    absent: BTreeMap<String, u64>,
     /// The offsets that restore points need of a generation of a head.
     wanted: BTreeMap<(TopicIdPartition, u64), (Offset, u64)>,
     /// The ends of the generations.
@@ -51,49 +57,28 @@ struct Links {
     pages: BTreeMap<String, BTreeMap<Offset, u64>>,
 }
 
-/// Each kind is read after those that link to it.
-const KINDS: [&str; 9] =
-    ["identity", "entry", "point", "metadata", "head", "change", "page", "journal", "records"];
-
-fn kind_of(key: &str) -> &str {
-    key.rsplit(['.', '/']).next().unwrap_or_default()
-}
-
 impl Inspector {
     /// # Errors
     /// The store fails.
-    pub async fn verify(&self, mut show: impl FnMut(Progress)) -> Result<Verified> {
-        let mut listed = self.store.list("cluster").await?;
-        listed.retain(|object| KINDS.contains(&kind_of(&object.key)));
-        listed.sort_by_key(|object| KINDS.iter().position(|kind| *kind == kind_of(&object.key)));
-        let began = self.last_entry().await?;
-
-        let mut verified = Verified::default();
-        verified.read.total_bytes = listed.iter().map(|object| object.size).sum();
-        let mut links = Links::default();
+    pub async fn verify(&self, show: impl FnMut(Progress)) -> Result<Verified> {
+        let mut links = Links { listed: Arc::new(Inventory::list(&self.store).await?), ..Links::default() };
         links.need(names::IDENTITY.to_owned(), u64::MAX);
-        let mut present = BTreeSet::new();
-        let mut reads =
-            stream::iter(&listed).map(|one| async move { (one, self.get(one).await) }).buffered(LANES);
-        while let Some((object, bytes)) = reads.next().await {
-            if let Some(bytes) = bytes? {
-                present.insert(object.key.as_str());
-                if let Err(cause) = links.add(&object.key, bytes, began.number) {
-                    verified.problems.insert(format!("{} {cause}", object.key));
-                }
-            }
-            verified.read.objects += 1;
-            verified.read.bytes += object.size;
-            show(verified.read);
+
+        let began = self.last_entry().await?;
+        let mut verified = self.read_all(&mut links, began.number, show).await?;
+        if self.lacks_history().await? {
+            verified
+                .problems
+                .insert(format!("{} is missing, so only a partial restore is possible", names::HISTORY));
         }
 
-        let broken = self.broken(&links, &present).await?;
+        let broken = self.broken(&links).await?;
         let kept = self.last_entry().await?.expiry.kept;
         verified
             .problems
             .extend(broken.into_iter().filter(|(_, entry)| *entry >= kept).map(|(text, _)| text));
         verified.restore_points = links.samples.range(kept..).count();
-        let has_backup = present.contains(names::METADATA) && began.expiry.kept == 0;
+        let has_backup = links.listed.get(names::METADATA).is_some() && began.expiry.kept == 0;
         if has_backup && began.number > 0 && !began.is_inherited && verified.restore_points == 0 {
             verified.problems.insert("the backup has no restore point yet".to_owned());
         }
@@ -106,6 +91,59 @@ impl Inspector {
         Ok(verified)
     }
 
+    async fn read_all(
+        &self,
+        links: &mut Links,
+        now: u64,
+        mut show: impl FnMut(Progress),
+    ) -> Result<Verified> {
+        let listed = Arc::clone(&links.listed);
+        let mut verified = Verified::default();
+        verified.read.total_bytes = listed.bytes();
+
+        let mut unread = listed.items();
+        let mut reads = FuturesOrdered::new();
+        let mut requested_bytes = 0;
+        loop {
+            while reads.len() < READS_MAX
+                && requested_bytes - verified.read.bytes < READ_BYTES_MAX
+                && let Some((key, item)) = unread.next()
+            {
+                requested_bytes += item.size;
+                reads.push_back(async move { (self.get(&key, item.size).await, key, item) });
+            }
+            let Some((read, key, item)) = reads.next().await else { return Ok(verified) };
+
+            let checked = match read {
+                Ok(bytes) => links.add(&key, bytes, now),
+                Err(BucketError::Damaged { cause, .. }) => Err(cause),
+                Err(BucketError::Missing(_)) => {
+                    links.absent.extend(item.needed_by().map(|entry| (key.clone(), entry)));
+                    Ok(())
+                }
+                Err(error) => return Err(error),
+            };
+            verified.problems.extend(checked.err().map(|cause| format!("{key} {cause}")));
+
+            verified.read.objects += 1;
+            verified.read.bytes += item.size;
+            show(verified.read);
+        }
+    }
+
+    /// The metadata has the brokers' defaults only after the first entry. A restore uses the same rule.
+    async fn lacks_history(&self) -> Result<bool> {
+        let had_history = match self.store.read(names::METADATA, MetadataObject::decode).await {
+            Err(BucketError::Missing(_) | BucketError::Damaged { .. }) => false,
+            metadata => metadata?.backup.offsets_retention_minutes().is_some(),
+        };
+
+        match history::last_entry(&self.store).await {
+            Err(BucketError::Damaged { .. }) => Ok(false),
+            last => Ok(last?.is_none() && had_history),
+        }
+    }
+
     async fn last_entry(&self) -> Result<Entry> {
         match history::last_entry(&self.store).await {
             Err(BucketError::Damaged { .. }) => Ok(Entry::default()),
@@ -114,15 +152,14 @@ impl Inspector {
     }
 
     /// The size gives a large object more time. Those that change are small.
-    async fn get(&self, object: &ListedObject) -> Result<Option<Bytes>> {
-        let is_fixed = matches!(kind_of(&object.key), "records" | "journal") && object.size > 0;
-        Ok(if_present(self.store.get(&object.key, is_fixed.then_some(0..object.size)).await)?
-            .map(|one| one.bytes))
+    async fn get(&self, key: &str, size: u64) -> Result<Bytes> {
+        let is_fixed = matches!(kind_of(key), "records" | "journal") && size > 0;
+        Ok(self.store.get(key, is_fixed.then_some(0..size)).await?.bytes)
     }
 
-    async fn broken(&self, links: &Links, present: &BTreeSet<&str>) -> Result<Vec<(String, u64)>> {
+    async fn broken(&self, links: &Links) -> Result<Vec<(String, u64)>> {
         let mut broken = Vec::new();
-        for (key, entry) in links.objects.iter().filter(|(key, _)| !present.contains(key.as_str())) {
+        for (key, entry) in &links.absent {
             if if_present(self.store.get(key, Some(0..1)).await)?.is_none() {
                 broken.push((format!("{key} is missing"), *entry));
             }
@@ -150,7 +187,11 @@ impl Inspector {
 
 impl Links {
     fn need(&mut self, key: String, entry: u64) {
-        let known = self.objects.entry(key).or_default();
+        if let Some(item) = self.listed.get(&key) {
+            return item.need(entry);
+        }
+
+        let known = self.absent.entry(key).or_default();
         *known = entry.max(*known);
     }
 
@@ -178,13 +219,13 @@ impl Links {
                     check_section(&bytes, part(&bytes, piece.extent.index_range())?)?;
                 }
             }
-            _ => check_section(&bytes, last_part(&bytes)?)?,
+            _ => check_records(&bytes)?,
         }
         Ok(())
     }
 
     fn add_point(&mut self, key: &str, point: &Point) {
-        let Some(&entry) = self.objects.get(key) else { return };
+        let Some(entry) = self.listed.get(key).and_then(|item| item.needed_by()) else { return };
         self.need(point.metadata.key("metadata"), entry);
         for journal in &point.journals {
             self.need(journal.key.to_string(), entry);
@@ -222,6 +263,11 @@ fn part(object: &Bytes, range: Range<u64>) -> std::result::Result<Bytes, BadObje
 
 fn last_part(object: &Bytes) -> std::result::Result<Bytes, BadObject> {
     part(object, Journal::index_range(object.len() as u64, object)?)
+}
+
+/// Checks all checksums in an object with the records of one partition.
+pub(crate) fn check_records(object: &Bytes) -> std::result::Result<(), BadObject> {
+    check_section(object, last_part(object)?)
 }
 
 fn check_section(object: &Bytes, footer: Bytes) -> std::result::Result<(), BadObject> {

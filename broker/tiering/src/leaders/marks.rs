@@ -1,21 +1,24 @@
 //! Decides when the bucket has the records of a mark, and where.
 
 use super::{Leaders, Led};
-use klamm_archive::{JournalRef, Loan, Mark, PointRef};
+use klamm_archive::{Delay, JournalRef, Loan, Mark, PointRef};
 use klamm_metadata::{Image, decide::Origin};
 use klamm_types::{Offset, TopicIdPartition};
+use std::collections::BTreeSet;
 
 enum Place {
     Stored(Mark, Vec<JournalRef>, Option<Loan>),
     Pending,
     /// The bucket will never have the log as it was.
-    Lost(&'static str),
+    Lost(Delay),
 }
 
-/// The loan for a head that begins at `end`. `None` unless the topic is being restored from this bucket.
+/// The loan for a head that begins at `end`. `None` unless the topic is being restored.
 fn loan(image: &Image, id: TopicIdPartition, end: Offset) -> Option<Loan> {
-    let Origin::Own { point, topic } = Origin::of(image, id.topic)? else { return None };
-    Some(Loan { point: PointRef::of_text(&point)?, topic, end })
+    match Origin::of(image, id.topic)? {
+        Origin::Own { point, topic } => Some(Loan { point: PointRef::of_text(&point)?, topic, end }),
+        Origin::Source { .. } => Some(Loan::of_parent(id, end)),
+    }
 }
 
 impl Led {
@@ -37,7 +40,7 @@ impl Led {
             return Place::Pending;
         };
         if head.start > mark.start {
-            return Place::Lost("records were deleted before their upload");
+            return Place::Lost(Delay::Overtaken);
         }
 
         let first = head.covered().start;
@@ -48,7 +51,7 @@ impl Led {
             return Place::Pending;
         }
         if self.compaction_reach > mark.end {
-            return Place::Lost("records were compacted before their upload");
+            return Place::Lost(Delay::Overtaken);
         }
 
         let unstable = self.unstable.iter().filter(|_| self.stored_end() < Some(mark.end));
@@ -60,39 +63,52 @@ impl Led {
 }
 
 impl Leaders<'_> {
+    /// Spans the open marks of all rounds.
     pub(super) fn open_mark(&self, id: TopicIdPartition) -> Option<Mark> {
-        self.context.broker.bucket().requests.marks.lock().open.get(&id).copied()
+        let rounds = self.context.broker.bucket().requests.rounds.lock();
+        let open = rounds.iter().filter_map(|marks| marks.open.get(&id).copied());
+
+        open.reduce(|older, newer| Mark { start: older.start, ..newer })
     }
 
     pub(super) fn settle(&mut self, id: TopicIdPartition) {
         let requests = &self.context.broker.bucket().requests;
-        let mut marks = requests.marks.lock();
-        let Some((mark, first_period)) = marks.open.get(&id).copied().zip(marks.first_period) else { return };
-        let mut led = self.led.get_mut(&id).filter(|led| led.log.epoch == mark.epoch);
-        if let Some(led) = &mut led {
-            let lost = requests.lost_journals.lock();
-            led.forget_journals(|journal| journal.period < first_period || lost.contains(journal));
-        }
+        for marks in requests.rounds.lock().iter_mut() {
+            let Some((mark, first_period)) = marks.open.get(&id).copied().zip(marks.first_period) else {
+                continue;
+            };
 
-        let image = self.context.broker.image();
-        match led.map_or(Place::Lost("a partition has got another leader"), |led| led.place_of(&image, mark))
-        {
-            Place::Pending => return,
-            Place::Lost(reason) => marks.failure = Some(reason),
-            Place::Stored(mark, journals, loan) => {
-                marks.open.remove(&id);
-                marks.stored.insert(id, mark);
-                marks.journals.extend(journals);
-                marks.loans.extend(loan.map(|loan| (id, loan)));
+            let place = match self.led.get_mut(&id) {
+                Some(led) if led.log.epoch == mark.epoch && led.log.belongs_in_backup => {
+                    let lost = requests.lost_journals.lock();
+                    led.forget_journals(|journal| journal.period < first_period || lost.contains(journal));
+                    led.place_of(&self.context.broker.image(), mark)
+                }
+                _ => Place::Lost(Delay::NotServing),
+            };
+
+            match place {
+                Place::Pending => continue,
+                Place::Lost(delay) => {
+                    marks.failed.insert(id, delay);
+                }
+                Place::Stored(mark, journals, loan) => {
+                    marks.stored.insert(id, mark);
+                    marks.journals.extend(journals);
+                    marks.loans.extend(loan.map(|loan| (id, loan)));
+                }
             }
-        }
-        if marks.open.is_empty() || marks.failure.is_some() {
-            requests.settled.notify_waiters();
+
+            marks.open.remove(&id);
+            if marks.open.is_empty() {
+                requests.settled.notify_waiters();
+            }
         }
     }
 
     pub(super) fn settle_all(&mut self) {
-        let open: Vec<_> = self.context.broker.bucket().requests.marks.lock().open.keys().copied().collect();
+        let rounds = &self.context.broker.bucket().requests.rounds;
+        let open: BTreeSet<_> = rounds.lock().iter().flat_map(|marks| marks.open.keys()).copied().collect();
         open.into_iter().for_each(|id| self.settle(id));
     }
 }

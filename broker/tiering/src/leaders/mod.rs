@@ -67,6 +67,7 @@ struct Led {
     is_behind: bool,
     freshness: Freshness,
     error: Option<BucketError>,
+    deletion_error: Option<BucketError>,
 }
 
 impl Led {
@@ -88,6 +89,7 @@ impl Led {
             is_behind: false,
             freshness: Freshness::new(complete_at),
             error: None,
+            deletion_error: None,
         }
     }
 
@@ -227,6 +229,10 @@ impl<'a> Leaders<'a> {
             led.freshness.sample(now, log.committed);
             led.log = log;
             led.is_doubted |= doubted.contains(&id);
+            // tombstones of an excluded topic do not wait, so nothing may continue its old records
+            if !led.log.belongs_in_backup {
+                led.forget_journals(|_| true);
+            }
             // a transaction that stays open must not keep old periods
             led.unstable.retain(|(_, journal)| journal.period >= names::period_of(self.history.number));
             self.led.insert(id, led);
@@ -234,6 +240,7 @@ impl<'a> Leaders<'a> {
                 self.review(id);
             }
         }
+        bucket.scrub.retain(|id| self.led.contains_key(id));
         self.sampled_at = now;
         if is_tick {
             self.journal_at = Some(now);
@@ -252,7 +259,10 @@ impl<'a> Leaders<'a> {
         led.needs_review = led.archiver.is_none();
         if let Some(archiver) = &mut led.archiver {
             if std::mem::take(&mut led.is_doubted) {
-                archiver.doubt();
+                archiver.forget_head();
+            }
+            if let Some(offsets) = broker.bucket().scrub.take_repair(id) {
+                archiver.agenda.plan_repair(offsets, &led.log);
             }
             archiver.review(broker, &led.log, is_behind);
             led.is_behind = false;
@@ -355,10 +365,6 @@ impl<'a> Leaders<'a> {
             if led.stored_end().is_some_and(|end| offsets.contains(&end)) {
                 led.pieces.push_back((offsets, journal));
             }
-            if piece.extent.end < led.log.stable {
-                led.is_behind = true;
-                self.review(piece.id);
-            }
         }
         for id in round.declined {
             self.led.entry(id).and_modify(|led| led.is_behind = true);
@@ -376,10 +382,12 @@ impl<'a> Leaders<'a> {
         let is_first = led.archived.is_none() && archiver.head().is_some();
         let has_moved = archiver.head().is_some_and(|head| Some(head.end) != led.archived);
         if let Some(head) = archiver.head() {
+            self.context.broker.bucket().scrub.note_head(&log, head);
             led.follow_head(head.end);
             (led.is_complete, led.bytes) = (head.is_complete(), head.bytes());
         }
         led.compaction_reach = led.compaction_reach.max(log.compaction_reach);
+        led.deletion_error.clone_from(&archiver.deletion_error);
         led.held_from = archiver.agenda.held_from;
         (led.log, led.archiver) = (log, Some(archiver));
         led.head_before_copy = None;
@@ -419,11 +427,16 @@ impl<'a> Leaders<'a> {
         bucket.status.set_records(complete_at, self.led.values().map(|led| led.bytes).sum());
         let error = self.led.values().find_map(|led| led.error.clone());
         bucket.status.report(Task::Archive, error.map_or(Ok(()), Err));
+        let error = self.led.values().find_map(|led| led.deletion_error.clone());
+        bucket.status.report(Task::Deletion, error.map_or(Ok(()), Err));
     }
 }
 
 async fn step(context: Context<'_>, mut archiver: Box<Archiver>, log: LogView, is_urgent: bool) -> Done {
     let result = archiver.advance(context, &log).await;
+    if let Err(error) = &result {
+        context.broker.bucket().scrub.suspect_after(log.id, error);
+    }
 
     let backup_end = archiver.head().map(|head| archiver.agenda.backup_end(head));
     let view = on_leader(context.broker, &log, move |leader| {

@@ -1,31 +1,51 @@
 //! What other tasks want of the leaders: to upload the marks of a restore point, or to read a head again.
 
 use crate::error::BucketError;
-use klamm_archive::{Answer, JournalRef, Loan, LogView, Mark, Point};
+use klamm_archive::{Delay, JournalRef, Loan, LogView, Mark, Point, Uploads};
 use klamm_types::TopicIdPartition;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::Notify;
 
+/// The marks of one round.
 #[derive(Default)]
 pub(super) struct Marks {
+    round: u64,
     /// The bucket lacks records of these.
     pub open: BTreeMap<TopicIdPartition, Mark>,
     pub stored: BTreeMap<TopicIdPartition, Mark>,
     pub journals: BTreeSet<JournalRef>,
     pub loans: BTreeMap<TopicIdPartition, Loan>,
+    pub failed: BTreeMap<TopicIdPartition, Delay>,
     /// Journal objects before this period do not count. `None` while the sample goes on.
     pub first_period: Option<u32>,
-    pub failure: Option<&'static str>,
+    /// The marks that were open at the round's last report. Later rounds report only on these.
+    unreported: BTreeSet<TopicIdPartition>,
+}
+
+impl Marks {
+    fn uploads(&self) -> Uploads {
+        let stored = Point {
+            marks: self.stored.clone(),
+            journals: self.journals.iter().cloned().collect(),
+            loans: self.loans.clone(),
+            ..Point::default()
+        };
+
+        let mut delays = self.failed.clone();
+        delays.extend(self.open.keys().map(|id| (*id, Delay::Uploading)));
+        Uploads { stored, delays }
+    }
 }
 
 #[derive(Default)]
 pub(crate) struct Requests {
-    pub(super) marks: Mutex<Marks>,
+    /// The unfinished rounds, and then the current one.
+    pub(super) rounds: Mutex<Vec<Marks>>,
     pub(super) doubted: Mutex<BTreeSet<TopicIdPartition>>,
     pub(super) lost_journals: Mutex<BTreeSet<JournalRef>>,
     pub(super) flush: Notify,
-    /// No mark is open any more, or one has failed.
+    /// A round has no open mark any more.
     pub(super) settled: Notify,
 }
 
@@ -51,47 +71,53 @@ impl Requests {
         *self.lost_journals.lock() = lost.into_iter().collect();
     }
 
-    pub fn forget_marks(&self) {
-        *self.marks.lock() = Marks::default();
+    pub fn begin_round(&self, round: u64) {
+        let mut rounds = self.rounds.lock();
+        rounds.retain(|marks| !marks.unreported.is_empty());
+        for Marks { stored, unreported, .. } in rounds.iter_mut() {
+            stored.retain(|id, _| unreported.contains(id));
+        }
+
+        rounds.push(Marks { round, ..Marks::default() });
     }
 
     pub fn add_marks(&self, logs: &[LogView]) {
-        let marks = &mut *self.marks.lock();
+        let mut rounds = self.rounds.lock();
+        let Some(marks) = rounds.last_mut() else { return };
         for log in logs {
             let mark = Mark::of(log);
             if mark.start < mark.end { &mut marks.open } else { &mut marks.stored }.insert(log.id, mark);
         }
     }
 
-    /// Waits until the bucket has the records of all marks.
-    pub async fn store_marks(&self, first_period: u32) -> Answer {
-        if self.marks.lock().first_period.replace(first_period).is_none() {
-            self.flush();
-        }
-        loop {
-            let settled = self.settled.notified();
-            match self.answer(first_period) {
-                Answer::Waiting => settled.await,
-                answer => return answer,
+    /// Has the marks of these rounds uploaded, and forgets the others.
+    pub fn store_marks(&self, is_wanted: impl Fn(u64) -> bool, first_period: u32) {
+        let mut rounds = self.rounds.lock();
+        rounds.retain(|marks| is_wanted(marks.round));
+        for marks in rounds.iter_mut() {
+            if marks.first_period.replace(first_period).is_none() {
+                self.flush();
             }
         }
     }
 
-    fn answer(&self, first_period: u32) -> Answer {
-        let marks = self.marks.lock();
-        let is_old = marks.journals.first().is_some_and(|journal| journal.period < first_period);
-        if let Some(reason) = marks.failure.or(is_old.then_some("its journal is older than the last point")) {
-            return Answer::Failed(reason.into());
+    /// Waits until the current round has no open mark.
+    pub async fn wait_for_marks(&self) {
+        loop {
+            let settled = self.settled.notified();
+            if self.rounds.lock().last().is_none_or(|marks| marks.open.is_empty()) {
+                return;
+            }
+            settled.await;
         }
-        if !marks.open.is_empty() {
-            return Answer::Waiting;
+    }
+
+    pub fn report_uploads(&self) -> BTreeMap<u64, Uploads> {
+        let mut rounds = self.rounds.lock();
+        if let Some(current) = rounds.last_mut() {
+            current.unreported = current.open.keys().copied().collect();
         }
-        let journals = marks.journals.iter().cloned().collect();
-        Answer::Stored(Point {
-            marks: marks.stored.clone(),
-            journals,
-            loans: marks.loans.clone(),
-            ..Point::default()
-        })
+
+        rounds.iter().map(|marks| (marks.round, marks.uploads())).collect()
     }
 }

@@ -1,5 +1,6 @@
 //! The state that the tasks of the active controller share with each other, and with the polls of brokers.
 
+use super::Taken;
 use crate::Host;
 use klamm_archive::{Answer, Entry, Expiry, Notice, Order, Poll, Stop};
 use klamm_metadata::Image;
@@ -7,6 +8,7 @@ use klamm_types::{BrokerId, Bytes, Mono};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 use tokio::sync::Notify;
@@ -22,6 +24,11 @@ struct State {
     notice: Option<Notice>,
     answers: BTreeMap<BrokerId, Answer>,
     is_urgent: bool,
+    /// The deletion of a topic waits for a point until then.
+    hurries_until: Mono,
+    /// The nodes that have missed an order, and have not polled since.
+    silent: BTreeSet<BrokerId>,
+    taken: Option<Arc<Taken>>,
     /// By the last poll of each node.
     stops: BTreeMap<BrokerId, Option<Stop>>,
     /// A node has begun to stop, and others may follow until then.
@@ -76,22 +83,48 @@ impl Board {
 
     pub(super) fn post(&self, id: u64, round: u64, order: Order) {
         self.change(|state| {
-            state.notice = state.notice.map(|notice| Notice { id, round, order, ..notice });
+            state.notice = state.notice.take().map(|notice| Notice { id, round, order, ..notice });
             state.answers.clear();
         });
     }
 
-    /// Waits until all of `nodes` have answered, or one has failed.
+    /// Waits until all of `nodes` have answered. One that has missed an earlier order delays no other round.
     pub(super) async fn wait_for_answers(&self, nodes: &BTreeSet<BrokerId>) {
         self.wait_until(|state| {
-            nodes.iter().all(|node| state.answers.contains_key(node))
-                || nodes.iter().any(|node| matches!(state.answers.get(node), Some(Answer::Failed(_))))
+            nodes.iter().all(|node| state.answers.contains_key(node) || state.silent.contains(node))
         })
         .await;
     }
 
-    pub(super) fn take_answers(&self) -> BTreeMap<BrokerId, Answer> {
-        std::mem::take(&mut self.state.lock().answers)
+    pub(super) fn take_answers(&self, nodes: &BTreeSet<BrokerId>) -> BTreeMap<BrokerId, Answer> {
+        let mut state = self.state.lock();
+        let mut answers = std::mem::take(&mut state.answers);
+        answers.retain(|node, _| nodes.contains(node));
+
+        state.silent.extend(nodes.iter().filter(|node| !answers.contains_key(node)));
+        answers
+    }
+
+    /// Shortens the grace period for late partitions.
+    pub(super) fn hurry_until(&self, until: Mono) {
+        self.change(|state| state.hurries_until = state.hurries_until.max(until));
+    }
+
+    pub(super) fn is_hurried(&self, image: &Image, now: Mono) -> bool {
+        let state = self.state.lock();
+        now < state.hurries_until || state.is_closing(image)
+    }
+
+    /// Returns true if all brokers have had their last point, and are leaving or gone.
+    pub(super) fn has_closed(&self, image: &Image) -> bool {
+        let state = self.state.lock();
+        let mut active = image.brokers().filter(|broker| broker.is_active());
+        active.all(|broker| state.stops.get(&broker.id) == Some(&Some(Stop { lacks_point: false })))
+    }
+
+    /// The last point that this node has added to the history.
+    pub(super) fn last_taken(&self) -> Option<Arc<Taken>> {
+        self.state.lock().taken.clone()
     }
 
     /// Has the next round begin at once.
@@ -121,12 +154,18 @@ impl Board {
         }
     }
 
-    /// Notes a committed entry, and tells the brokers if it has the point of `round`.
-    pub fn note_entry(&self, entry: Entry, round: Option<u64>) {
+    /// Notes a committed entry, and tells the brokers if it has a new point.
+    pub fn note_entry(&self, entry: Entry, taken: Option<Taken>) {
         self.change(|state| {
             state.last = Some(entry);
-            if let Some(round) = round {
-                state.notice = Some(Notice { id: entry.seal, round, order: Order::Rest, completed: round });
+            if let Some((taken, notice)) = taken.zip(state.notice.as_mut()) {
+                *notice = Notice {
+                    id: entry.seal,
+                    round: taken.round,
+                    order: if taken.late.is_empty() { Order::Rest } else { Order::Lagging },
+                    completed: taken.exact_round.unwrap_or(notice.completed),
+                };
+                state.taken = Some(Arc::new(taken));
 
                 // a broker that needs another round says so again
                 state.is_urgent = false;
@@ -154,8 +193,9 @@ impl Board {
 pub async fn serve_poll(broker: &dyn Host, poll: Bytes) -> Option<Bytes> {
     let Poll { node, notice: seen, answer, stop } = Poll::decode(poll).ok()?;
     let board = &broker.bucket().board;
-    let is_current = |state: &State| state.notice.is_some_and(|notice| notice.id == seen);
+    let is_current = |state: &State| state.notice.as_ref().is_some_and(|notice| notice.id == seen);
     board.change(|state| {
+        state.silent.remove(&node);
         if is_current(state) {
             state.is_urgent |= stop.is_some_and(|stop| stop.lacks_point);
             state.answers.insert(node, answer);
@@ -169,5 +209,5 @@ pub async fn serve_poll(broker: &dyn Host, poll: Bytes) -> Option<Bytes> {
 
     let changed = board.wait_until(|state| !is_current(state));
     let _ = broker.world().deadline(broker.now().plus(POLL_MAX), changed).await;
-    board.state.lock().notice.map(|notice| notice.encode())
+    board.state.lock().notice.as_ref().map(Notice::encode)
 }

@@ -1,16 +1,19 @@
 //! A restore point is sampled while no commit has reached only some of its partitions.
 //!
-//! Holding requests back only makes such a moment likely. The proof is that no commit lacked markers before the sample,
-//! and that no markers were sent until after it. So a hold can end at any time.
+//! Holding requests back only makes such a moment likely. The proof for a partition is that it lacked no marker of a
+//! commit before the sample, and was sent none until after it. Any other is *unconfirmed*. So a hold can end at any
+//! time, and a commit that waits for one partition does not concern the others.
 
 use crate::Host;
-use klamm_types::{Backoff, Mono, Str};
+use klamm_types::{Backoff, Mono, PartitionIndex, Str};
 use klamm_world::World;
 use parking_lot::Mutex;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::sync::Notify;
 
 const PAUSES: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(50));
+
+pub(super) type Partitions = BTreeSet<(Str, PartitionIndex)>;
 
 #[derive(Default)]
 struct State {
@@ -19,7 +22,8 @@ struct State {
     stopped_until: Mono,
     /// The requests that have passed the gate, and have no answer yet.
     requests: usize,
-    deliveries: u64,
+    /// The partitions that were sent markers since the hold. `None` outside of a sample.
+    deliveries: Option<Partitions>,
 }
 
 /// The transaction coordinators of a broker report their commits here.
@@ -60,12 +64,14 @@ impl CommitGate {
     }
 
     /// Must be called before the markers of a commit are sent.
-    pub fn count_delivery(&self) {
-        self.state.lock().deliveries += 1;
+    pub fn note_delivery<'a>(&self, partitions: impl Iterator<Item = (&'a Str, PartitionIndex)>) {
+        if let Some(deliveries) = &mut self.state.lock().deliveries {
+            deliveries.extend(partitions.map(|(topic, index)| (topic.clone(), index)));
+        }
     }
 
-    pub(super) fn deliveries(&self) -> u64 {
-        self.state.lock().deliveries
+    pub(super) fn take_deliveries(&self) -> Partitions {
+        self.state.lock().deliveries.take().unwrap_or_default()
     }
 
     pub(super) fn hold_until(&self, until: Mono) {
@@ -79,33 +85,28 @@ impl CommitGate {
     }
 }
 
-/// Waits until no commit lacks markers. Returns the number of deliveries before that moment. `lacking` has the ids of
-/// the last look, for a caller that gives up.
-pub(super) async fn settle(broker: &dyn Host, lacking: &mut BTreeSet<Str>) -> u64 {
+/// Waits for the markers of running commits, but not beyond `deadline`, and not again for the `stuck` ones. Returns the
+/// partitions that still lack one, or `None` if a coordinator cannot tell. The gate notes all later deliveries.
+pub(super) async fn settle(
+    broker: &dyn Host,
+    stuck: &mut BTreeSet<Str>,
+    deadline: Mono,
+) -> Option<Partitions> {
     let gate = &broker.bucket().commits;
     let mut pauses = PAUSES;
     loop {
         let is_quiet = gate.state.lock().requests == 0;
-        let deliveries = gate.deliveries();
-        if let Some(ids) = broker.committing_ids().await {
-            *lacking = ids.into_iter().collect();
-            if is_quiet && lacking.is_empty() && gate.deliveries() == deliveries {
-                return deliveries;
-            }
-        }
-        broker.world().sleep(pauses.next_pause()).await;
-    }
-}
+        gate.state.lock().deliveries = Some(Partitions::new());
+        let ids = broker.committing_ids().await?;
 
-/// Waits until the coordinators answer, and each of these ids was seen with all its markers.
-pub(super) async fn wait_for_ids(broker: &dyn Host, lacking: &mut BTreeSet<Str>) {
-    let mut pauses = PAUSES;
-    loop {
-        if let Some(ids) = broker.committing_ids().await {
-            *lacking = ids.into_iter().filter(|id| lacking.contains(id)).collect();
-            if lacking.is_empty() {
-                return;
+        if is_quiet && ids.iter().all(|id| stuck.contains(id)) || broker.now() >= deadline {
+            let mut lacking = Partitions::new();
+            for id in &ids {
+                lacking.extend(broker.unmarked_partitions(id).await?);
             }
+
+            *stuck = ids.into_iter().collect();
+            return Some(lacking);
         }
         broker.world().sleep(pauses.next_pause()).await;
     }

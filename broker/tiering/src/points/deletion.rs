@@ -1,36 +1,62 @@
 //! The restore point before the deletion of a topic.
 
-use crate::Host;
-use klamm_types::Str;
-use std::time::Duration;
+use super::Taken;
+use crate::{Bucket, Host};
+use klamm_archive::Delay;
+use klamm_metadata::decide::is_excluded_from_backup;
+use klamm_types::{Str, TopicId};
+use std::{collections::BTreeSet, time::Duration};
 
 const WAIT_MAX: Duration = Duration::from_secs(3);
 const CHECK: Duration = Duration::from_millis(10);
 
-/// Lets the active controller wait until a restore point has all that is acknowledged now, but not beyond `patience`.
-/// A backup that is behind anyway delays nothing. That of a node that has just started is not behind yet.
-pub async fn back_up_before_deletion(broker: &dyn Host, topics: &[Str], patience: Duration) {
+impl Bucket {
+    /// The newest point of a working backup is never older.
+    pub(crate) fn usual_age_max(&self) -> Duration {
+        2 * self.tick + WAIT_MAX
+    }
+}
+
+fn delays(taken: &Taken, topics: &BTreeSet<TopicId>) -> Vec<Delay> {
+    taken.late.iter().filter(|(id, _)| topics.contains(&id.topic)).map(|(_, delay)| *delay).collect()
+}
+
+/// Lets the active controller wait until a restore point has all that `topics` have acknowledged by now, but not beyond
+/// `patience`. Returns true if one has. A backup that is behind anyway delays nothing. That of a node that has just
+/// started is not behind yet.
+pub async fn back_up_before_deletion(broker: &dyn Host, topics: &[Str], patience: Duration) -> bool {
     let bucket = broker.bucket();
     let began = broker.now();
-    let age = began.since(bucket.status.point_at().unwrap_or(bucket.status.started));
     if !bucket.has_backup() {
-        return;
+        return false;
     }
 
-    let is_behind = age > 2 * bucket.tick + WAIT_MAX;
-    let deadline = if is_behind { began } else { began.plus(patience.min(WAIT_MAX)) };
-    while bucket.status.point_at() < Some(began)
-        && broker.controller().leadership().active
-        && broker.now() < deadline
-    {
+    let image = broker.image();
+    let ids = topics.iter().filter_map(|name| Some(image.topic(name)?.id)).collect();
+
+    let point_at = bucket.board.last_taken().map(|taken| taken.began).or(bucket.status.any_point_at());
+    let age = began.since(point_at.unwrap_or(bucket.status.started));
+    let deadline = if age > bucket.usual_age_max() { began } else { began.plus(patience.min(WAIT_MAX)) };
+    bucket.board.hurry_until(deadline);
+
+    while broker.controller().leadership().active {
+        let taken = bucket.board.last_taken().filter(|taken| taken.began >= began);
+        let delays = taken.map(|taken| delays(&taken, &ids));
+        if delays.as_ref().is_some_and(Vec::is_empty) {
+            return !topics.iter().any(|name| is_excluded_from_backup(&image, name));
+        }
+
+        let is_futile = delays.is_some_and(|delays| delays.iter().all(|delay| *delay == Delay::Offline));
+        if is_futile || broker.now() >= deadline {
+            let backup_age = age + broker.now().since(began);
+            for topic in topics {
+                tracing::warn!(%topic, ?backup_age, "a topic is deleted, and the backup may lack its last records");
+            }
+            break;
+        }
+
         bucket.board.urge();
         broker.world().sleep(CHECK).await;
     }
-
-    if bucket.status.point_at() < Some(began) && broker.controller().leadership().active {
-        let backup_age = age + broker.now().since(began);
-        for topic in topics {
-            tracing::warn!(%topic, ?backup_age, "a topic is deleted, and the backup may lack its last records");
-        }
-    }
+    false
 }

@@ -2,10 +2,16 @@
 
 use super::{STEP_MAX, board::POLL_MAX, commits, serve_poll, stop};
 use crate::{Host, leaders::led_logs, mutants, presence, store::Store};
-use klamm_archive::{Answer, Notice, Order, Point, Poll, Rank};
-use klamm_metadata::decide::Backup;
+use klamm_archive::{Answer, Delay, JournalRef, Notice, Order, Poll, Rank, Report, ReportRequest};
+use klamm_metadata::decide::{Backup, TRANSACTION_STATE};
 use klamm_types::{Mono, Offset, Str, TopicIdPartition};
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The time after which a broker reports, although uploads go on.
+const REPORT_AFTER: Duration = Duration::from_millis(500);
 
 /// The looks for lost journal objects in the time for which points name one. That is one a minute by default.
 const JOURNAL_CHECKS: u32 = 10;
@@ -17,9 +23,12 @@ struct Member<'a> {
     round: u64,
     /// The point of the round has all that was acknowledged before this time.
     began: Mono,
-    /// The number of deliveries at the hold.
-    deliveries: Option<u64>,
-    /// The commits for which the last hold has waited in vain. Nothing is held again until they are complete.
+    /// The same for the rounds of the last report.
+    reported: BTreeMap<u64, Mono>,
+    is_uploading: bool,
+    /// `None` if a coordinator of this broker could not list its commits.
+    unconfirmed: Option<commits::Partitions>,
+    /// The commits for which the last hold has waited in vain.
     stuck: BTreeSet<Str>,
 }
 
@@ -36,7 +45,9 @@ pub(crate) async fn take_part(broker: &dyn Host, store: &Store) {
         check_journal_at: Mono(0),
         round: 0,
         began: Mono(0),
-        deliveries: None,
+        reported: BTreeMap::new(),
+        is_uploading: false,
+        unconfirmed: None,
         stuck: BTreeSet::new(),
     };
     let mut poll = Poll { node: broker.id(), notice: 0, answer: Answer::Done, stop: None };
@@ -50,8 +61,8 @@ pub(crate) async fn take_part(broker: &dyn Host, store: &Store) {
         match notice {
             Some(notice) if notice.id == poll.notice => {}
             Some(notice) => {
-                poll.answer = member.follow(notice).await;
                 poll.notice = notice.id;
+                poll.answer = member.follow(notice).await;
             }
             None => {
                 bucket.commits.hold_until(Mono(0));
@@ -76,19 +87,20 @@ impl Member<'_> {
         let bucket = self.broker.bucket();
         if notice.completed == self.round && self.round != 0 {
             bucket.status.set_point(self.began);
+        } else if let Some(began) = self.reported.get(&notice.completed) {
+            bucket.status.set_point(*began);
         }
-        let is_disturbed = matches!(notice.order, Order::Store(_))
-            && self.deliveries.take().is_some_and(|count| count != bucket.commits.deliveries());
         if !matches!(notice.order, Order::Hold | Order::Close | Order::Sample(_)) {
+            let deliveries = bucket.commits.take_deliveries();
+            if let Some(unconfirmed) = &mut self.unconfirmed {
+                unconfirmed.extend(deliveries);
+            }
             bucket.commits.hold_until(Mono(0));
         }
 
         let deadline = self.broker.now().plus(self.broker.controller().stretch(STEP_MAX));
         match notice.order {
-            Order::Rest => {
-                bucket.requests.forget_marks();
-                Answer::Done
-            }
+            Order::Rest => Answer::Done,
             Order::Check(position) => self.check(notice.round, position, deadline).await,
             _ if notice.round != self.round => Answer::Failed("it has missed the start of the round".into()),
             Order::Hold => self.hold(deadline).await,
@@ -100,36 +112,81 @@ impl Member<'_> {
                 Answer::Done
             }
             Order::Sample(rank) => self.sample(rank).await,
-            Order::Store(_) if is_disturbed => {
-                Answer::Failed("a transaction was committed during the sample".into())
-            }
-            Order::Store(period) => {
-                let stored = bucket.requests.store_marks(period);
-                match self.broker.world().deadline(deadline, stored).await {
-                    Ok(Answer::Stored(part)) => self.check_journal(part).await,
-                    answer => answer.unwrap_or(Answer::Waiting),
+            Order::Report(request) => self.report(&request).await,
+            Order::Store(first_period) => {
+                match self.report(&ReportRequest { first_period, ..Default::default() }).await {
+                    Answer::Reported(report) => report.into_all_or_nothing(self.round, first_period),
+                    failure => failure,
                 }
+            }
+            Order::Lagging => {
+                if !self.is_uploading {
+                    bucket.status.set_lagging_point(self.began);
+                }
+                Answer::Done
             }
         }
     }
 
+    async fn report(&mut self, request: &ReportRequest) -> Answer {
+        let broker = self.broker;
+        let requests = &broker.bucket().requests;
+        let round = self.round;
+        self.reported.retain(|earlier, _| request.unfinished.contains(earlier));
+        self.reported.insert(round, self.began);
+
+        requests.store_marks(|round| self.reported.contains_key(&round), request.first_period);
+        let _ = broker.world().deadline(broker.now().plus(REPORT_AFTER), requests.wait_for_marks()).await;
+        let mut uploads = requests.report_uploads();
+        let current = uploads.remove(&round).unwrap_or_default();
+        self.is_uploading = current.delays.values().any(|delay| *delay == Delay::Uploading);
+
+        // The list of journal objects is final when only the partitions of unfinished rounds are still uploading.
+        let was_late =
+            |id: &TopicIdPartition| uploads.values().any(|earlier| earlier.delays.contains_key(id));
+        let is_final = current.delays.iter().all(|(id, delay)| *delay != Delay::Uploading || was_late(id));
+        if is_final && self.has_lost_journal(&current.stored.journals).await {
+            return Answer::Failed("the bucket has lost a journal object".into());
+        }
+
+        let mut unconfirmed = BTreeSet::new();
+        if request.lacks_coordinator {
+            unconfirmed.extend(current.stored.marks.keys().chain(current.delays.keys()));
+            for shard in broker.shards().all() {
+                for id in shard.try_ask(|shard| shard.logs_without_transactions()).await.unwrap_or_default() {
+                    unconfirmed.remove(&id);
+                }
+            }
+        }
+
+        let image = broker.image();
+        for (name, partition) in self.unconfirmed.iter().flatten() {
+            unconfirmed.extend(
+                image.topic(name).map(|topic| TopicIdPartition { topic: topic.id, partition: *partition }),
+            );
+        }
+
+        uploads.insert(round, current);
+        Answer::Reported(Report { uploads, unconfirmed, lacks_coordinator: self.unconfirmed.is_none() })
+    }
+
     /// One lost journal object would spoil all points until the heads have its records, or the last one for good. A
     /// store that does not list in time proves no loss, so the point counts, and the next round looks again.
-    async fn check_journal(&mut self, part: Point) -> Answer {
+    async fn has_lost_journal(&mut self, journals: &[JournalRef]) -> bool {
         let bucket = self.broker.bucket();
         let now = self.broker.now();
         let is_due = now >= self.check_journal_at || bucket.status.lacks_last_point();
         if !is_due || mutants::CountFailedJournal.active() {
-            return Answer::Stored(part);
+            return false;
         }
 
-        let look = presence::lost_journals(self.store, &part.journals);
+        let look = presence::lost_journals(self.store, journals);
         let Ok(Ok(lost)) = self.broker.world().deadline(now.plus(STEP_MAX / 2), look).await else {
-            return Answer::Stored(part);
+            return false;
         };
         let Some(first) = lost.first() else {
             self.check_journal_at = now.plus(bucket.limits.interval / JOURNAL_CHECKS);
-            return Answer::Stored(part);
+            return false;
         };
 
         tracing::warn!(
@@ -137,62 +194,55 @@ impl Member<'_> {
             object = %first.key, "the bucket has lost a journal object, so its records are uploaded again"
         );
         bucket.requests.note_lost_journals(lost);
-        Answer::Failed("the bucket has lost a journal object".into())
+        true
     }
 
     async fn check(&mut self, round: u64, position: Offset, deadline: Mono) -> Answer {
         let broker = self.broker;
         self.round = round;
         self.began = broker.now();
-        self.deliveries = None;
-        broker.bucket().requests.forget_marks();
+        self.unconfirmed = None;
+        self.is_uploading = false;
+        broker.bucket().requests.begin_round(round);
         if !broker.wait_for_image(deadline, &|image| image.position.end >= position).await {
             return Answer::Failed("its metadata is behind".into());
         }
 
         let image = broker.image();
         let led: BTreeSet<_> = led_logs(broker).await.into_iter().map(|log| log.id).collect();
-        for topic in image.topics() {
-            for (partition, state) in topic.indexed() {
-                if state.leader == broker.id()
-                    && !led.contains(&TopicIdPartition { topic: topic.id, partition })
-                {
-                    return Answer::Failed(format!("{}-{partition} does not serve yet", topic.name).into());
-                }
-            }
-        }
+        let are_coordinators_led = image.topic(TRANSACTION_STATE).is_none_or(|topic| {
+            let mut own = topic.indexed().filter(|(_, state)| state.leader == broker.id());
+            own.all(|(partition, _)| led.contains(&TopicIdPartition { topic: topic.id, partition }))
+        });
 
-        match broker.world().deadline(deadline, commits::wait_for_ids(broker, &mut self.stuck)).await {
-            Ok(()) => {
-                Answer::Checked(Backup::defaults(image.layers(broker.id(), broker.settings().values())))
-            }
-            Err(_) => self.unsettled(),
-        }
+        // no commit is held for a coordinator that does not answer
+        let listed = broker.world().deadline(deadline, broker.committing_ids()).await;
+        self.unconfirmed = (are_coordinators_led && matches!(listed, Ok(Some(_)))).then(BTreeSet::new);
+
+        Answer::Checked(Backup::defaults(image.layers(broker.id(), broker.settings().values())))
     }
 
     async fn hold(&mut self, deadline: Mono) -> Answer {
-        if mutants::SampleDuringCommits.active() {
+        let broker = self.broker;
+        if self.unconfirmed.is_none() || mutants::SampleDuringCommits.active() {
             return Answer::Done;
         }
-        self.broker.bucket().commits.hold_until(deadline);
-        let settled = commits::settle(self.broker, &mut self.stuck);
-        self.deliveries = self.broker.world().deadline(deadline, settled).await.ok();
-        if self.deliveries.is_some() { Answer::Done } else { self.unsettled() }
-    }
+        broker.bucket().commits.hold_until(deadline);
 
-    fn unsettled(&self) -> Answer {
-        Answer::Failed(match self.stuck.is_empty() {
-            true => "a transaction coordinator does not answer".into(),
-            false => "a committed transaction lacks markers".into(),
-        })
+        // the other half of the hold is for the sample
+        let halfway = broker.now().plus(deadline.since(broker.now()) / 2);
+        let settled = commits::settle(broker, &mut self.stuck, halfway);
+        self.unconfirmed = broker.world().deadline(deadline, settled).await.ok().flatten();
+        Answer::Done
     }
 
     async fn sample(&self, rank: Rank) -> Answer {
         let mut logs = led_logs(self.broker).await;
         let image = self.broker.image();
         logs.retain(|log| {
-            log.belongs_in_backup
-                && image.topic_by_id(log.id.topic).is_some_and(|one| Rank::of(&one.name) == rank)
+            image
+                .topic_by_id(log.id.topic)
+                .is_some_and(|one| one.name != TRANSACTION_STATE && Rank::of(&one.name) == rank)
         });
         self.broker.bucket().requests.add_marks(&logs);
         Answer::Done

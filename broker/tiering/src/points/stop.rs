@@ -2,7 +2,7 @@
 
 use super::STEP_MAX;
 use crate::{Host, leaders::led_logs, mutants};
-use klamm_metadata::decide::{BucketClaim, History, Origin};
+use klamm_metadata::decide::{BucketClaim, History};
 use klamm_types::Mono;
 use std::time::Duration;
 
@@ -29,11 +29,10 @@ pub async fn complete_backup(broker: &dyn Host) {
     bucket.requests.flush();
     while bucket.status.lacks_last_point() && broker.now() < deadline && !bucket.status.is_unclaimed() {
         let has_waited = broker.now().since(began) >= STEP_MAX;
-        let is_restoring = Origin::of_cluster(&broker.image()).is_some() && has_waited;
 
         // The controller needs time to write that the last point has failed, or a restore would not ask for consent.
         let is_futile = !can_take_point(broker) && (has_waited || !can_note_failure(broker));
-        if is_restoring || is_futile && bucket.status.records_at() >= Some(began) {
+        if is_futile && bucket.status.records_at() >= Some(began) {
             break;
         }
         broker.world().sleep(CHECK).await;
@@ -43,7 +42,7 @@ pub async fn complete_backup(broker: &dyn Host) {
     if bucket.status.end_stop() && History::of(&broker.image()).is_some() {
         tracing::warn!(
             target: "klamm_server::bucket::points",
-            "the broker stops without a last restore point: that needs the bucket, a controller and all leaders, \
+            "the broker stops without a last restore point: that needs the bucket and a controller, \
              and waits for uploads"
         );
     }
@@ -70,7 +69,7 @@ fn can_take_point(broker: &dyn Host) -> bool {
     let image = broker.image();
     let has_leaders =
         image.topics().flat_map(|topic| &topic.partitions).all(|partition| partition.has_leader());
-    has_leaders && can_write_entry(broker)
+    (has_leaders || History::allows_late_partitions(&image)) && can_write_entry(broker)
 }
 
 /// Controllers that have outlived all brokers have nothing to note.

@@ -3,6 +3,7 @@
 use super::{Partitions, effective_settings, ids, look_up};
 use crate::{
     Host,
+    choice::{Choice, choose_for_cluster},
     error::{BucketError, Result, if_present},
     history,
     source::Source,
@@ -16,6 +17,7 @@ use klamm_metadata::{
     Image, Record,
     decide::{
         Backup, BackupTopic, Load, Origin, Refused, RestoreStage, apply, restore_cluster, restore_topic,
+        with_fork,
     },
 };
 use klamm_protocol::ErrorCode;
@@ -29,13 +31,12 @@ const STEP: usize = 1000;
 /// With fewer brokers than the source had, the topics are placed when no other has joined for this long.
 const WAIT_FOR_BROKERS: Duration = Duration::from_secs(8);
 
-/// A source that has run for this long after its last restore point is restored only with consent.
-const STALE_MS: i64 = 60_000;
-
 /// What an attempt leaves to the next.
 #[derive(Default)]
 struct Import {
     origin: Option<Origin>,
+    /// The accepted losses of the point that this node has chosen.
+    losses: Vec<String>,
     partitions: Partitions,
 }
 
@@ -61,16 +62,16 @@ pub async fn import(broker: &dyn Host) {
         broker.wait_for_image(deadline, &|image| !is_due(broker, image)).await;
     }
     broker.bucket().status.report(Task::Restore, Ok(()));
-    if RestoreStage::of(&broker.image()).is_none() {
+    if let Some(reason) = super::progress::request(broker).why_ignored(&broker.image()) {
         tracing::warn!(
             target: "klamm_server::bucket::restore",
-            "klamm.restore.url is ignored, because the cluster has topics: only a new one is restored"
+            "klamm.restore.url is ignored, because {reason}: only a new one is restored"
         );
     }
 }
 
 /// `None` stands for all that the bucket has.
-async fn choose_point(broker: &dyn Host, store: &Store) -> Result<Option<PointRef>> {
+async fn choose_point(broker: &dyn Host, store: &Arc<Store>) -> Result<Option<Choice>> {
     let text = broker.settings().read(keys::KLAMM_RESTORE_TIME).filter(|text| !text.trim().is_empty());
     let time = text.map(|text| klamm_units::parse_time(&text, broker.world().clock.now().wall.0)).transpose();
     let time = time.map_err(|error| BucketError::Refused(format!("klamm.restore.time: {error}")))?.map(Wall);
@@ -84,17 +85,7 @@ async fn choose_point(broker: &dyn Host, store: &Store) -> Result<Option<PointRe
 
     let last = history::last_entry(store).await?;
     if let Some((last, latest)) = last.zip(last.and_then(|last| last.live_point())) {
-        let is_stale = last.written.0.saturating_sub(latest.time.0) > STALE_MS;
-        if time.is_none() && (is_stale || last.is_cut_short) {
-            let url = store.url("").await;
-            return Err(BucketError::Refused(format!(
-                "the cluster of {url} has run on after its last restore point, until {}. Accept that point with \
-                 klamm.restore.time={}Z, or take the later records too with klamm.restore.partial=true",
-                utc(last.written),
-                klamm_units::time(latest.time.0).replace(' ', "T")
-            )));
-        }
-        return history::point_at(store, &last, time.unwrap_or(latest.time)).await.map(Some);
+        return choose_for_cluster(broker, store, &last, latest, time).await.map(Some);
     }
 
     // `metadata` has the defaults only once there is a history. With them and without entries, that is lost.
@@ -118,7 +109,7 @@ async fn choose_point(broker: &dyn Host, store: &Store) -> Result<Option<PointRe
 impl Import {
     /// Nothing is decided before all partitions are found, so that other settings can still choose another point. Each
     /// decision can be repeated, so another controller goes on where this one has stopped.
-    async fn attempt(&mut self, broker: &dyn Host, store: &Store) -> Result<()> {
+    async fn attempt(&mut self, broker: &dyn Host, store: &Arc<Store>) -> Result<()> {
         let source = self.source(broker, store).await?;
         let backup = source.backup().await?;
         check_offsets_retention(broker, &backup)?;
@@ -141,15 +132,20 @@ impl Import {
         look_up(broker, &image, &source, &topics, is_partial, &mut self.partitions).await?;
 
         wait_for_brokers(broker, backup.brokers as usize).await;
-        self.create(broker, source.point, &backup, topics).await?;
+        self.create(broker, &source, &backup, topics).await?;
         log_result(&source, backup.topics.len()).await;
         Ok(())
     }
 
-    async fn source(&mut self, broker: &dyn Host, store: &Store) -> Result<Arc<Source>> {
+    async fn source(&mut self, broker: &dyn Host, store: &Arc<Store>) -> Result<Arc<Source>> {
         let origin = match Origin::of_cluster(&broker.image()).or(self.origin.clone()) {
             Some(origin) => origin,
-            None => Origin::Source { point: choose_point(broker, store).await?.map(PointRef::to_text) },
+            None => {
+                let choice = choose_point(broker, store).await?;
+                let point = choice.as_ref().map(|choice| choice.point.to_text());
+                self.losses = choice.map(|choice| choice.losses).unwrap_or_default();
+                Origin::Source { point }
+            }
         };
         if self.origin.replace(origin.clone()).as_ref() != Some(&origin) {
             self.partitions.clear();
@@ -160,12 +156,19 @@ impl Import {
     async fn create(
         &self,
         broker: &dyn Host,
-        point: Option<PointRef>,
+        source: &Source,
         backup: &Backup,
         topics: Vec<(BackupTopic, Values)>,
     ) -> Result<()> {
-        self.decide(broker, move |_| Ok(Origin::begin_cluster(point.map(PointRef::to_text).as_ref())))
-            .await?;
+        let parent = source.store.identity().await?.map(|identity| identity.cluster_id).unwrap_or_default();
+        let request = super::progress::request(broker);
+        let now = broker.world().clock.now().wall;
+
+        let mut begin = Origin::begin_cluster(source.point.map(PointRef::to_text).as_ref());
+        if !self.losses.is_empty() && Origin::of_cluster(&broker.image()).is_none() {
+            begin.push(Origin::accept_loss(&self.losses.join("; ")));
+        }
+        self.decide(broker, move |image| Ok([request.records(image, now), begin].concat())).await?;
         for records in backup.records.chunks(STEP) {
             let records = records.to_vec();
             self.decide(broker, move |image| Ok(restore_cluster(image, &records))).await?;
@@ -179,11 +182,11 @@ impl Import {
                 && let Some((topic, settings)) = topics.next()
             {
                 let partitions: Vec<_> = ids(&topic).map(|id| self.partitions[&id]).collect();
+                let settings = with_fork(&settings, &parent, topic.id, &partitions, now);
                 count += partitions.len();
                 group.push((topic, settings, partitions));
             }
 
-            let now = broker.world().clock.now().wall;
             self.decide(broker, move |image| {
                 let mut load = Load::of(image);
                 let mut records = Vec::new();

@@ -7,10 +7,11 @@ use crate::{
     store::Store,
     until_error,
 };
+use klamm_archive::names;
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image, Resource,
-    decide::{Origin, RestoreStage, RestoredPartition},
+    decide::{GroupRestore, Origin, RestoreStage, RestoredPartition},
 };
 use klamm_types::{TopicId, TopicIdPartition};
 use std::collections::BTreeSet;
@@ -25,7 +26,8 @@ pub(crate) async fn finish(broker: &dyn Host, store: &Store) {
             copied.clear();
             broker.bucket().sources.forget();
         } else if broker.controller().leadership().active {
-            result = end_restores(broker, store, &image, &mut copied).await;
+            let recorded = record_losses(broker, store).await;
+            result = recorded.and(end_restores(broker, store, &image, &mut copied).await);
         }
         broker.bucket().status.report(Task::Progress, result);
         broker.world().sleep(broker.bucket().tick).await;
@@ -40,9 +42,14 @@ async fn end_restores(
 ) -> Result<()> {
     let topics: Vec<_> = Origin::own_restores(image).collect();
     for topic in topics {
+        // The coordinators read the offsets of their groups from the same restore point.
+        if image.topic_by_id(topic).is_some_and(|topic| GroupRestore::of(image, &topic.name).is_some()) {
+            continue;
+        }
+
         if are_copied(store, image, &[topic], copied).await? {
             let done = move |image: &Image| Decision {
-                records: image.topic_by_id(topic).map(|topic| Origin::end_topic(topic)).into_iter().collect(),
+                records: image.topic_by_id(topic).map(|topic| Origin::end_topic(topic)).unwrap_or_default(),
                 answer: (),
             };
             broker.controller().decide(done).await.map_err(|_| BucketError::Outdated)?;
@@ -51,11 +58,14 @@ async fn end_restores(
 
     let all: Vec<_> = image.topics().map(|topic| topic.id).collect();
     // the bucket is no backup before its first restore point
-    let has_point = broker.bucket().board.last_entry().is_some_and(|last| last.point.is_some());
+    let has_point = broker.bucket().status.point_at().is_some();
     if RestoreStage::of(image) == Some(RestoreStage::Copying)
         && are_copied(store, image, &all, copied).await?
         && (has_point || !broker.bucket().limits.has_backup)
     {
+        // A leader stores a loss before its head becomes complete, so this listing has all.
+        record_losses(broker, store).await?;
+
         let done = |_: &Image| Decision { records: vec![RestoreStage::Done.record()], answer: () };
         broker.controller().decide(done).await.map_err(|_| BucketError::Outdated)?;
         tracing::info!(
@@ -64,6 +74,31 @@ async fn end_restores(
         );
     }
     Ok(())
+}
+
+/// Moves the losses that leaders have stored in the bucket to the metadata, from which each node reports them.
+async fn record_losses(broker: &dyn Host, store: &Store) -> Result<()> {
+    let image = broker.image();
+    if Origin::of_cluster(&image).is_none() {
+        return Ok(());
+    }
+
+    let listed = store.list(names::LOSSES).await?;
+    let mut losses: Vec<_> = listed.iter().filter_map(|object| names::loss_of(&object.key)).collect();
+    losses.retain(|loss| loss.record(&image).is_some());
+    if losses.is_empty() {
+        return Ok(());
+    }
+
+    tracing::error!(
+        target: "klamm_server::bucket::restore",
+        partitions = losses.len(), "the source has deleted records before they were copied; /bucketz names them"
+    );
+    let decision = move |image: &Image| Decision {
+        records: losses.iter().filter_map(|loss| loss.record(image)).collect(),
+        answer: (),
+    };
+    broker.controller().decide(decision).await.map_err(|_| BucketError::Outdated)
 }
 
 /// Stops at the first partition that is not copied yet, so that a round needs few requests.

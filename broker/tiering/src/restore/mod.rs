@@ -3,15 +3,23 @@
 
 mod cluster;
 mod finish;
+mod incomplete;
+pub(crate) mod parent;
+mod progress;
+mod saved_log;
 mod topic;
 
 pub use cluster::import;
 pub(crate) use cluster::is_due;
 pub(crate) use finish::finish;
-pub use topic::TopicRestore;
+pub(crate) use incomplete::{LastSearch, refuse_incomplete};
+pub(crate) use progress::{Copying, report};
+pub use saved_log::{SavedLogs, report_group_restore};
+pub use topic::{TopicRequest, TopicRestore};
 
 use crate::{
     Host,
+    choice::Scope,
     error::{BucketError, Result},
     presence,
     source::Source,
@@ -71,7 +79,10 @@ async fn look_up(
     let (partitions, result) = until_error(reads).await;
     source.check_is_kept().await?;
     found.extend(partitions);
-    result
+
+    let Err(BucketError::Incomplete(cause)) = result else { return result };
+    let scope = Scope(if let [(only, _)] = topics { Some(only.id) } else { None });
+    Err(refuse_incomplete(broker, &source.store, source.point, scope, &cause).await)
 }
 
 async fn read_head(source: &Source, topic: &str, id: TopicIdPartition, is_partial: bool) -> Result<Head> {
@@ -97,11 +108,7 @@ async fn read_head(source: &Source, topic: &str, id: TopicIdPartition, is_partia
         Err(error @ (BucketError::Missing(_) | BucketError::NotCovered { .. })) => error.to_string(),
         Err(error) => return Err(error),
     };
-    Err(BucketError::Refused(format!(
-        "the backup of {topic}-{} is incomplete: {cause}. Restore another time, or let a new cluster take what is \
-         there with klamm.restore.partial=true",
-        id.partition
-    )))
+    Err(BucketError::Incomplete(format!("the backup of {topic}-{} is incomplete: {cause}", id.partition)))
 }
 
 fn restored_partition(head: &Head, stable: Option<Offset>, is_local: bool) -> RestoredPartition {
@@ -111,5 +118,6 @@ fn restored_partition(head: &Head, stable: Option<Offset>, is_local: bool) -> Re
         newest: head.extents.iter().map(Extent::newest).max().unwrap_or(Wall(0)),
         is_local,
         tail_end: head.end,
+        bytes: head.bytes(),
     }
 }

@@ -3,18 +3,18 @@
 use super::{Partitions, effective_settings, look_up};
 use crate::{
     Host,
+    choice::{Choice, choose_for_topic},
     error::{BucketError, Result},
-    history,
     source::Source,
-    store::Store,
     utc,
 };
-use klamm_archive::{Entry, PointRef};
+use klamm_archive::PointRef;
 use klamm_metadata::{
-    Image, Record,
+    Image, Record, Resource, Topic,
     decide::{
-        BackupTopic, DeletedTopic, History, Load, Origin, Refused, RestoredPartition, SCHEMAS, check_name,
-        is_internal, restore_topic,
+        Backup, BackupTopic, DeletedTopic, GroupRestore, History, Load, Origin, RESTORE_LOSS, RESTORE_TOKEN,
+        Refused, RestoredPartition, SCHEMAS, apply, broker_without_undelete, check_name, delete_topic,
+        is_internal, restore_topic, select_deleted, with_fork,
     },
 };
 use klamm_protocol::ErrorCode;
@@ -22,73 +22,132 @@ use klamm_settings::Values;
 use klamm_types::{LeaderEpoch, Str, TopicId, Wall};
 use std::sync::Arc;
 
+#[derive(Clone, Debug, Default)]
+pub struct TopicRequest {
+    /// The name in the backup.
+    pub former: Str,
+    pub name: Str,
+    /// Without this and `time` it is the last deleted topic of the name, also if a client has created the name again.
+    pub deleted: Option<TopicId>,
+    pub time: Option<Wall>,
+    /// The topic that may have the name.
+    pub replaces: Option<TopicId>,
+    pub accepts_loss: bool,
+    pub skips_offsets: bool,
+    pub token: Option<Str>,
+}
+
+impl TopicRequest {
+    /// Returns the topic to replace, or `None` if the name is free.
+    ///
+    /// # Errors
+    /// Those of the name of a new topic, such as `TOPIC_ALREADY_EXISTS`.
+    pub fn replaced<'a>(&self, image: &'a Image) -> std::result::Result<Option<&'a Arc<Topic>>, Refused> {
+        if [&self.former, &self.name].into_iter().any(|name| is_internal(name) || name == SCHEMAS) {
+            return Err(invalid("an internal topic is restored only with its cluster"));
+        }
+
+        let is_repeated = self.token.is_some() && self.token.as_ref() == self.present_token(image);
+        match image.topic(&self.name) {
+            Some(live) if self.replaces == Some(live.id) && !is_repeated => Ok(Some(live)),
+            _ => check_name(image, &self.name).map(|()| None),
+        }
+    }
+
+    fn present_token<'a>(&self, image: &'a Image) -> Option<&'a Str> {
+        image.config(&Resource::topic(self.name.clone())).get(RESTORE_TOKEN)
+    }
+}
+
 /// A topic in a restore point.
 pub struct TopicRestore {
+    request: TopicRequest,
     point: PointRef,
     topic: BackupTopic,
     settings: Values,
     partitions: Vec<(RestoredPartition, LeaderEpoch)>,
+    /// Groups get their offsets back.
+    pub has_offsets: bool,
+    pub warnings: Vec<String>,
 }
 
 impl TopicRestore {
-    /// Without a time it takes the last deleted topic of this name, also if a client has created the name again.
-    ///
     /// # Errors
     /// `INVALID_REQUEST` if the history does not have the topic, `KAFKA_STORAGE_ERROR` if the bucket fails.
-    pub async fn find(
-        broker: &dyn Host,
-        name: &str,
-        time: Option<Wall>,
-    ) -> std::result::Result<Self, Refused> {
-        Self::read(broker, name, time).await.map_err(|error| match error {
-            BucketError::Refused(text) => Refused::new(ErrorCode::InvalidRequest, text),
-            other => Refused::new(ErrorCode::KafkaStorageError, other.to_string()),
-        })
+    pub async fn find(broker: &dyn Host, request: &TopicRequest) -> std::result::Result<Self, Refused> {
+        let is_replacing = request.replaces.is_some() && request.name == request.former;
+        let deleted = match request.time {
+            Some(_) => None,
+            None => select_deleted(&broker.image(), &request.former, request.deleted, is_replacing)?,
+        };
+
+        let (mut found, losses) =
+            Self::read(broker, request, deleted).await.map_err(|error| match error {
+                BucketError::Refused(text) => invalid(text),
+                other => Refused::new(ErrorCode::KafkaStorageError, other.to_string()),
+            })?;
+        found.accept(losses)?;
+        Ok(found)
     }
 
-    async fn read(broker: &dyn Host, name: &str, time: Option<Wall>) -> Result<Self> {
-        let refuse = |text: &str| BucketError::Refused(text.to_owned());
-        if is_internal(name) || name == SCHEMAS {
-            return Err(refuse("an internal topic is restored only with its cluster"));
+    /// Turns losses into warnings.
+    ///
+    /// # Errors
+    /// `INVALID_REQUEST` if the request has no consent to them.
+    pub fn accept(&mut self, losses: Vec<String>) -> std::result::Result<(), Refused> {
+        if !losses.is_empty() && !self.request.accepts_loss {
+            return Err(invalid(format!(
+                "{}. To restore it anyway, accept the loss (--accept-loss, or restoreFrom.acceptLoss of a Topic)",
+                losses.join("; ")
+            )));
         }
-        let store = broker.bucket().own.as_ref().ok_or_else(|| refuse("the cluster has no bucket"))?;
-        let last = crate::ownership::check(broker, store).await?.last;
-        let (last, latest) = last
-            .zip(last.and_then(|last| last.live_point()))
-            .ok_or_else(|| refuse("the bucket has no restore point"))?;
+
+        self.warnings.extend(losses);
+        Ok(())
+    }
+
+    async fn read(
+        broker: &dyn Host,
+        request: &TopicRequest,
+        deleted: Option<DeletedTopic>,
+    ) -> Result<(Self, Vec<String>)> {
+        let name = &request.former;
+        let no_bucket = || BucketError::Refused("the cluster has no bucket".to_owned());
+        let store = broker.bucket().own.as_ref().ok_or_else(no_bucket)?;
+        let deleted_at = deleted.as_ref().and_then(|topic| Some(topic.deletion?.time));
+        let Choice { point, losses } =
+            choose_for_topic(broker, store, name, request.time, deleted.as_ref(), deleted_at).await?;
 
         let image = broker.image();
-        let deleted = DeletedTopic::all(&image).filter(|one| one.name == name).max_by_key(|one| one.entry);
-        let point = match (time, deleted) {
-            (Some(time), _) => history::point_at(store, &last, time).await?,
-            (None, Some(deleted)) => last_point_of(store, &last, &deleted).await?,
-            (None, None) => latest,
-        };
-
         let source = Source::new(Arc::clone(store), Some(point));
         let backup = source.backup().await?;
-        let Some(topic) = backup.topics.iter().find(|topic| topic.name == name).cloned() else {
-            return Err(refuse(&format!("the restore point of {} has no topic {name}", utc(point.time))));
+        let Some(topic) = backup.topics.iter().find(|topic| topic.name == *name).cloned() else {
+            return Err(BucketError::Refused(format!(
+                "the restore point of {} has no topic {name}",
+                utc(point.time)
+            )));
         };
         let settings = effective_settings(broker, &image, &backup).remove(name).unwrap_or_default();
+        let partitions = look_up_all(broker, &source, &[(topic.clone(), settings.clone())]).await?;
+        let partitions: Vec<_> = partitions.into_values().collect();
+        let now = broker.world().clock.now().wall;
+        let settings = with_fork(&settings, &broker.cluster_id(), topic.id, &partitions, now);
 
-        let topics = [(topic.clone(), settings.clone())];
-        let mut partitions = Partitions::new();
-        loop {
-            let before = partitions.len();
-            match look_up(broker, &image, &source, &topics, false, &mut partitions).await {
-                Ok(()) => {
-                    return Ok(Self {
-                        point,
-                        topic,
-                        settings,
-                        partitions: partitions.into_values().collect(),
-                    });
-                }
-                Err(BucketError::Unavailable(_)) if partitions.len() > before => {}
-                Err(error) => return Err(error),
-            }
+        // Offsets in a copy would show as the lag of groups that never read it.
+        let mut has_offsets = request.name == *name && !request.skips_offsets;
+        let mut warnings = Vec::new();
+        if let Some(id) = broker_without_undelete(&image).filter(|_| has_offsets) {
+            has_offsets = false;
+            warnings.push(format!(
+                "broker {id} has an earlier version or no bucket, and cannot restore group offsets"
+            ));
         }
+        if has_offsets {
+            check_coordinator_logs(broker, &source, &backup).await?;
+        }
+
+        let request = request.clone();
+        Ok((Self { request, point, topic, settings, partitions, has_offsets, warnings }, losses))
     }
 
     #[must_use]
@@ -101,51 +160,86 @@ impl TopicRestore {
         self.partitions.len()
     }
 
-    /// Returns the records that create the topic.
+    /// Returns the records that create the topic, and delete the one that it replaces. They are one batch, so no
+    /// client can take the name in between.
     ///
     /// # Errors
     /// Those of a new topic, such as `TOPIC_ALREADY_EXISTS`.
     pub fn records(
         &self,
         image: &Image,
-        name: &Str,
         id: TopicId,
         now: Wall,
     ) -> std::result::Result<Vec<Record>, Refused> {
-        check_name(image, name)?;
-        let refuse = |text: &str| Err(Refused::new(ErrorCode::InvalidRequest, text));
-        if is_internal(name) || name == SCHEMAS {
-            return refuse("the name is that of an internal topic");
-        }
-        if Origin::of_cluster(image).is_some() {
-            return refuse("the restore of the cluster has not ended");
-        }
+        let name = &self.request.name;
+        let replaced = self.request.replaced(image)?;
         if History::of(image).is_none_or(|history| history.kept > self.point.sampled) {
-            return refuse("the restore point has just left the history");
+            return Err(invalid("the restore point has just left the history"));
+        }
+
+        // Without the token of the replaced topic, its Topic resource would undo this restore.
+        let mut settings = self.settings.clone();
+        let token = self.request.token.as_ref().or(self.request.present_token(image));
+        settings.extend(token.map(|token| (RESTORE_TOKEN.into(), token.clone())));
+
+        if !self.warnings.is_empty() {
+            settings.insert(RESTORE_LOSS.into(), self.warnings.join("; ").into());
+        }
+
+        let mut next = image.clone();
+        let mut records = Vec::new();
+        let mut partitions = self.partitions.clone();
+        if let Some(replaced) = replaced {
+            records.push(delete_topic(image, None, replaced.id)?.1);
+            records.extend(DeletedTopic::note(image, replaced, now, true));
+            apply(&mut next, &records)?;
+
+            // Clients ignore metadata with a lower leader epoch than they have seen.
+            for ((_, epoch), live) in partitions.iter_mut().zip(&replaced.partitions) {
+                *epoch = live.leader_epoch.max(*epoch);
+            }
         }
 
         let topic = BackupTopic { name: name.clone(), id, ..self.topic.clone() };
-        let mut records =
-            restore_topic(image, &mut Load::of(image), &topic, &self.settings, &self.partitions, now)?;
-        records.insert(1, Origin::begin_topic(name, self.topic.id, &self.point.to_text()));
+        let mut created = restore_topic(&next, &mut Load::of(&next), &topic, &settings, &partitions, now)?;
+        created.insert(1, Origin::begin_topic(name, self.topic.id, &self.point.to_text()));
+        created.splice(1..1, GroupRestore::begin(image, name).filter(|_| self.has_offsets));
+
+        records.extend(created);
         Ok(records)
     }
 }
 
-/// A point that was sampled after the same entry as the deletion may be before it or after it.
-async fn last_point_of(store: &Arc<Store>, last: &Entry, deleted: &DeletedTopic) -> Result<PointRef> {
-    for before in [deleted.entry + 1, deleted.entry] {
-        let Some(point) = history::last_point_with(store, last, &|point| point.sampled < before).await?
-        else {
-            break;
-        };
-        let backup = Source::new(Arc::clone(store), Some(point)).backup().await?;
-        if backup.topics.iter().any(|topic| topic.id == deleted.id) {
-            return Ok(point);
+fn invalid(text: impl Into<String>) -> Refused {
+    Refused::new(ErrorCode::InvalidRequest, text.into())
+}
+
+/// Goes on after failures of the bucket, as long as it makes progress.
+async fn look_up_all(
+    broker: &dyn Host,
+    source: &Source,
+    topics: &[(BackupTopic, Values)],
+) -> Result<Partitions> {
+    let image = broker.image();
+    let mut partitions = Partitions::new();
+    loop {
+        let before = partitions.len();
+        match look_up(broker, &image, source, topics, false, &mut partitions).await {
+            Err(BucketError::Unavailable(_)) if partitions.len() > before => {}
+            result => return result.map(|()| partitions),
         }
     }
-    Err(BucketError::Refused(format!(
-        "no restore point has the last deleted topic {}: give a time",
-        deleted.name
-    )))
+}
+
+/// Consumers wait for their offsets, so a restore that cannot get them is refused before it changes anything.
+async fn check_coordinator_logs(broker: &dyn Host, source: &Source, backup: &Backup) -> Result<()> {
+    let internal = backup.topics.iter().filter(|topic| is_internal(&topic.name));
+    let internal: Vec<_> = internal.map(|topic| (topic.clone(), Values::new())).collect();
+
+    match look_up_all(broker, source, &internal).await {
+        Err(BucketError::Refused(text)) => Err(BucketError::Refused(format!(
+            "{text}. `klamm topics restore --no-offsets` restores the topic without its consumer group offsets"
+        ))),
+        result => result.map(drop),
+    }
 }

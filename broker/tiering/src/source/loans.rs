@@ -6,16 +6,12 @@
 use super::Source;
 use crate::{
     error::{BucketError, Result},
-    heads, history, presence,
+    history, presence,
 };
 use klamm_archive::{Extent, Head, Loan, Mark, Piece, PointRef, names};
 use klamm_types::{Offset, TopicIdPartition};
 use klamm_world::BoxFuture;
 use std::{ops::Range, sync::Arc};
-
-fn covers(head: &Head, offsets: &Range<Offset>) -> bool {
-    head.covered().start <= offsets.start && offsets.end <= head.end
-}
 
 impl Source {
     pub(super) async fn head_with_loan(
@@ -52,7 +48,7 @@ impl Source {
 
     fn other(&self, point: PointRef) -> Arc<Self> {
         let open = || Arc::new(Self::new(Arc::clone(&self.store), Some(point)));
-        Arc::clone(self.others.lock().entry(point.sampled).or_insert_with(open))
+        Arc::clone(self.others.lock().entry((point.sampled, point.name)).or_insert_with(open))
     }
 
     async fn add_start(
@@ -67,7 +63,8 @@ impl Source {
             return Ok(());
         }
 
-        let mut extents = match self.later_head(id, generation, &lacking).await? {
+        let copied = self.decide(id, |candidates| candidates.after_copy(generation, &lacking)).await?;
+        let mut extents = match copied {
             Some(later) => presence::unfolded(&self.store, id, &later, lacking.clone()).await?,
             None => self.borrow(id, *loan, lacking.clone()).await?,
         };
@@ -78,30 +75,6 @@ impl Source {
         Ok(())
     }
 
-    /// The first head from this generation on in which the copy has reached `offsets`.
-    async fn later_head(
-        &self,
-        id: TopicIdPartition,
-        first: u64,
-        offsets: &Range<Offset>,
-    ) -> Result<Option<Head>> {
-        // in this order no generation can end unseen
-        let current = self.store.head(id).await?.map(|(head, _)| head);
-        let mut generations = self.store.numbers(&names::changes(id), "change").await?;
-        generations.retain(|generation| *generation >= first);
-
-        for generation in generations {
-            let Some(change) = heads::change(&self.store, id, generation).await? else { continue };
-            if covers(&change.before, offsets) {
-                return Ok(Some(change.before));
-            }
-            if change.before.start > offsets.start {
-                break;
-            }
-        }
-        Ok(current.filter(|head| covers(head, offsets)))
-    }
-
     /// The lender may have a loan itself, always of an earlier point.
     fn borrow(
         &self,
@@ -109,13 +82,17 @@ impl Source {
         loan: Loan,
         offsets: Range<Offset>,
     ) -> BoxFuture<'_, Result<Vec<Extent>>> {
+        if loan.is_of_parent(id) {
+            return Box::pin(crate::restore::parent::borrow(&self.store, id, offsets));
+        }
+
         let lender = self.other(loan.point);
         let former = TopicIdPartition { topic: loan.topic, ..id };
 
         Box::pin(async move {
             let (_, has_expired) = lender.pieces(former).await?;
             let head = if has_expired { None } else { lender.head(former).await? };
-            let Some(head) = head.filter(|head| covers(head, &offsets)) else {
+            let Some(head) = head.filter(|head| head.covers(&offsets)) else {
                 let url = self.store.url(&names::partition(id)).await;
                 return Err(BucketError::NotCovered { url, offset: offsets.start });
             };

@@ -4,6 +4,7 @@ mod health;
 mod moves;
 mod progress;
 mod reassign;
+mod restore_status;
 mod throttle;
 
 use crate::{
@@ -47,6 +48,8 @@ enum Action {
     Reassign(reassign::Arguments),
     /// List the reassignments that are in progress
     Reassignments(progress::Arguments),
+    /// Show the bytes and the time that running restores have left; the exit code is 1 if one lacks records
+    RestoreStatus,
     /// Show or change the dynamic settings of all brokers, or the settings of one
     Config {
         /// Id of the broker
@@ -81,6 +84,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Action::Elect(arguments) => elect(&cluster, &arguments, format).await,
         Action::Reassign(arguments) => reassign::run(&cluster, &arguments, format).await,
         Action::Reassignments(arguments) => progress::run(&cluster, &arguments, format).await,
+        Action::RestoreStatus => restore_status::run(&cluster, format).await,
         Action::Config { broker, changes, all } => {
             if let Some(id) = broker {
                 let is_live = cluster.metadata(Some(&[])).await?.brokers.iter().any(|one| one.id.0 == id);

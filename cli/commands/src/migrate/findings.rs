@@ -6,7 +6,7 @@ use super::{
 };
 use klamm_sdk::{ConfigEntry, ConfigSource};
 use klamm_settings::{
-    ConfigError, Kind, METADATA_VERSION, METADATA_VERSION_3_7, METADATA_VERSION_4_3, Release, Support,
+    ConfigError, Kind, METADATA_VERSION, METADATA_VERSION_3_7, METADATA_VERSION_4_4, Release, Support,
     broker_def, kafka_file, keys,
     migration::{KAFKA_TIMEOUTS, Program, Stage},
     parse_listeners, topic_def,
@@ -128,7 +128,7 @@ impl Findings {
         let Some(program @ Program::Kafka(level)) = node.program else { return };
         if level < KAFKA_3_9 {
             self.add(Effect::Stops, place, format!("{program} is too old: upgrade it to 3.9 or later first"));
-        } else if level > METADATA_VERSION_4_3 {
+        } else if level > METADATA_VERSION_4_4 {
             self.add(
                 Effect::Stops,
                 place,

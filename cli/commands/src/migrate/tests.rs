@@ -12,13 +12,13 @@ use klamm_settings::{
 };
 use klamm_types::{BrokerId, PartitionIndex, TopicId};
 
-/// Kafka 4.3 with the controllers 1 to 3, the brokers 4 and 5, and the topic `orders`.
+/// Kafka 4.4 with the controllers 1 to 3, the brokers 4 and 5, and the topic `orders`.
 fn healthy() -> Observed {
     let mut observed = Observed { active_controller: Some(BrokerId(1)), ..Observed::default() };
-    observed.features.set(&METADATA_VERSION.into(), 30);
+    observed.features.set(&METADATA_VERSION.into(), 33);
     for id in 1..=5 {
         let is_broker = id > 3;
-        let program = is_broker.then_some(Program::Kafka(30));
+        let program = is_broker.then_some(Program::Kafka(33));
         observed
             .nodes
             .insert(BrokerId(id), Node { program, is_broker, is_controller: !is_broker, ..Node::default() });

@@ -11,10 +11,11 @@ use crate::{
     resources::from_json,
 };
 use anyhow::{Context, ensure};
-use klamm_operator_api::Cluster;
+use klamm_operator_api::{Cluster, Topic};
 use klamm_plan::{
     cluster::{Accepted, BROKERS_MAX, Defaults, Effect, is_adopting, names, preview, preview_adoption},
     resources::ACCEPTED_ANNOTATION,
+    topic::preview_restore,
 };
 use kubectl::Kubectl;
 use serde_json::json;
@@ -22,7 +23,8 @@ use std::path::PathBuf;
 
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// File with the whole changed Cluster and its Schemas, or - for standard input. Other resources in it are skipped
+    /// File with the whole changed Cluster, its Schemas and the Topics to restore, or - for standard input. Other
+    /// resources in it are skipped
     #[arg(long, short, value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
@@ -46,8 +48,23 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         is_refused |= effect.action == "refuse";
         rows.push(vec![json!(name), json!(effect.action), json!(0), json!(effect.detail)]);
     }
+    for topic in &manifest.restored_topics {
+        let kubectl = arguments.kubectl.in_namespace_of(&topic.metadata)?;
+        let name = topic.metadata.name.as_deref().context("a Topic has no name")?;
+        let current: Option<Topic> = from_json(&kubectl.get("topics.klamm.dev", name)?)?;
+        if let Some(effect) = preview_restore(topic, current.as_ref()) {
+            is_refused |= effect.action == "refuse";
+            rows.push(vec![
+                json!(topic.spec.cluster_ref.name),
+                json!(effect.action),
+                json!(0),
+                json!(effect.detail),
+            ]);
+        }
+    }
     if rows.is_empty() && arguments.output == Format::Table {
         return output::line(match manifest.clusters.is_empty() {
+            true if manifest.schemas.is_empty() => "No topic is restored.",
             true => "No subject changes.",
             false => "No broker restarts, and no partition moves.",
         });
@@ -63,9 +80,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 fn effects(mut desired: Cluster, kubectl: &Kubectl) -> anyhow::Result<Vec<Effect>> {
     let kubectl = kubectl.in_namespace_of(&desired.metadata)?;
     let current: Option<Cluster> = from_json(&kubectl.get("clusters.klamm.dev", &names(&desired).cluster)?)?;
-    let config = kubectl.get("configmap", &names(&desired).config())?;
-    let accepted = config["metadata"]["annotations"][ACCEPTED_ANNOTATION].as_str().unwrap_or("null");
-    let accepted: Option<Accepted> = from_json(&serde_json::from_str(accepted)?)?;
+    let accepted = accepted(&kubectl, &desired)?;
     if let Some(current) = &current {
         // `kubectl apply` keeps the annotations of `kubectl annotate`.
         let annotations = std::mem::replace(&mut desired.metadata, current.metadata.clone()).annotations;
@@ -94,4 +109,10 @@ fn effects(mut desired: Cluster, kubectl: &Kubectl) -> anyhow::Result<Vec<Effect
     };
     effects.extend(preview(&desired, current.as_ref().zip(accepted.as_ref()), &defaults, placement)?);
     Ok(effects)
+}
+
+fn accepted(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<Option<Accepted>> {
+    let config = kubectl.get("configmap", &names(cluster).config())?;
+    let accepted = config["metadata"]["annotations"][ACCEPTED_ANNOTATION].as_str().unwrap_or("null");
+    Ok(from_json(&serde_json::from_str(accepted)?)?)
 }

@@ -6,7 +6,7 @@ use anyhow::Context;
 use klamm_auth::ClientSettings;
 use klamm_client::Settings;
 use klamm_operator_api::{Cluster, Topic};
-use klamm_plan::cluster::{CONFIG_FOLDER, ObservedPlacement, PartitionPlacement, names, port};
+use klamm_plan::cluster::{CONFIG_FOLDER, ObservedPlacement, PartitionPlacement, names, node_host, port};
 use klamm_types::{BrokerId, PartitionIndex};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
@@ -26,19 +26,22 @@ struct Report {
     partitions: Vec<(String, i32, Vec<i32>, u64)>,
 }
 
-pub(super) fn read(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<(ObservedPlacement, Vec<Topic>)> {
+/// Returns the pod, the id and the internal host of a ready broker.
+pub(super) fn ready_broker(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<(String, String, String)> {
     let mut brokers = cluster.status.iter().flat_map(|status| status.brokers.iter().flatten());
     let broker = brokers.find(|broker| broker.ready).context("no broker is ready")?;
-    let (id, host) = (broker.id.to_string(), names(cluster).host(&broker.pod));
-    let report: Report = serde_json::from_value(kubectl.json(&[
-        "exec",
-        &broker.pod,
-        "--",
-        "klamm",
-        "placement",
-        &id,
-        &host,
-    ])?)?;
+
+    // Only an adoption can change the host.
+    let accepted = if cluster.spec.adopt.is_some() { super::accepted(kubectl, cluster)? } else { None };
+    let spec = accepted.as_ref().map_or(&cluster.spec, |accepted| &accepted.spec);
+    let host = node_host(&names(cluster), spec, &broker.pool, BrokerId(broker.id));
+    Ok((broker.pod.clone(), broker.id.to_string(), host))
+}
+
+pub(super) fn read(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<(ObservedPlacement, Vec<Topic>)> {
+    let (pod, id, host) = ready_broker(kubectl, cluster)?;
+    let report: Report =
+        serde_json::from_value(kubectl.json(&["exec", &pod, "--", "klamm", "placement", &id, &host])?)?;
     let partitions = report.partitions.into_iter().map(|(topic, index, replicas, bytes)| {
         let replicas = replicas.into_iter().map(BrokerId).collect();
         PartitionPlacement { topic, index: PartitionIndex(index), replicas, bytes, traffic: None }
@@ -46,7 +49,7 @@ pub(super) fn read(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<(Obse
     let volumes = report.volumes.into_iter().map(|(id, volume)| (BrokerId(id), volume)).collect();
     let topics = kubectl.json(&["get", "topics.klamm.dev", "--output=json"])?;
     let topics = crate::resources::from_json(&topics["items"])?;
-    Ok((ObservedPlacement { reassignments: 0, volumes, partitions: partitions.collect() }, topics))
+    Ok((ObservedPlacement { volumes, partitions: partitions.collect(), ..Default::default() }, topics))
 }
 
 /// Connects to the inter-broker listener with the broker's own certificate, which works with any client listeners.

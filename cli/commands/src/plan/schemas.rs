@@ -6,10 +6,7 @@ use crate::output;
 use anyhow::{Context, bail};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use klamm_operator_api::{Cluster, Schema};
-use klamm_plan::{
-    cluster::names,
-    schema::{Wanted, conflicts, in_order},
-};
+use klamm_plan::schema::{Wanted, conflicts, in_order};
 use klamm_registry_client::{Definition, Error, LATEST, Registered, Registry, Reply, Transport};
 use klamm_registry_formats::{self as formats, Level};
 use serde::{Deserialize, Serialize};
@@ -159,10 +156,8 @@ impl Preview<'_> {
             let is_list = target.starts_with("/schemas?");
             return Ok(Answer { status: if is_list { 200 } else { 404 }, body: "[]".to_owned() });
         };
-        let mut brokers = cluster.status.iter().flat_map(|status| status.brokers.iter().flatten());
-        let broker = brokers.find(|broker| broker.ready).context("no broker is ready")?;
-        let (id, host) = (broker.id.to_string(), names(cluster).host(&broker.pod));
-        let command = ["exec", &broker.pod, "--", "klamm", "read-registry", &id, &host, target];
+        let (pod, id, host) = placement::ready_broker(self.kubectl, cluster)?;
+        let command = ["exec", &pod, "--", "klamm", "read-registry", &id, &host, target];
         Ok(serde_json::from_value(self.kubectl.json(&command)?)?)
     }
 }

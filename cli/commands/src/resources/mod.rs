@@ -29,13 +29,32 @@ pub fn parse(text: &str) -> anyhow::Result<Vec<Resource<'_>>> {
     let documents: Vec<Spanned<Value>> = serde_saphyr::from_multiple_with_options(text, options())?;
     let mut lines: Vec<&str> = text.lines().collect();
     let mut resources = Vec::new();
-    for document in documents.into_iter().rev().filter(|document| !document.value.is_null()) {
+    for mut document in documents.into_iter().rev().filter(|document| !document.value.is_null()) {
         let line = (document.referenced.line() as usize).max(1);
         let text = lines.split_off(lines.len().min(line - 1));
+        restore_integers(&mut document.value);
         resources.push(Resource { value: document.value, line, text });
     }
     resources.reverse();
     Ok(resources)
+}
+
+/// Helm prints whole numbers from a million on as `1.048576e+07`, and kubectl sends them as integers. Beyond 2^53 their
+/// digits are lost, so these stay floats and are refused.
+fn restore_integers(value: &mut Value) {
+    const EXACT: std::ops::Range<f64> = 1e6..9_007_199_254_740_992.0;
+
+    match value {
+        Value::Object(members) => members.values_mut().for_each(restore_integers),
+        Value::Array(items) => items.iter_mut().for_each(restore_integers),
+        _ => {
+            if let Some(number) =
+                value.as_f64().filter(|one| EXACT.contains(&one.abs()) && one.fract() == 0.0)
+            {
+                *value = json!(number as i64);
+            }
+        }
+    }
 }
 
 /// Reads a resource, or a value that contains one. Each other way to read it compiles all its types once more.
@@ -56,6 +75,10 @@ impl Resource<'_> {
 
     pub fn api_version(&self) -> &str {
         self.value["apiVersion"].as_str().unwrap_or_default()
+    }
+
+    pub fn has_spec_field(&self, name: &str) -> bool {
+        !self.value["spec"][name].is_null()
     }
 
     pub fn kind(&self) -> &str {

@@ -1,7 +1,7 @@
 //! `klamm topics`.
 
 mod describe;
-mod restore;
+pub mod restore;
 mod trim;
 
 use crate::{
@@ -22,6 +22,9 @@ const CHANGES: [&str; 4] = ["set", "set_file", "unset", "partitions"];
 pub struct Arguments {
     #[command(subcommand)]
     action: Option<Action>,
+    /// List the deleted topics that can be restored from the backup
+    #[arg(long)]
+    deleted: bool,
     #[command(flatten)]
     connection: Connection,
     /// Output format
@@ -36,6 +39,9 @@ enum Action {
         /// Add the internal topics
         #[arg(long)]
         internal: bool,
+        /// List the deleted topics instead
+        #[arg(long, conflicts_with = "internal")]
+        deleted: bool,
         /// Kafka's tool needs this to leave them out
         #[arg(long = "exclude-internal", hide = true, conflicts_with = "internal")]
         _exclude_internal: bool,
@@ -77,7 +83,7 @@ enum Action {
     /// Delete the oldest records of a topic
     #[command(alias = "trim")]
     DeleteRecords(trim::Arguments),
-    /// Bring a topic back from the history in the cluster's bucket
+    /// Undelete a topic with its consumer group offsets, or recover it to a point in time
     Restore(restore::Arguments),
     /// Delete a topic and all its records
     Delete {
@@ -101,7 +107,17 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
 
 async fn act(cluster: Cluster, arguments: Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
-    match arguments.action.unwrap_or(Action::List { internal: false, _exclude_internal: false }) {
+    match arguments.action.unwrap_or(Action::List {
+        internal: false,
+        deleted: false,
+        _exclude_internal: false,
+    }) {
+        Action::List { deleted, .. } if deleted || arguments.deleted => {
+            restore::list_deleted(&cluster, format).await
+        }
+        _ if arguments.deleted => {
+            bail!("--deleted only lists topics; `klamm topics restore` brings one back")
+        }
         Action::List { internal, .. } => {
             let mut topics = cluster.metadata(None).await?.topics;
             topics.retain(|topic| internal || !topic.internal);

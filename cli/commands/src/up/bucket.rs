@@ -2,7 +2,7 @@
 
 use super::{broker::ask, manifest::Manifest};
 use crate::{
-    backup::{iso, parse_time},
+    backup::{iso, parse_past_time},
     local::{Folder, down_command},
     output,
 };
@@ -41,11 +41,19 @@ pub struct Options {
     /// Restore the cluster as it was at this time, such as 2027-01-31T09:30:00Z, or 10m (ago) [default: the latest]
     #[arg(long, env = "KLAMM_UP_RESTORE_TIME", value_name = "TIME", value_parser = fixed_time)]
     restore_time: Option<String>,
+    /// Restore although the restore point is stale, or some of its partitions are behind the others
+    #[arg(long, env = "KLAMM_UP_ACCEPT_LOSS", value_parser = clap::builder::FalseyValueParser::new())]
+    #[serde(default)]
+    accept_loss: bool,
 }
 
 /// An age becomes a date, so that it means the same later. Compose passes an empty variable.
-fn fixed_time(text: &str) -> Result<String, klamm_units::TimeError> {
-    if text.trim().is_empty() { Ok(String::new()) } else { parse_time(text).map(|millis| iso(Wall(millis))) }
+fn fixed_time(text: &str) -> anyhow::Result<String> {
+    if text.trim().is_empty() {
+        Ok(String::new())
+    } else {
+        parse_past_time(text).map(|millis| iso(Wall(millis)))
+    }
 }
 
 impl Options {
@@ -76,7 +84,8 @@ pub fn select(options: &Options, manifest: &mut Manifest, data: &Path) -> anyhow
     };
     let Bucket { url, secret_ref, history } = spec.bucket.take().unwrap_or_default();
     let bucket = wanted(&options.bucket, url, secret_ref.is_some(), "bucket", "--bucket")?;
-    let RestoreSource { url, secret_ref, time } = spec.restore_from.take().unwrap_or_default();
+    let RestoreSource { url, secret_ref, time, accept_loss } = spec.restore_from.take().unwrap_or_default();
+    let accept_loss = options.accept_loss.then_some(true).or(accept_loss);
     let source = wanted(&options.restore_from, url, secret_ref.is_some(), "restoreFrom", "--restore-from")?;
     let time =
         options.restore_time.clone().filter(|time| !time.is_empty()).or(time.filter(|_| source.is_some()));
@@ -97,8 +106,12 @@ pub fn select(options: &Options, manifest: &mut Manifest, data: &Path) -> anyhow
         );
     }
     spec.bucket = bucket.or(last_bucket).map(|url| Bucket { url, secret_ref: None, history });
-    spec.restore_from =
-        source.or(last_source).map(|url| RestoreSource { url, secret_ref: None, time: time.or(last_time) });
+    spec.restore_from = source.or(last_source).map(|url| RestoreSource {
+        url,
+        secret_ref: None,
+        time: time.or(last_time),
+        accept_loss,
+    });
     Ok(())
 }
 

@@ -1,15 +1,17 @@
 //! Creates and changes topics as their resources say. The operator's plan decides the steps.
 
 use super::wording::{reword, set_configs};
-use crate::output;
+use crate::{backup::iso, output, topics::restore};
 use anyhow::{Context, anyhow, bail};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_client::ClientError;
 use klamm_operator_api::{Topic, TopicStatus};
-use klamm_plan::topic::{ClusterState, Observed, ObservedTopic, Owner, Replicas, Step, kafka_name, plan};
+use klamm_plan::topic::{
+    ClusterState, Observed, ObservedRestore, ObservedTopic, Owner, Replicas, Restore, Step, kafka_name, plan,
+};
 use klamm_protocol::ErrorCode;
-use klamm_sdk::{Cluster, ConfigResource, ConfigSource, NewTopic};
+use klamm_sdk::{Cluster, ConfigResource, ConfigSource, NewTopic, RestoreRequest};
 use klamm_types::Str;
 use std::collections::BTreeMap;
 
@@ -38,7 +40,7 @@ pub async fn check_changes(client: &Cluster, topics: &[Topic]) -> anyhow::Result
     let existing = client.metadata(None).await?.topics;
     let counts: BTreeMap<_, _> =
         existing.iter().map(|topic| (topic.name.as_str(), topic.partitions.len() as i32)).collect();
-    for topic in topics {
+    for topic in topics.iter().filter(|topic| topic.spec.restore_from.is_none()) {
         let name = kafka_name(topic);
         if let (Some(wanted), Some(&current)) = (topic.spec.partitions, counts.get(name.as_str()))
             && wanted < current
@@ -91,10 +93,16 @@ async fn observe(
     let racks: BTreeMap<_, _> =
         brokers.iter().map(|one| (one.id, one.rack.as_ref().map(Str::to_string))).collect();
 
-    let actual = match client.find_topic(name).await? {
+    let mut actual = match client.find_topic(name).await? {
         None => None,
         Some(found) => Some(observe_topic(client, found, brokers.len()).await?),
     };
+    if let Some(actual) = actual.as_mut().filter(|_| topic.spec.restore_from.is_some()) {
+        let mut restored = client.topic_restores().await?.unwrap_or_default().restored.into_iter();
+        let found = restored.find(|one| one.id == actual.id);
+        // The step itself waits for the offsets.
+        actual.restore = found.map(|one| ObservedRestore { token: one.token, ..ObservedRestore::default() });
+    }
 
     Ok(Observed {
         topic: topic.clone(),
@@ -138,7 +146,7 @@ async fn observe_topic(
     let own = entries.into_iter().filter(|entry| entry.source == ConfigSource::Topic);
     let config = own.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect();
 
-    Ok(ObservedTopic { id: topic.id.to_string(), partitions, config })
+    Ok(ObservedTopic { id: topic.id.to_string(), partitions, config, restore: None })
 }
 
 async fn execute(client: &Cluster, name: &Str, step: Step) -> anyhow::Result<()> {
@@ -152,6 +160,23 @@ async fn execute(client: &Cluster, name: &Str, step: Step) -> anyhow::Result<()>
                     created?;
                     let partitions = output::counted(partitions, "partition");
                     output::progress(format_args!("topic {name} created, {partitions}"));
+                }
+            }
+        }
+        Step::Restore(Restore { id, time, replaces, accepts_loss, token }) => {
+            let topic = name.clone();
+            let request =
+                RestoreRequest { topic, id, time, replaces, accepts_loss, token, ..Default::default() };
+            match client.restore_topic(&request).await {
+                // a producer was faster: the next step decides about its topic
+                Err(ClientError::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
+                outcome => {
+                    let outcome = outcome?;
+                    restore::finish(client, &request, &outcome).await?;
+                    output::progress(format_args!(
+                        "topic {name} restored, as it was at {}",
+                        iso(outcome.time)
+                    ));
                 }
             }
         }

@@ -22,14 +22,25 @@ pub struct LogDir {
     pub free_bytes: Option<u64>,
     /// The size of each replica.
     pub replicas: BTreeMap<PartitionKey, u64>,
+    /// The copied bytes of each replica that is moving here from another log directory.
+    pub future_replicas: BTreeMap<PartitionKey, u64>,
+    pub is_cordoned: bool,
+}
+
+impl LogDir {
+    #[must_use]
+    pub fn accepts_replicas(&self) -> bool {
+        self.error.is_none() && !self.is_cordoned
+    }
 }
 
 #[derive(Debug, Default)]
 pub struct ReplicaSizes {
-    /// Total and free bytes of each live broker's first log directory.
+    /// Total and free bytes of the log directory with the most room, for each live broker.
     pub volumes: BTreeMap<BrokerId, (u64, u64)>,
     /// The replicas of each partition with a leader, and the bytes of the largest one.
     pub partitions: BTreeMap<PartitionKey, (Vec<BrokerId>, u64)>,
+    pub directories: Vec<LogDir>,
 }
 
 impl Cluster {
@@ -108,13 +119,20 @@ impl Cluster {
 
             for broker in metadata.brokers {
                 let response = self.ask_broker(broker.id, &ALL_LOG_DIRS).await?;
-                let Some(directory) = log_dirs(broker.id, response)?.into_iter().next() else { continue };
+                let directories = log_dirs(broker.id, response)?;
 
-                let volume = (directory.total_bytes.unwrap_or(0), directory.free_bytes.unwrap_or(0));
+                // A sum would promise too much: directories can share a disk, and a replica must fit into one.
+                let roomiest = directories.iter().max_by_key(|one| (one.accepts_replicas(), one.free_bytes));
+                let Some(roomiest) = roomiest else { continue };
+                let volume = (roomiest.total_bytes.unwrap_or(0), roomiest.free_bytes.unwrap_or(0));
                 sizes.volumes.insert(broker.id, volume);
-                for (key, bytes) in directory.replicas {
-                    sizes.partitions.entry(key).and_modify(|(_, largest)| *largest = bytes.max(*largest));
+
+                for (key, bytes) in directories.iter().flat_map(|one| &one.replicas) {
+                    if let Some((_, largest)) = sizes.partitions.get_mut(key) {
+                        *largest = (*largest).max(*bytes);
+                    }
                 }
+                sizes.directories.extend(directories);
             }
 
             Ok(sizes)
@@ -130,14 +148,15 @@ fn log_dirs(broker: BrokerId, response: DescribeLogDirsResponse) -> Result<Vec<L
 fn log_dir(broker: BrokerId, found: DescribeLogDirsResult) -> LogDir {
     let bytes = |value: i64| u64::try_from(value).ok(); // -1 is unknown
     let mut replicas = BTreeMap::new();
+    let mut future_replicas = BTreeMap::new();
     for topic in found.topics {
-        replicas.extend(topic.partitions.iter().filter(|one| !one.is_future_key).map(|one| {
-            (
-                (topic.name.clone(), PartitionIndex(one.partition_index)),
-                bytes(one.partition_size).unwrap_or(0),
-            )
-        }));
+        for one in &topic.partitions {
+            let key = (topic.name.clone(), PartitionIndex(one.partition_index));
+            let sizes = if one.is_future_key { &mut future_replicas } else { &mut replicas };
+            sizes.insert(key, bytes(one.partition_size).unwrap_or(0));
+        }
     }
+
     LogDir {
         broker,
         path: found.log_dir,
@@ -145,5 +164,7 @@ fn log_dir(broker: BrokerId, found: DescribeLogDirsResult) -> LogDir {
         total_bytes: bytes(found.total_bytes),
         free_bytes: bytes(found.usable_bytes),
         replicas,
+        future_replicas,
+        is_cordoned: found.is_cordoned,
     }
 }

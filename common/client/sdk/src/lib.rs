@@ -31,6 +31,7 @@ mod reader;
 mod replicas;
 mod reset;
 mod reset_plan;
+mod restore;
 mod topics;
 mod users;
 
@@ -52,6 +53,7 @@ pub use reader::{Fetched, Reader, ReaderSettings};
 pub use replicas::{Election, Reassignment};
 pub use reset::{OffsetChange, ResetTo};
 pub use reset_plan::ResetPlan;
+pub use restore::{RestoreOutcome, RestoreRequest};
 pub use topics::NewTopic;
 pub use users::UserInfo;
 

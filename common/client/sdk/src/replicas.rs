@@ -3,8 +3,10 @@
 use crate::{Cluster, PartitionKey, Result, by_topic, metadata::broker_ids};
 use klamm_client::check_error_code;
 use klamm_protocol::{
-    AlterPartitionReassignmentsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, ElectLeadersRequest,
+    ListPartitionReassignmentsRequest,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
+    alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic},
     elect_leaders_request::TopicPartitions,
 };
 use klamm_types::{BrokerId, PartitionIndex};
@@ -93,6 +95,27 @@ impl Cluster {
         targets: &'a BTreeMap<PartitionKey, Option<Vec<BrokerId>>>,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(self.alter_reassignments(targets, false))
+    }
+
+    /// Starts to move a replica to another log directory of its broker.
+    pub fn alter_replica_log_dir<'a>(
+        &'a self,
+        broker: BrokerId,
+        partition: &'a PartitionKey,
+        path: &'a str,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let (topic, index) = partition;
+            let topics = vec![AlterReplicaLogDirTopic { name: topic.clone(), partitions: vec![index.0] }];
+            let dirs = vec![AlterReplicaLogDir { path: path.to_owned().into(), topics }];
+            let response = self.ask_broker(broker, &AlterReplicaLogDirsRequest { dirs }).await?;
+
+            for one in response.results.iter().flat_map(|topic| &topic.partitions) {
+                let what = || format!("move {topic}-{} to {path} on broker {broker}", index.0);
+                check_error_code(one.error_code, None, what)?;
+            }
+            Ok(())
+        })
     }
 
     async fn alter_reassignments(

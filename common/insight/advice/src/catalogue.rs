@@ -42,6 +42,14 @@ pub const OPERATOR_ALERTS: &[Alert] = &[
         runbook: "Read its pod's Events and log.",
     },
     Alert {
+        name: "SpreadLost",
+        severity: Severity::Warning,
+        minutes: 20,
+        query: Some("klamm_operator_spread_lost > 0"),
+        runbook: "Brokers or controllers share a node or zone that they did not share before. The Cluster's \
+                  condition `SpreadLost` says what keeps them from moving back.",
+    },
+    Alert {
         name: "OperatorWithoutLeader",
         severity: Severity::Warning,
         minutes: 5,
@@ -54,6 +62,14 @@ pub const OPERATOR_ALERTS: &[Alert] = &[
         minutes: 20,
         query: Some("rate(klamm_operator_reconciliations_total{outcome=\"failed\"}[10m]) > 0"),
         runbook: "Look for `RequestFailed` or `Refused` in the conditions, and at the operator's log.",
+    },
+    Alert {
+        name: "ClusterStalled",
+        severity: Severity::Warning,
+        minutes: 5,
+        query: Some("klamm_operator_cluster_stalled > 0"),
+        runbook: "A Cluster needs your help. Its condition `Stalled` [names the cause and the \
+                  fix](conditions.md#changes-that-make-no-progress).",
     },
 ];
 

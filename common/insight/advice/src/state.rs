@@ -193,6 +193,7 @@ pub struct TopicSettings {
     pub compacts: bool,
     /// True if retention by time or size removes records from the brokers' disks.
     pub expires: bool,
+    pub is_excluded_from_backup: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize)]

@@ -3,19 +3,25 @@
 //! A [`Query`] is the only key in a DescribeConfigs request for the defaults of all brokers. Each value of the response
 //! is one part in JSON, because a string has at most 32 KiB. Other brokers answer without a value.
 
+mod bucket_repairs;
 mod client;
 mod demotion;
 mod groups;
 pub mod history;
 mod probe;
 mod recent_count;
+mod restore;
+mod undelete;
 mod vitals;
 
+pub use bucket_repairs::{AffectedPartitions, BucketRepairs};
 pub use client::ClientActivity;
 pub use demotion::{Demotion, DiskCondition, DiskTrouble};
 pub use groups::{GroupReport, LagSample, MembershipChange, Pace, RecordLoss, Standstill, Trend};
 pub use probe::{Probe, ProbeAttempts, ProbeResult, ProbeTarget};
 pub use recent_count::RecentCount;
+pub use restore::{CopyProgress, Restore};
+pub use undelete::{RestorableTopic, RestoredTopic, TopicRestores};
 pub use vitals::{Coordinators, ListenerCertificate, RecentEvents, Vitals};
 
 use serde::{Deserialize, Serialize};
@@ -106,6 +112,9 @@ pub struct QuorumView {
 pub struct Bucket {
     /// False for a broker without a bucket.
     pub is_used: bool,
+    /// The name of the hold that keeps the oldest restore point from expiring.
+    pub blocking_hold: Option<String>,
+    pub restore: Restore,
     /// False until the first attempt to use it has ended.
     pub is_tried: bool,
     pub error: Option<String>,

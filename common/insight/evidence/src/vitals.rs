@@ -1,6 +1,6 @@
 //! The findings of a node about itself and its peers.
 
-use crate::Probe;
+use crate::{BucketRepairs, Probe};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,7 @@ pub struct Vitals {
     pub damaged_partitions: u64,
     /// The names of a few of them.
     pub damaged_examples: Vec<String>,
+    pub bucket_repairs: BucketRepairs,
     pub uncleanable_partitions: u64,
     pub held_back_compactions: u64,
     pub request_memory_percent: u64,

@@ -7,7 +7,8 @@ use klamm_client::ClientError;
 use klamm_sdk::{Cluster, ConfigEntry};
 use std::{collections::BTreeMap, time::Duration};
 
-const KEYS: [&str; 5] = [
+const KEYS: [&str; 6] = [
+    "klamm.backup.exclude",
     "min.insync.replicas",
     "unclean.leader.election.enable",
     "cleanup.policy",
@@ -72,7 +73,7 @@ pub async fn observe(
 
 fn settings(entries: &[ConfigEntry]) -> Option<TopicSettings> {
     let value = |key: &str| entries.iter().find(|entry| entry.name == key)?.value.as_deref().map(str::trim);
-    let [min_isr, unclean, policy, millis, bytes] = KEYS.map(value);
+    let [excluded, min_isr, unclean, policy, millis, bytes] = KEYS.map(value);
     let has_policy = |name: &str| policy.is_some_and(|list| list.split(',').any(|one| one.trim() == name));
     let is_limited = [millis, bytes].iter().any(|limit| !limit.is_some_and(|limit| limit.starts_with('-')));
     Some(TopicSettings {
@@ -80,5 +81,6 @@ fn settings(entries: &[ConfigEntry]) -> Option<TopicSettings> {
         unclean_election: unclean.is_some_and(|value| value.eq_ignore_ascii_case("true")),
         compacts: has_policy("compact"),
         expires: is_limited && has_policy("delete"),
+        is_excluded_from_backup: excluded.is_some_and(|value| value.eq_ignore_ascii_case("true")),
     })
 }

@@ -2,21 +2,29 @@
 
 use crate::{Options, azure::SignedDeleter, check_folder, check_key, errors, profile, spacing::Spacing};
 use bytes::Bytes;
-use futures::TryStreamExt;
 use klamm_http::{
     authorities,
     client::{Client, Rules, Url},
 };
-use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
+use klamm_world::{
+    ListKind, ListPage, ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When,
+};
 use object_store::{
-    ClientOptions, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, RetryConfig, UpdateVersion,
+    ClientOptions, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutPayload, PutResult,
+    RetryConfig, UpdateVersion,
     aws::{AmazonS3Builder, AmazonS3ConfigKey},
     azure::MicrosoftAzureBuilder,
     client::{HttpClient, HttpConnector},
     gcp::GoogleCloudStorageBuilder,
+    list::{PaginatedListOptions, PaginatedListStore},
     path::Path,
 };
-use std::{fs, ops::Range, time::Duration};
+use std::{
+    fs,
+    ops::Range,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 /// Ends a call on a dead connection whose caller has no deadline. It also limits the time of one upload.
 const SILENCE_MAX: Duration = Duration::from_secs(900);
@@ -28,8 +36,15 @@ pub enum Service {
     Azure,
 }
 
+trait PagedStore: ObjectStore + PaginatedListStore {}
+
+impl<T: ObjectStore + PaginatedListStore> PagedStore for T {}
+
 pub struct Cloud {
-    store: Box<dyn ObjectStore>,
+    store: Box<dyn PagedStore>,
+    /// The same S3 bucket, with a checksum header in each put.
+    with_checksums: Option<Box<dyn PagedStore>>,
+    needs_checksums: AtomicBool,
     /// Empty, or with a slash at the end.
     prefix: String,
     url: String,
@@ -38,7 +53,7 @@ pub struct Cloud {
     deleter: Option<SignedDeleter>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Connector(HttpClient);
 
 impl Connector {
@@ -76,10 +91,22 @@ impl Cloud {
         let client = client(service, &options)?;
         let deleter =
             SignedDeleter::new(&client, bucket, &options).filter(|_| matches!(service, Service::Azure));
-        let (scheme, store) = build(service, bucket, &options, Connector::new(client))?;
+
+        let http = Connector::new(client);
+        let (scheme, store) = build(service, bucket, &options, http.clone())?;
+        let with_checksums = match service {
+            Service::S3 => {
+                let options = options.clone().with("AWS_CHECKSUM_ALGORITHM", "sha256");
+                Some(build(service, bucket, &options, http)?.1)
+            }
+            Service::Google | Service::Azure => None,
+        };
+
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
         Ok(Self {
             store,
+            with_checksums,
+            needs_checksums: AtomicBool::new(false),
             prefix,
             url: format!("{scheme}://{place}"),
             options,
@@ -97,6 +124,14 @@ impl Cloud {
         Path::parse(format!("{}{key}", self.prefix)).map_err(|error| ObjectError::Refused(error.to_string()))
     }
 
+    /// `None` for a URL in another bucket, from which object_store cannot copy.
+    fn path_in_bucket(&self, url: &str) -> Option<Path> {
+        let own = format!("{}/", self.url);
+        let bucket = own.strip_suffix(self.prefix.as_str())?;
+
+        Path::parse(url.strip_prefix(bucket)?).ok()
+    }
+
     fn object(&self, key: &str) -> Result<Path, ObjectError> {
         check_key(key)?;
         self.path(key)
@@ -107,6 +142,45 @@ impl Cloud {
             ObjectError::Unavailable(cause) => ObjectError::Unavailable(self.options.hide_in(cause)),
             other => other,
         }
+    }
+
+    /// S3 Object Lock demands a checksum header, which some S3-compatible services reject. So it is sent once the
+    /// service has asked for it. The refused put had no effect, and can be repeated even with a condition.
+    async fn write(
+        &self,
+        path: &Path,
+        payload: PutPayload,
+        mode: PutMode,
+    ) -> object_store::Result<PutResult> {
+        let Some(with_checksums) = &self.with_checksums else {
+            return self.store.put_opts(path, payload, mode.into()).await;
+        };
+
+        if !self.needs_checksums.load(Ordering::Relaxed) {
+            match self.store.put_opts(path, payload.clone(), mode.clone().into()).await {
+                Err(error) if errors::lacks_checksum(&error) => {
+                    self.needs_checksums.store(true, Ordering::Relaxed)
+                }
+                result => return result,
+            }
+        }
+
+        with_checksums.put_opts(path, payload, mode.into()).await
+    }
+
+    async fn list_all(&self, folder: &str, kind: ListKind) -> Result<ListPage, ObjectError> {
+        let mut all = self.list_page(folder, kind, None).await?;
+        while let Some(token) = all.next.take() {
+            let page = self.list_page(folder, kind, Some(token)).await?;
+            all.objects.extend(page.objects);
+            all.folders.extend(page.folders);
+            all.next = page.next;
+        }
+
+        all.objects.sort_by(|a, b| a.key.cmp(&b.key));
+        all.folders.sort();
+        all.folders.dedup();
+        Ok(all)
     }
 
     async fn read(&self, key: &str, range: Option<Range<u64>>) -> Result<Object, ObjectError> {
@@ -172,7 +246,7 @@ fn build(
     bucket: &str,
     options: &Options,
     http: Connector,
-) -> Result<(&'static str, Box<dyn ObjectStore>), String> {
+) -> Result<(&'static str, Box<dyn PagedStore>), String> {
     // A repeated conditional write would conflict with its own first attempt.
     let once = RetryConfig { max_retries: 0, ..RetryConfig::default() };
     let failed =
@@ -212,7 +286,7 @@ impl Objects for Cloud {
             };
 
             self.spacing.wait_for_turn(key).await;
-            let put = self.store.put_opts(&self.object(key)?, parts.into_iter().collect(), mode.into()).await;
+            let put = self.write(&self.object(key)?, parts.into_iter().collect(), mode).await;
             match &put {
                 Ok(_) => self.spacing.note_write(key),
                 Err(error) if errors::is_too_frequent(error) => self.spacing.note_refusal(key),
@@ -230,28 +304,45 @@ impl Objects for Cloud {
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<ListedObject>> {
-        Box::pin(async move {
-            let listed =
-                self.store.list(Some(&self.path(check_folder(folder)?)?)).map_ok(|meta| ListedObject {
-                    key: meta.location.as_ref().strip_prefix(&self.prefix).unwrap_or_default().to_owned(),
-                    size: meta.size,
-                    modified_ms: meta.last_modified.timestamp_millis(),
-                });
-            let mut objects: Vec<_> = listed.try_collect().await.map_err(|error| self.failed(&error))?;
-            objects.retain(|object| !object.key.is_empty());
-            objects.sort_by(|a, b| a.key.cmp(&b.key));
-            Ok(objects)
-        })
+        Box::pin(async move { Ok(self.list_all(folder, ListKind::Objects).await?.objects) })
     }
 
     fn folders<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<String>> {
+        Box::pin(async move { Ok(self.list_all(folder, ListKind::Folders).await?.folders) })
+    }
+
+    fn list_page<'a>(
+        &'a self,
+        folder: &'a str,
+        kind: ListKind,
+        token: Option<String>,
+    ) -> ObjectFuture<'a, ListPage> {
         Box::pin(async move {
-            let listed = self.store.list_with_delimiter(Some(&self.path(check_folder(folder)?)?)).await;
-            let prefixes = listed.map_err(|error| self.failed(&error))?.common_prefixes;
-            let mut names: Vec<String> =
-                prefixes.iter().filter_map(Path::filename).map(str::to_owned).collect();
-            names.sort();
-            Ok(names)
+            let path = self.path(check_folder(folder)?)?;
+            let prefix = (!path.as_ref().is_empty()).then(|| format!("{path}/"));
+            let options = PaginatedListOptions {
+                delimiter: (kind == ListKind::Folders).then_some("/".into()),
+                page_token: token,
+                ..PaginatedListOptions::default()
+            };
+            let page = self.store.list_paginated(prefix.as_deref(), options).await;
+            let page = page.map_err(|error| self.failed(&error))?;
+
+            let objects = page.result.objects.into_iter().map(|meta| ListedObject {
+                key: meta.location.as_ref().strip_prefix(&self.prefix).unwrap_or_default().to_owned(),
+                size: meta.size,
+                modified_ms: meta.last_modified.timestamp_millis(),
+            });
+            let folders = page.result.common_prefixes.iter().filter_map(Path::filename);
+
+            Ok(ListPage {
+                objects: objects
+                    .filter(|object| kind == ListKind::Objects && !object.key.is_empty())
+                    .collect(),
+                folders: folders.map(str::to_owned).collect(),
+                // some services end with an empty token
+                next: page.page_token.filter(|token| !token.is_empty()),
+            })
         })
     }
 
@@ -269,5 +360,18 @@ impl Objects for Cloud {
 
     fn url(&self) -> &str {
         &self.url
+    }
+
+    fn can_copy(&self, url: &str) -> bool {
+        self.path_in_bucket(url).is_some()
+    }
+
+    fn copy<'a>(&'a self, url: &'a str, key: &'a str) -> ObjectFuture<'a, ()> {
+        Box::pin(async move {
+            let source = self.path_in_bucket(url);
+            let source = source.ok_or_else(|| ObjectError::Refused(format!("{url} is in another bucket")))?;
+
+            self.store.copy(&source, &self.object(key)?).await.map_err(|error| self.failed(&error))
+        })
     }
 }

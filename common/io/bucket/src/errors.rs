@@ -14,6 +14,11 @@ pub fn classify(url: &str, error: &Error) -> ObjectError {
     let hint = if url.starts_with("s3:") { "; AWS_PROFILE=default takes those in ~/.aws" } else { "" };
     match (code, number, error) {
         (Some("NoSuchBucket" | "ContainerNotFound"), ..) => refused("the bucket does not exist"),
+        // Azure sends its codes with 409, which would otherwise count as a false condition.
+        (Some("InvalidObjectState" | "BlobArchived" | "BlobBeingRehydrated"), ..) => ObjectError::Archived,
+        (Some("RetentionPolicyNotMet" | "BlobImmutableDueToPolicy" | "BlobImmutableDueToLegalHold"), ..) => {
+            refused("a retention policy forbids replacing or deleting objects")
+        }
         // S3 answers so while another conditional write is in progress, which may still fail.
         (Some("ConditionalRequestConflict" | "OperationAborted" | "RequestTimeout"), ..)
         | (_, Some(408 | 429 | 500 | 502..), _) => {
@@ -45,6 +50,14 @@ pub fn classify(url: &str, error: &Error) -> ObjectError {
 /// A range that begins at or after the end of the object.
 pub fn is_past_the_end(error: &Error) -> bool {
     error.to_string().contains("status code: 416")
+}
+
+/// S3's code is only `InvalidRequest`, but its message names the header.
+pub fn lacks_checksum(error: &Error) -> bool {
+    let text = error.to_string().to_ascii_lowercase();
+
+    text.contains("status code: 400")
+        && ["content-md5", "x-amz-checksum"].iter().any(|name| text.contains(name))
 }
 
 pub fn is_too_frequent(error: &Error) -> bool {

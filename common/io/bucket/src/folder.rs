@@ -3,7 +3,9 @@
 
 use crate::{check_folder, check_key};
 use bytes::Bytes;
-use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
+use klamm_world::{
+    ListKind, ListPage, ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When,
+};
 use std::{
     fs::{self, DirEntry, File, Metadata},
     io::{self, ErrorKind, Write},
@@ -18,6 +20,8 @@ const PARTIAL: &str = ".klamm-partial";
 const LOCK: &str = "lock";
 /// A partial file of this age belongs to a process that has ended.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
+/// Each page reads the names of its directories again, so pages are larger than in S3.
+const PAGE_OBJECTS: usize = 5000;
 
 pub struct Folder {
     root: PathBuf,
@@ -173,10 +177,27 @@ fn remove(root: &Path, path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn collect(root: &Path, folder: &Path, objects: &mut Vec<ListedObject>) -> io::Result<()> {
-    for path in entries(folder)?.iter().map(DirEntry::path) {
+/// Adds the files that come after the path `after`, in the order of paths, until there are `limit`.
+fn collect(
+    root: &Path,
+    folder: &Path,
+    after: &Path,
+    limit: usize,
+    objects: &mut Vec<ListedObject>,
+) -> io::Result<()> {
+    let mut names: Vec<_> = entries(folder)?.iter().map(DirEntry::file_name).collect();
+    if let Some(first) = after.strip_prefix(folder).ok().and_then(|rest| rest.iter().next()) {
+        names.retain(|name| name.as_os_str() >= first);
+    }
+    names.sort_unstable();
+
+    for path in names.iter().map(|name| folder.join(name)).filter(|path| path != after) {
+        if objects.len() == limit {
+            break;
+        }
+
         match present(fs::metadata(&path))? {
-            Some(metadata) if metadata.is_dir() => collect(root, &path, objects)?,
+            Some(metadata) if metadata.is_dir() => collect(root, &path, after, limit, objects)?,
             Some(metadata) => objects.push(ListedObject {
                 key: path.strip_prefix(root).unwrap_or(&path).to_string_lossy().into_owned(),
                 size: metadata.len(),
@@ -200,7 +221,7 @@ impl Objects for Folder {
     fn list<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<ListedObject>> {
         self.run(check_folder(folder), |root, path| {
             let mut objects = Vec::new();
-            collect(root, path, &mut objects)?;
+            collect(root, path, root, usize::MAX, &mut objects)?;
             objects.sort_by(|a, b| a.key.cmp(&b.key));
             Ok(objects)
         })
@@ -213,6 +234,27 @@ impl Objects for Folder {
                 folders.map(|entry| entry.file_name().to_string_lossy().into()).collect();
             names.sort();
             Ok(names)
+        })
+    }
+
+    fn list_page<'a>(
+        &'a self,
+        folder: &'a str,
+        kind: ListKind,
+        token: Option<String>,
+    ) -> ObjectFuture<'a, ListPage> {
+        if kind == ListKind::Folders {
+            return Box::pin(async move {
+                Ok(ListPage { folders: self.folders(folder).await?, ..ListPage::default() })
+            });
+        }
+
+        self.run(check_folder(folder), |root, path| {
+            let mut objects = Vec::new();
+            collect(root, path, &root.join(token.unwrap_or_default()), PAGE_OBJECTS, &mut objects)?;
+
+            let next = objects.get(PAGE_OBJECTS - 1).map(|last| last.key.clone());
+            Ok(ListPage { objects, folders: Vec::new(), next })
         })
     }
 

@@ -4,7 +4,9 @@
 //! 16 MiB. On a worker of the broker, that would delay the clients whose tasks wait for the same worker.
 
 use bytes::Bytes;
-use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
+use klamm_world::{
+    ListKind, ListPage, ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When,
+};
 use std::{
     io,
     ops::Range,
@@ -73,6 +75,16 @@ impl Objects for OnOwnThreads {
         self.run(|store| async move { store.folders(&folder).await })
     }
 
+    fn list_page<'a>(
+        &'a self,
+        folder: &'a str,
+        kind: ListKind,
+        token: Option<String>,
+    ) -> ObjectFuture<'a, ListPage> {
+        let folder = folder.to_owned();
+        self.run(|store| async move { store.list_page(&folder, kind, token).await })
+    }
+
     fn delete<'a>(&'a self, key: &'a str) -> ObjectFuture<'a, ()> {
         let key = key.to_owned();
         self.run(|store| async move { store.delete(&key).await })
@@ -80,6 +92,16 @@ impl Objects for OnOwnThreads {
 
     fn url(&self) -> &str {
         self.0.url()
+    }
+
+    fn can_copy(&self, url: &str) -> bool {
+        self.0.can_copy(url)
+    }
+
+    fn copy<'a>(&'a self, url: &'a str, key: &'a str) -> ObjectFuture<'a, ()> {
+        let url = url.to_owned();
+        let key = key.to_owned();
+        self.run(|store| async move { store.copy(&url, &key).await })
     }
 }
 

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use klamm_bucket::{Options, open};
-use klamm_world::{ObjectError, When};
+use klamm_world::{ListKind, ObjectError, When};
 use std::{
     io::{BufRead, BufReader, Write},
     time::Instant,
@@ -46,6 +46,25 @@ async fn a_folder_behaves_like_a_bucket() {
     std::fs::remove_dir_all(root).unwrap();
 }
 
+#[tokio::test]
+async fn the_pages_of_a_folder_have_each_object_once() {
+    let root = std::env::temp_dir().join(format!("klamm-pages-{}", std::process::id()));
+    for folder in ["a", "a/5", "a.b"] {
+        std::fs::create_dir_all(root.join(folder)).unwrap();
+        (0..2600).for_each(|name| std::fs::write(root.join(format!("{folder}/{name}.x")), "").unwrap());
+    }
+    let store = open(root.to_str().unwrap(), &Options::default()).unwrap();
+
+    let first = store.list_page("", ListKind::Objects, None).await.unwrap();
+    let second = store.list_page("", ListKind::Objects, first.next).await.unwrap();
+    let mut paged = [first.objects, second.objects].concat();
+    paged.sort_by(|a, b| a.key.cmp(&b.key));
+
+    assert_eq!((paged.len(), second.next), (7800, None));
+    assert_eq!(paged, store.list("").await.unwrap());
+    std::fs::remove_dir_all(root).unwrap();
+}
+
 fn options_for(listener: &std::net::TcpListener) -> Options {
     Options::default()
         .with("AWS_ENDPOINT_URL", format!("http://{}", listener.local_addr().unwrap()))
@@ -76,6 +95,10 @@ async fn answers_of_s3_are_explained_without_their_body() {
         (404, "NoSuchBucket", "Refused(\"s3://acme/p: the bucket does not exist"),
         (403, "SignatureDoesNotMatch", "Refused(\"s3://acme/p: the store does not accept the key"),
         (403, "AccessDenied", "Refused(\"s3://acme/p: the key is wrong or lacks"),
+        (403, "InvalidObjectState", "Archived"),
+        (409, "BlobArchived", "Archived"),
+        (409, "BlobImmutableDueToPolicy", "Refused(\"s3://acme/p: a retention policy"),
+        (403, "RetentionPolicyNotMet", "Refused(\"s3://acme/p: a retention policy"),
         (501, "NotImplemented", "Refused(\"s3://acme/p: the store lacks a feature"),
         (301, "PermanentRedirect", "Refused(\"s3://acme/p: AWS_REGION"),
     ] {

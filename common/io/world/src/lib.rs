@@ -13,5 +13,7 @@ pub mod real;
 pub use disk::{Disk, Entry, File, OutOfFiles, Space, file_of};
 pub use klamm_types::Mutant;
 pub use network::{ByteSink, ByteStream, Connection, Listener, Network};
-pub use objects::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
+pub use objects::{
+    ListKind, ListPage, ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When,
+};
 pub use ports::{BoxFuture, Clock, Entropy, Spawn, Timeout, Usage, WARMING_MAX, World};

@@ -64,6 +64,7 @@ impl ApiKey {
             | DeleteShareGroupOffsets
             | StreamsGroupHeartbeat
             | StreamsGroupDescribe
+            | StreamsGroupTopologyDescriptionUpdate
             | AddPartitionsToTxn
             | TxnOffsetCommit
             | DescribeTransactions

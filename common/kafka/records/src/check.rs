@@ -29,6 +29,8 @@ pub struct RecordRules {
     pub after_max_ms: i64,
     /// `max.message.bytes`
     pub batch_bytes_max: u32,
+    /// `max.decompressed.message.bytes`
+    pub decompressed_record_bytes_max: Option<u32>,
     /// `compression.type`. `None` keeps the producer's.
     pub encoding: Option<Encoding>,
 }
@@ -42,6 +44,7 @@ impl Default for RecordRules {
             before_max_ms: i64::MAX,
             after_max_ms: i64::MAX,
             batch_bytes_max: u32::MAX,
+            decompressed_record_bytes_max: None,
             encoding: None,
         }
     }
@@ -62,6 +65,13 @@ impl RecordRules {
             || self.needs_keys
             || header.max_timestamp < header.base_timestamp
             || self.recompression(header).is_some()
+            || self.record_bytes_max(header).is_some()
+    }
+
+    /// As in Kafka, the limit does not apply to a batch that arrives without compression.
+    fn record_bytes_max(&self, header: &BatchHeader) -> Option<u32> {
+        self.decompressed_record_bytes_max
+            .filter(|_| header.attributes.compression() != Some(Compression::None))
     }
 
     fn timestamps(&self, now: Wall) -> RangeInclusive<i64> {
@@ -72,6 +82,7 @@ impl RecordRules {
 /// What a pass over the records has found.
 struct Findings {
     max_timestamp: Wall,
+    largest_bytes: usize,
     /// The first records that break a rule.
     invalid: Vec<usize>,
     /// The first timestamp that is out of range.
@@ -95,6 +106,7 @@ impl Findings {
             return ControlFlow::Break(record.offset.0 - header.base_offset.0);
         }
         self.max_timestamp = self.max_timestamp.max(record.timestamp);
+        self.largest_bytes = self.largest_bytes.max(record.body_bytes);
         // as in Kafka, the timestamp of a record without its key does not count
         let lacks_key = needs_keys && record.key.is_none();
         if lacks_key || !allowed.contains(&record.timestamp.0) && record.timestamp != NO_TIMESTAMP {
@@ -144,9 +156,12 @@ impl ValidatedBatch {
             return Ok(self.clone());
         }
         let (mut chunks, allowed) = (batch.chunks(decoder, limits)?, rules.timestamps(now));
-        let Findings { max_timestamp, invalid, timestamp, breaches } =
+        let Findings { max_timestamp, largest_bytes, invalid, timestamp, breaches } =
             inspect(header, &mut chunks, rules.needs_keys, &allowed, contract)?;
         let records_bytes = chunks.total_bytes();
+        if let Some(max) = rules.record_bytes_max(header).filter(|max| largest_bytes > *max as usize) {
+            return refused(InvalidBatch::RecordTooLarge { bytes: largest_bytes, max });
+        }
         if let Some(Wall(timestamp)) = timestamp {
             let side = if timestamp < *allowed.start() { "before" } else { "after" };
             return refused(InvalidBatch::Timestamp { timestamp, now: now.0, side, records: invalid });
@@ -180,8 +195,13 @@ fn inspect(
     allowed: &RangeInclusive<i64>,
     contract: Option<Contract<'_>>,
 ) -> Result<Findings, InvalidBatch> {
-    let mut found =
-        Findings { max_timestamp: NO_TIMESTAMP, invalid: Vec::new(), timestamp: None, breaches: Vec::new() };
+    let mut found = Findings {
+        max_timestamp: NO_TIMESTAMP,
+        largest_bytes: 0,
+        invalid: Vec::new(),
+        timestamp: None,
+        breaches: Vec::new(),
+    };
     let mut index = 0;
     let misplaced = match contract {
         None => {

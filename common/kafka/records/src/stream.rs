@@ -18,6 +18,8 @@ pub struct RecordSlice<'a> {
     pub has_value: bool,
     /// Size of the encoded record after its timestamp delta.
     pub(crate) tail_bytes: usize,
+    /// Size of the record without its length.
+    pub(crate) body_bytes: usize,
 }
 
 /// The bytes of one record. `None` means that they end early.
@@ -158,6 +160,7 @@ struct Parsed<K> {
     key: Option<K>,
     has_value: bool,
     tail_bytes: usize,
+    body_bytes: usize,
 }
 
 impl<K> Parsed<K> {
@@ -169,6 +172,7 @@ impl<K> Parsed<K> {
             key: self.key.map(key),
             has_value: self.has_value,
             tail_bytes: self.tail_bytes,
+            body_bytes: self.body_bytes,
         }
     }
 }
@@ -176,6 +180,7 @@ impl<K> Parsed<K> {
 /// Parses a record after its length. The error names the field.
 #[inline(always)]
 fn parse<F: Fields>(header: &BatchHeader, record: &mut F) -> Result<Parsed<F::Key>, &'static str> {
+    let body_bytes = record.left();
     record.byte().ok_or("attributes")?;
     let timestamp_delta = record.long().ok_or("timestamp delta")?;
     let tail_bytes = record.left();
@@ -193,7 +198,7 @@ fn parse<F: Fields>(header: &BatchHeader, record: &mut F) -> Result<Parsed<F::Ke
     if record.left() > 0 {
         return Err("bytes after the headers");
     }
-    Ok(Parsed { timestamp_delta, offset_delta, key, has_value, tail_bytes })
+    Ok(Parsed { timestamp_delta, offset_delta, key, has_value, tail_bytes, body_bytes })
 }
 
 /// Parses a whole record after its length. The error names the field.

@@ -102,6 +102,9 @@ pub enum InvalidBatch {
     /// INVALID_RECORD. Consumers would skip records, also those of later batches.
     #[error("record {index} of the batch has the offset delta {delta}, but the deltas must count from 0")]
     OffsetDelta { index: usize, delta: i64 },
+    /// INVALID_RECORD.
+    #[error("a record has {bytes} bytes after decompression; max.decompressed.message.bytes is {max}")]
+    RecordTooLarge { bytes: usize, max: u32 },
     /// MESSAGE_TOO_LARGE.
     #[error("the batch has {bytes} bytes; max.message.bytes is {max}")]
     TooLarge { bytes: u32, max: u32 },

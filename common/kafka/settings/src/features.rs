@@ -15,7 +15,7 @@ pub const KRAFT_VERSION: &str = "kraft.version";
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// Level 1 enables the consumer protocol (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
-/// Level 1 enables share groups (KIP-932).
+/// Level 1 enables share groups (KIP-932). Kafka needs level 2 for dead-letter topics (KIP-1191).
 pub const SHARE_VERSION: &str = "share.version";
 /// Level 1 enables streams groups (KIP-1071).
 pub const STREAMS_VERSION: &str = "streams.version";
@@ -27,6 +27,10 @@ pub const METADATA_VERSION_3_7: i16 = 19;
 pub const METADATA_VERSION_4_0: i16 = 25;
 /// Level of `metadata.version` of Kafka 4.3 (4.3-IV0).
 pub const METADATA_VERSION_4_3: i16 = 30;
+/// From this level on (4.4-IV1), the host of a new ACL may be a network.
+pub const METADATA_VERSION_NETWORK_ACLS: i16 = 32;
+/// Level of `metadata.version` of Kafka 4.4 (4.4-IV2). It allows UnregisterController.
+pub const METADATA_VERSION_4_4: i16 = 33;
 
 /// A feature and the range of levels that this version of Klamm supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,13 +47,13 @@ pub const SUPPORTED: &[SupportedFeature] = &[
     SupportedFeature {
         name: METADATA_VERSION,
         min: METADATA_VERSION_3_7,
-        max: METADATA_VERSION_4_3,
-        initial: METADATA_VERSION_4_3,
+        max: METADATA_VERSION_4_4,
+        initial: METADATA_VERSION_4_4,
     },
     SupportedFeature { name: KRAFT_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeature { name: ELR_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeature { name: TRANSACTION_VERSION, min: 0, max: 2, initial: 2 },
-    SupportedFeature { name: SHARE_VERSION, min: 0, max: 1, initial: 1 },
+    SupportedFeature { name: SHARE_VERSION, min: 0, max: 2, initial: 2 },
     SupportedFeature { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeature { name: STREAMS_VERSION, min: 0, max: 1, initial: 1 },
 ];

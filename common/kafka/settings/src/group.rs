@@ -1,11 +1,16 @@
-//! Settings of groups: all of Kafka 4.3's, and those of 4.4 for dead letters.
+//! Settings of groups: all of Kafka 4.4's.
 
 use super::{
-    ConfigDef,
+    ConfigDef, Kind,
     ValidValues::{Any, Check, From, OneOf},
-    definition::{flag, int, same, text},
+    definition::{flag, int, list, long, same, text, unset},
 };
 use std::time::Duration;
+
+pub(super) const NO_OFFLOAD: &str = "assignors run in the coordinator";
+pub(super) const NO_TAGS: &str = "the assignor sticky ignores client tags, as in Kafka 4.4";
+pub(super) const NO_WARMUP: &str = "no warm-up tasks are assigned, as in Kafka 4.4";
+pub(super) const ONLY_STICKY: &str = "Klamm has only the assignor sticky";
 
 /// Definitions of all group settings, in alphabetical order.
 pub const GROUP: &[ConfigDef] = &[
@@ -16,6 +21,9 @@ pub const GROUP: &[ConfigDef] = &[
         "Shortest time between two assignments of a consumer group.",
     )
     .group(&[same("group.consumer.assignment.interval.ms")]),
+    flag("consumer.assignor.offload.enable", "true", "Runs the assignor on a background thread.")
+        .no_effect(NO_OFFLOAD)
+        .group(&[same("group.consumer.assignor.offload.enable")]),
     int(
         "consumer.heartbeat.interval.ms",
         "5000",
@@ -50,6 +58,9 @@ pub const GROUP: &[ConfigDef] = &[
         "Shortest time between two assignments of a share group.",
     )
     .group(&[same("group.share.assignment.interval.ms")]),
+    flag("share.assignor.offload.enable", "true", "Runs the assignor on a background thread.")
+        .no_effect(NO_OFFLOAD)
+        .group(&[same("group.share.assignor.offload.enable")]),
     text(
         "share.auto.offset.reset",
         "latest",
@@ -100,6 +111,9 @@ pub const GROUP: &[ConfigDef] = &[
         "Time without a heartbeat after which a member of a share group is removed.",
     )
     .group(&[same("group.share.session.timeout.ms")]),
+    long("streams.acceptable.recovery.lag", "10000", From(0), "Lag at which a warm-up task has caught up.")
+        .no_effect(NO_WARMUP)
+        .group(&[same("group.streams.acceptable.recovery.lag")]),
     int(
         "streams.assignment.interval.ms",
         "1000",
@@ -107,6 +121,12 @@ pub const GROUP: &[ConfigDef] = &[
         "Shortest time between two assignments of a streams group.",
     )
     .group(&[same("group.streams.assignment.interval.ms")]),
+    unset("streams.assignor.name", Kind::String, Any, "Assignor of a streams group.")
+        .only(&["sticky"], ONLY_STICKY)
+        .group(&[]),
+    flag("streams.assignor.offload.enable", "true", "Runs the assignor on a background thread.")
+        .no_effect(NO_OFFLOAD)
+        .group(&[same("group.streams.assignor.offload.enable")]),
     int(
         "streams.heartbeat.interval.ms",
         "5000",
@@ -128,6 +148,12 @@ pub const GROUP: &[ConfigDef] = &[
         "Number of standby tasks for each stateful task of a streams group.",
     )
     .group(&[same("group.streams.num.standby.replicas")]),
+    int("streams.num.warmup.replicas", "2", From(0), "Largest number of warm-up tasks.")
+        .no_effect(NO_WARMUP)
+        .group(&[same("group.streams.num.warmup.replicas")]),
+    list("streams.rack.aware.assignment.tags", "", Any, "Client tags over which standby tasks are spread.")
+        .no_effect(NO_TAGS)
+        .group(&[same("group.streams.rack.aware.assignment.tags")]),
     int(
         "streams.session.timeout.ms",
         "45000",
@@ -135,6 +161,13 @@ pub const GROUP: &[ConfigDef] = &[
         "Time without a heartbeat after which a member of a streams group is removed.",
     )
     .group(&[same("group.streams.session.timeout.ms")]),
+    int(
+        "streams.task.offset.interval.ms",
+        "60000",
+        From(1),
+        "Time between two reports of the changelog offsets of a member's tasks.",
+    )
+    .group(&[same("group.streams.task.offset.interval.ms")]),
 ];
 
 /// A value of `share.auto.offset.reset`.

@@ -27,6 +27,7 @@ pub struct GroupSettings {
     pub dead_letter_copies_record: bool,
     pub streams_standby_replicas: u32,
     pub streams_initial_rebalance_delay: Duration,
+    pub streams_task_offset_interval: Duration,
 }
 
 impl Default for GroupSettings {
@@ -69,6 +70,7 @@ impl GroupSettings {
             dead_letter_copies_record: is("errors.deadletterqueue.copy.record.enable", "true"),
             streams_standby_replicas: number("streams.num.standby.replicas"),
             streams_initial_rebalance_delay: time("streams.initial.rebalance.delay.ms"),
+            streams_task_offset_interval: time("streams.task.offset.interval.ms"),
         }
     }
 }
@@ -151,6 +153,10 @@ fn limits(layers: Layers<'_>, name: &str) -> Option<RangeInclusive<u32>> {
             times(keys::GROUP_STREAMS_MIN_SESSION_TIMEOUT_MS, keys::GROUP_STREAMS_MAX_SESSION_TIMEOUT_MS)
         }
         "streams.num.standby.replicas" => Some(0..=layers.read(keys::GROUP_STREAMS_MAX_STANDBY_REPLICAS)),
+        "streams.task.offset.interval.ms" => {
+            let min = layers.read(keys::GROUP_STREAMS_MIN_TASK_OFFSET_INTERVAL_MS);
+            Some(min.as_millis().try_into().ok()?..=i32::MAX.unsigned_abs())
+        }
         _ => None,
     }
 }

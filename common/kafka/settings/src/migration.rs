@@ -16,8 +16,8 @@ pub const KAFKA_TIMEOUTS: [(Key<Duration>, Duration); 4] = [
 ];
 
 /// The releases of Kafka, by their highest level of `metadata.version`.
-const KAFKA_RELEASES: [(i16, &str); 7] =
-    [(19, "3.7"), (20, "3.8"), (21, "3.9"), (25, "4.0"), (27, "4.1"), (29, "4.2"), (30, "4.3")];
+const KAFKA_RELEASES: [(i16, &str); 8] =
+    [(19, "3.7"), (20, "3.8"), (21, "3.9"), (25, "4.0"), (27, "4.1"), (29, "4.2"), (30, "4.3"), (33, "4.4")];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
@@ -53,7 +53,7 @@ pub enum Program {
 }
 
 impl Program {
-    /// Tells the programs apart by the levels of `metadata.version` that they support. Those of Kafka up to 4.3 begin
+    /// Tells the programs apart by the levels of `metadata.version` that they support. Those of Kafka up to 4.4 begin
     /// at 7 or lower, and no version of Klamm goes that far back.
     #[must_use]
     pub fn of_levels(min: i16, max: i16) -> Self {

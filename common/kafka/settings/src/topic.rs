@@ -1,4 +1,4 @@
-//! Settings of topics: all of Kafka 4.3's, and Klamm's own.
+//! Settings of topics: all of Kafka 4.4's, and Klamm's own.
 
 use super::{
     ConfigDef, ThrottledReplicas,
@@ -9,12 +9,15 @@ use super::{
 pub(super) const COMPRESSIONS: &[&str] = &["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"];
 pub(super) const ONE_LZ4_LEVEL: &str = "Klamm compresses with the fast mode of LZ4, which has no levels";
 pub(super) const OWN_TIERING: &str = "tiered storage is built in, and has the settings klamm.bucket.*";
+pub(super) const NO_COPY_LAG: &str = "uploads do not wait, because the bucket is also the backup";
 pub(super) const NOT_PREALLOCATED: &str = "segment files grow as records are written";
 pub(super) const DELETED_AT_ONCE: &str = "files are deleted at once, and reads that have begun can finish";
 pub(super) const TOMBSTONES_WAIT: &str = "tombstones also stay until all replicas have compacted past them";
 pub(super) const FLUSHES: &str = "flushes run in the background, and only acks=all waits for them, with \
      flush.messages=1, flush.ms=0 or klamm.flush.periodic=false";
 pub(super) const NEVER: &str = "9223372036854775807";
+pub(super) const ONLY_PRODUCED: &str =
+    "it applies to produced records, and never stops compaction or a search by time";
 pub(super) const DURABILITIES: &[&str] = &["replicated", "fsync"];
 const BY_TOPIC: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 
@@ -57,6 +60,12 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[]),
     int("index.interval.bytes", "4096", From(0), "Number of bytes of the log between two entries of the offset index.")
         .topic(&[same("log.index.interval.bytes")]),
+    flag(
+        "klamm.backup.exclude",
+        "false",
+        "Leaves the records of the topic out of the backup. A restored cluster has the topic, but empty.",
+    )
+    .topic(&[]),
     flag("klamm.check.records", "true", "Checks each record of a produced batch, as Kafka does. false saves the decompression, but a faulty producer can then write batches that stop consumers or hide records from them. Compacted topics, and batches that get another compression, are always checked.")
         .topic(&[same("klamm.check.records")]),
     text("klamm.durability", "replicated", OneOf(DURABILITIES), "Guarantee of an acknowledgement with acks=all. replicated: each in-sync replica has the record in memory, as in Kafka. fsync: each in-sync replica has it on disk.")
@@ -73,6 +82,10 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[same("log.local.retention.ms")]),
     long("max.compaction.lag.ms", NEVER, From(1), "Longest time for which a record stays uncompacted.")
         .topic(&[same("log.cleaner.max.compaction.lag.ms")]),
+    int("max.decompressed.message.bytes", "2147483639", Between(1, 2_147_483_639),
+        "Largest size of one record of a compressed batch in bytes, after decompression.")
+        .differs(ONLY_PRODUCED)
+        .topic(&[same("max.decompressed.message.bytes")]),
     int("max.message.bytes", "1048588", From(0), "Largest size of a record batch in bytes, after compression.")
         .topic(&[same("message.max.bytes")]),
     long("message.timestamp.after.max.ms", "3600000", From(0), "Largest difference by which the timestamp of a record may be ahead of the broker's clock. Batches beyond it are rejected.")
@@ -90,6 +103,12 @@ pub const TOPIC: &[ConfigDef] = &[
     flag("preallocate", "false", "Creates segment files at their full size.")
         .no_effect(NOT_PREALLOCATED)
         .topic(&[same("log.preallocate")]),
+    long("remote.copy.lag.bytes", "-1", From(-1), "Number of newer bytes after which a segment is uploaded.")
+        .no_effect(NO_COPY_LAG)
+        .topic(&[same("log.remote.copy.lag.bytes")]),
+    long("remote.copy.lag.ms", "0", From(-1), "Age at which a segment is uploaded.")
+        .no_effect(NO_COPY_LAG)
+        .topic(&[same("log.remote.copy.lag.ms")]),
     flag("remote.log.copy.disable", "false", "Keeps new records on the local disk. Those in the bucket stay readable.")
         .topic(&[]),
     flag("remote.log.delete.on.disable", "false", "Allows remote.storage.enable to be turned off, which deletes the records that are only in the bucket.")

@@ -4,6 +4,9 @@ use super::{ConfigError, Layers, ThrottledReplicas, effective::Values, elements,
 use klamm_types::Str;
 use std::str::FromStr;
 
+/// The default of `max.decompressed.message.bytes`: the size of the largest array in Java.
+const ANY_RECORD_BYTES: u32 = 2_147_483_639;
+
 /// Source of record timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimestampType {
@@ -30,6 +33,8 @@ pub struct TopicSettings {
     pub compact: bool,
     /// `cleanup.policy` has `delete`.
     pub delete: bool,
+    /// `klamm.backup.exclude`
+    pub is_excluded_from_backup: bool,
     /// `klamm.check.records`
     pub checks_records: bool,
     /// `klamm.schema.validation` and `confluent.value.schema.validation`
@@ -48,6 +53,8 @@ pub struct TopicSettings {
     /// −1 is no limit, −2 is `retention_ms`.
     pub local_retention_ms: i64,
     pub max_compaction_lag_ms: i64,
+    /// `None` is no limit.
+    pub max_decompressed_message_bytes: Option<u32>,
     pub max_message_bytes: i32,
     /// `message.timestamp.type`
     pub timestamp_type: TimestampType,
@@ -112,6 +119,7 @@ impl TopicSettings {
         Self {
             compact: elements(&policy).any(|one| one == "compact"),
             delete: elements(&policy).any(|one| one == "delete"),
+            is_excluded_from_backup: reader.flag("klamm.backup.exclude"),
             checks_records: !reader.text("klamm.check.records").trim().eq_ignore_ascii_case("false"),
             value_validation: validation_if("confluent.value.schema.validation").unwrap_or(validation),
             key_validation: validation_if("confluent.key.schema.validation")
@@ -131,6 +139,8 @@ impl TopicSettings {
             remote_log_copy_disable: reader.flag("remote.log.copy.disable"),
             remote_log_delete_on_disable: reader.flag("remote.log.delete.on.disable"),
             max_compaction_lag_ms: reader.number("max.compaction.lag.ms"),
+            max_decompressed_message_bytes: Some(reader.number("max.decompressed.message.bytes"))
+                .filter(|bytes| *bytes < ANY_RECORD_BYTES),
             max_message_bytes: reader.number("max.message.bytes"),
             timestamp_type: if reader.text("message.timestamp.type") == "LogAppendTime" {
                 TimestampType::LogAppendTime

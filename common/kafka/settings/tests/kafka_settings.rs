@@ -1,5 +1,6 @@
-//! Compares the table of settings with that of Apache Kafka 4.3.1. `kafka-settings.tsv` has a line for each of Kafka's settings, without the internal one of topics: the place
-//! where it can be set, its name, its type and its default, or `-` without one.
+//! Compares the table of settings with that of Apache Kafka 4.4.0. `kafka-settings.tsv` has a line for each of Kafka's
+//! settings, without the internal one of topics: the place where it can be set, its name, its type and its default,
+//! or `-` without one.
 
 use klamm_settings::{ConfigDef, ConfigError, Settings, broker_def, topic_def};
 

@@ -7,6 +7,7 @@ mod chunk;
 mod encoding;
 mod ids;
 mod invariant;
+mod lineage;
 mod mutant;
 mod security_protocol;
 mod shared_map;
@@ -23,6 +24,7 @@ pub use ids::{
     TopicIdPartition, TopicPartition,
 };
 pub use invariant::invariant;
+pub use lineage::{Fork, Lineage};
 pub use mutant::Mutant;
 pub use security_protocol::SecurityProtocol;
 pub use shared_map::SharedMap;

@@ -113,7 +113,7 @@ pub fn encode(
     let origin = config.origin_column.as_deref().map(|name| {
         let ((topic, partition), offset) = (&record.origin.partition, record.origin.offset);
         let values = vec![
-            Value::String(topic.to_string()),
+            Value::String(record.origin.qualify(topic)),
             Value::Int32(*partition),
             Value::Int64(offset),
             Value::Timestamp(now),

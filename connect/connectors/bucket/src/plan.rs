@@ -33,6 +33,7 @@ pub struct Plan {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     pub cluster_id: String,
+    pub generation: Option<i64>,
     pub leader_epoch: Option<i32>,
     forks: u32,
     /// No object from before the last fork begins at this offset or later.
@@ -54,11 +55,22 @@ pub struct PlannedFile {
 }
 
 impl Plan {
+    pub fn log(&self) -> LogId {
+        let History { cluster_id, generation, .. } = &self.history;
+        LogId { cluster: cluster_id.clone(), topic: self.topic_id.clone(), generation: *generation }
+    }
+
+    /// Makes it a plan of the present log.
+    pub fn follow(&mut self, log: &LogId) {
+        self.topic_id.clone_from(&log.topic);
+        self.history.cluster_id.clone_from(&log.cluster);
+        self.history.generation = log.generation;
+    }
+
     /// `None` before the first plan.
     pub fn bookmark(&self) -> Option<Bookmark> {
-        let log = LogId { cluster: self.history.cluster_id.clone(), topic: self.topic_id.clone() };
         (self.end > 0).then(|| Bookmark {
-            log: log.into(),
+            log: self.log().into(),
             offset: self.end,
             leader_epoch: self.history.leader_epoch,
         })

@@ -3,7 +3,7 @@
 use crate::{partition::Work, plan::Plan};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use klamm_connect_api::{Error, Result, panics};
+use klamm_connect_api::{Error, Log, Relation, Result, panics};
 use klamm_world::{ObjectError, ObjectFuture, Objects, When};
 use std::{sync::Arc, time::Duration};
 
@@ -35,16 +35,16 @@ struct Upload {
 }
 
 impl Store {
-    pub async fn open(objects: Arc<dyn Objects>, plan_key: String, topic_id: String) -> Result<(Self, Plan)> {
+    pub async fn open(objects: Arc<dyn Objects>, plan_key: String, log: &Log) -> Result<(Self, Plan)> {
         let mut store = Self { objects, plan_key, when: When::Absent, pending: None, patience: PATIENCE };
         let object = match within(PATIENCE, store.objects.get(&store.plan_key, None)).await {
-            Err(ObjectError::NotFound) => return Ok((store, Plan { topic_id, ..Plan::default() })),
+            Err(ObjectError::NotFound) => return Ok((store, Plan::default())),
             other => other.map_err(|error| store.failure(error))?,
         };
         let place = format!("{}/{}", store.objects.url(), store.plan_key);
         let plan: Plan = serde_json::from_slice(&object.bytes)
             .map_err(|error| Error::Fatal(format!("{place} is damaged: {error}")))?;
-        if plan.topic_id != topic_id {
+        if log.relation_of(&plan.log(), None) == Relation::OtherTopic {
             return Err(Error::Fatal(format!(
                 "the bucket has objects of an earlier topic with this name, which new ones would replace. Choose \
                  another topics.dir, or move them away and delete {place}."
@@ -137,6 +137,7 @@ impl Store {
         match error {
             ObjectError::Unavailable(cause) => Error::Retriable(format!("{url}: {cause}")),
             ObjectError::Refused(cause) => Error::Fatal(format!("{url}: {cause}")),
+            ObjectError::Archived => Error::Fatal(format!("{url}: {error}")),
             ObjectError::Conflict | ObjectError::NotFound => {
                 Error::Restart(format!("somebody else has changed {url}/{}", self.plan_key))
             }

@@ -123,9 +123,9 @@ impl SinkTask for BucketTask {
         let mut ends = BTreeMap::new();
         for (partition @ (topic, number), log) in partitions {
             let key = format!("{}_klamm/{}/{topic}+{number}.plan", self.config.root, self.connector);
-            let (store, mut plan) = Store::open(self.objects.clone(), key, log.topic.clone()).await?;
+            let (store, mut plan) = Store::open(self.objects.clone(), key, log).await?;
             ends.extend(plan.bookmark().map(|end| (partition.clone(), Stored::End(end))));
-            plan.history.cluster_id.clone_from(&log.cluster);
+            plan.follow(&log.id);
 
             let keys = plan
                 .files

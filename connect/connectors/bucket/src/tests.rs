@@ -3,7 +3,8 @@
 use crate::{config::Config, location::Service, task::BucketTask};
 use bytes::Bytes;
 use klamm_connect_api::{
-    Bookmark, Error, Gap, LogId, Logs, Offsets, Origin, SinkRecord, SinkTask, Start, Stored, TopicPartition,
+    Bookmark, Error, Gap, Log, LogId, Logs, Offsets, Origin, SinkRecord, SinkTask, Start, Stored,
+    TopicPartition,
 };
 use klamm_connect_core::{Data, Field, Kind, Record, Schema, Settings, Struct, Value};
 use klamm_world::{ListedObject, Object, ObjectError, ObjectFuture, ObjectVersion, Objects, When};
@@ -99,7 +100,8 @@ fn partition() -> TopicPartition {
 }
 
 fn logs(topic_id: &str) -> Logs {
-    [(partition(), Arc::new(LogId { cluster: "cluster".into(), topic: topic_id.into() }))].into()
+    let id = LogId { cluster: "cluster".into(), topic: topic_id.into(), generation: Some(0) };
+    [(partition(), Log { id: id.into(), ..Log::default() })].into()
 }
 
 fn unopened(bucket: &Arc<Memory>, pairs: &[(&str, &str)]) -> BucketTask {
@@ -283,7 +285,7 @@ async fn a_topic_that_was_created_again_replaces_nothing() {
 async fn the_records_after_a_fork_replace_nothing() {
     let bucket = Arc::default();
     task(&bucket, &[]).await.put(&[0, 1, 2].map(|offset| event(offset, "old"))).await.unwrap();
-    let at = |offset| Bookmark { log: logs("id")[&partition()].clone(), offset, leader_epoch: Some(3) };
+    let at = |offset| Bookmark { log: logs("id")[&partition()].id.clone(), offset, leader_epoch: Some(3) };
     let starts = |gap| [(partition(), Start { at: at(1), gap: Some(gap) })].into();
 
     let mut forked = unopened(&bucket, &[]);

@@ -77,7 +77,7 @@ impl Action {
             Id::Offset => {
                 let topic =
                     if target.has_routed_ids == Some(true) { &record.topic } else { &origin.partition.0 };
-                Some(format!("{topic}+{}+{}", origin.partition.1, origin.offset))
+                Some(format!("{}+{}+{}", origin.qualify(topic), origin.partition.1, origin.offset))
             }
             Id::Generated => None,
         };

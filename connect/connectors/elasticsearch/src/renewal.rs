@@ -2,9 +2,12 @@
 //!
 //! An index from before that has versions of other records, for ever. The worker reports the event only once, and not
 //! at all if the group's offsets went with the topic. So the sink keeps notes among the offsets of sources.
+//! A restore needs no note, because each record has its generation.
 
 use crate::client::Client;
-use klamm_connect_api::{Context, Error, Gap, Position, Result, SourceOffsets, Start, TopicPartition};
+use klamm_connect_api::{
+    Context, Error, Gap, Origin, Position, Result, SourceOffsets, Start, TopicPartition,
+};
 use klamm_types::Str;
 use serde_json::Value as Json;
 
@@ -79,11 +82,18 @@ pub async fn note_partitions(context: &Context, topic: &str) -> Result<()> {
 pub async fn lost_end(
     notes: &dyn SourceOffsets,
     client: &mut Client,
-    partition: &TopicPartition,
+    origin: &Origin,
     index: &str,
 ) -> Result<i64> {
+    // Nothing tells how far the source of a restore had got.
+    if origin.generation != 0
+        && creation_time(client, index).await?.is_none_or(|created| created < origin.generation)
+    {
+        return Ok(i64::MAX);
+    }
+
     let mut end = 0_i64;
-    for place in places(partition) {
+    for place in places(&origin.partition) {
         let note = notes.get(&place).await?.unwrap_or_default();
         let Some(time) = note.get(TIME).and_then(Json::as_i64) else { continue };
         if creation_time(client, index).await?.is_none_or(|created| created < time) {

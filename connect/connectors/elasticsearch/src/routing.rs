@@ -26,7 +26,7 @@ pub async fn has_routed_ids(
     let reply = client.post(&[index, "_search"], &json!({"size": SAMPLE, "_source": false})).await?;
     let answer = reply.json_if_readable()?;
     let ids = answer["hits"]["hits"].as_array().into_iter().flatten().filter_map(|hit| hit["_id"].as_str());
-    let topics: Vec<_> = ids.filter_map(|id| Some(id.split_once('+')?.0)).collect();
+    let topics: Vec<_> = ids.filter_map(|id| Some(id.split_once(['+', '@'])?.0)).collect();
 
     if topics.is_empty() {
         return Ok(!settings.list(&common::TOPICS).is_empty());

@@ -208,16 +208,17 @@ impl IndexTask {
         for (position, outcome) in outcomes.iter().enumerate() {
             let Outcome::Outdated(conflict) = outcome else { continue };
             let action = &progress.actions[position];
-            let partition = &progress.origins[action.position].partition;
+            let origin = &progress.origins[action.position];
+            let partition = &origin.partition;
             if topics.insert(&partition.0) {
                 renewal::note_partitions(&self.context, &partition.0).await?;
             }
 
-            let end = match ends.entry((partition, &action.index)) {
+            let end = match ends.entry((partition, origin.generation, &action.index)) {
                 Entry::Occupied(known) => *known.get(),
                 Entry::Vacant(place) => {
                     let notes = &*self.context.offsets;
-                    *place.insert(renewal::lost_end(notes, &mut self.client, partition, &action.index).await?)
+                    *place.insert(renewal::lost_end(notes, &mut self.client, origin, &action.index).await?)
                 }
             };
             if conflict.version.unwrap_or(0) < end {
@@ -263,7 +264,8 @@ impl IndexTask {
                 Outcome::Foreign => {
                     let reason = format!(
                         "the index {} has this key in a version from another log, as after the topic \
-                         was created again or got more partitions. Use a new index, or external.version.header.",
+                         was restored, created again or got more partitions. Use a new index, or \
+                         external.version.header.",
                         action.index
                     );
                     progress.refuse(Bad::Reject, action.position, DataError(reason));

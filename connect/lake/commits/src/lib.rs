@@ -8,6 +8,6 @@ mod progress;
 mod upkeep;
 
 pub use order::Stamp;
-pub use owner::{Admission, Applicant, Owner, Refusal};
+pub use owner::{Admission, Applicant, Descent, Owner, Refusal};
 pub use progress::{Bounds, Progress, Verdict};
 pub use upkeep::{Candidate, FILE_BYTES, Retention, expired, merge};

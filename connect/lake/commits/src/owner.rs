@@ -3,16 +3,23 @@
 use crate::Progress;
 use std::fmt;
 
-/// A restore raises the leader epochs by 1,000. Half of that leaves room for elections in its source.
-const RESTORE_EPOCHS: i32 = 500;
-
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Owner {
     pub cluster: String,
     pub topic: String,
     pub connector: String,
-    /// The leader epoch of partition 0 when the task began. It tells a restored cluster from its source.
+    /// The leader epoch of partition 0 when the task began. Earlier versions have only this.
     pub epoch: i32,
+    pub generation: Option<i64>,
+}
+
+/// What the topic of an applicant is to that of the table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Descent {
+    Same,
+    Restored,
+    #[default]
+    Unrelated,
 }
 
 /// A task that wants to write a table.
@@ -20,6 +27,7 @@ pub struct Owner {
 pub struct Applicant {
     pub owner: Owner,
     pub topic_id: String,
+    pub descent: Descent,
     /// The setting `table.takeover`.
     pub takeover: Option<String>,
     /// Another topic of its cluster has the id that the table has stored.
@@ -60,18 +68,12 @@ impl fmt::Display for Refusal {
 }
 
 impl Owner {
-    /// False if the topic cannot have come from a backup.
-    #[must_use]
-    pub fn may_be_restored(&self) -> bool {
-        self.epoch >= RESTORE_EPOCHS
-    }
-
     /// Only the name of a connector can contain a slash.
     pub(crate) fn encode(&self) -> String {
         format!("{}/{}/{}", self.cluster.replace('/', "%2F"), self.topic, self.connector)
     }
 
-    pub(crate) fn decode(text: &str, epoch: i64) -> Option<Self> {
+    pub(crate) fn decode(text: &str, epoch: i64, generation: Option<i64>) -> Option<Self> {
         let mut parts = text.splitn(3, '/');
 
         Some(Self {
@@ -79,6 +81,7 @@ impl Owner {
             topic: parts.next()?.to_owned(),
             connector: parts.next()?.to_owned(),
             epoch: epoch.try_into().ok()?,
+            generation,
         })
     }
 }
@@ -125,15 +128,17 @@ impl Progress {
 
         let new = &applicant.owner;
         let has_same_names = new.encode() == owner.encode();
-        if applicant.topic_id != self.topic_id {
-            // A deleted topic never returns with its id. If it seems to, two clusters were given one cluster id.
-            return (has_same_names && applicant.topic_id != self.former_topic_id)
-                .then_some(Admission::Owner);
+        let has_same_id = applicant.topic_id == self.topic_id;
+
+        // A deleted topic never returns with its id. If it seems to, two clusters were given one cluster id.
+        if has_same_names && !has_same_id {
+            return (applicant.topic_id != self.former_topic_id).then_some(Admission::Owner);
         }
 
-        match new.epoch - owner.epoch {
-            RESTORE_EPOCHS.. if has_same_names || new.cluster != owner.cluster => Some(Admission::Heir),
-            lead if has_same_names && lead > -RESTORE_EPOCHS => Some(Admission::Owner),
+        let is_in_other_cluster = new.cluster != owner.cluster && new.topic == owner.topic;
+        match applicant.descent {
+            Descent::Restored if has_same_names || is_in_other_cluster => Some(Admission::Heir),
+            Descent::Same if has_same_names => Some(Admission::Owner),
             _ => None,
         }
     }
@@ -141,11 +146,12 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{Descent::*, *};
 
-    fn applicant(names: &str, topic_id: &str, epoch: i64) -> Applicant {
+    fn applicant(names: &str, topic_id: &str, descent: Descent) -> Applicant {
         Applicant {
-            owner: Owner::decode(names, epoch).unwrap(),
+            owner: Owner::decode(names, 0, Some(0)).unwrap(),
+            descent,
             topic_id: topic_id.into(),
             ..Applicant::default()
         }
@@ -153,7 +159,7 @@ mod tests {
 
     fn table() -> Progress {
         let mut progress = Progress::default();
-        progress.admit(&applicant("c/orders/a/b", "id", 1003), 1).unwrap();
+        progress.admit(&applicant("c/orders/a/b", "id", Same), 1).unwrap();
         progress.follow_topic("former");
         progress.follow_topic("id");
         Progress::decode(&progress.successor(1).encode())
@@ -161,27 +167,29 @@ mod tests {
 
     #[test]
     fn only_the_owner_and_its_restored_cluster_are_admitted() {
-        for (names, topic_id, epoch, wanted) in [
-            ("c/orders/a/b", "id", 1002, Some(Admission::Owner)),
-            ("c/orders/a/b", "recreated", 0, Some(Admission::Owner)),
-            ("restored/orders/renamed", "id", 2001, Some(Admission::Heir)),
-            ("c/orders/second", "id", 1003, None),
-            ("c/sales/a/b", "other", 1003, None),
-            ("other/orders/a/b", "other", 2001, None),
-            ("source/orders/a/b", "id", 3, None),
-            ("sibling/orders/a/b", "id", 1004, None),
-            ("c/orders/a/b", "id", 3, None),
-            ("c/orders/a/b", "former", 0, None),
+        for (names, topic_id, descent, wanted) in [
+            ("c/orders/a/b", "id", Same, Some(Admission::Owner)),
+            ("c/orders/a/b", "recreated", Unrelated, Some(Admission::Owner)),
+            ("c/orders/a/b", "undeleted", Restored, Some(Admission::Owner)),
+            ("c/orders/a/b", "id", Restored, Some(Admission::Heir)),
+            ("restored/orders/renamed", "id", Restored, Some(Admission::Heir)),
+            ("c/orders/second", "id", Same, None),
+            ("c/orders-before/a/b", "copy", Restored, None),
+            ("c/sales/a/b", "other", Unrelated, None),
+            ("other/orders/a/b", "other", Unrelated, None),
+            ("sibling/orders/a/b", "id", Unrelated, None),
+            ("c/orders/a/b", "id", Unrelated, None),
+            ("c/orders/a/b", "former", Unrelated, None),
         ] {
-            let admission = table().admit(&applicant(names, topic_id, epoch), 2);
-            assert_eq!(admission.ok(), wanted, "{names} {topic_id} {epoch}");
+            let admission = table().admit(&applicant(names, topic_id, descent), 2);
+            assert_eq!(admission.ok(), wanted, "{names} {topic_id} {descent:?}");
         }
     }
 
     #[test]
     fn a_token_works_once() {
         let mut table = table();
-        let mut writers = [applicant("c/orders/second", "id", 1003), applicant("c/orders/a/b", "id", 1003)];
+        let mut writers = [applicant("c/orders/second", "id", Same), applicant("c/orders/a/b", "id", Same)];
 
         for (random, writer) in (2..).zip(&mut writers) {
             let Err(Refusal::Owned { token, .. }) = table.admit(writer, random) else { panic!("admitted") };
@@ -194,7 +202,7 @@ mod tests {
     #[test]
     fn a_table_without_an_owner_stays_with_its_topic() {
         let old = Progress { owner: None, ..table() };
-        let other = applicant("c/sales/x", "other", 0);
+        let other = applicant("c/sales/x", "other", Unrelated);
 
         assert!(old.clone().admit(&Applicant { sees_stored_topic: true, ..other.clone() }, 1).is_err());
         assert_eq!(old.clone().admit(&other, 1), Ok(Admission::Owner));

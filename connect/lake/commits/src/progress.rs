@@ -89,6 +89,13 @@ impl Progress {
         }
     }
 
+    /// Keeps the positions of `partitions` in a topic that was restored under another id.
+    pub fn follow_restored_topic(&mut self, topic_id: &str, partitions: &[i32]) {
+        self.former_topic_id = std::mem::replace(&mut self.topic_id, topic_id.to_owned());
+        self.offsets.retain(|partition, _| partitions.contains(partition));
+        self.epochs.clear();
+    }
+
     /// Moves a partition to the offset at which its log continues the table, and counts the distance.
     pub fn continue_at(&mut self, partition: i32, offset: i64, epoch: Option<i32>) {
         let before = self.offsets.insert(partition, offset).unwrap_or(offset);
@@ -158,6 +165,8 @@ impl Progress {
         numbers.extend(
             self.owner.iter().map(|owner| (format!("owner.{}", owner.encode()), owner.epoch.max(0).into())),
         );
+        let generation = self.owner.as_ref().and_then(|owner| owner.generation);
+        numbers.extend(generation.map(|generation| (format!("generation.{generation}"), self.commit)));
         numbers
             .extend(self.offsets.iter().map(|(index, offset)| (format!("offset.{topic}.{index}"), *offset)));
         numbers
@@ -179,12 +188,16 @@ impl Progress {
             |name: &str| numbers.get(&format!("{}{name}", Self::PREFIX)).map_or(0, |value| 0.max(*value));
         let (recreated, topic_id) = below(numbers, "topic").max().unwrap_or_default();
 
+        // It counts only for the commit that has written it, because earlier versions do not update it.
+        let generation = below(numbers, "generation").find(|(commit, _)| *commit == counter("commit"));
+        let generation = generation.and_then(|(_, text)| text.parse().ok());
+
         // A version that knows no epochs moves Delta's offsets, and leaves the epochs as they were.
         let epochs = indexed(numbers, "epoch").into_iter().filter(|_| counter("epochs") == counter("commit"));
 
         Self {
             commit: counter("commit"),
-            owner: below(numbers, "owner").find_map(|(epoch, text)| Owner::decode(text, epoch)),
+            owner: below(numbers, "owner").find_map(|(epoch, text)| Owner::decode(text, epoch, generation)),
             claim: counter("claim"),
             topic_id: topic_id.to_owned(),
             former_topic_id: below(numbers, "former").next().unwrap_or_default().1.to_owned(),

@@ -1,7 +1,7 @@
 //! Where a table continues in the log that its topic has now.
 //!
-//! The worker answers this from the leader epochs. It cannot if the topic was restored under a new id, if another
-//! cluster has used the same epochs, or if the table is older than the epochs. The table then compares records:
+//! The worker answers this from the lineage and the leader epochs. It cannot if the table has followed another topic or
+//! another restore in between, or is older than the epochs. The table then compares records:
 //!
 //! 1. It reads the last records that the log can have in common with it.
 //! 2. It looks for rows with the same partition, offset, timestamp and key.
@@ -15,7 +15,7 @@ use crate::{
     topic::Log,
 };
 use klamm_connect_api::{Gap, Result, Starts};
-use klamm_connect_commits::{Admission, Owner, Progress};
+use klamm_connect_commits::Progress;
 use std::collections::{BTreeMap, HashMap};
 
 /// The offsets of one partition in the first round.
@@ -34,20 +34,36 @@ struct Fork {
 }
 
 /// Returns the progress with which the table continues. Its offsets can differ from `starts`.
+///
+/// `may_be_copy` is true if the topic was restored, or the table taken over.
 pub async fn resume(
     table: &mut Table,
     before: &Progress,
-    admission: Admission,
+    may_be_copy: bool,
     starts: &Starts,
     log: &dyn Log,
 ) -> Result<Progress> {
     let mut next = before.clone();
     let Some(first) = starts.values().next() else { return Ok(next) };
-    next.follow_topic(&first.at.log.topic);
-    let may_be_copy =
-        admission != Admission::Owner || before.owner.as_ref().is_some_and(Owner::may_be_restored);
 
-    // A table with one row for each key can read records twice. Only so it gets the values of a restored topic back.
+    let has_new_id = !before.topic_id.is_empty() && before.topic_id != first.at.log.topic;
+    if has_new_id && first.gap != Some(Gap::Recreated) {
+        let partitions: Vec<_> = starts.keys().map(|(_, partition)| *partition).collect();
+        next.follow_restored_topic(&first.at.log.topic, &partitions);
+
+        for ((_, partition), start) in starts {
+            next.continue_at(*partition, start.at.offset, start.at.leader_epoch);
+        }
+
+        // A table with one row for each key gets the earlier values back only if it reads all records again.
+        if before.upserts && next.rewound > before.rewound {
+            next.offsets
+                .extend(log.bounds().await?.into_iter().map(|(partition, bounds)| (partition, bounds.start)));
+        }
+        return Ok(next);
+    }
+
+    next.follow_topic(&first.at.log.topic);
     if next.recreated > before.recreated && may_be_copy && !before.upserts {
         let all = log.bounds().await?.into_keys().map(|partition| (partition, i64::MAX)).collect();
         for (partition, fork) in find_forks(table, log, &all).await? {

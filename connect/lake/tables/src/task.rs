@@ -14,10 +14,10 @@ use crate::{
     writer::{Opener, Writer},
 };
 use klamm_connect_api::{
-    Bookmark, Context, Error, LogId, Logs, Offsets, Origin, Rejected, Result, SinkRecord, SinkTask, Starts,
-    Stored, TopicPartition, async_trait,
+    Bookmark, Context, Error, Log as PresentLog, LogId, Logs, Offsets, Origin, Rejected, Relation, Result,
+    SinkRecord, SinkTask, Starts, Stored, TopicPartition, async_trait,
 };
-use klamm_connect_commits::{Admission, Applicant, Owner};
+use klamm_connect_commits::{Admission, Applicant, Descent, Owner, Progress};
 use klamm_connect_core::{Data, DataError, Header, Record, Settings, Value};
 use klamm_registry_formats::framing::Part;
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
@@ -37,6 +37,7 @@ pub struct TableTask {
     connector: String,
     /// The right by which the task makes its next commit.
     admission: Admission,
+    is_topic_restored: bool,
     /// The records of a `put` that were taken before it had to be repeated.
     taken: usize,
     /// The worker's positions. They also pass the markers of transactions, and filtered records.
@@ -50,6 +51,12 @@ fn bytes(data: &Data) -> Option<&[u8]> {
         Value::String(text) => Some(text.as_bytes()),
         _ => None,
     }
+}
+
+/// The log to which the offsets of a table belong.
+fn log_of(progress: &Progress) -> LogId {
+    let owner = progress.owner.clone().unwrap_or_default();
+    LogId { cluster: owner.cluster, topic: progress.topic_id.clone(), generation: owner.generation }
 }
 
 impl TableTask {
@@ -66,6 +73,7 @@ impl TableTask {
             waiting_since: None,
             connector: context.connector.clone(),
             admission: Admission::Owner,
+            is_topic_restored: false,
             taken: 0,
             consumed: Offsets::new(),
             has_news: false,
@@ -228,18 +236,18 @@ impl TableTask {
     }
 
     /// Opens the table, unless it belongs to another writer.
-    async fn open_writer(&mut self, id: &LogId, log: &Pinned) -> Result<Writer> {
+    async fn open_writer(&mut self, present: &PresentLog, log: &Pinned) -> Result<Writer> {
         let upserts = match self.config.upserts {
             Some(upserts) => upserts,
             None => self.source.is_compacted(&log.topic).await?,
         };
         let mut table = self.config.table(&self.config.name, self.config.terms.clone()).await?;
-        let applicant = self.applicant(&table, id, log).await?;
+        let applicant = self.applicant(&table, present).await?;
         if table.state().progress.commit == 0 {
             // A new topic must not wait for the source of a restore, which may be gone.
             let bounds = log.bounds().await?;
-            if applicant.owner.may_be_restored() || bounds.values().any(|bounds| bounds.start > 0) {
-                self.restore.run(&self.config, &mut table, &id.topic, &bounds).await?;
+            if present.is_restored() || bounds.values().any(|bounds| bounds.start > 0) {
+                self.restore.run(&self.config, &mut table, &present.id.topic, &bounds).await?;
             }
         }
 
@@ -259,16 +267,26 @@ impl TableTask {
         Ok(writer)
     }
 
-    async fn applicant(&mut self, table: &Table, id: &LogId, log: &Pinned) -> Result<Applicant> {
+    async fn applicant(&mut self, table: &Table, present: &PresentLog) -> Result<Applicant> {
+        let id = &present.id;
         let stored = &table.state().progress;
         let is_unclear = stored.commit != 0 && stored.owner.is_none() && stored.topic_id != id.topic;
 
+        let descent =
+            match present.relation_of(&log_of(stored), stored.owner.as_ref().map(|owner| owner.epoch)) {
+                Relation::Same => Descent::Same,
+                Relation::Ancestor { .. } => Descent::Restored,
+                Relation::OtherBranch | Relation::OtherTopic => Descent::Unrelated,
+            };
+
         Ok(Applicant {
+            descent,
             owner: Owner {
                 cluster: id.cluster.clone(),
                 topic: self.config.topic.clone(),
                 connector: self.connector.clone(),
-                epoch: log.leader_epoch(0).unwrap_or(0),
+                epoch: present.leader_epoch,
+                generation: id.generation,
             },
             topic_id: id.topic.clone(),
             takeover: self.config.takeover.clone(),
@@ -328,18 +346,18 @@ impl TableTask {
 #[async_trait]
 impl SinkTask for TableTask {
     async fn open(&mut self, partitions: &Logs) -> Result<BTreeMap<TopicPartition, Stored>> {
-        let Some(id) = partitions.values().next() else { return Ok(BTreeMap::new()) };
-        let log = self.source.pin(&id.topic).await?;
+        let Some(present) = partitions.values().next() else { return Ok(BTreeMap::new()) };
+        let log = self.source.pin(&present.id.topic).await?;
 
         // `close` has committed all rows. The cluster or the topic can be another one now, and so can the owner.
         self.writer = None;
         self.waiting_since = None;
         self.consumed.clear();
-        self.writer = Some(self.open_writer(id, &log).await?);
+        self.is_topic_restored = present.is_restored();
+        self.writer = Some(self.open_writer(present, &log).await?);
 
         let stored = &self.writer()?.table.state().progress;
-        let cluster = stored.owner.as_ref().map(|owner| owner.cluster.clone()).unwrap_or_default();
-        let log = Arc::new(LogId { cluster, topic: stored.topic_id.clone() });
+        let log = Arc::new(log_of(stored));
         let position = |partition: &TopicPartition| {
             let offset = stored.offsets.get(&partition.1).copied().unwrap_or(0);
             let leader_epoch = stored.epochs.get(&partition.1).copied();
@@ -352,9 +370,10 @@ impl SinkTask for TableTask {
         let Some(first) = starts.values().next() else { return Ok(()) };
         let log = self.source.pin(&first.at.log.topic).await?;
         let admission = self.admission;
+        let may_be_copy = admission != Admission::Owner || self.is_topic_restored;
         let writer = self.writer()?;
 
-        let next = history::resume(&mut writer.table, &writer.progress, admission, starts, &log).await?;
+        let next = history::resume(&mut writer.table, &writer.progress, may_be_copy, starts, &log).await?;
         let is_elsewhere =
             starts.iter().any(|((_, partition), start)| next.offsets[partition] != start.at.offset);
         let has_notice = next.notices() != writer.progress.notices();

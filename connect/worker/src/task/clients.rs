@@ -5,7 +5,7 @@ use crate::{heartbeat::Standing, job::Run, worker::Resolved};
 use klamm_connect_api::{Bookmark, LogId, Offsets, Position, Result, TopicPartition, async_trait};
 use klamm_records::Record;
 use klamm_sdk::NewTopic;
-use klamm_types::Offset;
+use klamm_types::{Lineage, Offset};
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 pub type Bookmarks = BTreeMap<TopicPartition, Bookmark>;
@@ -23,6 +23,7 @@ pub trait Clients: Send + Sync {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
     pub log: Arc<LogId>,
+    pub lineage: Arc<Lineage>,
     /// One for each partition.
     pub leaders: Vec<Leader>,
 }

@@ -28,6 +28,8 @@ pub struct Member {
     cluster: Cluster,
     settings: ConsumerSettings,
     subscription: Subscription,
+    /// The result of the last look-up.
+    topics: Topics,
     member: GroupMember,
     heartbeat: Option<Heartbeat>,
     /// The id of a predecessor in 309b13e5, until the predecessors are evicted.
@@ -57,12 +59,14 @@ fn encode(Bookmark { log, offset, leader_epoch }: &Bookmark, note: Option<&str>)
 
 /// Of another program's commit only the offset counts. That includes a mirror, which translates the offset to another
 /// cluster's topic and copies the metadata.
+///
+/// A commit needs no generation: it is restored with its topic, and then is not after the fork.
 fn decode(commit: &Commit, present: &LogId) -> Bookmark {
     let offset = commit.offset.0;
 
     match commit.metadata.split_once(COMMIT_MARK).and_then(|(_, ids)| ids.split_once(':')) {
         Some((topic, cluster)) if topic == present.topic || cluster == present.cluster => Bookmark {
-            log: Arc::new(LogId { cluster: cluster.to_owned(), topic: topic.to_owned() }),
+            log: Arc::new(LogId { cluster: cluster.to_owned(), topic: topic.to_owned(), generation: None }),
             offset,
             leader_epoch: Some(commit.leader_epoch.0).filter(|epoch| *epoch >= 0),
         },
@@ -100,6 +104,7 @@ impl Member {
             worker: run.worker.clone(),
             cluster: context.cluster.clone(),
             subscription: Subscription::of(connector)?,
+            topics: Topics::new(),
             heartbeat: None,
             earlier_instance: Some(instance.into()),
             is_joining: false,
@@ -120,13 +125,23 @@ impl Input for Member {
         let mut topics = Topics::new();
         for topic in metadata.topics {
             if self.subscription.includes(&topic.name, topic.internal && self.settings.excludes_internal)? {
-                let log = Arc::new(LogId { cluster: cluster.to_string(), topic: topic.id.to_string() });
+                let log = Arc::new(LogId {
+                    cluster: cluster.to_string(),
+                    topic: topic.id.to_string(),
+                    generation: None,
+                });
                 let partitions = topic.partitions.iter();
                 let leaders =
                     partitions.map(|one| Leader { epoch: one.leader_epoch, is_online: one.leader.is_some() });
-                topics.insert((&topic.name).into(), Topic { log, leaders: leaders.collect() });
+                topics.insert(
+                    (&topic.name).into(),
+                    Topic { log, lineage: Arc::default(), leaders: leaders.collect() },
+                );
             }
         }
+
+        super::lineage::complete(&self.cluster, &mut topics, &self.topics).await?;
+        self.topics.clone_from(&topics);
         Ok(topics)
     }
 
@@ -267,7 +282,11 @@ mod tests {
 
     #[test]
     fn a_commit_keeps_its_bookmark_unless_another_program_has_made_it() {
-        let log = |cluster: &str, topic: &str| LogId { cluster: cluster.into(), topic: topic.into() };
+        let log = |cluster: &str, topic: &str| LogId {
+            cluster: cluster.into(),
+            topic: topic.into(),
+            generation: None,
+        };
         let bookmark = Bookmark { log: log("a:b", "t").into(), offset: 7, leader_epoch: Some(3) };
         let plain = Bookmark { offset: 7, ..Bookmark::default() };
         let commit = encode(&bookmark, None);

@@ -3,6 +3,7 @@
 mod clients;
 mod consumer;
 mod errors;
+mod lineage;
 mod member;
 mod output;
 mod pipeline;

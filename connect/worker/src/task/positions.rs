@@ -1,30 +1,17 @@
 //! Decides where a sink continues in a log. It does no I/O.
 
 use crate::{bugs::Bug, settings::clients::Reset};
-use klamm_connect_api::{Bookmark, Error, Gap, LogId, Result, Start, TopicPartition};
-use std::{ops::Range, sync::Arc};
-
-/// A restore raises the leader epochs by 1,000. So an epoch that a restored cluster has inherited is at least this far
-/// below its own, also if the source had some elections after its last backup.
-const INHERITED_EPOCH_DISTANCE: i32 = 500;
+use klamm_connect_api::{Bookmark, Error, Gap, Log, Relation, Result, Start, TopicPartition};
+use std::ops::Range;
 
 /// The answers of the leader of a partition.
 pub struct LogState {
-    pub log: Arc<LogId>,
+    pub log: Log,
     pub bounds: Range<i64>,
-    pub leader_epoch: i32,
-    /// The epoch of the bookmark, or else `leader_epoch`.
+    /// The epoch of the bookmark, or else the leader's.
     pub asked_epoch: i32,
     /// The end of that epoch. `None` if the leader has not reached it.
     pub epoch_end: Option<i64>,
-}
-
-fn differ(stored: &str, present: &str) -> bool {
-    !stored.is_empty() && !present.is_empty() && stored != present
-}
-
-pub fn is_same_log(stored: &LogId, present: &LogId) -> bool {
-    !differ(&stored.topic, &present.topic) && !differ(&stored.cluster, &present.cluster)
 }
 
 /// True if records that the task has got are no longer a part of the log.
@@ -36,14 +23,15 @@ impl LogState {
     pub fn locate(&self, bookmark: &Bookmark) -> Start {
         let from = bookmark.offset;
         let first = self.bounds.start;
-        if differ(&bookmark.log.topic, &self.log.topic) && !Bug::IgnoreTopicId.is_active() {
+        let relation = self.log.relation_of(&bookmark.log, bookmark.leader_epoch);
+        if relation == Relation::OtherTopic && !Bug::IgnoreTopicId.is_active() {
             return self.start(first, Some(Gap::Recreated));
         }
         if from <= first {
             return self.start(first, (from < first).then_some(Gap::Expired { from }));
         }
 
-        match self.common_end(bookmark) {
+        match self.common_end(bookmark, relation) {
             Some(end) if end >= from => self.start(from, None),
             Some(end) => self.start(end.max(first), Some(Gap::Forked { from })),
             None => self.start(first, Some(Gap::Rewound { from })),
@@ -51,15 +39,18 @@ impl LogState {
     }
 
     /// The offset up to which the log has the history of the bookmark, if that is known.
-    fn common_end(&self, bookmark: &Bookmark) -> Option<i64> {
-        let Some(epoch) = bookmark.leader_epoch else {
-            return Some(self.bounds.end).filter(|end| *end >= bookmark.offset);
-        };
+    fn common_end(&self, bookmark: &Bookmark, relation: Relation) -> Option<i64> {
+        // An unclean election can have cut the log before the fork of a restore.
+        let epoch_end = bookmark.leader_epoch.and(self.epoch_end);
+        let is_plain_offset = bookmark.leader_epoch.is_none() && bookmark.log.generation.is_none();
 
-        // Two clusters from one backup use the same epochs for different records.
-        let is_foreign = differ(&bookmark.log.cluster, &self.log.cluster)
-            && epoch > self.leader_epoch - INHERITED_EPOCH_DISTANCE;
-        self.epoch_end.filter(|_| !is_foreign)
+        match relation {
+            Relation::Ancestor { fork: Some(fork) } => Some(fork.min(epoch_end.unwrap_or(self.bounds.end))),
+            // Two clusters from one backup use the same epochs for different records.
+            Relation::OtherBranch if !is_plain_offset => None,
+            _ if bookmark.leader_epoch.is_some() => epoch_end,
+            _ => Some(self.bounds.end).filter(|end| *end >= bookmark.offset),
+        }
     }
 
     /// Like [`LogState::locate`] for an offset of the group, with `auto.offset.reset`.
@@ -91,7 +82,7 @@ impl LogState {
 
     fn start(&self, offset: i64, gap: Option<Gap>) -> Start {
         let leader_epoch = self.epoch_end.is_some_and(|end| end >= offset).then_some(self.asked_epoch);
-        Start { at: Bookmark { log: self.log.clone(), offset, leader_epoch }, gap }
+        Start { at: Bookmark { log: self.log.id.clone(), offset, leader_epoch }, gap }
     }
 }
 
@@ -137,6 +128,10 @@ impl Trail {
         Bookmark { log: self.start.log.clone(), offset, leader_epoch: epoch.filter(|epoch| *epoch >= 0) }
     }
 
+    pub fn start(&self) -> Bookmark {
+        self.start.clone()
+    }
+
     pub fn end(&self) -> Bookmark {
         self.bookmark(self.next)
     }
@@ -145,10 +140,12 @@ impl Trail {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use klamm_connect_api::LogId;
+    use std::sync::Arc;
 
     fn bookmark(cluster: &str, topic: &str, offset: i64, leader_epoch: Option<i32>) -> Bookmark {
         Bookmark {
-            log: Arc::new(LogId { cluster: cluster.into(), topic: topic.into() }),
+            log: Arc::new(LogId { cluster: cluster.into(), topic: topic.into(), generation: None }),
             offset,
             leader_epoch,
         }
@@ -159,9 +156,12 @@ mod tests {
         let asked_epoch = epoch.unwrap_or(1002);
         let epoch_end = (asked_epoch <= 1002).then_some(if asked_epoch < 1002 { 100 } else { 180 });
         LogState {
-            log: bookmark("c", "t", 0, None).log,
+            log: Log {
+                id: bookmark("c", "t", 0, None).log,
+                ancestors: vec![(LogId::clone(&bookmark("c", "deleted", 0, None).log), 100)],
+                leader_epoch: 1002,
+            },
             bounds: 10..180,
-            leader_epoch: 1002,
             asked_epoch,
             epoch_end,
         }
@@ -177,6 +177,9 @@ mod tests {
             (bookmark("source", "t", 150, Some(4)), 100, Some(Gap::Forked { from: 150 })),
             (bookmark("c", "t", 200, Some(2)), 100, Some(Gap::Forked { from: 200 })),
             (bookmark("c", "t", 3, Some(2)), 10, Some(Gap::Expired { from: 3 })),
+            (bookmark("c", "deleted", 50, None), 50, None),
+            (bookmark("c", "deleted", 150, None), 100, Some(Gap::Forked { from: 150 })),
+            (bookmark("c", "deleted", 150, Some(1002)), 100, Some(Gap::Forked { from: 150 })),
             (bookmark("c", "earlier", 50, Some(2)), 10, Some(Gap::Recreated)),
             (bookmark("c", "t", 200, None), 10, Some(Gap::Rewound { from: 200 })),
             (bookmark("c", "t", 150, Some(1003)), 10, Some(Gap::Rewound { from: 150 })),

@@ -92,7 +92,7 @@ impl Input for Member {
         self.world.call("look up").await?;
         let world = self.world.lock();
         let leaders = world.logs.iter().map(|log| Leader { epoch: log.epoch, is_online: true }).collect();
-        Ok([(TOPIC.into(), Topic { log: world.log_id(), leaders })].into())
+        Ok([(TOPIC.into(), Topic { log: world.log_id(), lineage: Default::default(), leaders })].into())
     }
 
     async fn join(&mut self, _: &Topics) -> Result<BTreeMap<TopicPartition, Option<Bookmark>>> {

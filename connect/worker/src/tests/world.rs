@@ -94,7 +94,7 @@ impl World {
     }
 
     pub fn log_id(&self) -> Arc<LogId> {
-        Arc::new(LogId { cluster: "cluster".into(), topic: self.topic_id.to_string() })
+        Arc::new(LogId { cluster: "cluster".into(), topic: self.topic_id.to_string(), generation: Some(0) })
     }
 
     pub fn append(&mut self, index: usize, count: u64) {

@@ -86,7 +86,7 @@ fn dialog(visit: &Visit) -> Markup {
     let fields = html! {
         div.pair {
             label { span { "Principal" } input name="principal" required placeholder="User:alice"; }
-            label { span { "Host" } input name="host" required value="*"; }
+            label { span { "Host" } input name="host" required value="*" title="An IP address, a CIDR network, or *"; }
             (select("Permission", "permission", "Allow", Permission::from_code))
             (select("Operation", "operation", "Read", Operation::from_code))
             (select("Resource", "resource", "Topic", ResourceType::from_code))

@@ -115,13 +115,14 @@ fn effects(visit: &Visit, policy: Policy, look: &Answer<Look>) -> Markup {
             }
             li {
                 b { "Backup: " }
-                @match look.as_ref().map(Backup::of) {
+                @match look.as_ref().map(|look| Backup::of(look, &visit.name)) {
                     Ok(Backup::Current(age)) => {
                         "it has the records that are older than " (units::duration(age)) ", and keeps them until its "
                         "history has passed. Until then " code { "klamm topics restore --time … --as …" }
                         " brings them back in a new topic."
                     }
                     Ok(Backup::Absent) => "the cluster keeps none, so the records are gone for good.",
+                    Ok(Backup::Excluded) => "the topic is excluded from it, so the records are gone for good.",
                     Ok(Backup::Failing) => "it does not work now, and may lack these records.",
                     Ok(Backup::Unknown(_)) | Err(_) => "unknown. Without one the records are gone for good.",
                 }

@@ -45,7 +45,7 @@ pub fn show(visit: &Visit, look: Option<&Answer<Look>>, charts: Markup) -> Marku
             (part("consumers", look, |look| consumers(visit, look)))
             div.copies {
                 section { h2 { "Table" } (part("table", look, |look| tables(visit, look, &[], false))) }
-                section { h2 { "Backup" } (part("backup", look, backup)) }
+                section { h2 { "Backup" } (part("backup", look, |look| backup(visit, look))) }
             }
         }
     }
@@ -57,7 +57,7 @@ pub async fn stream(visit: Visit) -> Response {
             html! {
                 (part("producers", Some(look), |look| producers(&visit, look)))
                 (part("consumers", Some(look), |look| consumers(&visit, look)))
-                (part("backup", Some(look), backup))
+                (part("backup", Some(look), |look| backup(&visit, look)))
             }
         };
         tokio::join!(
@@ -225,17 +225,23 @@ fn table(node: &Node, details: Option<&Answer<Option<Table>>>) -> Markup {
     }
 }
 
-/// The state of the cluster's backup, which has all topics.
+/// The state of a topic's backup.
 pub enum Backup<'a> {
     /// It has all records that are older than this.
     Current(Duration),
     Absent,
+    Excluded,
     Failing,
     Unknown(&'a str),
 }
 
 impl<'a> Backup<'a> {
-    pub fn of(look: &'a Look) -> Self {
+    pub fn of(look: &'a Look, topic: &str) -> Self {
+        let settings = look.state.topics.get(topic).and_then(|topic| topic.settings.as_ref().ok());
+        if settings.is_some_and(|settings| settings.is_excluded_from_backup) {
+            return Backup::Excluded;
+        }
+
         let check = look.advice.health.checks.iter().find(|check| check.name == "backup");
         match check.map(|check| &check.verdict) {
             Some(Verdict::Ok) => age(&look.state).map_or(Backup::Absent, Backup::Current),
@@ -257,8 +263,9 @@ fn age(state: &State) -> Option<Duration> {
         .map(Duration::from_millis)
 }
 
-fn backup(look: &Look) -> Markup {
-    let (badge, age, note) = match Backup::of(look) {
+fn backup(visit: &Visit, look: &Look) -> Markup {
+    let (badge, age, note) = match Backup::of(look, &visit.name) {
+        Backup::Excluded => return html! { p.card.note { "The topic is excluded from the backup." } },
         Backup::Absent => return html! { p.card.note { "The cluster keeps no backup in a bucket." } },
         Backup::Unknown(reason) => return html! { p.card.note { "Unknown: " (text::line(reason)) "." } },
         Backup::Current(age) => {

@@ -114,6 +114,7 @@ pub async fn page(visit: Visit) -> Answer {
         a.button href=(visit.link(&[("internal", if shows_internal { "" } else { "on" }), ("page", "")])) {
             @if shows_internal { "Hide internal" } @else { "Show internal" }
         }
+        a.button href="/deleted-topics" { "Deleted topics" }
         (creation(&visit))
     };
     let list = listing.show(&visit, "Topics", &columns, rows, empty);

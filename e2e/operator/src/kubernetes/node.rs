@@ -55,6 +55,11 @@ impl<'a> Node<'a> {
 
     /// Starts the programs of the node, also after it was [killed](Node::kill).
     pub fn start(&self) -> Result<()> {
+        self.start_in(&format!("zone-{}", self.number))
+    }
+
+    /// Starts the node in another zone than its own.
+    pub fn start_in(&self, zone: &str) -> Result<()> {
         let name = self.name();
         let socket = self.socket();
         let _ = std::fs::remove_file(&socket); // left by a killed containerd
@@ -71,7 +76,7 @@ impl<'a> Node<'a> {
             &format!("--node-ip={}", self.folder.family().node(self.number)),
             &format!("--root-dir={}", self.folder.join(format!("{name}/kubelet")).display()),
             &format!("--cert-dir={}", self.folder.join(format!("{name}/pki")).display()),
-            &format!("--node-labels=topology.kubernetes.io/zone=zone-{}", self.number),
+            &format!("--node-labels=topology.kubernetes.io/zone={zone}"),
         ];
         self.program("kubelet", &kubelet.map(String::as_str))?;
         self.program(

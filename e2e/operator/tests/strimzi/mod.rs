@@ -4,7 +4,7 @@
 #[path = "../../../../operator/plan/tests/plan/adoption/strimzi.rs"]
 mod objects;
 
-pub(crate) use objects::{CLUSTER_ID, cluster, standalone_operator};
+pub(crate) use objects::{CLUSTER_ID, GROWN, Layout, SIX_NODES, cluster, objects, standalone_operator};
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -34,7 +34,7 @@ fn definition_name((group, kind): (&str, &str)) -> String {
 }
 
 /// Creates the CRDs, without schemas, and the objects. The keys and certificates are written to `folder`.
-pub(crate) async fn install(space: &Space, folder: &Path) -> Result<()> {
+pub(crate) async fn install(space: &Space, layout: &Layout, folder: &Path) -> Result<()> {
     for (group, kind) in KINDS {
         let schema =
             json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
@@ -60,7 +60,7 @@ pub(crate) async fn install(space: &Space, folder: &Path) -> Result<()> {
 
     let mut uids = BTreeMap::new();
     let file = |name: &str| std::fs::read_to_string(folder.join(name)).expect("the script has written it");
-    for mut object in objects::objects(space.name(), &file) {
+    for mut object in objects(space.name(), layout, &file) {
         if let Some(owner) = object.pointer_mut("/metadata/ownerReferences/0") {
             owner["uid"] = json!(uids[&format!("{}/{}", owner["kind"], owner["name"])]);
         }
@@ -111,9 +111,12 @@ fn is_selected(pod: &Pod, labels: &Value) -> bool {
     labels.all(|(name, value)| pod.labels().get(name).is_some_and(|own| value == own))
 }
 
-/// Waits until all six pods run Kafka and are ready.
-pub(crate) async fn wait_ready(space: &Space) -> Result<()> {
-    let names = (0..6).map(|id| format!("orders-{}-{id}", if id < 3 { "brokers" } else { "controllers" }));
+/// Waits until all pods run Kafka and are ready.
+pub(crate) async fn wait_ready(space: &Space, layout: &Layout) -> Result<()> {
+    let names = layout
+        .pools()
+        .into_iter()
+        .flat_map(|(pool, ids, _)| ids.iter().map(move |id| format!("orders-{pool}-{id}")));
     for name in names {
         let runs_kafka = |pod: Option<&Pod>| {
             pod.is_some_and(|pod| pod.labels().contains_key("strimzi.io/name") && pod_ready(pod))

@@ -56,7 +56,7 @@ impl Mixed {
         let mut cluster = Mixed { bin: bin.to_owned(), nodes: BTreeMap::new(), addresses };
         for (id, kind, _) in nodes {
             let node = Node::new(kind, &folder.join(id.to_string()))?;
-            node.format(&topology, id, SETTINGS, &[])?;
+            node.format(&topology, id, SETTINGS, &["--release-version", "4.3"])?;
             cluster.nodes.insert(id, node);
         }
         cluster.nodes.values_mut().try_for_each(Node::start)?;

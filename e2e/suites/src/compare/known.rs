@@ -33,14 +33,6 @@ const KNOWN: &[Known] = &[
         reason: "settings that only Klamm has",
     },
     Known {
-        api: "",
-        path: "Configs[]",
-        applies: |_, _, klamm| {
-            klamm["Name"].as_str().is_some_and(|name| name.starts_with("errors.deadletterqueue."))
-        },
-        reason: "settings of Apache Kafka 4.4",
-    },
-    Known {
         api: "DescribeConfigs",
         path: "Synonyms[]",
         applies: |_, kafka, _| kafka.is_null(),
@@ -150,7 +142,7 @@ const KNOWN: &[Known] = &[
         api: "EndTxn",
         path: "ErrorCode",
         applies: |request, kafka, klamm| request.body["Committed"] == true && *kafka == 48 && *klamm == 90,
-        reason: "Kafka 4.3.1 still returns INVALID_TXN_STATE for a commit after an abort (KAFKA-20785)",
+        reason: "Kafka 4.4.0 still returns INVALID_TXN_STATE for a commit after an abort (KAFKA-20785)",
     },
 ];
 

@@ -23,7 +23,7 @@ mod shrink;
 mod text;
 mod transactions;
 
-use crate::{broker, shell};
+use crate::{broker, protocol::KAFKA_VERSION, shell};
 use anyhow::{Context, Result, bail};
 use brokers::Brokers;
 use difference::Difference;
@@ -70,7 +70,11 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> Result<()> {
-    let jars = klamm_tools::installed::kafka_jars(&shell::cache(), &shell::root().join("e2e/clients"))?;
+    let jars = klamm_tools::installed::kafka_jars_of(
+        KAFKA_VERSION,
+        &shell::cache(),
+        &shell::root().join("e2e/clients"),
+    )?;
     let kinds = [Kind::Kafka(jars.clone()), broker::build_klamm()?];
     let folder = std::env::temp_dir().join(format!("klamm-compare-{}", std::process::id()));
     // The brokers choose different directories for new logs, which random requests would show.

@@ -119,6 +119,7 @@ impl<'a> Transactions<'a> {
     }
 
     fn add_offsets(&mut self) {
+        const TOPIC_IDS_FROM: i16 = 6;
         let epoch = self.some_epoch();
         let body = json!({
             "TransactionalId": "$x0", "ProducerId": PRODUCER, "ProducerEpoch": epoch, "GroupId": "$g0",
@@ -127,8 +128,12 @@ impl<'a> Transactions<'a> {
         self.has_offsets |= epoch == self.epoch;
         let mut commit = body;
         let partition = json!({ "PartitionIndex": 0, "CommittedOffset": self.sequence.len() });
-        commit["Topics"] = json!([{ "Name": "$t0", "Partitions": [partition] }]);
-        self.add("TxnOffsetCommit", |_| commit);
+        self.add("TxnOffsetCommit", |version| {
+            let (field, topic) =
+                if version >= TOPIC_IDS_FROM { ("TopicId", "<$t0>") } else { ("Name", "$t0") };
+            commit["Topics"] = json!([{ field: topic, "Partitions": [partition] }]);
+            commit
+        });
     }
 
     fn produce(&mut self) {

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::shell;
 
-/// Version of Kafka that the schema follows.
+/// Version of Kafka that the schema follows, and with whose answers those of Klamm are compared.
 pub const VERSION: &str = "4.4.0";
 
 /// Jars that define messages.

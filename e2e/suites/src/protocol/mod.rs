@@ -4,6 +4,8 @@ mod bytes;
 mod definitions;
 mod kafka;
 
+pub use kafka::VERSION as KAFKA_VERSION;
+
 use anyhow::Result;
 use klamm_tools::schema::read_schema;
 

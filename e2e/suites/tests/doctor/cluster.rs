@@ -1,11 +1,13 @@
 //! Clusters with risky topics, without balance, and without one of their brokers.
 
-use crate::patient::{Expected, Patient, create, create_on, findings, write};
+use crate::patient::{Expected, Patient, create, create_on, eventually, findings, write};
 use klamm_launcher::{Signal, unused_address};
 use klamm_sdk::ProducerSettings;
 use std::time::Duration;
 
 pub const INHERITED: Expected = &[("short-history", "")];
+pub const HELD: Expected = &[("restore-point-held", ""), ("excluded-from-backup", "scratch")];
+pub const NOT_RESTORED: Expected = &[("restore-incomplete", "")];
 pub const HIDDEN: Expected = &[("broker-unreachable", "1")];
 
 pub const SETTINGS: Expected = &[
@@ -79,6 +81,18 @@ async fn topics_are_risky_and_a_broker_is_overloaded_and_fails() {
     patient.until_found(0, FAILURE);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_point_is_held_and_a_topic_is_excluded() {
+    let settings = "klamm.bucket.url=FOLDER/lake\nklamm.backup.interval.ms=500\nklamm.backup.history.ms=5000\n\
+                    klamm.bucket.archive.interval.ms=1000";
+    let patient = Patient::running("held", 1, settings).await;
+    create(&patient.cluster("admin"), "scratch", 1, 1, &[("klamm.backup.exclude", "true")]).await;
+
+    let hold = async || patient.command(&["backup", "hold"]).output().unwrap().status.success();
+    eventually("a restore point is held", hold).await;
+    patient.until_found(0, HELD);
+}
+
 /// A bucket of an earlier version has the object `metadata`, and no history.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_bucket_is_from_an_earlier_version() {
@@ -86,4 +100,19 @@ async fn the_bucket_is_from_an_earlier_version() {
     let patient = Patient::start("inherited", 1, "klamm.bucket.url=FOLDER/lake", wrapper);
     patient.until_serving().await;
     patient.until_found(0, INHERITED);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_meets_volumes_with_topics() {
+    let wrapper =
+        r#"test -e restore && exec "$@" --override klamm.restore.url=lake; touch restore; exec "$@""#;
+    let mut patient = Patient::start("not-restored", 1, "", wrapper);
+    patient.until_serving().await;
+    create(&patient.cluster("test"), "kept", 1, 1, &[]).await;
+    patient.assert_none_of(NOT_RESTORED);
+
+    patient.nodes[0].stop(Signal::TERM).unwrap();
+    patient.nodes[0].start().unwrap();
+    patient.until_serving().await;
+    patient.until_found(0, NOT_RESTORED);
 }

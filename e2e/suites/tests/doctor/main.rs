@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)] // everything here is a test
 
 mod bench;
+mod bucket_repairs;
 mod capacity;
 mod clients;
 mod clocks;
@@ -38,6 +39,8 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         clocks::EVICTED,
         cluster::HIDDEN,
         cluster::INHERITED,
+        cluster::HELD,
+        cluster::NOT_RESTORED,
         cluster::SETTINGS,
         cluster::BALANCE,
         cluster::FAILURE,
@@ -50,6 +53,10 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         grey::ISOLATED,
         grey::STALLED,
         grey::FLAPPING,
+        bucket_repairs::REPLACED,
+        bucket_repairs::WAITING,
+        bucket_repairs::RECOVERED,
+        bucket_repairs::LOST,
         capacity::EXHAUSTED,
         capacity::OVERLOADED,
         capacity::TELEMETRY,

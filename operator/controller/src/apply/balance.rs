@@ -1,7 +1,7 @@
 //! Carries out the steps that move partitions.
 
 use crate::{broker_admin::Admin, error::Error};
-use klamm_plan::cluster::BalanceStep;
+use klamm_plan::cluster::{BalanceStep, LogMove};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::ConfigResource;
 use klamm_types::Str;
@@ -29,6 +29,9 @@ pub(super) async fn carry_out(admin: &Admin, step: &BalanceStep) -> Result<(), E
             } else {
                 client.move_replicas(&targets).await
             }
+        }
+        BalanceStep::MoveLog(LogMove { broker, topic, index, target }) => {
+            client.alter_replica_log_dir(*broker, &(topic.as_str().into(), *index), target).await
         }
     };
     match outcome {

@@ -5,6 +5,7 @@ mod certificates;
 mod claims;
 mod cluster;
 mod endorsements;
+mod extra_pods;
 pub(crate) mod object;
 mod secret;
 mod status;

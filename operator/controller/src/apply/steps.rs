@@ -3,7 +3,7 @@
 use super::{
     balance,
     certificates::{self, CertificateWriter},
-    claims, object,
+    claims, extra_pods, object,
 };
 use crate::{
     certificates::Pair,
@@ -37,7 +37,7 @@ use kube::{
 };
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use std::{fmt::Debug, time::Duration};
+use std::{collections::BTreeMap, fmt::Debug, time::Duration};
 use tokio::time::timeout;
 use tracing::info;
 
@@ -67,6 +67,7 @@ pub(super) async fn carry_out(
                 .await?;
         }
         Step::Certificate(step) => CertificateWriter { context, view, valid }.carry_out(step).await?,
+        Step::ExtraPod(step) => extra_pods::carry_out(context, valid, step).await?,
         Step::Operate(broker, operation) => {
             let (address, ca, operator) = control_access(view, valid, *broker)?;
             control::operate(&address, &ca, &operator, operation).await?;
@@ -77,6 +78,12 @@ pub(super) async fn carry_out(
         }
         Step::DeleteService { name, uid } => {
             delete::<Service>(context, valid, name, uid, None, DeleteParams::default()).await?;
+        }
+        Step::DeleteBudget { name, uid } => {
+            object::delete(context, &valid.names, Kind::PodDisruptionBudget, name, uid).await?
+        }
+        Step::Relocate { pod, pod_uid, claims, .. } => {
+            relocate(context, view, valid, pod, pod_uid, claims).await?
         }
         Step::DeleteNetworkPolicy { uid } => {
             object::delete(context, &valid.names, Kind::NetworkPolicy, &valid.names.cluster, uid).await?
@@ -90,7 +97,7 @@ pub(super) async fn carry_out(
         }
         Step::AddVoter { broker, directory } => {
             let pool = valid.brokers().find(|(_, id)| id == broker).map(|(pool, _)| pool.name.as_str());
-            let host = valid.names.controller_host(pool.unwrap_or_default(), *broker);
+            let host = valid.node_host(pool.unwrap_or_default(), *broker);
             let admin = observe::admin(context, &valid.names).await?;
             admin.add_voter(*broker, directory, &host).await?;
         }
@@ -109,7 +116,7 @@ pub(super) async fn carry_out(
         }
         Step::DeletePod { broker, pod, uid, resource_version, evict, reason, impact } => {
             let impact = impact.as_ref().map(|impact| format!("; {impact}")).unwrap_or_default();
-            let note = format!("Restarting broker {broker}: {reason}{impact}");
+            let note = format!("Restarting {}: {reason}{impact}", valid.node_name(*broker));
             publish_event(context, view, pod_reference(&valid.names, pod, uid), "RestartingBroker", note)
                 .await?;
             match evict {
@@ -151,8 +158,13 @@ fn describe(step: &Step) -> String {
         Step::Balance(step) => format!("carried out {step:?}"),
         Step::Configure(changes) => format!("changed the dynamic settings {:?}", changes.keys()),
         Step::Certificate(step) => certificates::describe(step),
+        Step::ExtraPod(step) => extra_pods::describe(step),
         Step::Operate(broker, operation) => format!("broker {broker} carried out {operation:?}"),
         Step::RetireClaim { name, .. } => format!("retired volume claim {name}"),
+        Step::DeleteBudget { name, .. } => format!("deleted PodDisruptionBudget {name}"),
+        Step::Relocate { pod, claims, .. } => {
+            format!("evicted pod {pod} to restore the spread, and deleted the claims {:?}", claims.keys())
+        }
         Step::DeleteNetworkPolicy { .. } => "deleted the NetworkPolicy".to_owned(),
         Step::DeleteRoute { name, .. } => format!("deleted TLSRoute {name}"),
         Step::DeleteService { name, .. } => format!("deleted Service {name}"),
@@ -204,9 +216,7 @@ async fn format(
     is_voter: bool,
 ) -> Result<(), Error> {
     let (address, ca, operator) = control_access(view, valid, broker)?;
-    let pool = valid.brokers().find(|(_, id)| *id == broker).map(|(pool, _)| pool.name.as_str());
-    control::format(&address, &ca, &operator, cluster_id, &valid.names, pool.unwrap_or_default(), is_voter)
-        .await
+    control::format(&address, &ca, &operator, cluster_id, is_voter).await
 }
 
 /// Returns the address of a broker's control service, the trusted authorities and the operator's certificate.
@@ -235,6 +245,32 @@ async fn mark_claim(
         claims::annotate(context, &valid.names, &name, Some(&claim.uid), mark).await?;
     }
     Ok(())
+}
+
+/// The eviction comes first, because the disruption budget may refuse it, and a deleted claim cannot be taken back.
+async fn relocate(
+    context: &Context,
+    view: &ClusterView,
+    valid: &ValidatedCluster,
+    pod: &str,
+    pod_uid: &str,
+    claims: &BTreeMap<String, String>,
+) -> Result<(), Error> {
+    // Under a policy that protects the claims, each reconciliation would evict the pod in vain.
+    for (name, uid) in claims {
+        let dry_run = DeleteParams::default().dry_run();
+        delete::<PersistentVolumeClaim>(context, valid, name, uid, None, dry_run).await?;
+    }
+
+    let volumes = if claims.is_empty() { "" } else { " with new volumes" };
+    let note = format!("Moving pod {pod}{volumes}, to restore the spread over nodes and zones");
+    publish_event(context, view, pod_reference(&valid.names, pod, pod_uid), "RestoringSpread", note).await?;
+
+    evict_pod(context, valid, pod, pod_uid).await?;
+    for (name, uid) in claims {
+        delete_claim(context, valid, name, uid, None).await?;
+    }
+    read_pod(context, valid, pod).await
 }
 
 /// Publishes an Event about the Cluster. It also refers to the pod: kube merges Events about the same objects and keeps only the first note.
@@ -323,7 +359,7 @@ async fn delete_claim(
 }
 
 /// Deletes an object if it still has this uid and, if it is set, this version. Returns the object if Kubernetes deletes it later.
-async fn delete<K>(
+pub(super) async fn delete<K>(
     context: &Context,
     valid: &ValidatedCluster,
     name: &str,

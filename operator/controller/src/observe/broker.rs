@@ -26,7 +26,7 @@ pub(super) async fn identify(
 /// Returns the address of a broker's control service.
 pub(crate) fn address(valid: &ValidatedCluster, id: BrokerId, ip: &str) -> Option<Address> {
     let (pool, _) = valid.brokers().find(|(_, broker)| *broker == id)?;
-    let host = valid.names.host(&valid.names.broker(&pool.name, id));
+    let host = valid.node_host(&pool.name, id);
     let socket = SocketAddr::new(ip.parse().ok()?, u16::try_from(port::CONTROL).ok()?);
     Some(Address { broker: id, socket, host })
 }

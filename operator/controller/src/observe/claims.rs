@@ -37,7 +37,7 @@ pub(super) async fn read(
 
     observed.former_claims = former(context, valid);
     for pool in valid.pools.iter().filter(|pool| pool.storage.is_ephemeral) {
-        take_services(context, &valid.names, pool, observed);
+        take_services(context, valid, pool, observed);
     }
     Ok(())
 }
@@ -53,11 +53,12 @@ fn former(context: &Context, valid: &ValidatedCluster) -> Vec<BrokerClaim> {
 }
 
 /// Lets the Services of an ephemeral pool's removed brokers stand for claims. See [`BrokerClaim::volume`].
-fn take_services(context: &Context, names: &Names, pool: &ValidatedPool, observed: &mut Observed) {
-    let prefix = format!("{}-", names.stateful_set(&pool.name));
+fn take_services(context: &Context, valid: &ValidatedCluster, pool: &ValidatedPool, observed: &mut Observed) {
+    let names = &valid.names;
 
     observed.external_services.retain(|name, service| {
-        let id = name.strip_prefix(&prefix).and_then(|id| id.parse().ok()).map(BrokerId);
+        let id = name.rsplit('-').next().and_then(|id| id.parse().ok()).map(BrokerId);
+        let id = id.filter(|id| valid.node_service(&pool.name, *id) == *name);
         let Some(broker) = id.filter(|_| !service.terminating) else { return true };
 
         observed.former_claims.push(BrokerClaim {
@@ -65,7 +66,7 @@ fn take_services(context: &Context, names: &Names, pool: &ValidatedPool, observe
             broker,
             volume: None,
             claim: ObservedClaim { uid: service.uid.clone(), ..ObservedClaim::default() },
-            has_pod: context.caches.pods.get(&names.namespace, name).is_some(),
+            has_pod: context.caches.pods.get(&names.namespace, &names.broker(&pool.name, broker)).is_some(),
         });
         false
     });

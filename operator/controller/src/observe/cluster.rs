@@ -12,7 +12,7 @@ use klamm_plan::{
     Kind,
     cluster::{
         Accepted, Names, OPERATOR_ANNOTATION, Observed, Ownership, QuorumRecord, ValidatedCluster,
-        bucket_secrets, effective_spec, names, needs_placement, ownership,
+        bucket_secrets, effective_spec, names, needs_placement, ownership, with_inherited_services,
     },
     resources::ACCEPTED_ANNOTATION,
     tenancy::Tenancy,
@@ -41,13 +41,14 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         let sets = stateful_sets::of(context, &names, &uid); // the ConfigMap was deleted
         sets.iter().find_map(|set| accepted_spec(set))
     });
+    let strimzi = crate::adoption::read(context, cluster, accepted.as_ref()).await?;
+    let completed = with_inherited_services(cluster, accepted.as_ref(), strimzi.as_ref());
     // The readable part of a spec is not what its user wants.
-    let valid = effective_spec(cluster, accepted.as_ref(), &context.defaults)
+    let valid = effective_spec(&completed, accepted.as_ref(), &context.defaults)
         .filter(|_| annotation::unreadable(cluster).is_none());
     let quorum = objects::find(context, &names, Kind::ConfigMap, &names.quorum()).await?;
     let is_ours = |map: &&DynamicObject| ownership(&map.metadata, &names, &uid) != Ownership::Foreign;
     let authorities = Authorities::read(context, &names, &uid).await?;
-    let strimzi = crate::adoption::read(context, cluster, accepted.as_ref()).await?;
     let mut observed = Observed {
         strimzi,
         defaults: context.defaults.clone(),
@@ -79,6 +80,7 @@ pub(crate) async fn cluster(context: &Context, cluster: &Cluster) -> Result<Clus
         claims: BTreeMap::new(),
         further_claims: BTreeMap::new(),
         former_claims: vec![],
+        extra_pods: pods::extra(context, &names),
         kept_claims: vec![],
         warnings: BTreeMap::new(),
         brokers: BTreeMap::new(),

@@ -22,7 +22,7 @@ pub(super) fn of(context: &Context, valid: &ValidatedCluster) -> BTreeMap<String
 fn is_of_removed_broker(service: &DynamicObject, valid: &ValidatedCluster) -> bool {
     let name = service.name_any();
     let Some(id) = name.rsplit('-').next().and_then(|id| id.parse().ok()).map(BrokerId) else { return false };
-    valid.pools.iter().any(|pool| valid.names.broker(&pool.name, id) == name && !pool.brokers.contains(&id))
+    valid.pools.iter().any(|pool| valid.node_service(&pool.name, id) == name && !pool.brokers.contains(&id))
 }
 
 fn describe(service: &DynamicObject) -> Option<ObservedService> {

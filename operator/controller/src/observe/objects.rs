@@ -9,7 +9,7 @@ use klamm_plan::{
     HASH_ANNOTATION, Kind,
     cluster::{
         INSTANCE_LABEL, Names, Observed, ObservedObject, Ownership, ValidatedCluster, has_foreign_address,
-        has_network_policies, is_labelled, ownership,
+        is_labelled, ownership,
     },
     fingerprint,
     resources::{created, keys},
@@ -42,12 +42,14 @@ pub(super) async fn all(
             );
         }
     }
-    if !has_network_policies(&valid.accepted.spec) {
-        // The plan deletes the operator's policy. One of somebody else has no labels, so it is not in the cache.
-        let name = &valid.names.cluster;
-        let cache = context.caches.objects(Kind::NetworkPolicy);
-        if let Some(policy) = cache.and_then(|cache| cache.get(&valid.names.namespace, name)) {
-            seen.insert((Kind::NetworkPolicy, name.clone()), object_seen(&policy.metadata, valid));
+    // The plan deletes these if they are not needed. Those of others have no labels, so they are not in the cache.
+    for (kind, name) in [
+        (Kind::NetworkPolicy, valid.names.cluster.clone()),
+        (Kind::PodDisruptionBudget, valid.names.controller_budget()),
+    ] {
+        let cache = context.caches.objects(kind);
+        if let Some(object) = cache.and_then(|cache| cache.get(&valid.names.namespace, &name)) {
+            seen.entry((kind, name)).or_insert_with(|| object_seen(&object.metadata, valid));
         }
     }
     for (kind, name) in created(valid) {

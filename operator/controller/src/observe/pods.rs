@@ -7,7 +7,7 @@ use k8s_openapi::{
 };
 use klamm_operator_api::annotation;
 use klamm_plan::{
-    cluster::{CERTIFICATES_ANNOTATION, ObservedPod, ValidatedCluster},
+    cluster::{CERTIFICATES_ANNOTATION, Names, ObservedExtraPod, ObservedPod, ValidatedCluster},
     resources::{self, CONFIG_ANNOTATION, RESTARTED_AT_ANNOTATION, TEMPLATE_ANNOTATION},
 };
 use klamm_types::BrokerId;
@@ -28,6 +28,22 @@ pub(super) fn of(context: &Context, valid: &ValidatedCluster) -> BTreeMap<Broker
         views.extend(pod.map(|pod| (id, view(&pod, &valid.rack_key))));
     }
     views
+}
+
+pub(super) fn extra(context: &Context, names: &Names) -> Vec<ObservedExtraPod> {
+    let owner = names.pod_owner();
+    let pods = context.caches.pods.store().state_filter(|pod| {
+        pod.metadata.namespace.as_ref() == Some(&names.namespace)
+            && pod.metadata.deletion_timestamp.is_none()
+            && pod.owner_references().iter().any(|one| one.kind == "ConfigMap" && one.name == owner)
+    });
+
+    let describe = |pod: &Pod| {
+        let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+        let has_ended = matches!(phase, Some("Failed" | "Succeeded"));
+        ObservedExtraPod { name: pod.name_any(), uid: pod.uid().unwrap_or_default(), has_ended }
+    };
+    pods.iter().map(|pod| describe(pod)).collect()
 }
 
 fn view(pod: &Pod, rack_key: &str) -> PodView {

@@ -30,7 +30,7 @@ pub(super) async fn read(
         if let Some(pod) = observed.pods.get_mut(&id).filter(|pod| pod.ready && pod.uid != ticket.0[&id])
             // No client connects to a node that is only a controller.
             && (!pool.roles.broker
-                || is_reached(context, valid, &valid.names.broker(&pool.name, id), port::BROKERS).await?)
+                || is_reached(context, valid, &valid.node_service(&pool.name, id), port::BROKERS).await?)
         {
             let now = context.now();
             let since = previous.get(&pod.uid).copied().unwrap_or(now);

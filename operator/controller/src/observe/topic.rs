@@ -10,9 +10,10 @@ use k8s_openapi::api::core::v1::Namespace;
 use klamm_operator_api::Cluster;
 use klamm_plan::{
     Reason,
-    cluster::{Names, port},
+    cluster::{Names, node_host, port},
     topic::ClusterState,
 };
+use klamm_types::BrokerId;
 use kube::{Api, Client, ResourceExt};
 use std::sync::Arc;
 
@@ -50,8 +51,10 @@ pub(crate) async fn admin(context: &Context, names: &Names) -> Result<Admin, Err
     }
     let operator = authorities.operator_certificate(names)?;
     let brokers = cluster.status.as_ref().and_then(|status| status.brokers.as_ref());
-    let address = |pod: &str| (names.host(pod), port::BROKERS.unsigned_abs() as u16);
-    let bootstrap = brokers.into_iter().flatten().map(|broker| address(&broker.pod)).collect();
+    let accepted = super::accepted(context, &cluster);
+    let spec = accepted.as_ref().map_or(&cluster.spec, |accepted| &accepted.spec);
+    let hosts = brokers.into_iter().flatten().map(|one| node_host(names, spec, &one.pool, BrokerId(one.id)));
+    let bootstrap = hosts.map(|host| (host, port::BROKERS.unsigned_abs() as u16)).collect();
     context.admins.open(names, ConnectionSettings { ca, operator, bootstrap }).await
 }
 

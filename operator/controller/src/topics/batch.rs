@@ -138,11 +138,13 @@ impl<'a> Batch<'a> {
     async fn observe(&self, kafka: &impl Kafka, topics: &BTreeSet<TopicName>) -> Result<View, Error> {
         let mut view = View { owners: Owners::read(self.context, self.cluster), ..View::default() };
         let (mut query, mut is_finalizing) = (Query::new(), false);
+        let mut has_restore = false;
         for name in topics {
             let (claimants, owner) = (self.claimants(name), view.owners.get(name));
             for cached in &claimants {
                 let object = cached.decode();
                 is_finalizing |= cached.is_terminating && topic::has_finalizer(&object);
+                has_restore |= object.spec.restore_from.is_some();
                 if !cached.is_terminating {
                     query
                         .entry(name.clone())
@@ -156,6 +158,10 @@ impl<'a> Batch<'a> {
             is_finalizing && observe::is_ending(&self.context.client, &self.names.namespace).await?;
         if matches!(self.state, ClusterState::Available { .. }) && !query.is_empty() {
             view.kafka = kafka.read(&query).await?;
+        }
+        if has_restore && !view.kafka.topics.is_empty() {
+            let mut restores = kafka.restores().await?;
+            view.kafka.topics.values_mut().for_each(|topic| topic.restore = restores.remove(&topic.id));
         }
         Ok(view)
     }

@@ -16,8 +16,8 @@ use klamm_plan::{
     tenancy::{self, Tenancy},
     topic::ClusterState,
     user::{
-        KafkaUser, Outcome, Owners, assign_owners, kafka_name, orphans, removal_steps, revocation_steps,
-        secret_conflict, status, take_over_conflict,
+        KafkaUser, Outcome, Owners, assign_owners, awaits_release, kafka_name, orphans,
+        outcome_before_release, removal_steps, revocation_steps, secret_conflict, status, take_over_conflict,
     },
 };
 use kube::ResourceExt;
@@ -69,11 +69,12 @@ impl Batch<'_> {
             return self.report(&new, Ok(Outcome::Stalled(tenancy::not_watched()))).await;
         }
         let tenancy = cluster.map(|cluster| observe::tenancy(self.context, cluster));
+        let adopts = cluster.is_some_and(|cluster| self.is_adopting(cluster));
         let (mut active, mut idle) = (vec![], vec![]);
         for user in all {
             if let Some(Err(refusal)) = tenancy.as_ref().map(|tenancy| tenancy.admit_user(user)) {
                 self.report(&[user], Ok(Outcome::Stalled(refusal))).await;
-            } else if let Some(outcome) = self.obstacle(user) {
+            } else if let Some(outcome) = self.obstacle(user, adopts) {
                 self.report(&[user], Ok(outcome)).await;
                 idle.push(*user);
             } else {
@@ -97,7 +98,7 @@ impl Batch<'_> {
     }
 
     /// Returns the reason why an admitted User gets no plan.
-    fn obstacle(&self, user: &User) -> Option<Outcome> {
+    fn obstacle(&self, user: &User, adopts: bool) -> Option<Outcome> {
         if let Some(error) = annotation::unreadable(user) {
             return Some(Outcome::Stalled(Refusal::unreadable(error)));
         }
@@ -106,7 +107,14 @@ impl Batch<'_> {
         }
         let secret =
             self.context.caches.secrets.get(&user.namespace().unwrap_or_default(), &user.name_any())?;
+        if adopts && awaits_release(user, &secret.metadata) {
+            return None; // `hold_take_overs` compares it with Kafka
+        }
         secret_conflict(user, &secret.metadata).map(Outcome::Stalled)
+    }
+
+    fn is_adopting(&self, cluster: &Cluster) -> bool {
+        is_adopting(cluster, observe::accepted(self.context, cluster).as_ref())
     }
 
     async fn change_kafka(
@@ -150,6 +158,7 @@ impl Batch<'_> {
                 .unwrap_or_default(),
             authority: UserAuthority::read(context, cluster).await?,
             actual,
+            metadata_version: kafka::metadata_version(&admin).await?,
             admin,
         };
         for user in idle {
@@ -173,20 +182,27 @@ impl Batch<'_> {
         owners: &Owners,
         actual: &BTreeMap<String, KafkaUser>,
     ) -> Result<Vec<&'u User>, Error> {
-        if !is_adopting(cluster, observe::accepted(self.context, cluster).as_ref()) {
+        if !self.is_adopting(cluster) {
             return Ok(users.to_vec());
         }
 
         let mut free = vec![];
         for user in users.iter().copied() {
             let name = kafka_name(user, tenancy.mtls_principal);
+            let namespace = user.namespace().unwrap_or_default();
+            let secret = secrets::watched(self.context, &namespace, &user.name_any()).await?;
+            if secret.as_ref().is_some_and(|secret| awaits_release(user, &secret.metadata)) {
+                let outcome =
+                    outcome_before_release(user, &name, actual.get(&name).unwrap_or(&KafkaUser::default()));
+                self.report(&[user], Ok(outcome)).await;
+                continue;
+            }
+
             let Some(actual) = actual.get(&name).filter(|_| !owners.contains_key(&name)) else {
                 free.push(user);
                 continue;
             };
 
-            let namespace = user.namespace().unwrap_or_default();
-            let secret = secrets::watched(self.context, &namespace, &user.name_any()).await?;
             let conflict = secret.as_ref().and_then(|secret| secret_conflict(user, &secret.metadata));
             match conflict
                 .or_else(|| take_over_conflict(user, &name, actual, &secrets::files(secret.as_deref())))

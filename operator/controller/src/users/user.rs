@@ -31,6 +31,7 @@ pub(super) struct UserWriter<'a> {
     pub(super) registry: Option<&'a klamm_operator_api::RegistryStatus>,
     pub(super) authority: UserAuthority,
     pub(super) actual: BTreeMap<String, KafkaUser>,
+    pub(super) metadata_version: i16,
 }
 
 pub(super) fn password_reference(user: &User) -> Option<&PasswordSecretRef> {
@@ -60,6 +61,7 @@ impl UserWriter<'_> {
             mtls_principal: self.tenancy.mtls_principal,
             owner,
             actual: self.actual.get(&kafka_name).unwrap_or(&KafkaUser::default()),
+            metadata_version: self.metadata_version,
             secret: secret.as_ref().map(|secret| &secret.metadata),
             referenced_password: self.referenced_password(user, &namespace).await?,
             fresh_password: self.random_password(),

@@ -68,7 +68,7 @@ impl<'a> BrokerAddresses<'a> {
     }
 
     fn advertised_listeners(&self, node: &Node) -> String {
-        let internal = self.cluster.names.host(&self.pod());
+        let internal = self.cluster.node_host(&self.pool.name, self.id);
         if !self.pool.roles.broker {
             return format!("CONTROLLER://{internal}:{}", port::CONTROLLER);
         }
@@ -83,7 +83,7 @@ impl<'a> BrokerAddresses<'a> {
     /// Returns `None` while Kubernetes has not chosen a part of the address.
     pub(crate) fn address(&self, listener: &ValidatedListener, node: Option<&Node>) -> Option<(String, i32)> {
         let names = &self.cluster.names;
-        let service_name = names.external_service(&listener.name, Some(self.id));
+        let service_name = self.cluster.external_service(&listener.name, Some(self.id));
         let service = self.observed.external_services.get(&service_name);
         let own = listener.own_address(self.id).cloned().unwrap_or_default();
         let host = match (own.host.as_ref().or(listener.advertised.host.as_ref()), listener.kind) {
@@ -155,7 +155,7 @@ pub(super) fn bootstrap(
     listener: &ValidatedListener,
 ) -> Vec<(String, i32)> {
     let names = &cluster.names;
-    let service_name = names.external_service(&listener.name, None);
+    let service_name = cluster.external_service(&listener.name, None);
     let service = observed.external_services.get(&service_name);
     let brokers = of_brokers(cluster, observed, listener).into_iter();
     let mut all: Vec<_> = match listener.kind {
@@ -163,7 +163,9 @@ pub(super) fn bootstrap(
             let port = listener.advertised.port.unwrap_or(port::GATEWAY);
             Vec::from_iter(listener.advertised.bootstrap_host.clone().map(|host| (host, port)))
         }
-        _ if listener.advertised != Default::default() => brokers.map(|one| (one.host, one.port)).collect(),
+        _ if listener.advertised != Default::default() || !cluster.has_bootstrap_service(listener) => {
+            brokers.map(|one| (one.host, one.port)).collect()
+        }
         ListenerType::Nodeport => brokers.filter_map(|one| Some((one.host, service?.node_port?))).collect(),
         ListenerType::Loadbalancer => {
             Vec::from_iter(service.and_then(|one| Some((one.ingress.clone()?, listener.port))))
@@ -182,7 +184,7 @@ pub(super) fn of_bootstrap_service(
     observed: &Observed,
     listener: &ValidatedListener,
 ) -> Vec<String> {
-    let service = observed.external_services.get(&cluster.names.external_service(&listener.name, None));
+    let service = observed.external_services.get(&cluster.external_service(&listener.name, None));
     let ingress = service.and_then(|service| service.ingress.clone());
     let options = listener.own_options(None);
 
@@ -221,7 +223,7 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling:
     let mut overdue = vec![];
     for (listener, broker) in resources::external_services(cluster) {
         let broker = broker.map(|(_, id)| id);
-        let name = cluster.names.external_service(&listener.name, broker);
+        let name = cluster.external_service(&listener.name, broker);
         let needs_ingress = needs_ingress(listener, broker);
         match unused.remove(&name) {
             None if conflict::is_foreign(observed, Kind::Service, &name) => {}

@@ -3,10 +3,10 @@
 //! Each write of the status starts another reconciliation. So no value here may follow each change of a broker's.
 
 use super::{
-    Observed,
+    Observed, ValidatedCluster,
     bucket::{BUCKET, BucketField, RESTORE},
-    problem::{answers, list},
-    requeue,
+    problem::answers,
+    requeue, restore,
 };
 use crate::{ConditionState, Reason};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
@@ -31,6 +31,8 @@ pub struct ObservedBucket {
     pub error: Option<String>,
     /// True while the cluster needs the source of its restore.
     pub is_restoring: bool,
+    /// `None` for older versions.
+    pub restore: Option<klamm_evidence::Restore>,
     /// True if topics may have records that are only in the bucket. `None` for older versions.
     pub is_read: Option<bool>,
 }
@@ -47,12 +49,12 @@ pub(super) fn is_restoring(cluster: &Cluster) -> bool {
     condition(cluster, RESTORING).is_some_and(|one| one.is_true)
 }
 
-fn reports(observed: &Observed) -> impl Iterator<Item = &ObservedBucket> {
+pub(super) fn reports(observed: &Observed) -> impl Iterator<Item = &ObservedBucket> {
     answers(observed).filter_map(|broker| broker.bucket.as_ref())
 }
 
 /// Returns true if each broker answers and serves.
-fn is_complete(observed: &Observed) -> bool {
+pub(super) fn is_complete(observed: &Observed) -> bool {
     let serves = |id: &BrokerId| observed.broker(*id).is_some_and(|broker| broker.serving);
     observed.with_volumes().next().is_some() && observed.with_volumes().all(serves)
 }
@@ -95,10 +97,11 @@ fn round_up(millis: u64) -> i64 {
     seconds.next_multiple_of(if seconds <= 60 { 15 } else { 60 }).cast_signed()
 }
 
-pub(super) fn bucket_available(spec: &ClusterSpec, observed: &Observed) -> Option<ConditionState> {
+pub(super) fn bucket_available(cluster: &ValidatedCluster, observed: &Observed) -> Option<ConditionState> {
+    let spec = &cluster.accepted.spec;
     BUCKET.url(spec)?;
     let previous = condition(&observed.cluster, BUCKET_AVAILABLE);
-    Some(match (secret_error(BUCKET, spec, observed), broker_error(observed, previous.as_ref())) {
+    Some(match (secret_error(BUCKET, spec, observed), broker_error(cluster, observed, previous.as_ref())) {
         (Some(error), _) => ConditionState::no(Reason::SecretUnusable, error),
         (None, Some(error)) => ConditionState::no(Reason::BucketFailed, error),
         (None, None) if answers(observed).any(|broker| broker.serving && broker.bucket.is_some()) => {
@@ -109,11 +112,20 @@ pub(super) fn bucket_available(spec: &ClusterSpec, observed: &Observed) -> Optio
 }
 
 /// The condition becomes false only when all brokers agree, because that lets the user remove the source.
-pub(super) fn restoring(spec: &ClusterSpec, observed: &Observed) -> Option<ConditionState> {
+pub(super) fn restoring(cluster: &ValidatedCluster, observed: &Observed) -> Option<ConditionState> {
+    let spec = &cluster.accepted.spec;
     RESTORE.url(spec)?;
+    if let Some(refusal) = restore::refusal(cluster, observed) {
+        return Some(ConditionState::no(refusal.reason, refusal.message));
+    }
+
     let previous = condition(&observed.cluster, RESTORING);
-    let was_done = previous.as_ref().is_some_and(|old| !old.is_true);
+    let was_done =
+        previous.as_ref().is_some_and(|old| !old.is_true && old.reason != Reason::NotRestored.as_str());
     if reports(observed).all(|report| !report.is_restoring) && (was_done || is_complete(observed)) {
+        if let Some(loss) = super::restore_progress::loss(observed) {
+            return Some(ConditionState::no(Reason::RecordsLost, loss));
+        }
         let message = "The brokers do not need the source. Tables copy their old rows from its folder tables: \
                        spec.restoreFrom can be removed when each has its rows in status.table of its Topic";
         return Some(ConditionState::no(Reason::Restored, message));
@@ -125,7 +137,7 @@ pub(super) fn restoring(spec: &ClusterSpec, observed: &Observed) -> Option<Condi
             "The brokers read old records from the source; spec.bucket would give the Cluster its own copy"
         }
     };
-    Some(match (secret_error(RESTORE, spec, observed), broker_error(observed, previous.as_ref())) {
+    Some(match (secret_error(RESTORE, spec, observed), broker_error(cluster, observed, previous.as_ref())) {
         (Some(error), _) => ConditionState::yes(Reason::SecretUnusable, error),
         (None, Some(error)) => ConditionState::yes(Reason::BucketFailed, error),
         (None, None) => ConditionState::yes(Reason::SourceInUse, progress),
@@ -138,11 +150,15 @@ fn secret_error(field: BucketField, spec: &ClusterSpec, observed: &Observed) -> 
 }
 
 /// Returns the error of the first broker that has one, and names the others.
-fn broker_error(observed: &Observed, previous: Option<&ConditionState>) -> Option<String> {
+fn broker_error(
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+    previous: Option<&ConditionState>,
+) -> Option<String> {
     let error = |id: &BrokerId| Some((*id, observed.broker(*id)?.bucket.as_ref()?.error.as_ref()?));
     let (ids, errors): (Vec<BrokerId>, Vec<&String>) = observed.brokers.keys().filter_map(error).unzip();
-    let (first, brokers) = (errors.first()?, if ids.len() == 1 { "Broker" } else { "Brokers" });
+    let first = errors.first()?;
     let is_recent = requeue::status_age_millis(observed).is_some_and(|age| age < ERROR_MILLIS);
     let previous = previous.filter(|old| is_recent && old.reason == Reason::BucketFailed.as_str());
-    Some(previous.map_or_else(|| format!("{brokers} {}: {first}", list(&ids)), |old| old.message.clone()))
+    Some(previous.map_or_else(|| format!("{}: {first}", cluster.subject(&ids)), |old| old.message.clone()))
 }

@@ -1,10 +1,10 @@
 //! The configuration of the brokers.
 
 use super::{
-    Names, Roles, ValidatedListener, ValidatedStorage, ValidatedVolume, names::port, roles,
-    security_config::protocol, validated::broker_ids,
+    Names, Roles, ValidatedListener, ValidatedStorage, ValidatedVolume, adoption::node_host, names::port,
+    roles, security_config::protocol, validated::broker_ids,
 };
-use klamm_operator_api::{Pool, Role};
+use klamm_operator_api::{ClusterSpec, Pool, Role};
 use klamm_types::BrokerId;
 use std::collections::BTreeMap;
 
@@ -28,12 +28,13 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub(crate) fn new(names: &Names, pools: &[Pool]) -> Self {
+    pub(crate) fn new(names: &Names, spec: &ClusterSpec, pools: &[Pool]) -> Self {
         let mut hosts = BTreeMap::new();
         for pool in pools.iter().filter(|pool| Roles::of(pool).controller) {
             // Nodes that are only controllers come first, so that the list has them when the quorum moves there.
             let is_broker = Roles::of(pool).broker;
-            hosts.extend(broker_ids(pool).map(|id| ((is_broker, id), names.controller_host(&pool.name, id))));
+            hosts
+                .extend(broker_ids(pool).map(|id| ((is_broker, id), node_host(names, spec, &pool.name, id))));
         }
 
         Self {
@@ -45,7 +46,7 @@ impl Peers {
 
 /// Returns the settings of one broker. Settings of the operator override the spec, and the spec overrides the defaults.
 pub(crate) fn settings(
-    names: &Names,
+    host: &str,
     pool: &Pool,
     id: BrokerId,
     listeners: &[ValidatedListener],
@@ -53,7 +54,6 @@ pub(crate) fn settings(
     config: &BTreeMap<String, String>,
     peers: &Peers,
 ) -> BTreeMap<String, String> {
-    let host = names.host(&names.broker(&pool.name, id));
     let roles = Roles::of(pool);
     let all = listeners
         .iter()

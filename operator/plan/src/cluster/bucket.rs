@@ -91,7 +91,7 @@ fn url_error(url: &str) -> Option<&'static str> {
 }
 
 /// An age such as `1h` would mean another moment at each start.
-fn restore_millis(spec: &ClusterSpec) -> Result<Option<i64>, Refusal> {
+pub(super) fn restore_millis(spec: &ClusterSpec) -> Result<Option<i64>, Refusal> {
     let Some(text) = spec.restore_from.as_ref().and_then(|source| source.time.as_ref()) else {
         return Ok(None);
     };
@@ -157,6 +157,10 @@ pub(super) fn add_settings(config: &mut BTreeMap<String, String>, spec: &Cluster
             }
             config.extend(value.map(|value| (key, value)));
         }
+    }
+
+    if spec.restore_from.as_ref().is_some_and(|source| source.accept_loss == Some(true)) {
+        config.insert("klamm.restore.accept.loss".to_owned(), "true".to_owned());
     }
     Ok(())
 }

@@ -146,8 +146,10 @@ pub(super) fn check(
 
     let before = pods_with(&changes, cluster, observed)?;
     let canaries = changed_pods(&before, cluster, observed);
-    let failures: Vec<_> =
-        canaries.iter().map(|(id, pod)| failure(*id, pod, baseline.error_permille, observed)).collect();
+    let failures: Vec<_> = canaries
+        .iter()
+        .map(|(id, pod)| failure(*id, pod, baseline.error_permille, cluster, observed))
+        .collect();
     let mut results = canaries.iter().zip(&failures);
     // The soak is over once a second broker has the change. A later failure stops the rollout without a way back.
     let has_passed = results.any(|((_, pod), failure)| {
@@ -236,7 +238,13 @@ pub(super) fn has_soaked(pod: &ObservedPod, cluster: &ValidatedCluster, observed
         && pod.ready_since.as_ref().is_none_or(|since| age_millis(observed, since) >= cluster.soak_millis)
 }
 
-fn failure(id: BrokerId, pod: &ObservedPod, baseline: i64, observed: &Observed) -> Option<String> {
+fn failure(
+    id: BrokerId,
+    pod: &ObservedPod,
+    baseline: i64,
+    cluster: &ValidatedCluster,
+    observed: &Observed,
+) -> Option<String> {
     let broker = observed.broker(id);
     // A log recovery and a follower that catches up may take any time.
     let is_working = pod.ready || broker.is_some_and(|broker| broker.serving || broker.recovery.is_some());
@@ -246,7 +254,8 @@ fn failure(id: BrokerId, pod: &ObservedPod, baseline: i64, observed: &Observed) 
     if pod.crashed || is_overdue {
         let state = if pod.crashed { "its process has ended with an error" } else { "it does not start" };
         return Some(format!(
-            "The canary, broker {id}, has failed: {}",
+            "The canary, {}, has failed: {}",
+            cluster.node_name(id),
             pod.trouble.as_deref().unwrap_or(state)
         ));
     }
@@ -264,7 +273,7 @@ fn refused_pod(cluster: &ValidatedCluster, observed: &Observed) -> Option<String
         let has_run = pool.storage.is_ephemeral || observed.claims.get(&id)?.cluster_id.is_some();
         let warning = observed.warnings.get(&id).filter(|_| set.replacing && has_run)?;
         (age_millis(observed, &warning.since) >= START_MAX_MILLIS)
-            .then(|| format!("The canary, broker {id}, gets no pod: {}", warning.message))
+            .then(|| format!("The canary, {}, gets no pod: {}", cluster.node_name(id), warning.message))
     })
 }
 

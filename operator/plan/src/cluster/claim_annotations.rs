@@ -1,13 +1,19 @@
-//! Keeps `storage.annotations` on the volume claims. A StatefulSet only puts them on the claims that it creates.
+//! Keeps `storage.annotations` and the source of a restore on the volume claims. A StatefulSet only annotates the
+//! claims that it creates.
 
-use super::{OWN_ANNOTATIONS_ANNOTATION, Observed, ObservedClaim, Step, ValidatedCluster};
+use super::{OWN_ANNOTATIONS_ANNOTATION, Observed, ObservedClaim, Step, ValidatedCluster, restore};
 use std::collections::BTreeMap;
 
 pub(super) fn steps(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Step> {
+    let source = restore::annotation(cluster, observed);
     let mut steps = vec![];
     for (pool, id) in cluster.brokers() {
         for (volume, claim) in observed.claims_of(pool, id) {
-            let changes = changes(&pool.storage.annotations, claim);
+            let mut changes = changes(&pool.storage.annotations, claim);
+            if claim.annotations.get(restore::SOURCE_ANNOTATION) != source.as_ref() {
+                changes.insert(restore::SOURCE_ANNOTATION.to_owned(), source.clone());
+            }
+
             if !changes.is_empty() && !claim.terminating && !claim.retired {
                 let name = cluster.names.claim(&volume.name, &pool.name, id);
                 steps.push(Step::AnnotateClaim { name, uid: claim.uid.clone(), changes });
@@ -26,6 +32,7 @@ fn changes(desired: &BTreeMap<String, String>, claim: &ObservedClaim) -> BTreeMa
     }
 
     changes.extend(desired.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
+    changes.extend(super::adoption::protection_of_claim(claim, &changes));
     changes.retain(|key, value| claim.annotations.get(key) != value.as_ref());
     changes
 }

@@ -23,7 +23,7 @@ pub(super) fn full(valid: &ValidatedCluster, observed: &Observed) -> Option<Prob
     let disks = |id: BrokerId| observed.broker(id).map(|broker| &broker.disks);
     let mut full = valid.brokers().flat_map(|(pool, id)| {
         let full = disks(id).into_iter().flatten().filter(|disk| disk.is_full);
-        full.map(move |disk| (describe(id, disk), enlargement(valid, pool, id, disk)))
+        full.map(move |disk| (describe(&valid.node_name(id), disk), enlargement(valid, pool, id, disk)))
     });
     let (first, enlargement) = full.next()?;
     let others = full.count();
@@ -45,7 +45,7 @@ fn enlargement(valid: &ValidatedCluster, pool: &ValidatedPool, id: BrokerId, dis
     }
 }
 
-fn describe(id: BrokerId, disk: &ObservedDisk) -> String {
+fn describe(node: &str, disk: &ObservedDisk) -> String {
     let free = disk.free_bytes.map_or_else(|| "no".to_owned(), |bytes| format!("only {} MiB", bytes >> 20));
-    format!("The log directory {} of broker {id} has {free} free space", disk.path)
+    format!("The log directory {} of {node} has {free} free space", disk.path)
 }

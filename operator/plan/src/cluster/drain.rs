@@ -3,17 +3,10 @@
 //! An evicted broker cannot start while its volume is on the drained node. The disruption budget then protects the other brokers of this
 //! node for ever. The evicted broker therefore gets a new volume on another node.
 
-use super::{
-    Observed, ObservedPartition, ObservedPod, Step, ValidatedCluster, ValidatedPool,
-    problem::{age_millis, list},
-    rollout::is_ready,
-    voters::is_live,
-};
+use super::{Observed, ObservedPod, Step, ValidatedCluster, ValidatedPool, eviction, problem::age_millis};
+use klamm_operator_api::Role;
 use klamm_types::BrokerId;
 use std::collections::BTreeMap;
-
-/// Number of complete copies that must remain when a volume is deleted, so that one more failure loses nothing.
-const COPIES_MIN: usize = 2;
 
 /// A broker whose pod gets no node, because the node of its volume does not accept it.
 pub(super) struct PendingBroker<'a> {
@@ -25,19 +18,18 @@ pub(super) struct PendingBroker<'a> {
     /// The uids of the claims whose volumes are on the node, by name.
     claims: BTreeMap<String, String>,
     node: &'a str,
-    /// The brokers that a drain of the node cannot evict.
-    blocked: Vec<BrokerId>,
+    is_cordoned: bool,
 }
 
-/// Returns the first broker that blocks a drain.
-pub(super) fn blocker<'a>(
+/// Returns the brokers and controllers that block a drain.
+pub(super) fn blockers<'a>(
     cluster: &'a ValidatedCluster,
     observed: &'a Observed,
-) -> Option<PendingBroker<'a>> {
+) -> impl Iterator<Item = PendingBroker<'a>> {
     cluster
         .brokers()
         .filter_map(|(_, id)| PendingBroker::find(cluster, observed, id))
-        .find(|broker| !broker.blocked.is_empty())
+        .filter(|broker| !broker.blocked().is_empty())
 }
 
 impl<'a> PendingBroker<'a> {
@@ -56,18 +48,34 @@ impl<'a> PendingBroker<'a> {
             .map(|(volume, claim)| (cluster.names.claim(&volume.name, &pool.name, id), claim.uid.clone()))
             .collect();
         let is_cordoned = message.contains("were unschedulable");
-        let blocked =
-            observed.pods.iter().filter(|(_, other)| is_cordoned && other.node.as_deref() == Some(node));
-        Some(Self {
-            cluster,
-            observed,
-            pool,
-            id,
-            pod,
-            claims,
-            node,
-            blocked: blocked.map(|(id, _)| *id).collect(),
-        })
+        Some(Self { cluster, observed, pool, id, pod, claims, node, is_cordoned })
+    }
+
+    /// Returns the pods that a drain can never evict while this one has its volume.
+    ///
+    /// Two drains block each other if one has evicted its broker and the other its controller. The controller then
+    /// gives way, because it has less to copy.
+    fn blocked(&self) -> Vec<String> {
+        let mut blocked = self.protected_on_node_of(self);
+        if blocked.is_empty() && !self.pool.roles.broker {
+            let brokers = self.cluster.with_role(Role::Broker);
+            let mut pending = brokers.filter_map(|(_, id)| Self::find(self.cluster, self.observed, id));
+            if let Some(broker) = pending.find(|broker| !broker.protected_on_node_of(self).is_empty()) {
+                blocked = self.protected_on_node_of(&broker);
+            }
+        }
+        blocked
+    }
+
+    /// Names the pods of this one's disruption budget that still run on the node from which `evicted` was drained.
+    fn protected_on_node_of(&self, evicted: &Self) -> Vec<String> {
+        let is_there = |id: &BrokerId| {
+            self.observed.pods.get(id).is_some_and(|pod| pod.node.as_deref() == Some(evicted.node))
+        };
+
+        let members = eviction::budget_members(self.cluster, self.observed, self.pool).into_iter();
+        let protected = members.filter(|(_, id)| evicted.is_cordoned && is_there(id));
+        protected.map(|(_, id)| self.cluster.node_name(id)).collect()
     }
 
     pub(super) fn replacement(&self) -> Option<Step> {
@@ -83,11 +91,14 @@ impl<'a> PendingBroker<'a> {
 
     /// Returns the text for the condition `Degraded`.
     pub(super) fn remedy(&self) -> String {
-        let Self { id, node, .. } = self;
+        let node = self.node;
+        let name = self.cluster.node_name(self.id);
+        let blocked = self.blocked();
+
         let uncordon = format!(
-            "The volume of broker {id} is on node {node}. Let the node accept pods again (kubectl uncordon {node})"
+            "The volume of {name} is on node {node}. Let the node accept pods again (kubectl uncordon {node})"
         );
-        if self.blocked.is_empty() {
+        if blocked.is_empty() {
             return format!(
                 "{uncordon}, or delete the broker's volume claim and pod while all other brokers are in sync: it then replicates its \
                  partitions to a new volume"
@@ -98,42 +109,16 @@ impl<'a> PendingBroker<'a> {
             Err(reason) => format!("does not replace the volume, because {reason}"),
         };
         format!(
-            "{uncordon}. A drain cannot evict broker {} until broker {id} runs. The operator {outcome}",
-            list(&self.blocked)
+            "{uncordon}. A drain cannot evict {} until {name} runs. The operator {outcome}",
+            blocked.join(" and ")
         )
     }
 
     /// The error is the reason to keep the volume.
     fn replacement_delay_millis(&self) -> Result<u64, String> {
-        let Self { cluster, observed, id, .. } = *self;
         let millis =
             self.pool.storage.replace_on_drain_millis.ok_or("storage.replaceOnDrainAfter is Never")?;
-        for (pool, other) in cluster.brokers().filter(|(_, other)| *other != id) {
-            if !is_ready(observed, other) || observed.broker(other).is_none() {
-                return Err(format!("broker {other} is not ready"));
-            }
-            let has_volume = pool.storage.is_ephemeral || observed.claims.contains_key(&other);
-            if !has_volume || observed.is_claim_deleted(other) {
-                return Err(format!("the volume claim of broker {other} is being deleted"));
-            }
-        }
-        let (Some(quorum), Some(partitions)) = (&observed.quorum_members, &observed.partitions) else {
-            return Err("the active controller does not report partitions and voters".to_owned());
-        };
-        let other_voters = quorum.voters.iter().filter(|voter| voter.broker != id && is_live(voter));
-        if self.pool.roles.controller && other_voters.count() < COPIES_MIN {
-            return Err(format!("fewer than {COPIES_MIN} other voters have the metadata log"));
-        }
-        let lacks_copies = |partition: &&ObservedPartition| {
-            partition.replicas.contains(&id)
-                && partition.in_sync.iter().filter(|other| **other != id).count() < COPIES_MIN
-        };
-        match partitions.iter().find(lacks_copies) {
-            Some(partition) => Err(format!(
-                "partition {} has fewer than {COPIES_MIN} other in-sync replicas",
-                partition.name
-            )),
-            None => Ok(millis),
-        }
+        eviction::check_copies(self.cluster, self.observed, self.pool, self.id)?;
+        Ok(millis)
     }
 }

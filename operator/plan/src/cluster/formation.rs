@@ -5,7 +5,8 @@
 //! leader, the other brokers are formatted as observers. Each step follows from the observed state, so the operator can stop at any time.
 
 use super::{
-    Observed, QuorumRecord, Step, ValidatedCluster, ValidatedPool, Wait, conflict, known_voters, was_ready,
+    Observed, QuorumRecord, Step, ValidatedCluster, ValidatedPool, Wait, conflict, known_voters, restore,
+    was_ready,
 };
 use crate::{Kind, Reason, Refusal};
 
@@ -34,6 +35,8 @@ pub(super) fn awaited(steps: &[Step]) -> Wait {
 /// The volume of a broker.
 struct Volume<'a> {
     broker: BrokerId,
+    /// The name of the node in messages.
+    node: String,
     /// True if the node has the role controller.
     is_controller: bool,
     is_ephemeral: bool,
@@ -69,6 +72,7 @@ fn volumes<'a>(cluster: &ValidatedCluster, observed: &'a Observed) -> Vec<Volume
         };
         Volume {
             broker,
+            node: cluster.node_name(broker),
             is_controller: pool.roles.controller,
             is_ephemeral: pool.storage.is_ephemeral,
             lacks_mark: claims().any(|claim| claim.cluster_id.is_none()),
@@ -209,11 +213,17 @@ fn format_observers(
     if !marks.is_empty() {
         return Ok(Formation::Act(marks));
     }
-    if observed.quorum_members.is_some() || observed.controller().is_some() {
+
+    // A controller that restores a backup serves only after it has placed the topics on brokers.
+    let restore = restore::event(observed);
+    if restore.is_some() || observed.quorum_members.is_some() || observed.controller().is_some() {
         let empty = volumes.iter().filter(|volume| volume.is_empty()).map(|volume| volume.broker);
         let format = |broker| Step::Format { broker, cluster_id: cluster_id(), is_voter: false };
         let formats: Vec<Step> = empty.map(format).collect();
-        return Ok(if formats.is_empty() { Formation::Formed } else { Formation::Act(formats) });
+        return Ok(match formats.is_empty() {
+            true => restore.map_or(Formation::Formed, Formation::Wait),
+            false => Formation::Act(formats),
+        });
     }
     check_majority(volumes, observed)?;
     let unknown = volumes.iter().find_map(|volume| volume.content.as_ref().err());
@@ -237,38 +247,44 @@ fn check_majority(volumes: &[Volume<'_>], observed: &Observed) -> Result<(), Ref
     if lost.is_empty() || (voters.len() - lost.len()) * 2 > voters.len() {
         return Ok(());
     }
+
+    // The record can be one change behind, so a voter that is only down may still have a majority.
+    if volumes.iter().any(|volume| volume.content.is_err() && voters.contains_key(&volume.broker)) {
+        return Ok(());
+    }
+
     let (all, lost) = (voters.len(), lost.join(" and "));
     Err(lost_quorum(format!(
-        "{all} brokers are voters, and the volumes of brokers {lost} are empty or were replaced"
+        "{all} nodes are voters, and the volumes of nodes {lost} are empty or were replaced"
     )))
 }
 
 /// Refuses a volume that belongs to a cluster with another id than `id`, which `owner` has.
 fn check_id(volume: &Volume<'_>, id: &str, owner: &str) -> Result<(), Refusal> {
-    let broker = volume.broker;
+    let node = &volume.node;
     let (what, other) = match (volume.marked_id, volume.formatted_id()) {
         (Some(marked), _) if marked != id => ("the annotation of the volume claim", marked),
         (_, Some(formatted)) if formatted != id => ("the volume", formatted),
         _ => return Ok(()),
     };
     let message = format!(
-        "{what} of broker {broker} has the cluster id {other}, but {owner} the id {id}; the operator changes no volume: give \
-         the broker its own volume back, or delete the Cluster and the volume claims that do not belong to it"
+        "{what} of {node} has the cluster id {other}, but {owner} the id {id}; the operator changes no volume: give \
+         the node its own volume back, or delete the Cluster and the volume claims that do not belong to it"
     );
     Err(Refusal::new(Reason::MixedVolumes, message))
 }
 
 /// Returns the error for a volume that is marked as formatted and is empty. Formatting it again would hide the loss of its data.
 fn lost_content(volume: &Volume<'_>) -> Refusal {
-    let (broker, id) = (volume.broker, volume.marked_id.unwrap_or_default());
-    lost_quorum(format!("the volume of broker {broker} was formatted with cluster id {id} and is empty now"))
+    let id = volume.marked_id.unwrap_or_default();
+    lost_quorum(format!("the volume of {} was formatted with cluster id {id} and is empty now", volume.node))
 }
 
 fn lost_first_voter(record: &QuorumRecord) -> Refusal {
     let QuorumRecord { cluster_id, seed, seed_claim_uid } = record;
     lost_quorum(format!(
-        "the metadata quorum of cluster {cluster_id} was formed on the volume claim with uid {seed_claim_uid} of broker {seed}, \
-         which does not exist any more, and no other volume belongs to this cluster"
+        "the metadata quorum of cluster {cluster_id} was formed on the volume claim with uid {seed_claim_uid} of \
+         node {seed}, which does not exist any more, and no other volume belongs to this cluster"
     ))
 }
 

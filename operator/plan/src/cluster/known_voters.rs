@@ -36,8 +36,8 @@ pub(super) fn record(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Ste
 /// then has the voters, or they are unknown and the result is empty.
 pub(super) fn read(observed: &Observed) -> Voters {
     let log_end = |id| observed.broker(id).and_then(|broker| broker.metadata.as_ref()).map(|one| one.log_end);
-    let records =
-        observed.claims.iter().filter_map(|(id, claim)| Some((log_end(*id), parse(claim.voters.as_ref()?)?)));
+    let claims = observed.claims.iter().filter(|(_, claim)| !claim.retired);
+    let records = claims.filter_map(|(id, claim)| Some((log_end(*id), parse(claim.voters.as_ref()?)?)));
     records.max_by_key(|(log_end, _)| *log_end).map_or_else(|| of_status(observed), |(_, voters)| voters)
 }
 

@@ -33,11 +33,17 @@ pub(super) const OWN: [&str; 5] = [
     "listeners",
 ];
 
+/// Dynamic settings that released brokers read only from their files. To take one out of there would restart them.
+const ONCE_STATIC: [&str; 2] =
+    ["errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix"];
+
 /// Returns true if a dynamic setting of all brokers can take the place of this one in their files.
 #[must_use]
 pub fn is_live(key: &str) -> bool {
     let definition = broker_def(key).ok().filter(|one| one.name == key && !one.is_sensitive());
-    definition.is_some_and(|one| one.scope == Scope::ClusterWide) && !OWN.contains(&key)
+    definition.is_some_and(|one| one.scope == Scope::ClusterWide)
+        && !OWN.contains(&key)
+        && !ONCE_STATIC.contains(&key)
 }
 
 /// Returns the default of a broker setting.

@@ -4,13 +4,17 @@
 //! volumes are formatted last, so that an empty replica never wins against one with records.
 
 use super::{
-    Observed, Operation, Step, ValidatedCluster, Wait, formation::Formation, known_voters, problem::answers,
-    roles,
+    Observed, Operation, Step, ValidatedCluster, Wait, backup, formation::Formation, known_voters,
+    problem::answers, roles,
 };
 use crate::{Reason, Refusal};
 use klamm_operator_api::{Role, annotation::ACCEPT_DATA_LOSS};
 use klamm_types::BrokerId;
 use std::borrow::Cow;
+
+pub(super) const NO_LEADER_REMEDY: &str = "A majority of the voters must run, and all nodes must reach them on port \
+    9090: check their logs, DNS and the NetworkPolicies. If that majority has lost its volumes, restore them, or set \
+    the annotation klamm.dev/accept-data-loss to status.clusterId";
 
 fn annotation(observed: &Observed) -> Option<&String> {
     observed.cluster.metadata.annotations.as_ref()?.get(ACCEPT_DATA_LOSS)
@@ -47,9 +51,10 @@ pub(super) fn recover(
         (Err(refusal), _) if refusal.reason == Reason::QuorumLost => {
             choose_voter(cluster, observed, cluster_id)
         }
-        // Without a record of the voters, only the user knows that the empty volumes were a majority.
+        // Without a current record of the voters, only the user knows that the empty volumes were a majority.
         (Ok(Formation::Wait(Wait::QuorumLeader)), _)
-            if known_voters::read(observed).is_empty() && !with_empty_volumes(observed).is_empty() =>
+            if (known_voters::read(observed).is_empty() || is_overdue(observed))
+                && !with_empty_volumes(observed).is_empty() =>
         {
             choose_voter(cluster, observed, cluster_id)
         }
@@ -71,6 +76,12 @@ pub(super) fn recover(
         }
         (other, _) => other,
     }
+}
+
+/// The record lacks the last change of the voters if the quorum was lost right after it. No election takes this long.
+fn is_overdue(observed: &Observed) -> bool {
+    let stalled = backup::condition(&observed.cluster, "Stalled");
+    stalled.is_some_and(|stalled| stalled.message.contains(NO_LEADER_REMEDY))
 }
 
 fn with_empty_volumes(observed: &Observed) -> Vec<BrokerId> {

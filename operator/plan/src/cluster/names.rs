@@ -61,7 +61,7 @@ impl Names {
         format!("{}-{pool}", self.cluster)
     }
 
-    /// Name of a broker's pod, and of the Service that leads to this pod only.
+    /// Name of a broker's pod.
     #[must_use]
     pub fn broker(&self, pool: &str, id: BrokerId) -> String {
         format!("{}-{pool}-{}", self.cluster, id.0)
@@ -85,7 +85,7 @@ impl Names {
         format!("{}-bootstrap", self.cluster)
     }
 
-    /// Name of an external listener's Service for one broker, or of its bootstrap Service.
+    /// Default name of an external listener's Service for one broker, or of its bootstrap Service.
     #[must_use]
     pub fn external_service(&self, listener: &str, broker: Option<BrokerId>) -> String {
         let id = broker.map(|id| format!("-{id}")).unwrap_or_default();
@@ -98,10 +98,22 @@ impl Names {
         format!("{}-config", self.cluster)
     }
 
+    /// Name of the ConfigMap that owns the pods outside of the StatefulSets.
+    #[must_use]
+    pub fn pod_owner(&self) -> String {
+        format!("{}-pods", self.cluster)
+    }
+
     /// Name of the ConfigMap that records the formation of the metadata quorum.
     #[must_use]
     pub fn quorum(&self) -> String {
         format!("{}-quorum", self.cluster)
+    }
+
+    /// The PodDisruptionBudget of the dedicated controllers.
+    #[must_use]
+    pub fn controller_budget(&self) -> String {
+        format!("{}-controllers", self.cluster)
     }
 
     /// Name of the ConfigMap with the owners of Kafka topics. It differs for each Cluster object, because the owners of a deleted Cluster do
@@ -133,13 +145,6 @@ impl Names {
     #[must_use]
     pub fn host(&self, service: &str) -> String {
         format!("{service}.{}.svc", self.namespace)
-    }
-
-    /// Host name of a broker's controller listener. It is the broker's Service, whose address stays the same when the pod is replaced: the
-    /// other voters would otherwise use an old address until their DNS caches expire.
-    #[must_use]
-    pub fn controller_host(&self, pool: &str, id: BrokerId) -> String {
-        self.host(&self.broker(pool, id))
     }
 
     /// Identity of a broker in its certificate.

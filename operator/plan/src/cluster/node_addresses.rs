@@ -5,15 +5,20 @@
 
 use super::{Observed, ValidatedCluster, ValidatedListener, addresses::previous_status};
 use crate::{Reason, Refusal};
+use k8s_openapi::{api::core::v1::Taint, apimachinery::pkg::apis::meta::v1::Time};
 use klamm_metadata::config::parse_listeners;
 use klamm_operator_api::{NodeAddressType, Role, TrafficPolicy};
 use klamm_types::BrokerId;
+use std::collections::BTreeMap;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct ObservedNode {
     pub addresses: Vec<(NodeAddressType, String)>,
     /// True if the node is ready and not cordoned.
     pub is_in_service: bool,
+    pub ready_since: Option<Time>,
+    pub labels: BTreeMap<String, String>,
+    pub taints: Vec<Taint>,
 }
 
 impl ObservedNode {

@@ -18,7 +18,7 @@ fn handovers<'a>(cluster: &ValidatedCluster, observed: &'a Observed) -> Vec<Hand
     let mut wanted = BTreeMap::new();
     for (listener, broker) in external_services(cluster) {
         let id = broker.map(|(_, id)| id);
-        wanted.insert(cluster.names.external_service(&listener.name, id), listener.own_options(id).node_port);
+        wanted.insert(cluster.external_service(&listener.name, id), listener.own_options(id).node_port);
     }
 
     let unused = observed.external_services.iter().filter(|(name, _)| !wanted.contains_key(*name));

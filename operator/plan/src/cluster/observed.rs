@@ -47,7 +47,7 @@ pub struct Observed {
     pub bucket_secret_errors: BTreeMap<String, String>,
     /// Services of present and former external listeners and of removed brokers, by name.
     pub external_services: BTreeMap<String, ObservedService>,
-    /// All Nodes by name. `None` if no listener needs them, or if the operator may not read them.
+    /// All Nodes by name. `None` unless a listener or a lost spread needs them, and the operator may read them.
     pub nodes: Option<BTreeMap<String, ObservedNode>>,
     /// The TLSRoutes of the Cluster by name. `None` if Kubernetes does not know the kind.
     pub routes: Option<BTreeMap<String, ObservedRoute>>,
@@ -74,6 +74,8 @@ pub struct Observed {
     pub further_claims: BTreeMap<(BrokerId, String), ObservedClaim>,
     /// The claims of removed brokers that are not retired yet.
     pub former_claims: Vec<BrokerClaim>,
+    /// The pods that the operator has created itself, also those of removed nodes.
+    pub extra_pods: Vec<super::ObservedExtraPod>,
     /// The formatted claims that an earlier Cluster of the same name has left. Only read for a new Cluster.
     pub kept_claims: Vec<BrokerClaim>,
     /// The latest warnings of Kubernetes about brokers whose pods do not exist or do not start.
@@ -385,6 +387,14 @@ pub struct ObservedBroker {
     /// Number of partitions with fewer in-sync replicas than replicas.
     pub under_replicated_partitions: u64,
     pub reassigning_partitions: u64,
+    /// Changes while this broker's replicas outside of the ISR catch up. `None` for older versions.
+    pub catch_up_position: Option<u64>,
+    /// Some topics with a partition that only an unclean election can give a leader.
+    pub lost_topics: Vec<String>,
+    /// True for the active controller, also before it serves. False for older versions.
+    pub is_active_controller: bool,
+    /// True if the node has started with other data than the backup that its settings name.
+    pub is_restore_ignored: bool,
     /// `None` until the metadata log is open, and for older versions.
     pub metadata: Option<ObservedMetadata>,
     /// `None` until the broker serves clients, and for older versions.

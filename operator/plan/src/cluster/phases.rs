@@ -5,29 +5,34 @@
 
 use super::{
     Accepted, Observed, Outcome, Plan, Step, ValidatedCluster, Wait, addresses, balance, bucket_use, canary,
-    certificates, claim_annotations, conflict, copy, disruption, drain, ephemeral, expansion,
+    certificates, claim_annotations, conflict, copy,
+    deadline::{Activity, Deadlines},
+    disruption, drain, ephemeral, expansion,
     formation::{self, Formation},
     gateway, known_voters, live_settings, lost_quorum, node_ports, nodes, overrides, problem, removal,
-    requeue, retirement, roles,
+    requeue, restore, retirement, roles,
     rollout::{self, Hold, Rollout},
-    stalled,
+    spread, stalled,
     status::{self, Progress, Spec},
     upgrade, volumes,
     voters::{self, VoterChange},
 };
 use crate::{Kind, Reason, Refusal, Resource, resources, tenancy};
+use std::collections::BTreeMap;
 
 type Phase = fn(&mut Draft, &ValidatedCluster, &Observed);
 
-const PHASES: [Phase; 14] = [
+const PHASES: [Phase; 16] = [
     // These decide what the objects contain: the stored state and the update strategy.
     Draft::decide_stored_flags,
     Draft::decide_rollout,
     Draft::decide_upgrade,
     Draft::decide_moves,
+    Draft::decide_relocation,
     // Pods need their addresses and certificates when they start.
     Draft::prepare_listeners,
     Draft::apply_objects,
+    Draft::keep_extra_pods,
     Draft::report_errors,
     // These act on running brokers.
     Draft::record_voters,
@@ -47,9 +52,12 @@ struct Draft {
     accepted: Accepted,
     progress: Progress,
     refusals: Vec<Refusal>,
+    /// All that the plan waits for.
+    waits: BTreeMap<Activity, Wait>,
     rollout: Rollout,
     upgrade: Outcome,
     moves: Outcome,
+    relocation: Option<Step>,
     /// Adoptions and changes of Services and certificates. New pods and the quorum wait for them.
     preparations: Vec<Step>,
     /// A broker that starts before its address is known needs another restart.
@@ -63,7 +71,9 @@ struct Draft {
 /// `refusals` are the errors of fields that keep their previous values.
 pub(super) fn plan(cluster: &ValidatedCluster, observed: &Observed, mut refusals: Vec<Refusal>) -> Plan {
     if observed.accepted.is_none()
-        && let Some(refusal) = conflict::of(cluster, observed).or_else(|| volumes::unused(cluster, observed))
+        && let Some(refusal) = conflict::of(cluster, observed)
+            .or_else(|| restore::check_kept_claims(cluster, observed))
+            .or_else(|| volumes::unused(cluster, observed))
     {
         return stalled(Spec::Invalid(&refusal), observed); // a new Cluster: nothing has been created yet
     }
@@ -87,9 +97,11 @@ impl Draft {
             accepted: cluster.accepted.clone(),
             progress: Progress::default(),
             refusals,
+            waits: BTreeMap::new(),
             rollout: Rollout::default(),
             upgrade: Outcome::default(),
             moves: Outcome::default(),
+            relocation: None,
             preparations: vec![],
             are_addresses_known: false,
             are_sets_current: false,
@@ -99,6 +111,12 @@ impl Draft {
 
     fn is_rolling(&self) -> bool {
         self.rollout.status.is_some()
+    }
+
+    fn wait(&mut self, activity: Activity, event: Option<Wait>) {
+        if let Some(event) = event {
+            self.waits.entry(activity).or_insert(event);
+        }
     }
 
     fn decide_stored_flags(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
@@ -132,6 +150,15 @@ impl Draft {
             balance::phase(cluster, observed, is_restarting, &mut self.accepted.rebalance);
     }
 
+    fn decide_relocation(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        let is_idle = !self.is_rolling()
+            && self.moves.waiting_on.is_none()
+            && voters::next_change(cluster, observed) == VoterChange::Done
+            && !status::was_reconciling(observed);
+        (self.relocation, self.progress.spread_lost) =
+            spread::phase(cluster, observed, is_idle, &mut self.accepted.spread_record);
+    }
+
     fn prepare_listeners(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
         let is_changing = self.are_old_settings_used;
         self.preparations = conflict::adoptions(cluster, observed);
@@ -162,6 +189,7 @@ impl Draft {
             .filter(|resource| is_changed(resource, observed));
         let (mut sets, others): (Vec<_>, Vec<_>) = changed.partition(|one| one.kind == Kind::StatefulSet);
         self.plan.apply = others;
+        self.plan.steps.extend(resources::budget_removal(cluster, observed));
         self.are_sets_current = sets.is_empty() && withheld.values().all(Vec::is_empty);
         // A pod that starts before its certificates exist waits longer than their creation takes.
         if self.preparations.is_empty() && self.are_addresses_known {
@@ -175,6 +203,12 @@ impl Draft {
         self.plan.steps.extend(self.preparations.iter().cloned());
     }
 
+    /// These steps come first, because others may fail for as long as a pod is missing.
+    fn keep_extra_pods(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
+        let may_grow = self.preparations.is_empty() && self.are_addresses_known && self.are_sets_current;
+        self.plan.steps.splice(..0, super::extra_pods::steps(cluster, observed, may_grow));
+    }
+
     fn report_errors(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
         let is_idle = self.moves.waiting_on.is_none() && !self.is_rolling();
         let has_tenants = cluster.accepted.spec.tenants.as_ref().is_some_and(|all| !all.is_empty());
@@ -184,6 +218,8 @@ impl Draft {
             canary::refusal(&self.accepted.canary),
             removal::refusal(cluster, observed).filter(|_| is_idle),
             problem::overdue(cluster, observed),
+            problem::lost_partitions(observed),
+            restore::refusal(cluster, observed),
             (has_tenants && !observed.watches_all_namespaces).then(tenancy::not_watched),
         ];
         self.refusals.extend(errors.into_iter().flatten());
@@ -214,8 +250,8 @@ impl Draft {
 
     fn change_voters(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
         self.progress.voters_wait_for = match voters::next_change(cluster, observed) {
-            // Voters only change while all of them are ready, because a restarting voter may still count as live.
-            VoterChange::Act(step) if !self.is_rolling() || rollout::are_voters_ready(observed) => {
+            // A voter that the rollout has just stopped may still count as live.
+            VoterChange::Act(step) if !self.is_rolling() || voters::are_ready_or_gone(observed) => {
                 self.plan.steps.push(step);
                 Some(Wait::VoterChange)
             }
@@ -227,13 +263,14 @@ impl Draft {
     }
 
     fn unblock_drain(&mut self, cluster: &ValidatedCluster, observed: &Observed) {
-        self.plan.steps.extend(drain::blocker(cluster, observed).and_then(|broker| broker.replacement()));
+        self.plan.steps.extend(drain::blockers(cluster, observed).find_map(|broker| broker.replacement()));
     }
 
     /// Restarts do not wait for the formation: a broker may need its new template to start at all.
     fn restart_brokers(&mut self, _: &ValidatedCluster, _: &Observed) {
         if self.are_addresses_known && self.are_sets_current {
             self.plan.steps.append(&mut self.rollout.steps);
+            self.plan.steps.extend(self.relocation.take());
         }
     }
 
@@ -241,15 +278,20 @@ impl Draft {
         let are_files_loaded =
             !self.are_old_settings_used && !volumes::is_replacing_stateful_set(cluster, observed);
         self.refusals.extend(overrides::refusal(cluster, observed).filter(|_| are_files_loaded));
-        for (reason, outcome) in [
-            (Reason::Reassigning, std::mem::take(&mut self.moves)),
-            (Reason::Forming, retirement::phase(cluster, observed)),
-            (Reason::Resizing, expansion::phase(cluster, observed)),
-            (Reason::RollingOut, std::mem::take(&mut self.upgrade)),
-            (Reason::Configuring, live_settings::phase(cluster, observed, are_files_loaded)),
+        for (activity, reason, outcome) in [
+            (Activity::Reassignment, Reason::Reassigning, std::mem::take(&mut self.moves)),
+            (Activity::Retirement, Reason::Forming, retirement::phase(cluster, observed)),
+            (Activity::Resizing, Reason::Resizing, expansion::phase(cluster, observed)),
+            (Activity::Upgrade, Reason::RollingOut, std::mem::take(&mut self.upgrade)),
+            (
+                Activity::Settings,
+                Reason::Configuring,
+                live_settings::phase(cluster, observed, are_files_loaded),
+            ),
         ] {
             self.plan.steps.extend(outcome.steps);
             self.refusals.extend(outcome.refusals);
+            self.wait(activity, outcome.waiting_on.clone());
             let event = outcome.waiting_on.map(|event| (reason, event));
             self.progress.maintenance_waits_for = self.progress.maintenance_waits_for.take().or(event);
         }
@@ -274,9 +316,30 @@ impl Draft {
         let may_lose_data = !self.progress.formed || (self.is_rolling() && ephemeral::is_used(cluster));
         self.refusals.extend(lost_quorum::needless_annotation(observed, !may_lose_data));
         self.refusals.extend(conflict::with_operator(observed));
-        let refusal = Refusal::join(self.refusals);
+
+        // An error is the likely cause of a wait that does not end, and has the better remedy.
+        let overdue = self.check_deadlines(cluster, observed);
+        let refusal = Refusal::join(self.refusals).or(overdue);
+
+        self.progress.is_scaling = status::is_scaling(cluster, observed);
         let status = status::of(Spec::Valid(cluster, refusal.as_ref()), observed, &self.progress);
         Plan { status, requeue_millis, ..self.plan }
+    }
+
+    fn check_deadlines(&mut self, cluster: &ValidatedCluster, observed: &Observed) -> Option<Refusal> {
+        // The first pods are only created when their certificates and addresses exist.
+        let awaits_listeners =
+            observed.stateful_sets.is_empty() && self.progress.listeners_wait_for.is_some();
+        let nodes = problem::event(cluster, observed, self.progress.formation_waits_for.as_ref());
+
+        self.wait(Activity::Nodes, nodes.filter(|_| !awaits_listeners));
+        self.wait(Activity::Rollout, self.rollout.waiting_on.clone());
+        self.wait(Activity::Voters, self.progress.voters_wait_for.clone());
+        self.wait(Activity::Listeners, self.progress.listeners_wait_for.clone());
+
+        let deadlines = Deadlines::check(&self.waits, cluster, observed);
+        self.progress.waits = deadlines.records;
+        deadlines.overdue
     }
 
     fn requeue_millis(&self, cluster: &ValidatedCluster, observed: &Observed) -> u64 {

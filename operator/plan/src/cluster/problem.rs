@@ -1,8 +1,8 @@
 //! Reasons why brokers do not serve clients.
 
 use super::{
-    Authority, Observed, ObservedBroker, ObservedPod, ValidatedCluster, ValidatedPool, drain::PendingBroker,
-    rollout::is_ready,
+    Authority, Observed, ObservedBroker, ObservedPod, ValidatedCluster, ValidatedPool, Wait,
+    drain::PendingBroker, rollout::is_ready, status::is_bootstrap_awaited,
 };
 use crate::{Reason, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -40,24 +40,61 @@ pub(super) fn is_unasked(observed: &Observed) -> bool {
 /// Returns the problems of all pods, or else that of the first broker that does not serve clients, or else the offline partitions.
 pub(super) fn problem(valid: &ValidatedCluster, observed: &Observed) -> Option<Problem> {
     let of_broker = |(_, id): (&ValidatedPool, BrokerId)| match observed.brokers.get(&id) {
-        Some(Ok(broker)) => broker_problem(id, broker),
+        Some(Ok(broker)) => broker_problem(valid, id, broker),
         Some(Err(error)) => {
-            Some((Reason::BrokerUnreachable, format!("Broker {id} does not answer: {error}")))
+            Some((Reason::BrokerUnreachable, format!("{} does not answer: {error}", valid.subject(&[id]))))
         }
         None if is_unasked(observed) && is_ready(observed, id) => None,
-        None if observed.pods.contains_key(&id) => {
-            Some((Reason::Starting, format!("Waiting for broker {id} to start")))
-        }
-        None => Some((Reason::Starting, format!("Waiting for the pod of broker {id}"))),
+        None if observed.pods.contains_key(&id) => Some((Reason::Starting, Wait::Start(id).message(valid))),
+        None => Some((Reason::Starting, format!("Waiting for the pod of {}", valid.node_name(id)))),
     };
     of_pods(valid, observed)
         .or_else(|| valid.brokers().find_map(of_broker))
         .or_else(|| offline_partitions(observed))
 }
 
+/// Returns the event to wait for until all nodes are ready and all partitions have leaders. Causes come before their
+/// effects: a voter that does not start also keeps the others from serving.
+pub(super) fn event(valid: &ValidatedCluster, observed: &Observed, formation: Option<&Wait>) -> Option<Wait> {
+    let ids = || valid.brokers().map(|(_, id)| id);
+    let first = |is_it: fn(&ObservedBroker) -> bool| ids().find(|id| observed.broker(*id).is_some_and(is_it));
+    let silent = |broker: BrokerId| match observed.brokers.get(&broker) {
+        _ if observed.pods.get(&broker).is_some_and(|pod| pod.terminating) => {
+            Some(Wait::Stop { broker, impact: None })
+        }
+        _ if observed.pods.get(&broker).is_some_and(|pod| pod.trouble.is_some()) => Some(Wait::Start(broker)),
+        Some(Ok(_)) => None,
+        Some(Err(error)) => Some(Wait::Answer { broker, error: error.clone() }),
+        None => Some(Wait::Start(broker)),
+    };
+
+    ids()
+        .find_map(silent)
+        .or_else(|| first(|node| node.recovery.is_some()).map(Wait::Serving))
+        .or_else(|| formation.cloned())
+        .or_else(|| first(|node| !node.serving).map(Wait::Serving))
+        .or_else(|| first(|node| node.quorum_leader.is_none()).map(|_| Wait::QuorumLeader))
+        .or_else(|| offline_partitions(observed).map(|_| Wait::PartitionLeaders))
+        .or_else(|| ids().find(|id| !is_ready(observed, *id)).map(Wait::InSyncAgain))
+        .or_else(|| is_bootstrap_awaited(valid, observed).then_some(Wait::BootstrapService))
+}
+
+/// Returns an error if partitions have lost all of their in-sync replicas. Only a person may give up their records.
+pub(super) fn lost_partitions(observed: &Observed) -> Option<Refusal> {
+    let topics = &observed.controller()?.lost_topics;
+    let message = format!(
+        "Partitions of these topics have lost the volume of their last in-sync replica: {}. Their brokers stay \
+         unready, which blocks restarts and drains. Give up the lost records with `klamm cluster elect {} --unclean`, \
+         for each topic, or delete the topics",
+        topics.join(", "),
+        topics.first()?
+    );
+    Some(Refusal::new(Reason::PartitionsLost, message))
+}
+
 /// Returns the reasons that Kubernetes gives for all pods that do not run.
 pub(super) fn of_pods(valid: &ValidatedCluster, observed: &Observed) -> Option<Problem> {
-    join(&pod_problems(valid, observed))
+    join(valid, &pod_problems(valid, observed))
 }
 
 /// Returns an error if pods have not run for so long that a person has to act.
@@ -67,7 +104,7 @@ pub(super) fn overdue(valid: &ValidatedCluster, observed: &Observed) -> Option<R
         problem.since.is_some_and(|since| age_millis(observed, since) >= limit)
     };
     let problems: Vec<_> = pod_problems(valid, observed).into_iter().filter(is_overdue).collect();
-    join(&problems).map(|(reason, message)| Refusal::new(reason, message))
+    join(valid, &problems).map(|(reason, message)| Refusal::new(reason, message))
 }
 
 fn pod_problems<'a>(valid: &ValidatedCluster, observed: &'a Observed) -> Vec<PodProblem<'a>> {
@@ -112,17 +149,18 @@ fn stopped<'a>(
 }
 
 /// Returns all problems in one message, with the reason of the first. Pods with the same problem are named together.
-fn join(problems: &[PodProblem<'_>]) -> Option<Problem> {
+fn join(valid: &ValidatedCluster, problems: &[PodProblem<'_>]) -> Option<Problem> {
     let reason = problems.first()?.reason;
     let mut parts: Vec<String> = vec![];
     for problem in problems {
         let same = |other: &&PodProblem<'_>| other.state == problem.state && other.cause == problem.cause;
         let brokers: Vec<BrokerId> = problems.iter().filter(same).map(|other| other.broker).collect();
-        let (PodProblem { state: [one, several], cause, .. }, ids) = (problem, list(&brokers));
+        let PodProblem { state: [one, several], cause, .. } = problem;
+        let nodes = || valid.node_names(&brokers);
         match brokers.as_slice() {
-            [_] => parts.push(format!("The pod of broker {ids} {one}: {cause}")),
+            [_] => parts.push(format!("The pod of {} {one}: {cause}", nodes())),
             [first, ..] if *first == problem.broker => {
-                parts.push(format!("The pods of brokers {ids} {several}: {cause}"));
+                parts.push(format!("The pods of {} {several}: {cause}", nodes()));
             }
             _ => {}
         }
@@ -150,16 +188,19 @@ pub(super) fn offline_partitions(observed: &Observed) -> Option<Problem> {
     Some((Reason::PartitionsOffline, format!("Partitions without a leader: {most}")))
 }
 
-fn broker_problem(id: BrokerId, broker: &ObservedBroker) -> Option<Problem> {
+fn broker_problem(valid: &ValidatedCluster, id: BrokerId, broker: &ObservedBroker) -> Option<Problem> {
     if broker.cluster_id.is_none() {
-        return Some((Reason::Forming, format!("The volume of broker {id} is not formatted yet")));
+        return Some((
+            Reason::Forming,
+            format!("The volume of {} is not formatted yet", valid.node_name(id)),
+        ));
     }
     if let (false, Some((done, total))) = (broker.serving, broker.recovery) {
-        let message = format!("Broker {id} is recovering its logs: {done} of {total} are done");
+        let message = format!("{} is recovering its logs: {done} of {total} are done", valid.subject(&[id]));
         return Some((Reason::Recovering, message));
     }
     if !broker.serving {
-        return Some((Reason::Starting, format!("Broker {id} is starting")));
+        return Some((Reason::Starting, format!("{} is starting", valid.subject(&[id]))));
     }
     broker.quorum_leader.is_none().then(no_quorum_leader)
 }
@@ -169,7 +210,7 @@ fn broker_problem(id: BrokerId, broker: &ObservedBroker) -> Option<Problem> {
 pub(super) fn unready_pod(valid: &ValidatedCluster, observed: &Observed) -> Option<Problem> {
     let is_ready = |id: &BrokerId| observed.pods.get(id).is_some_and(|pod| pod.ready);
     let (_, id) = valid.brokers().find(|(_, id)| !is_ready(id))?;
-    let message = format!("Broker {id} serves clients; waiting for its pod to become ready");
+    let message = format!("{} has started; waiting for its pod to become ready", valid.subject(&[id]));
     Some((Reason::Starting, message))
 }
 

@@ -1,6 +1,6 @@
 //! The part of a plan that goes on after Kubernetes has refused another part.
 
-use super::{CertificateStep, Operation, Step};
+use super::{CertificateStep, ExtraPodStep, Operation, Step};
 use crate::Kind;
 
 /// What Kubernetes has refused of one plan so far.
@@ -51,6 +51,7 @@ fn keeps_running(step: &Step) -> bool {
             matches!(step, CertificateStep::IssueForListener { .. } | CertificateStep::RefreshPod { .. })
         }
         Step::Operate(_, operation) => matches!(operation, Operation::ReleaseTicket(_)),
+        Step::ExtraPod(step) => matches!(step, ExtraPodStep::Create { .. }),
         Step::Format { is_voter, .. } => !is_voter,
         Step::AddVoter { .. } | Step::MarkClaim { .. } | Step::RecordVoters { .. } => true,
         _ => false,
@@ -63,8 +64,10 @@ impl Step {
         matches!(
             self,
             Self::Configure(_)
+                | Self::DeleteBudget { .. }
                 | Self::DeleteRoute { .. }
                 | Self::DeleteService { .. }
+                | Self::ExtraPod(_)
                 | Self::RecordVoters { .. }
                 | Self::Operate(_, Operation::ReleaseTicket(_))
         )

@@ -3,7 +3,8 @@
 
 use super::{
     Accepted, BrokerClaim, Observed, Roles, ValidatedCluster, Wait, pools_or_default, retirement, roles,
-    validated::{broker_ids, names},
+    validated::{broker_ids, names, node_ids},
+    voters,
 };
 use crate::{Reason, Refusal};
 use klamm_operator_api::{Cluster, ClusterSpec, Pool, annotation};
@@ -31,7 +32,7 @@ pub(super) fn keep_brokers(
         let running = running.map_or(0, count);
         let kept =
             kept.iter().filter(|one| one.pool == pool.name && accepted.is_none()).map(|one| one.broker).max();
-        let with_volume = kept.map_or(0, |last| last.0 + 1 - pool.first_id.unwrap_or(0));
+        let with_volume = kept.map_or(0, |last| node_ids::replicas_up_to(spec, &pool.name, last));
         let least = running.max(with_volume);
         if count(pool) < least {
             pool.replicas = Some(least);
@@ -76,6 +77,17 @@ pub(super) fn draining(cluster: &ValidatedCluster, observed: &Observed) -> BTree
         .filter(|id| matches!(use_of(*id, observed), Some(Use::Partitions(_))))
         .chain(leaving(cluster, observed).into_iter().filter(|id| !is_controller(id)))
         .collect()
+}
+
+/// Returns true for a leaving controller that is gone while the quorum works. No restart waits for it, because the
+/// quorum may need that restart to leave its pool.
+pub(super) fn is_abandoned(cluster: &ValidatedCluster, observed: &Observed, id: BrokerId) -> bool {
+    let Some(quorum) = &observed.quorum_members else { return false };
+
+    observed.broker(id).is_none()
+        && quorum.voters.iter().filter(|voter| voter.broker == id).all(voters::is_gone)
+        && cluster.brokers().any(|(pool, other)| other == id && !pool.roles.broker)
+        && leaving(cluster, observed).contains(&id)
 }
 
 /// Returns the brokers in the status that the operator is going to remove.
@@ -136,7 +148,8 @@ fn surplus(spec: &ClusterSpec, running: &Nodes<'_>) -> BTreeSet<BrokerId> {
 
 /// Returns true if the spec does not have the pool, and its brokers have left neither claims to retire nor Services.
 pub(super) fn is_pool_unused(name: &str, observed: &Observed) -> bool {
-    let prefix = format!("{}-", names(&observed.cluster).stateful_set(name));
+    let prefix =
+        super::adoption::node_service_prefix(&names(&observed.cluster), &observed.cluster.spec, name);
     let is_broker =
         |service: &String| service.strip_prefix(&prefix).is_some_and(|id| id.parse::<u32>().is_ok());
     let accepted = observed.accepted.iter().flat_map(|accepted| pools_or_default(&accepted.spec));
@@ -204,18 +217,26 @@ pub(super) fn refusal(cluster: &ValidatedCluster, observed: &Observed) -> Option
 enum Use {
     /// It has replicas. The text names the partitions.
     Partitions(String),
-    /// It is a voter, or the voters and partitions are unknown.
+    /// It is a voter or may have to stand in for one, or the voters and partitions are unknown.
     Quorum,
 }
 
 fn use_of(id: BrokerId, observed: &Observed) -> Option<Use> {
     let (Some(quorum), Some(partitions)) = (&observed.quorum_members, &observed.partitions) else {
-        return Some(Use::Quorum);
+        // A pool that gets no volumes keeps a new Cluster from forming its quorum.
+        let is_empty = observed.claims.get(&id).is_some_and(retirement::has_no_volume)
+            || observed.broker(id).is_some_and(|node| node.cluster_id.is_none());
+        return (!is_empty || !roles::is_unformed(observed)).then_some(Use::Quorum);
     };
+
+    let is_voter = quorum.voters.iter().any(|voter| voter.broker == id);
+    let may_stand_in = quorum.voters.len().is_multiple_of(2)
+        && observed.broker(id).is_some()
+        && roles::can_vote(observed, id);
     let mut mine = partitions.iter().filter(|one| one.replicas.contains(&id));
     match (mine.next(), mine.count()) {
         (Some(first), 0) => Some(Use::Partitions(format!("partition {}", first.name))),
         (Some(first), more) => Some(Use::Partitions(format!("partition {} and {more} more", first.name))),
-        (None, _) => quorum.voters.iter().any(|voter| voter.broker == id).then_some(Use::Quorum),
+        (None, _) => (is_voter || may_stand_in).then_some(Use::Quorum),
     }
 }

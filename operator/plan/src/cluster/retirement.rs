@@ -1,7 +1,10 @@
 //! The last steps for a removed broker. It is unregistered after its pod has ended, because a running broker would register again. Then its
 //! volume claim is retired or deleted.
 
-use super::{BrokerClaim, Observed, Operation, Outcome, Step, ValidatedCluster, Wait, volumes::delete_claim};
+use super::{
+    BrokerClaim, Observed, ObservedClaim, Operation, Outcome, Step, ValidatedCluster, Wait,
+    volumes::delete_claim,
+};
 use klamm_operator_api::OnDelete;
 
 /// Returns the claims to retire. There are none while the brokers' version cannot unregister a node.
@@ -15,6 +18,11 @@ pub(super) fn claims<'a>(
             && former.claim.cluster_id.as_ref().is_none_or(|id| Some(id) == cluster_id)
             && !cluster.brokers().any(|(pool, id)| id == former.broker && pool.name == former.pool)
     })
+}
+
+/// Returns true if the claim has no data and asks for none. A deletion fails if it has got a volume since.
+pub(super) fn has_no_volume(claim: &ObservedClaim) -> bool {
+    claim.pending && !claim.has_source && claim.cluster_id.is_none()
 }
 
 pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Outcome {
@@ -34,14 +42,14 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed) -> Outcome 
             .steps
             .extend((!is_id_reused).then_some(Step::Operate(controller, Operation::Unregister(*broker))));
         let Some(volume) = volume else {
-            let name = cluster.names.broker(pool, *broker);
+            let name = cluster.node_service(pool, *broker);
             outcome.steps.push(Step::DeleteService { name, uid: claim.uid.clone() });
             continue;
         };
         let name = cluster.names.claim(volume, pool, *broker);
         let deletes =
             cluster.pools.iter().any(|one| one.name == *pool && one.storage.on_delete == OnDelete::Delete);
-        outcome.steps.push(if deletes {
+        outcome.steps.push(if deletes || has_no_volume(claim) {
             delete_claim(name, claim)
         } else {
             Step::RetireClaim { name, uid: claim.uid.clone() }

@@ -144,16 +144,19 @@ pub(super) fn release(pools: &mut [Pool], observed: &Observed) {
 
 /// A former voter must have read its own removal. It would otherwise start as a voter that nobody can reach.
 fn has_left_quorum(pool: &Pool, observed: &Observed) -> bool {
-    let Some(quorum) = &observed.quorum_members else {
-        let is_formatted = observed.claims.values().any(|claim| claim.cluster_id.is_some())
-            || observed.brokers.values().flatten().any(|broker| broker.cluster_id.is_some());
-        return observed.quorum.is_none() && !is_formatted && !super::was_ready(observed);
-    };
+    let Some(quorum) = &observed.quorum_members else { return is_unformed(observed) };
 
     broker_ids(pool).all(|id| {
         quorum.voters.iter().all(|voter| voter.broker != id)
             && quorum.observers.iter().any(|observer| observer.broker == id && is_live(observer))
     })
+}
+
+/// Returns true if nothing shows that the Cluster has ever had a quorum.
+pub(super) fn is_unformed(observed: &Observed) -> bool {
+    let is_formatted = observed.claims.values().any(|claim| claim.cluster_id.is_some())
+        || observed.brokers.values().flatten().any(|broker| broker.cluster_id.is_some());
+    observed.quorum.is_none() && !is_formatted && !super::was_ready(observed)
 }
 
 /// Returns true if the node's pod has a controller listener.

@@ -12,7 +12,7 @@ use crate::{ConditionState, Conditions, Reason, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::{
     AuthenticationType, BalanceStatus, BrokerStatus, Cluster, ClusterStatus, ClusterSummary, ControllerRole,
-    ListenerStatus, Role, RolloutStatus,
+    ListenerStatus, Role, RolloutStatus, WaitStatus,
 };
 use klamm_types::BrokerId;
 
@@ -28,12 +28,22 @@ pub(super) struct Progress {
     pub(super) listeners_wait_for: Option<Wait>,
     /// The first event that balancing, volumes or an upgrade wait for.
     pub(super) maintenance_waits_for: Option<(Reason, Wait)>,
+    pub(super) spread_lost: Option<ConditionState>,
     pub(super) balance: Option<BalanceStatus>,
     pub(super) rollout: Option<RolloutStatus>,
     /// `None` keeps the previous value.
     pub(super) last_rollout: Option<RolloutStatus>,
     /// True if the quorum is formed and all volumes are formatted.
     pub(super) formed: bool,
+    pub(super) waits: Option<Vec<WaitStatus>>,
+    /// True if nodes were just added or removed.
+    pub(super) is_scaling: bool,
+}
+
+impl Progress {
+    fn listeners_reason(&self) -> Reason {
+        if self.is_scaling { Reason::Scaling } else { Reason::UpdatingListeners }
+    }
 }
 
 /// Result of the validation.
@@ -58,12 +68,14 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         Spec::Invalid(refusal) => ConditionState::no(refusal.reason, refusal.message.clone()),
     };
     let established = established(was_ready(observed) || ready.is_true);
-    let (reconciling, stalled) = match refusal {
-        Some(refusal) => (
+    let (reconciling, stalled) = match spec {
+        Spec::Invalid(refusal) | Spec::Valid(_, Some(refusal)) => (
             ConditionState::no(Reason::Stalled, refusal.message.clone()),
             ConditionState::yes(refusal.reason, refusal.message.clone()),
         ),
-        None => (reconciling(valid, observed, progress), ConditionState::no(Reason::Progressing, "No error")),
+        Spec::Valid(valid, None) => {
+            (reconciling(valid, observed, progress), ConditionState::no(Reason::Progressing, "No error"))
+        }
     };
     let in_effect = valid.map(|valid| &valid.accepted.spec);
     let conditions = Conditions::new(previous.conditions.as_ref(), generation, observed.now.clone())
@@ -75,12 +87,13 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         .add_if_some(damage::CONDITION, damage::condition(observed))
         .add_if_some("UpgradeAvailable", upgrade_available(valid, observed))
         .add_if_some(nodes::CONDITION, valid.and_then(|valid| nodes::condition(valid, observed)))
+        .add_if_some(super::SPREAD_LOST, progress.spread_lost.clone())
         .add_if_some(
             backup::BUCKET_AVAILABLE,
-            in_effect.and_then(|spec| backup::bucket_available(spec, observed)),
+            valid.and_then(|valid| backup::bucket_available(valid, observed)),
         )
         .add_if_some(bucket_use::CONDITION, in_effect.and_then(|spec| bucket_use::condition(spec, observed)))
-        .add_if_some(backup::RESTORING, in_effect.and_then(|spec| backup::restoring(spec, observed)));
+        .add_if_some(backup::RESTORING, valid.and_then(|valid| backup::restoring(valid, observed)));
     let conditions = health::add(conditions, valid, observed).into_vec();
     let (brokers, controllers) = match valid {
         Some(valid) => {
@@ -103,11 +116,13 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         balance: progress.balance.clone(),
         rollout: progress.rollout.clone(),
         last_rollout: progress.last_rollout.clone().or(previous.last_rollout),
+        waits: progress.waits.clone(),
         connect: previous.connect,
         console: previous.console,
         adoption: previous.adoption,
         registry: valid.map_or(previous.registry, super::registry::status),
         backup: in_effect.and_then(|spec| backup::status(spec, observed)),
+        restore: super::restore_progress::status(observed),
     };
     (observed.cluster.status.as_ref() != Some(&status)).then_some(status)
 }
@@ -134,11 +149,13 @@ pub(super) fn paused(observed: &Observed) -> Option<ClusterStatus> {
         .add_if_some(ESTABLISHED, established(was_ready(observed)))
         .add_if_some(backup::RESTORING, ConditionState::find(previous.conditions.as_ref(), backup::RESTORING))
         .into_vec();
-    // Nothing would update the age of the backup.
+    // Nothing would update the age of the backup, or note progress.
     let status = ClusterStatus {
         conditions: Some(conditions),
         observed_generation: generation,
         backup: None,
+        waits: None,
+        restore: None,
         ..previous
     };
     (observed.cluster.status.as_ref() != Some(&status)).then_some(status)
@@ -192,6 +209,13 @@ pub(super) fn is_settled(valid: &ValidatedCluster, observed: &Observed, progress
         && answers(observed).all(|broker| broker.under_replicated_partitions == 0)
 }
 
+/// A change of the nodes begins with new certificates and Services, although no listener changes.
+pub(super) fn is_scaling(valid: &ValidatedCluster, observed: &Observed) -> bool {
+    let reconciling = backup::condition(&observed.cluster, "Reconciling");
+    reconciling.is_some_and(|condition| condition.reason == Reason::Scaling.as_str())
+        || (was_ready(observed) && previous_nodes(&observed.cluster).count() != valid.brokers().count())
+}
+
 pub(super) fn was_reconciling(observed: &Observed) -> bool {
     let previous = observed.cluster.status.as_ref().and_then(|status| status.conditions.as_ref());
     ConditionState::find(previous, "Reconciling").is_some_and(|condition| condition.is_true)
@@ -223,24 +247,22 @@ fn ready(valid: &ValidatedCluster, observed: &Observed, progress: &Progress) -> 
         return outage(valid, observed).map_or(yes, |(reason, message)| ConditionState::no(reason, message));
     }
     if let Some(event) = &progress.listeners_wait_for {
-        return ConditionState::no(Reason::UpdatingListeners, format!("Waiting for {event}"));
+        return ConditionState::no(Reason::UpdatingListeners, event.message(valid));
     }
     if let Some((reason, message)) = problem(valid, observed) {
         let message = match &progress.formation_waits_for {
-            Some(event) if reason == Reason::Forming => format!("Waiting for {event}"),
+            Some(event) if reason == Reason::Forming || matches!(event, Wait::Restore { .. }) => {
+                event.message(valid)
+            }
             _ => message,
         };
         return ConditionState::no(reason, message);
     }
     match (progress.formed, &progress.formation_waits_for, &progress.voters_wait_for) {
         (true, _, None) if observed.bootstrap_reached => yes,
-        (true, _, None) => {
-            let service = valid.names.bootstrap();
-            let message = format!("Waiting for the Service {service} to forward connections to a broker");
-            ConditionState::no(Reason::Starting, message)
-        }
+        (true, _, None) => ConditionState::no(Reason::Starting, Wait::BootstrapService.message(valid)),
         (_, Some(event), _) | (_, None, Some(event)) => {
-            ConditionState::no(Reason::Forming, format!("Waiting for {event}"))
+            ConditionState::no(Reason::Forming, event.message(valid))
         }
         (false, None, None) => ConditionState::no(Reason::Forming, "Waiting for the metadata quorum"),
     }
@@ -276,39 +298,33 @@ fn serving_brokers(valid: &ValidatedCluster, observed: &Observed) -> usize {
     answers.filter(|broker| broker.serving).count()
 }
 
-fn reconciling(valid: Option<&ValidatedCluster>, observed: &Observed, progress: &Progress) -> ConditionState {
-    let pods = valid.and_then(|valid| of_pods(valid, observed));
+fn reconciling(valid: &ValidatedCluster, observed: &Observed, progress: &Progress) -> ConditionState {
+    let pods = of_pods(valid, observed);
     if let Some(event) = &progress.listeners_wait_for {
-        return ConditionState::yes(
-            Reason::UpdatingListeners,
-            with_pods(format!("Waiting for {event}"), pods),
-        );
+        return ConditionState::yes(progress.listeners_reason(), with_pods(event.message(valid), pods));
     }
     if let Some(rollout) = &progress.rollout {
-        let is_paused = valid.is_some_and(|valid| valid.rollout_paused);
-        let reason = if is_paused { Reason::RolloutPaused } else { Reason::RollingOut };
-        let broker = rollout.current.unwrap_or_default();
+        let reason = if valid.rollout_paused { Reason::RolloutPaused } else { Reason::RollingOut };
+        let node = valid.node_name(BrokerId(rollout.current.unwrap_or_default()));
         let event = rollout.waiting_on.clone().unwrap_or_default();
-        let message = format!("Restart of broker {broker}, because {}. Waiting for {event}", rollout.reason);
+        let message = format!("Restart of {node}, because {}. Waiting for {event}", rollout.reason);
         return ConditionState::yes(reason, with_pods(message, pods));
     }
     if let Some((reason, message)) = pods {
         return ConditionState::yes(reason, message);
     }
     if let Some((reason, event)) = &progress.maintenance_waits_for {
-        return ConditionState::yes(*reason, format!("Waiting for {event}"));
+        return ConditionState::yes(*reason, event.message(valid));
     }
     if let Some(event) = &progress.formation_waits_for {
-        return ConditionState::yes(Reason::Forming, format!("Waiting for {event}"));
+        return ConditionState::yes(Reason::Forming, event.message(valid));
     }
-    if let Some((reason, message)) =
-        valid.and_then(|valid| problem(valid, observed).or(unready_pod(valid, observed)))
-    {
+    if let Some((reason, message)) = problem(valid, observed).or(unready_pod(valid, observed)) {
         return ConditionState::yes(reason, message);
     }
     match &progress.voters_wait_for {
-        Some(event) => ConditionState::yes(Reason::Forming, format!("Waiting for {event}")),
-        None if valid.is_some_and(|valid| is_bootstrap_awaited(valid, observed)) => {
+        Some(event) => ConditionState::yes(Reason::Forming, event.message(valid)),
+        None if is_bootstrap_awaited(valid, observed) => {
             ConditionState::yes(Reason::Starting, "Waiting for the bootstrap Service to forward connections")
         }
         None => ConditionState::no(Reason::Done, "The Cluster matches the spec"),
@@ -476,7 +492,7 @@ fn other_change(progress: &Progress) -> &'static str {
         (Some((_, Wait::Retirement(_))), _) | (_, Some(Wait::Removal(_))) => "ScalingDown",
         (Some((reason, _)), _) => reason.as_str(),
         (None, Some(_)) => Reason::Forming.as_str(),
-        (None, None) if progress.listeners_wait_for.is_some() => Reason::UpdatingListeners.as_str(),
+        (None, None) if progress.listeners_wait_for.is_some() => progress.listeners_reason().as_str(),
         (None, None) => Reason::Done.as_str(),
     }
 }

@@ -26,9 +26,14 @@ pub enum Step {
     /// Changes the dynamic settings of all brokers. `None` removes one.
     Configure(OptionalSettings),
     Certificate(CertificateStep),
+    ExtraPod(super::ExtraPodStep),
     /// Sends an operation to this broker.
     Operate(BrokerId, Operation),
     RetireClaim {
+        name: String,
+        uid: String,
+    },
+    DeleteBudget {
         name: String,
         uid: String,
     },
@@ -109,6 +114,14 @@ pub enum Step {
         claims: BTreeMap<String, String>,
         pod: String,
         pod_uid: String,
+    },
+    /// Evicts a running pod and then deletes these claims, so that the scheduler chooses its node again.
+    Relocate {
+        broker: BrokerId,
+        pod: String,
+        pod_uid: String,
+        /// The uids of the claims by name.
+        claims: BTreeMap<String, String>,
     },
     /// Deletes a StatefulSet and keeps its pods.
     DeleteStatefulSet {

@@ -17,6 +17,7 @@ mod exposure;
 pub(super) mod guard;
 mod limits;
 mod listeners;
+pub(super) mod node_ids;
 mod peers;
 mod racks;
 mod resources;
@@ -26,8 +27,9 @@ mod size;
 mod storage;
 mod template;
 
-pub(super) use limits::{ids as broker_ids, pools_or_default};
+pub(super) use limits::pools_or_default;
 pub use listeners::ValidatedListener;
+pub(super) use node_ids::ids as broker_ids;
 pub(crate) use resources::check as check_resources;
 pub(super) use served::{Served, serve};
 pub(super) use size::{same_size, size_bytes};
@@ -83,6 +85,8 @@ pub struct Accepted {
     /// an existing one would restart its brokers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spread: bool,
+    #[serde(default, rename = "spreadRecord", skip_serializing_if = "super::spread::SpreadRecord::is_empty")]
+    pub spread_record: super::spread::SpreadRecord,
     /// True while pods may exist that were copied from another namespace.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub copied: bool,
@@ -142,6 +146,7 @@ impl ValidatedCluster {
     ) -> Result<Self, Refusal> {
         let names = names(cluster);
         let spec = &super::registry::keep_listener(spec, accepted.map(|accepted| &accepted.spec));
+        let spec = &node_ids::assign(spec, accepted);
         limits::check_name(&names.cluster)?;
         limits::check_spec(spec)?;
         crate::tenancy::check(&names, spec)?;
@@ -156,13 +161,13 @@ impl ValidatedCluster {
             listeners::check_changes(&listeners, &accepted.spec)?;
             exposure::check(spec, accepted)?;
         }
-        let peers = broker_config::Peers::new(&names, &pools);
+        let peers = broker_config::Peers::new(&names, spec, &pools);
         let rollout = spec.rollout.clone().unwrap_or_default();
         let pools = pools.iter().map(|pool| validated_pool(&names, spec, pool, &listeners, &peers));
         let mut pools = pools.collect::<Result<Vec<_>, _>>()?;
         let pinned = live_settings::pin(&mut pools, spec, accepted);
         let image = spec.image.clone();
-        super::adoption::adapt(Self {
+        let valid = Self {
             image: image.unwrap_or_else(|| format!("{}/klamm-broker:{version}", defaults.registry)),
             pools,
             console: ValidatedConsole::new(spec, &listeners)?,
@@ -183,6 +188,7 @@ impl ValidatedCluster {
                 version: previous_version.unwrap_or_else(|| defaults.version.clone()),
                 feature_levels: accepted.and_then(|accepted| accepted.feature_levels),
                 spread: accepted.is_none_or(|accepted| accepted.spread),
+                spread_record: accepted.map(|accepted| accepted.spread_record.clone()).unwrap_or_default(),
                 copied: accepted.is_some_and(|accepted| accepted.copied),
                 pinned,
                 canary: accepted
@@ -194,7 +200,8 @@ impl ValidatedCluster {
             names,
             version,
             listeners,
-        })
+        };
+        super::adoption::adapt(valid, accepted)
     }
 
     /// Returns true if this Secret outlives the Cluster. Clients rely on the authorities as on the records, so they
@@ -269,10 +276,11 @@ fn validated_pool(
         super::registry::add_controller_settings(&mut config, spec);
     }
     bucket::add_settings(&mut config, spec)?;
-    let brokers: Vec<BrokerId> = limits::ids(pool).collect();
+    let brokers: Vec<BrokerId> = broker_ids(pool).collect();
     let mut settings = BTreeMap::new();
     for id in &brokers {
-        let all = broker_config::settings(names, pool, *id, listeners, &storage, &config, peers);
+        let host = super::adoption::node_host(names, spec, &pool.name, *id);
+        let all = broker_config::settings(&host, pool, *id, listeners, &storage, &config, peers);
         kafka_settings::check_broker("spec.config", &all)?;
         settings.insert(*id, all);
     }

@@ -77,7 +77,7 @@ pub(super) fn unused(cluster: &ValidatedCluster, observed: &Observed) -> Option<
 
     let message = format!(
         "spec.pools: no broker would use these volume claims of an earlier Cluster: {}; give the pools their earlier \
-         names, firstId and volumes, or delete the claims with their records",
+         names, node ids and volumes, or delete the claims with their records",
         unused.join(", ")
     );
     (!unused.is_empty()).then(|| Refusal::new(Reason::InvalidSpec, message))

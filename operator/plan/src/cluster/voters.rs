@@ -1,4 +1,11 @@
 //! Chooses the voters of the metadata quorum and changes them one at a time (KIP-853).
+//!
+//! 1. A voter whose volume was replaced is removed, because a node has only one vote.
+//! 2. New voters are added when they have caught up. That keeps a majority, whoever else is down.
+//! 3. Until they can, a leaving node makes up an even number, so that the quorum tolerates a failure meanwhile.
+//! 4. Surplus voters are removed, those that are down first. A live one only goes if the rest has a live majority.
+//!
+//! Each step waits for a voter that has just stopped, but not for one that is gone.
 
 use super::{
     Observed, ObservedMember, ObservedQuorum, Step, ValidatedCluster, Wait, removal, roles,
@@ -13,6 +20,9 @@ const VOTERS_MAX: usize = 5;
 
 /// Maximum time since a live member last had the complete metadata log.
 pub(super) const LIVE_MILLIS: u64 = 5_000;
+
+/// A voter that is this far behind is not just restarting.
+const GONE_MILLIS: u64 = 120_000;
 
 /// Chooses the largest possible odd number of voters up to five, spread over racks. Current voters stay if possible, because each change
 /// is a risk.
@@ -77,9 +87,11 @@ pub(super) fn next_change(cluster: &ValidatedCluster, observed: &Observed) -> Vo
     leaving.extend(roles::resigning_nodes(cluster, &observed.cluster.spec));
     let staying = cluster.with_role(Role::Controller).map(|(_, id)| id).filter(|id| !leaving.contains(id));
     let eligible = staying.map(|id| (id, rack(id))).collect();
-    let desired = choose_voters(&eligible, &current);
+    let eligible = without_gone_surplus(eligible, &current, quorum);
+    let desired = super::spread::spread_voters(observed, &eligible, &current);
     let lost = quorum.voters.iter().find(|voter| is_lost(observed, voter));
-    let down = quorum.voters.iter().find(|voter| !is_live(voter) && !is_lost(observed, voter));
+    let down =
+        quorum.voters.iter().find(|voter| !is_live(voter) && !is_gone(voter) && !is_lost(observed, voter));
 
     // Future voters that need a restart first are no change yet: the rollout would wait for it, and it for the rollout.
     // The present voters stay until then.
@@ -87,21 +99,64 @@ pub(super) fn next_change(cluster: &ValidatedCluster, observed: &Observed) -> Vo
     let restarting: BTreeSet<BrokerId> = restarting.flat_map(|pool| pool.brokers.iter().copied()).collect();
     let (later, joining): (Vec<BrokerId>, Vec<BrokerId>) =
         desired.difference(&current).partition(|id| restarting.contains(id));
-    if let (Some(first), None) = (joining.first(), lost) {
-        return add_voter(observed, quorum, &joining, *first, down);
+    if let Some(lost) = lost {
+        return remove_voter(observed, quorum, lost, down);
     }
 
-    // The active controller leaves last, so that a move of the quorum needs one election.
-    let surplus = quorum.voters.iter().filter(|voter| later.is_empty() && !desired.contains(&voter.broker));
-    let removed = lost.or_else(|| surplus.min_by_key(|voter| Some(voter.broker) == observed.quorum_leader()));
-    match (removed, down) {
-        (None, _) => VoterChange::Done,
-        (Some(voter), Some(down)) => {
-            VoterChange::Wait(Wait::VoterBeforeRemoval { voter: down.broker, removed: voter.broker })
+    if joining.is_empty() && later.is_empty() {
+        // The active controller leaves last, so that a move of the quorum needs one election.
+        let surplus = quorum.voters.iter().filter(|voter| !desired.contains(&voter.broker));
+        let next =
+            surplus.min_by_key(|voter| (is_live(voter), Some(voter.broker) == observed.quorum_leader()));
+        return next.map_or(VoterChange::Done, |voter| remove_voter(observed, quorum, voter, down));
+    }
+
+    let addition = joining.first().map(|first| add_voter(observed, quorum, &joining, *first, down));
+    let stand_in = leaving.difference(&current).find(|id| {
+        current.len().is_multiple_of(2)
+            && cluster.with_role(Role::Controller).any(|(_, other)| other == **id)
+            && caught_up_directory(observed, quorum, **id).is_some()
+    });
+    match (addition, stand_in) {
+        (None | Some(VoterChange::Wait(_)), Some(id)) => add_voter(observed, quorum, &[*id], *id, down),
+        (addition, _) => addition.unwrap_or(VoterChange::Done),
+    }
+}
+
+/// Lets a quorum that shrinks drop the voters that are gone.
+fn without_gone_surplus(
+    mut eligible: BTreeMap<BrokerId, Option<String>>,
+    current: &BTreeSet<BrokerId>,
+    quorum: &ObservedQuorum,
+) -> BTreeMap<BrokerId, Option<String>> {
+    let count = choose_voters(&eligible, current).len();
+    for voter in quorum.voters.iter().filter(|voter| is_gone(voter)) {
+        if current.iter().filter(|id| eligible.contains_key(id)).count() > count {
+            eligible.remove(&voter.broker);
         }
-        (Some(voter), None) => {
-            VoterChange::Act(Step::RemoveVoter { broker: voter.broker, directory: voter.directory.clone() })
+    }
+    eligible
+}
+
+fn remove_voter(
+    observed: &Observed,
+    quorum: &ObservedQuorum,
+    removed: &ObservedMember,
+    down: Option<&ObservedMember>,
+) -> VoterChange {
+    let rest = quorum.voters.iter().filter(|voter| voter.broker != removed.broker);
+    let (live, missing): (Vec<_>, Vec<_>) =
+        rest.partition(|voter| is_live(voter) && !is_lost(observed, voter));
+    let needed = missing.first().copied().filter(|_| live.len() <= missing.len());
+
+    match down.filter(|down| down.broker != removed.broker).or(needed) {
+        Some(voter) => {
+            VoterChange::Wait(Wait::VoterBeforeRemoval { voter: voter.broker, removed: removed.broker })
         }
+        None => VoterChange::Act(Step::RemoveVoter {
+            broker: removed.broker,
+            directory: removed.directory.clone(),
+        }),
     }
 }
 
@@ -149,6 +204,16 @@ pub(crate) fn has_spare_voter(observed: &Observed, quorum: &ObservedQuorum) -> b
     };
     let all = quorum.voters.len();
     all == 1 || quorum.voters.iter().filter(votes_when_ready).count() > all / 2 + 1
+}
+
+/// Returns true if no voter may be in the middle of a restart.
+pub(super) fn are_ready_or_gone(observed: &Observed) -> bool {
+    let mut voters = observed.quorum_members.iter().flat_map(|quorum| &quorum.voters);
+    voters.all(|voter| is_ready(observed, voter.broker) || is_gone(voter) || is_lost(observed, voter))
+}
+
+pub(super) fn is_gone(member: &ObservedMember) -> bool {
+    member.behind_millis >= GONE_MILLIS
 }
 
 pub(super) fn is_live(member: &ObservedMember) -> bool {

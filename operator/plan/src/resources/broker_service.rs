@@ -16,7 +16,7 @@ pub(super) fn build(
     pool: &ValidatedPool,
     id: BrokerId,
 ) -> Resource {
-    let name = cluster.names.broker(&pool.name, id);
+    let name = cluster.node_service(&pool.name, id);
     let controller = ("controller", port::CONTROLLER);
     let brokers = ("brokers", port::BROKERS);
 

@@ -5,7 +5,7 @@ use crate::{
     Kind, Resource,
     cluster::{LISTENER_LABEL, Observed, ValidatedCluster, ValidatedListener, ValidatedPool},
 };
-use klamm_operator_api::{ListenerType, Role};
+use klamm_operator_api::{InheritedService, ListenerType, Role};
 use klamm_types::BrokerId;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -16,12 +16,26 @@ pub(super) type Target<'a> = (&'a ValidatedListener, Option<(&'a ValidatedPool, 
 pub(crate) fn external_services(cluster: &ValidatedCluster) -> impl Iterator<Item = Target<'_>> {
     let external = cluster.listeners.iter().filter(|listener| listener.is_external());
     external.flat_map(|listener| {
-        cluster.with_role(Role::Broker).map(Some).chain([None]).map(move |broker| (listener, broker))
+        let bootstrap = cluster.has_bootstrap_service(listener).then_some(None);
+        cluster.with_role(Role::Broker).map(Some).chain(bootstrap).map(move |broker| (listener, broker))
     })
 }
 
+/// Leaves out the Services that a rollback would give back to Strimzi.
+pub(super) fn applied(cluster: &ValidatedCluster) -> impl Iterator<Item = Target<'_>> {
+    external_services(cluster)
+        .filter(|target| !cluster.is_on_trial() || inherited(cluster, *target).is_none())
+}
+
+fn inherited<'a>(
+    cluster: &'a ValidatedCluster,
+    (listener, broker): Target<'_>,
+) -> Option<&'a InheritedService> {
+    cluster.inherited_service(&listener.name, broker.map(|(_, id)| id))
+}
+
 pub(super) fn name(cluster: &ValidatedCluster, (listener, broker): Target<'_>) -> String {
-    cluster.names.external_service(&listener.name, broker.map(|(_, id)| id))
+    cluster.external_service(&listener.name, broker.map(|(_, id)| id))
 }
 
 pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed, target: Target<'_>) -> Resource {
@@ -54,6 +68,12 @@ pub(super) fn build(cluster: &ValidatedCluster, observed: &Observed, target: Tar
     // A Gateway may refuse a backend whose protocol it does not know.
     if let Some(port) = spec["ports"][0].as_object_mut().filter(|_| listener.gateway.is_some()) {
         port.remove("appProtocol");
+    }
+    // Kubernetes keeps an assigned node port only while the port keeps its name.
+    if let Some(inherited) = inherited(cluster, target) {
+        let port = listener.port;
+        spec["ports"][0] =
+            json!({ "name": inherited.port, "port": port, "targetPort": port, "protocol": "TCP" });
     }
     if let Some(port) = own.node_port {
         spec["ports"][0]["nodePort"] = json!(port);

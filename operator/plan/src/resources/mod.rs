@@ -6,6 +6,7 @@ mod broker_service;
 mod budget;
 mod config_map;
 mod external_service;
+mod extra_pod;
 mod headless_service;
 mod network_policy;
 mod pod_monitor;
@@ -16,8 +17,10 @@ mod tls_route;
 
 pub use broker_files::file_suffix;
 pub(crate) use broker_files::has_older_files;
+pub(crate) use budget::budget_removal;
 pub use config_map::ACCEPTED_ANNOTATION;
 pub(crate) use external_service::external_services;
+pub use extra_pod::ExtraPod;
 pub use pod_template::{
     CONFIG_ANNOTATION, RESTARTED_AT_ANNOTATION, TEMPLATE_ANNOTATION, config_hash, template_hash,
 };
@@ -45,13 +48,16 @@ pub fn all(
         config_map::build(cluster, observed, accepted),
         headless_service::build(cluster, observed),
         bootstrap_service::build(cluster, observed),
-        budget::build(cluster, observed),
     ];
+    all.extend(budget::all(cluster, observed));
     all.extend(network_policy::build(cluster, observed));
     all.extend(observed.pod_monitors.then(|| pod_monitor::build(cluster)));
     all.extend(cluster.brokers().map(|(pool, id)| broker_service::build(cluster, observed, pool, id)));
-    all.extend(external_services(cluster).map(|target| external_service::build(cluster, observed, target)));
+    all.extend(
+        external_service::applied(cluster).map(|target| external_service::build(cluster, observed, target)),
+    );
     all.extend(tls_route::all(cluster, observed));
+    all.extend(extra_pod::owner(cluster));
     let sets = cluster.pools.iter().zip(replacing).map(|(pool, replacing)| {
         let seen = observed.stateful_sets.get(&cluster.names.stateful_set(&pool.name));
         // The pods remember earlier restart requests for a replaced StatefulSet. They would restart without them in the template.
@@ -85,14 +91,19 @@ pub fn keys(cluster: &ValidatedCluster, pod_monitors: bool, routes: bool) -> Vec
         (Kind::Service, names.bootstrap()),
         (Kind::PodDisruptionBudget, names.cluster.clone()),
     ];
+    keys.extend(
+        cluster.has_redundant_controllers().then(|| (Kind::PodDisruptionBudget, names.controller_budget())),
+    );
     let has_policy = crate::cluster::has_network_policies(&cluster.accepted.spec);
     keys.extend(has_policy.then(|| (Kind::NetworkPolicy, names.cluster.clone())));
     keys.extend(pod_monitors.then(|| (Kind::PodMonitor, names.cluster.clone())));
-    keys.extend(cluster.brokers().map(|(pool, id)| (Kind::Service, names.broker(&pool.name, id))));
+    keys.extend(cluster.brokers().map(|(pool, id)| (Kind::Service, cluster.node_service(&pool.name, id))));
     keys.extend(
-        external_services(cluster).map(|target| (Kind::Service, external_service::name(cluster, target))),
+        external_service::applied(cluster)
+            .map(|target| (Kind::Service, external_service::name(cluster, target))),
     );
     keys.extend(route_names(cluster).into_iter().filter(|_| routes).map(|name| (Kind::TlsRoute, name)));
+    keys.extend(extra_pod::owner(cluster).map(|owner| (owner.kind, owner.name)));
     keys.extend(cluster.pools.iter().map(|pool| (Kind::StatefulSet, names.stateful_set(&pool.name))));
     keys
 }

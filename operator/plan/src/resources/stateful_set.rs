@@ -39,7 +39,7 @@ pub(super) fn build(
     let template = pod_template::build(cluster, pool, accepted.spread, restart_requests);
     let mut spec = json!({
         "serviceName": cluster.pod_domain(),
-        "replicas": pool.brokers.len(),
+        "replicas": pool.nodes_of_set().len(),
         "ordinals": { "start": pool.brokers.first().map_or(0, |id| id.0) },
         "podManagementPolicy": "Parallel",
         "updateStrategy": update,

@@ -2,12 +2,14 @@
 
 mod owner;
 mod replicas;
+mod restore;
 mod schemas_topic;
 mod status;
 
 pub use crate::deletion::{DELETE_AFTER_SECONDS, OrphanStep};
 pub use owner::{Deletion, Owner, other_claimants};
 pub use replicas::Replicas;
+pub use restore::{ObservedRestore, Restore, preview_restore};
 pub use status::{excluded_status, failed_status};
 
 use crate::{ConditionState, Reason, Refusal, kafka_settings, tenancy};
@@ -71,6 +73,8 @@ pub struct ObservedTopic {
     pub partitions: BTreeMap<PartitionIndex, Replicas>,
     /// Settings that are set on the topic. The plan reads only the [`compared_settings`].
     pub config: BTreeMap<String, String>,
+    /// Only read for a Topic with `spec.restoreFrom`.
+    pub restore: Option<ObservedRestore>,
 }
 
 impl ObservedTopic {
@@ -110,6 +114,8 @@ pub enum Step {
     RemoveFinalizer,
     /// Creates the topic.
     Create { partitions: i32, replicas: i32, config: BTreeMap<String, String> },
+    /// Restores the topic from the backup.
+    Restore(Restore),
     /// Adds partitions.
     Grow {
         /// New total number.
@@ -208,6 +214,9 @@ pub fn plan(observed: &Observed) -> Plan {
     };
     if is_left_by_other(observed) {
         return Plan { step: None, status: None, in_progress: true };
+    }
+    if let Some(plan) = restore::plan(observed) {
+        return plan;
     }
     let valid = match validate(observed) {
         Ok(valid) => valid,

@@ -2,6 +2,7 @@
 
 use super::principal;
 use crate::{Reason, Refusal};
+use klamm_metadata::config::{METADATA_VERSION, METADATA_VERSION_NETWORK_ACLS};
 use klamm_operator_api::{Access, AclEffect, AclOperation, AclPattern, AclResource, AclRule, UserSpec};
 use klamm_security::acl::{
     Acl, CLUSTER_NAME, Operation, Pattern, PatternType, Permission, ResourceType, host_of,
@@ -22,6 +23,27 @@ pub(super) fn desired(username: &str, spec: &UserSpec) -> (BTreeSet<Acl>, Option
         }
     }
     (acls, first_error.map(|error| Refusal::new(Reason::InvalidSpec, format!("spec.acls: {error}"))))
+}
+
+/// Takes new ACLs for networks out until all brokers enforce them. An older one stores a Deny, and denies nobody.
+/// Those that exist stay, since the level may come from a broker that lags.
+pub(super) fn withhold_networks(
+    metadata_version: i16,
+    actual: &BTreeSet<Acl>,
+    acls: &mut BTreeSet<Acl>,
+) -> Option<Refusal> {
+    if metadata_version >= METADATA_VERSION_NETWORK_ACLS {
+        return None;
+    }
+
+    let host = acls.iter().find(|acl| acl.is_for_network())?.host.clone();
+    acls.retain(|acl| !acl.is_for_network() || actual.contains(acl));
+
+    let message = format!(
+        "spec.acls: the host {host} needs {METADATA_VERSION} 4.4-IV1; finish the upgrade or the adoption of the \
+         Cluster, or name single addresses"
+    );
+    Some(Refusal::new(Reason::InvalidSpec, message))
 }
 
 /// Returns the ACLs that allow only what both `desired` and `actual` allow.
@@ -57,9 +79,10 @@ fn acl(username: &str, rule: &AclRule, operation: AclOperation) -> Result<Acl, S
     }
     let host = match rule.host.as_deref() {
         None | Some("*") => "*".to_owned(),
-        Some(host) => {
-            host_of(host.parse().map_err(|_| format!("the host {host:?} is not an IP address or *"))?)
-        }
+        Some(network) if network.contains('/') => network.to_owned(),
+        Some(host) => host_of(
+            host.parse().map_err(|_| format!("the host {host:?} is not an IP address, a network or *"))?,
+        ),
     };
     let acl = Acl {
         pattern: Pattern {

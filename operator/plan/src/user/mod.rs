@@ -16,7 +16,7 @@ pub use metadata::MetadataChanges;
 pub use owners::{Owner, Owners, assign_owners, orphans};
 pub use secret::{CERTIFICATE, KEY, KEY_STORE_PASSWORD, SecretData};
 pub use status::{Outcome, status};
-pub use take_over::take_over_conflict;
+pub use take_over::{awaits_release, outcome_before_release, take_over_conflict};
 
 use crate::{Reason, Refusal, cluster::ObservedCertificate, tenancy::Grant};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
@@ -43,6 +43,8 @@ pub struct Observed<'a> {
     /// The permissions of the User's namespace.
     pub grant: &'a Grant,
     pub actual: &'a KafkaUser,
+    /// The cluster's finalized level of `metadata.version`.
+    pub metadata_version: i16,
     /// The metadata of the User's Secret, if it exists.
     pub secret: Option<&'a ObjectMeta>,
     pub secret_data: SecretData,
@@ -148,9 +150,15 @@ pub fn plan(observed: &Observed<'_>) -> Plan {
         (acls::desired(&name, &user.spec), credentials(observed), listener(observed));
     let (quotas, excess) = limits::quotas(observed.grant, user);
     let invalid_rule = Refusal::join(
-        [invalid_rule, limits::confine_acls(observed.grant, &mut acls), excess, metadata::check(user)]
-            .into_iter()
-            .flatten(),
+        [
+            invalid_rule,
+            acls::withhold_networks(observed.metadata_version, &actual.acls, &mut acls),
+            limits::confine_acls(observed.grant, &mut acls),
+            excess,
+            metadata::check(user),
+        ]
+        .into_iter()
+        .flatten(),
     );
     plan.metadata = metadata::changes(user, observed.secret, invalid_rule.is_some());
     if invalid_rule.is_some() || credentials.is_err() {

@@ -9,6 +9,8 @@ use klamm_operator_api::{Binding, User, UserStatus};
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
     Ready,
+    /// Kafka has the user as the spec says, but its Secret is still Strimzi's.
+    Inherited,
     Paused,
     /// The operator continues by itself when the Cluster allows it.
     Waiting(Reason, String),
@@ -24,6 +26,14 @@ pub fn status(user: &User, outcome: &Outcome, now: Time) -> Option<UserStatus> {
         Outcome::Ready => (
             ConditionState::yes(Reason::Ready, "Clients can use the Secret"),
             ConditionState::no(Reason::Done, "The user matches the spec"),
+            no_error,
+        ),
+        Outcome::Inherited => (
+            ConditionState::yes(
+                Reason::Adopting,
+                "Clients can use Strimzi's Secret. The User takes it over when the adoption is finalized",
+            ),
+            ConditionState::no(Reason::Done, "The ACLs and quotas match the spec"),
             no_error,
         ),
         Outcome::Paused => {

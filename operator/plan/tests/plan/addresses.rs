@@ -161,7 +161,7 @@ fn a_node_port_advertises_the_external_address_of_a_node() {
     assert!(fake.condition("Stalled").2.contains("may not read Nodes"));
     let node = |number| {
         let addresses = vec![(NodeAddressType::ExternalIP, format!("203.0.113.{number}"))];
-        (format!("n{number}"), ObservedNode { addresses, is_in_service: true })
+        (format!("n{number}"), ObservedNode { addresses, is_in_service: true, ..Default::default() })
     };
     fake.observed.nodes = Some((0..4).map(node).collect());
     let port = fake.observed.external_services["orders-outside-1"].node_port.unwrap();

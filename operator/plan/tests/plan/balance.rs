@@ -1,7 +1,7 @@
 //! Moves of partitions. Each fake partition is a topic of its own.
 
 use crate::fake::{FakeCluster, THREE};
-use klamm_plan::cluster::{BalanceStep, ObservedPlacement, PartitionPlacement, Step};
+use klamm_plan::cluster::{BalanceStep, ObservedLogDir, ObservedPlacement, PartitionPlacement, Step};
 use klamm_types::{BrokerId, PartitionIndex};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +11,8 @@ struct Fake {
     rate: Option<i64>,
     throttled: BTreeSet<String>,
     moving: BTreeMap<String, Vec<i32>>,
+    /// The volumes of broker 0.
+    log_dirs: Vec<ObservedLogDir>,
 }
 
 impl Fake {
@@ -18,7 +20,7 @@ impl Fake {
     fn new() -> Self {
         let mut cluster = FakeCluster::ready(&THREE.replace("{}", "{pools: [{name: brokers, replicas: 5}]}"));
         cluster.partitions = (0..10).map(|index| (format!("t{index}"), vec![0, 1, 2], 2)).collect();
-        Self { cluster, rate: None, throttled: BTreeSet::new(), moving: BTreeMap::new() }
+        Self { cluster, rate: None, throttled: BTreeSet::new(), moving: BTreeMap::new(), log_dirs: vec![] }
     }
 
     /// Runs one reconciliation, which is killed after `effects` changes.
@@ -35,6 +37,7 @@ impl Fake {
             reassignments: self.moving.len(),
             volumes,
             partitions: partitions.collect(),
+            log_dirs: [(BrokerId(0), self.log_dirs.clone())].into(),
         });
         let plan = self.cluster.plan();
         assert!(
@@ -46,6 +49,11 @@ impl Fake {
                 BalanceStep::SetRate(rate) => self.rate = rate,
                 BalanceStep::Throttle { topic, replicas: None } => self.throttled.retain(|one| *one != topic),
                 BalanceStep::Throttle { topic, .. } => self.throttled.extend([topic]),
+                BalanceStep::MoveLog(one) => {
+                    let key = (one.topic, one.index);
+                    let log = self.log_dirs.iter_mut().find_map(|dir| dir.logs.remove_entry(&key));
+                    self.log_dirs.iter_mut().find(|dir| dir.path == one.target).unwrap().logs.extend(log);
+                }
                 BalanceStep::Move { topic, targets, .. } => {
                     self.moving.insert(topic, targets.into_values().flatten().map(|id| id.0).collect());
                 }
@@ -167,4 +175,80 @@ fn a_pool_is_replaced_and_comes_back() {
         assert_eq!(Vec::from_iter(fake.cluster.observed.stateful_sets.keys()), [&format!("orders-{name}")]);
         assert_eq!(fake.cluster.observed.accepted.clone().unwrap().spec.pools.unwrap().len(), 1);
     }
+}
+
+/// Sizes are in GiB.
+fn log_dir(path: &str, size: u64, logs: &[u64]) -> ObservedLogDir {
+    let named = (0..).zip(logs).map(|(index, gib)| ((path.to_owned(), PartitionIndex(index)), gib << 30));
+    ObservedLogDir {
+        path: path.into(),
+        total_bytes: size << 30,
+        free_bytes: (size - logs.iter().sum::<u64>()) << 30,
+        logs: named.collect(),
+        ..Default::default()
+    }
+}
+
+#[test]
+fn a_rebalance_evens_out_the_volumes_of_a_broker() {
+    let check = |logs: &[u64], second: ObservedLogDir, expected: [u64; 2]| {
+        let mut fake = Fake::new();
+        fake.log_dirs = vec![log_dir("a", 100, logs), second];
+        fake.cluster.annotate("klamm.dev/rebalance", "1");
+        fake.change(json!({}));
+
+        let used = fake.log_dirs.iter().map(|dir| dir.logs.values().sum::<u64>() >> 30);
+        assert_eq!(Vec::from_iter(used), expected, "{logs:?}");
+    };
+    let empty = || log_dir("b", 100, &[]);
+
+    check(&[10; 8], empty(), [40, 40]);
+    check(&[10; 8], log_dir("b", 300, &[]), [20, 60]);
+    check(&[70], empty(), [70, 0]);
+    check(&[70, 5, 5], empty(), [70, 10]);
+    check(&[4, 4], empty(), [8, 0]);
+    check(&[10; 8], ObservedLogDir { is_cordoned: true, ..empty() }, [80, 0]);
+    check(&[10; 8], ObservedLogDir { free_bytes: 25 << 30, ..empty() }, [80, 0]);
+}
+
+#[test]
+fn logs_move_one_at_a_time_and_only_if_the_mode_allows_it() {
+    let mut fake = Fake::new();
+    fake.cluster.partitions.clear();
+    fake.log_dirs = vec![log_dir("a", 100, &[20, 20]), log_dir("b", 100, &[])];
+    fake.change(json!({"balance": {"mode": "Suggest"}}));
+    assert_eq!(
+        fake.cluster.observed.cluster.status.clone().unwrap().balance.unwrap().moves,
+        ["a-1: broker 0 -> b"]
+    );
+
+    fake.log_dirs[1].copied_bytes = Some(0);
+    fake.cluster.change_spec(json!({"balance": {"mode": "Auto"}}));
+    fake.reconcile(usize::MAX);
+    assert!(fake.cluster.condition("Reconciling").2.contains("broker 0 to move logs"));
+    assert!(fake.log_dirs[1].logs.is_empty());
+}
+
+#[test]
+fn replicas_return_to_a_rack() {
+    // The partitions are on brokers 0 to 2, so they lack the rack c.
+    let check = |mode: Value, event: fn(&mut Fake), expected: usize| {
+        let mut fake = Fake::new();
+        for (pod, rack) in fake.cluster.observed.pods.values_mut().zip(["a", "a", "b", "b", "c"]) {
+            pod.rack = Some(rack.into());
+        }
+        assert_eq!(fake.change(json!({"balance": {"mode": mode}}))[4], 0);
+
+        event(&mut fake);
+        fake.reconcile(usize::MAX);
+        assert_eq!(fake.change(json!({}))[4], expected);
+    };
+    fn pod(fake: &mut Fake, id: i32) -> &mut klamm_plan::cluster::ObservedPod {
+        fake.cluster.observed.pods.get_mut(&BrokerId(id)).unwrap()
+    }
+
+    check(json!(null), |fake| pod(fake, 4).ready = false, 10);
+    check(json!(null), |fake| pod(fake, 4).rack = Some("d".into()), 10);
+    check(json!(null), |fake| pod(fake, 3).ready = false, 0);
+    check(json!("Off"), |fake| pod(fake, 4).ready = false, 0);
 }

@@ -139,6 +139,26 @@ fn a_failing_bucket_is_named_and_stops_no_rollout() {
 }
 
 #[test]
+fn the_status_has_the_progress_and_the_losses_of_a_restore() {
+    use klamm_evidence::{CopyProgress, Restore};
+    let mut fake = started(json!({"restoreFrom": bucket("s3://acme/old")}));
+
+    for (remaining_bytes, shown) in [(500, Some(1500)), (495, Some(1500)), (400, Some(1200)), (0, None)] {
+        let copy = CopyProgress { total_bytes: 1000, remaining_bytes, remaining_seconds: Some(61) };
+        let restore = Some(Restore { copy, ..Restore::default() });
+        report(&mut fake, &ObservedBucket { is_restoring: true, restore, ..ObservedBucket::default() });
+
+        let progress = fake.observed.cluster.status.clone().unwrap().restore;
+        let progress = progress.map(|one| (one.remaining_bytes, one.remaining_seconds));
+        assert_eq!(progress, shown.map(|bytes| (bytes, Some(120))));
+    }
+
+    let restore = Some(Restore { loss: Some("t-0 is short".into()), ..Restore::default() });
+    report(&mut fake, &ObservedBucket { restore, ..ObservedBucket::default() });
+    check(&fake, "Restoring", "False RecordsLost The restore has ended, but t-0 is short");
+}
+
+#[test]
 fn the_source_stays_as_long_as_a_broker_may_need_it() {
     let source = json!({"restoreFrom": bucket("s3://acme/old")});
     let mut fake = started(source.clone());
@@ -170,6 +190,19 @@ fn the_source_stays_as_long_as_a_broker_may_need_it() {
     fake.change_spec(source);
     fake.settle();
     check(&fake, "Stalled", "True ImmutableField spec.restoreFrom is only for a new Cluster");
+}
+
+#[test]
+fn a_loss_can_be_accepted_while_the_restore_waits() {
+    let mut fake = FakeCluster::new(THREE);
+    fake.change_spec(json!({"restoreFrom": {"url": "s3://acme/old"}}));
+    fake.run_until(|fake| fake.observed.accepted.is_some());
+    fake.change_spec(json!({"restoreFrom": {"url": "s3://acme/old", "acceptLoss": true}}));
+    fake.settle();
+
+    let cluster = effective_spec(&fake.observed.cluster, None, &fake.observed.defaults).unwrap();
+    assert_eq!(cluster.pools[0].settings[&BrokerId(0)]["klamm.restore.accept.loss"], "true");
+    assert_eq!(fake.observed.accepted.unwrap().spec.restore_from.unwrap().accept_loss, Some(true));
 }
 
 #[test]

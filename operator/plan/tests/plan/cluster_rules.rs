@@ -1,4 +1,4 @@
-//! Three rules, over seeded edits of each field in the CRD of a Cluster:
+//! Three rules, over seeded edits of each field in the CRD of a Cluster, in each [`Shape`]:
 //!
 //! 1. A spec that the operator composes, after a refusal or a failed canary, deletes no data and widens no access.
 //! 2. Each pod can start with its file at each moment. The fake checks this in every round.
@@ -9,6 +9,7 @@
 use crate::{
     crd_fields::{Leaf, leaves},
     fake::{FakeCluster, THREE},
+    shape::Shape,
 };
 use klamm_plan::{
     Kind,
@@ -26,6 +27,7 @@ const HARMLESS: &[&str] = &[
     "logLevel",
     "metrics.",
     "pools.firstId",
+    "pools.nodeIds",
     "pools.replicas",
     "pools.resources",
     "pools.storage.class",
@@ -48,10 +50,19 @@ const REFUSED_KINDS: [Kind; 6] = [
     Kind::StatefulSet,
 ];
 
-fn first_spec() -> Value {
+/// Returns the pool that the edits change.
+fn brokers(spec: &Value) -> &Value {
+    spec["pools"].as_array().unwrap().last().unwrap()
+}
+
+fn brokers_mut(spec: &mut Value) -> &mut Value {
+    spec["pools"].as_array_mut().unwrap().last_mut().unwrap()
+}
+
+fn first_spec(shape: Shape) -> Value {
     let login = json!({"name": "login", "port": 9093, "authentication": {"type": "scram-sha-512"}});
     json!({
-        "pools": [{"name": "brokers"}],
+        "pools": shape.pools(3),
         "listeners": [login, {"name": "outside", "port": 9094, "type": "loadbalancer", "tls": {"enabled": true}}],
         "authorization": {"enabled": true, "superUsers": ["User:a"]},
         "config": {"log.retention.ms": 100, "log.retention.hours": 100},
@@ -71,6 +82,7 @@ fn examples(path: &str) -> Option<Vec<Value>> {
             {"allow.everyone.if.no.acl.found": true},
         ]),
         ("pools.name", _) => json!(["brokers", "renamed"]),
+        ("pools.nodeIds", _) => json!([[0, 1, 2, 7], [1]]),
         ("pools.replicas", _) => json!([4]),
         ("pools.roles", _) => json!([["broker", "controller"], ["broker"]]),
         ("listeners.name", _) => json!(["renamed", "http"]),
@@ -133,7 +145,7 @@ fn each_field_has_a_value_that_is_accepted() {
     let mut refused = vec![];
     for leaf in leaves("Cluster") {
         let check = |value| {
-            let spec = serde_json::from_value(with_field(&first_spec(), &leaf, value)).unwrap();
+            let spec = serde_json::from_value(with_field(&first_spec(Shape::SIMPLE), &leaf, value)).unwrap();
             ValidatedCluster::new(&observed.cluster, &spec, None, &observed.defaults).err()
         };
         let errors: Option<Vec<_>> = leaf.values(examples).into_iter().map(check).collect();
@@ -141,6 +153,12 @@ fn each_field_has_a_value_that_is_accepted() {
         refused.extend(errors.filter(|_| !is_exempt).map(|errors| format!("{}: {}", leaf.path(), errors[0])));
     }
     assert!(refused.is_empty(), "extend `examples` or `prepare`:\n{}", refused.join("\n"));
+}
+
+/// Returns the next random number of this state.
+pub(crate) fn below(random: &mut u64, limit: usize) -> usize {
+    *random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+    (*random >> 33) as usize % limit
 }
 
 struct Run<'a> {
@@ -171,7 +189,7 @@ impl<'a> Run<'a> {
             random,
             leaves,
             fake: fake.clone(),
-            spec: first_spec(),
+            spec: json!(fake.observed.cluster.spec),
             story: vec![format!("run {random}")],
             composed: [0; 2],
             overlooks_waiting: false,
@@ -179,9 +197,7 @@ impl<'a> Run<'a> {
     }
 
     fn below(&mut self, limit: usize) -> usize {
-        self.random =
-            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) as usize % limit
+        below(&mut self.random, limit)
     }
 
     fn submit(&mut self, spec: Value) {
@@ -204,6 +220,9 @@ impl<'a> Run<'a> {
     fn accepted(&self) -> Value {
         let mut spec = json!(self.fake.observed.accepted.as_ref().unwrap().spec);
         spec["pools"] = spec.get("pools").cloned().unwrap_or(json!([{"name": "brokers"}]));
+
+        // A composed spec has its pools in alphabetical order.
+        spec["pools"].as_array_mut().unwrap().sort_by_key(|pool| pool["name"] != "controllers");
         spec
     }
 
@@ -278,8 +297,8 @@ impl<'a> Run<'a> {
                 spec[field] = Value::Null;
             }
         }
-        if spec["pools"][0]["template"].to_string().contains("broken") {
-            spec["pools"][0]["template"] = Value::Null;
+        if brokers(&spec)["template"].to_string().contains("broken") {
+            brokers_mut(&mut spec)["template"] = Value::Null;
         }
         self.submit(spec);
         for _ in 0..150 {
@@ -287,8 +306,11 @@ impl<'a> Run<'a> {
             let plan = self.fake.plan();
             let was_idle = self.fake.is_idle();
             self.carry_out(&plan, usize::MAX);
-            if was_idle && FakeCluster::effects(&plan) == 0 && self.has_converged() {
-                return;
+            if was_idle && FakeCluster::effects(&plan) == 0 {
+                if self.has_converged() {
+                    return;
+                }
+                self.fake.pass_seconds(600); // no volume grows here and no issuer signs, so these must stall
             }
         }
         panic!(
@@ -304,17 +326,18 @@ impl<'a> Run<'a> {
         let cluster =
             effective_spec(&observed.cluster, observed.accepted.as_ref(), &observed.defaults).unwrap();
         let are_current = cluster.brokers().all(|(pool, id)| {
-            let asked = [&self.spec["pools"][0]["config"], &self.spec["config"]];
+            let asked = [&brokers(&self.spec)["config"], &self.spec["config"]];
             let retention =
                 asked.iter().find_map(|config| config.get("log.retention.ms")).map(Value::to_string);
             observed
                 .pods
                 .get(&id)
                 .is_some_and(|pod| pod.ready && pod.template_hash == template_hash(&cluster, pool))
-                && self.fake.effective(id, "log.retention.ms") == retention
+                && (!pool.roles.broker || self.fake.effective(id, "log.retention.ms") == retention)
         });
         let stalled = self.fake.condition("Stalled").2;
         are_current
+            && self.fake.condition("Reconciling").0 == "False"
             && observed.broker_files.len() == cluster.brokers().count()
             && !["previous value", "canary"].iter().any(|text| stalled.contains(text))
     }
@@ -340,39 +363,40 @@ fn is_no_wider(path: &str, value: &Value, spec: &Value, other: &Value, has_faile
         "authorization.enabled" => value == true,
         "authorization.superUsers" => is_subset(value, &other[top]["superUsers"]),
         "config" => guarded(value) == guarded(&other[top]),
-        "pools.config" => guarded(value) == guarded(&other[top][0]["config"]),
+        "pools.config" => guarded(value) == guarded(&brokers(other)["config"]),
         "pools.storage.onDelete" => value != "Delete",
         "pools.template" => {
-            has_failed || value["spec"]["containers"] == other[top][0]["template"]["spec"]["containers"]
+            has_failed || value["spec"]["containers"] == brokers(other)["template"]["spec"]["containers"]
         }
         _ => false,
     }
 }
 
-fn ready_cluster(leaves: &[Leaf]) -> FakeCluster {
+fn ready_cluster(leaves: &[Leaf], shape: Shape) -> FakeCluster {
     let mut fake = FakeCluster::new(THREE).with_revisions();
-    fake.change_spec(first_spec());
+    fake.change_spec(first_spec(shape));
     fake.run_until(|fake| fake.observed.accepted.is_some());
     let mut run = Run::new(0, leaves, &fake);
     run.converge();
     run.fake.clone()
 }
 
-/// A full sweep edits each field once for each seed. `KLAMM_SEEDS` gives more seeds than the one of CI.
+/// A full sweep edits each field once for each seed, and the shapes take turns.
+/// `KLAMM_SEEDS` gives more seeds than the one of CI.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a developer asks for more seeds in the environment")]
 fn edits_of_each_field_with_faults() {
     let leaves = leaves("Cluster");
-    let ready = ready_cluster(&leaves);
+    let ready = Shape::ALL.map(|shape| ready_cluster(&leaves, shape));
     let mut composed = [0; 2];
     for seed in 0..std::env::var("KLAMM_SEEDS").map_or(1, |count| count.parse().unwrap()) {
-        let mut dealer = Run::new(seed, &leaves, &ready);
+        let mut dealer = Run::new(seed, &leaves, &ready[0]);
         let mut deck: Vec<&Leaf> = leaves.iter().collect();
         deck.sort_by_cached_key(|_| dealer.below(1 << 30));
 
         let hands = klamm_sweep::scaled(deck.len().div_ceil(6) as u64) as usize;
         for (index, hand) in deck.chunks(6).enumerate().take(hands) {
-            let mut run = Run::new(seed * 1000 + index as u64, &leaves, &ready);
+            let mut run = Run::new(seed * 1000 + index as u64, &leaves, &ready[index % ready.len()]);
             play(&mut run, hand, index);
             composed = [0, 1].map(|at| composed[at] + run.composed[at]);
         }
@@ -387,7 +411,7 @@ fn edits_of_each_field_with_faults() {
 #[should_panic(expected = "the corrected spec does not converge")]
 fn an_operator_that_overlooks_waiting_pods_is_caught() {
     let leaves = leaves("Cluster");
-    let ready = ready_cluster(&leaves);
+    let ready = ready_cluster(&leaves, Shape::SIMPLE);
     for seed in 0..5 {
         let mut run = Run::new(seed, &leaves, &ready);
         run.overlooks_waiting = true;
@@ -401,7 +425,7 @@ fn play(run: &mut Run<'_>, hand: &[&Leaf], index: usize) {
     let mut spec = run.edited(early);
     match index % 3 {
         0 => spec["image"] = json!("broken"),
-        1 => spec["pools"][0]["template"] = json!({"spec": {"initContainers": [{"name": "broken"}]}}),
+        1 => brokers_mut(&mut spec)["template"] = json!({"spec": {"initContainers": [{"name": "broken"}]}}),
         _ => spec["listeners"][1]["type"] = json!("nodeport"),
     }
     spec["rollout"]["pause"] = json!(run.below(2) == 0);

@@ -1,6 +1,9 @@
 //! Drains of nodes with local volumes.
 
-use crate::fake::{FakeCluster, THREE};
+use crate::{
+    fake::{FakeCluster, THREE},
+    pools::{combined, converge, ready, split},
+};
 use klamm_plan::{Kind, cluster::Step};
 use klamm_types::BrokerId;
 use serde_json::json;
@@ -11,13 +14,17 @@ const EVICTED: BrokerId = BrokerId(2);
 fn blocked_drain() -> FakeCluster {
     let mut fake = FakeCluster::ready(THREE);
     fake.partitions = vec![("events-0".into(), vec![0, 1, 2], 2), ("elsewhere-0".into(), vec![1], 1)];
-    fake.observed.claims.get_mut(&EVICTED).unwrap().node = Some("n0".into());
-    let pod = fake.observed.pods.get_mut(&EVICTED).unwrap();
-    (pod.node, pod.ready, pod.unready_since) = (None, false, Some(fake.observed.now.clone()));
-    set_message(&mut fake, "1 node(s) were unschedulable, 2 node(s) had volume node affinity conflict.");
-    fake.observed.brokers.remove(&EVICTED);
-    fake.run_round();
+    evict(&mut fake, EVICTED, "n0");
     fake
+}
+
+fn evict(fake: &mut FakeCluster, id: BrokerId, node: &str) {
+    fake.observed.claims.get_mut(&id).unwrap().node = Some(node.into());
+    let pod = fake.observed.pods.get_mut(&id).unwrap();
+    (pod.node, pod.ready, pod.unready_since) = (None, false, Some(fake.observed.now.clone()));
+    pod.trouble = Some("1 node(s) were unschedulable, 2 node(s) had volume node affinity conflict.".into());
+    fake.observed.brokers.remove(&id);
+    fake.run_round();
 }
 
 fn set_message(fake: &mut FakeCluster, message: &str) {
@@ -105,4 +112,68 @@ fn no_broker_can_be_evicted_until_a_new_volume_has_its_vote() {
         }
         assert_eq!(min_available, 2);
     }
+}
+
+/// Returns the pods and `minAvailable` of each budget.
+fn budgets(fake: &FakeCluster) -> serde_json::Value {
+    let all = fake.manifests.iter().filter(|((kind, _), _)| *kind == Kind::PodDisruptionBudget);
+    all.map(|(_, one)| json!([fake.selected(&one["spec"]["selector"]), one["spec"]["minAvailable"]]))
+        .collect()
+}
+
+#[test]
+fn controllers_have_their_own_budget_while_no_broker_votes() {
+    let mut mixed = split();
+    mixed["pools"][0]["roles"] = json!(["broker", "controller"]);
+    let mut single = split();
+    single["pools"][1]["replicas"] = json!(1);
+    let separate = json!([[[0, 1, 2], 2], [[10, 11, 12], 2]]);
+
+    let mut fake = ready(combined());
+    for (spec, expected) in [
+        (split(), separate.clone()),
+        (mixed, json!([[[0, 1, 2, 10, 11, 12], 5]])),
+        (split(), separate),
+        (single, json!([[[0, 1, 2, 10], 3]])),
+        (combined(), json!([[[0, 1, 2], 2]])),
+    ] {
+        fake.change_spec(spec);
+        converge(&mut fake, 1, |fake| {
+            let voters = fake.voter_ids();
+            let first = &budgets(fake)[0][0];
+            let is_shared = first.as_array().unwrap().len() == fake.observed.pods.len();
+            assert!(is_shared || voters[0] >= 10, "two of the voters {voters:?} can be evicted");
+        });
+        assert_eq!(budgets(&fake), expected);
+    }
+}
+
+#[test]
+fn separate_roles_lose_a_volume_only_if_the_drains_cannot_end() {
+    // The nodes are those of brokers 0 to 2 and controllers 10 to 12.
+    let check = |nodes: [i32; 6], evicted: &[i32], expected: Option<i32>| {
+        let mut fake = ready(split());
+        fake.partitions = vec![("events-0".into(), vec![0, 1, 2], 2)];
+        for (id, node) in [0, 1, 2, 10, 11, 12].into_iter().zip(nodes) {
+            let node = format!("n{node}");
+            match evicted.contains(&id) {
+                true => evict(&mut fake, BrokerId(id), &node),
+                false => fake.observed.pods.get_mut(&BrokerId(id)).unwrap().node = Some(node),
+            }
+        }
+
+        fake.pass_seconds(3600);
+        let replaced = fake.plan().steps.into_iter().find_map(|step| match step {
+            Step::ReplaceVolume { broker, .. } => Some(broker.0),
+            _ => None,
+        });
+        assert_eq!(replaced, expected, "{nodes:?}, {evicted:?}");
+    };
+    check([0, 1, 2, 0, 1, 2], &[0], None);
+    check([0, 1, 2, 0, 1, 2], &[10], None);
+    check([0, 1, 2, 0, 1, 2], &[0, 10], None);
+    check([0, 1, 2, 0, 3, 2], &[0, 11], None);
+    check([0, 1, 2, 0, 1, 2], &[0, 11], Some(11));
+    check([0, 0, 2, 0, 1, 2], &[0, 10], Some(0));
+    check([0, 1, 2, 0, 0, 2], &[0, 10], Some(10));
 }

@@ -2,9 +2,13 @@
 
 mod adoption;
 mod controller;
+mod eviction;
+mod extra_pods;
 mod listeners;
+mod restore;
 mod revisions;
 mod roles;
+mod time;
 mod volumes;
 
 use klamm_operator_api::Cluster;
@@ -66,6 +70,8 @@ pub(crate) struct FakeCluster {
     /// The last serial number of a certificate, or the last node port.
     last_number: i32,
     revisions: revisions::Revisions,
+    /// True when the topics of `spec.restoreFrom` exist.
+    is_restored: bool,
     /// The file with which each broker has started.
     started_with: BTreeMap<BrokerId, BTreeMap<String, String>>,
     /// Brokers whose kubelets do not update mounted Secrets.
@@ -141,6 +147,7 @@ impl FakeCluster {
             claims: Default::default(),
             further_claims: Default::default(),
             former_claims: vec![],
+            extra_pods: vec![],
             kept_claims: vec![],
             warnings: Default::default(),
             brokers: Default::default(),
@@ -158,6 +165,7 @@ impl FakeCluster {
             pods_made: 0,
             last_number: 30_000,
             revisions: Default::default(),
+            is_restored: false,
             started_with: BTreeMap::new(),
             stale_mounts: BTreeSet::new(),
             directories_made: 0,
@@ -189,10 +197,6 @@ impl FakeCluster {
 
     pub(crate) fn annotate(&mut self, name: &str, value: &str) {
         self.observed.cluster.metadata.annotations.get_or_insert_default().insert(name.into(), value.into());
-    }
-
-    pub(crate) fn pass_seconds(&mut self, seconds: u64) {
-        self.observed.now.0 += std::time::Duration::from_secs(seconds);
     }
 
     /// Plans and carries out until the condition holds.
@@ -247,6 +251,7 @@ impl FakeCluster {
         if let (Some(status), true) = (&plan.status, done < count) {
             crate::manual::check("Cluster", status.conditions.as_ref());
             self.observed.cluster.status = Some(status.clone());
+            self.check_clock_runs();
         }
         self.run_round();
     }
@@ -276,12 +281,17 @@ impl FakeCluster {
     }
 
     pub(crate) fn apply(&mut self, resource: &Resource) {
-        let seen =
-            ObservedObject { ours: true, hash: Some(resource.hash.clone()), ..ObservedObject::default() };
+        let dependent = (resource.kind == Kind::PodDisruptionBudget).then(|| resource.name.clone());
+        let seen = ObservedObject {
+            ours: true,
+            hash: Some(resource.hash.clone()),
+            dependent,
+            ..ObservedObject::default()
+        };
         self.observed.objects.insert((resource.kind, resource.name.clone()), seen);
         self.manifests.insert((resource.kind, resource.name.clone()), resource.manifest.clone());
         match resource.kind {
-            Kind::ConfigMap => {
+            Kind::ConfigMap if resource.name.ends_with("-config") => {
                 self.observed.accepted = Some(accepted(&resource.manifest));
                 self.observed.broker_files =
                     serde_json::from_value(resource.manifest["data"].clone()).unwrap();
@@ -326,12 +336,17 @@ impl FakeCluster {
                 all.retain(|_, value| value.is_some());
             }
             Step::Certificate(step) => self.certificate_step(step),
+            Step::ExtraPod(step) => self.extra_pod_step(step),
             Step::Operate(broker, operation) => self.operate(*broker, operation),
             Step::RetireClaim { uid, .. } => self.claim(uid).retired = true,
             Step::AnnotateClaim { uid, changes, .. } => self.annotate_claim(uid, changes),
             Step::DeleteService { name, .. } => {
                 self.observed.external_services.remove(name);
                 self.observed.objects.remove(&(Kind::Service, name.clone())).unwrap();
+            }
+            Step::DeleteBudget { name, .. } => {
+                self.manifests.remove(&(Kind::PodDisruptionBudget, name.clone())).unwrap();
+                self.observed.objects.remove(&(Kind::PodDisruptionBudget, name.clone()));
             }
             Step::DeleteNetworkPolicy { .. } => {
                 self.observed.objects.retain(|(kind, _), _| *kind != Kind::NetworkPolicy);
@@ -372,6 +387,7 @@ impl FakeCluster {
                 let at = self.members.voters.iter().position(|one| one.directory == *directory).unwrap();
                 let member = self.members.voters.remove(at);
                 self.members.observers.push(member);
+                self.check_majority();
             }
             Step::MarkClaim { broker, cluster_id } => {
                 self.claims(*broker).for_each(|claim| claim.cluster_id = Some(cluster_id.clone()));
@@ -380,13 +396,15 @@ impl FakeCluster {
                 self.observed.claims.values_mut().find(|claim| claim.uid == *uid).unwrap().voters =
                     Some(voters.clone());
             }
-            Step::DeletePod { broker, uid, .. } => {
-                if self.observed.pods.get(broker).is_some_and(|pod| pod.uid == *uid) {
+            Step::DeletePod { broker, uid, evict, .. } => {
+                let is_allowed = !evict || self.allows_eviction(*broker);
+                if is_allowed && self.observed.pods.get(broker).is_some_and(|pod| pod.uid == *uid) {
                     self.check_restart_keeps_data(*broker);
                     self.delete_pod(*broker);
                 }
             }
-            Step::ReplaceVolume { broker, claims, .. } => {
+            Step::Relocate { broker, claims, .. } if claims.is_empty() => self.delete_pod(*broker),
+            Step::ReplaceVolume { broker, claims, .. } | Step::Relocate { broker, claims, .. } => {
                 self.observed.further_claims.retain(|_, claim| !claims.values().any(|uid| *uid == claim.uid));
                 self.lose_volume(*broker);
             }
@@ -401,6 +419,7 @@ impl FakeCluster {
 
     /// Deletes the broker's pod. The broker stops answering at once, and the pod ends some rounds later.
     pub(crate) fn delete_pod(&mut self, id: BrokerId) {
+        self.forget_extra_pod(id);
         let pod = self.observed.pods.get_mut(&id).unwrap();
         if !std::mem::replace(&mut pod.terminating, true) {
             self.ending.insert(id, READY_ROUNDS + UNREADY_ROUNDS);
@@ -440,6 +459,7 @@ impl FakeCluster {
 
     /// Deletes the broker's pod and volume claim. The broker starts again with an empty volume.
     pub(crate) fn lose_volume(&mut self, id: BrokerId) {
+        self.forget_extra_pod(id);
         self.observed.claims.remove(&id);
         self.observed.pods.remove(&id);
         self.observed.brokers.remove(&id);
@@ -470,7 +490,7 @@ impl FakeCluster {
         let annotation = |name: &str| template["metadata"]["annotations"][name].as_str().map(str::to_owned);
         let constraints = template["spec"]["topologySpreadConstraints"].as_array().unwrap();
         let spread = constraints.iter().any(|one| one["whenUnsatisfiable"] == "DoNotSchedule");
-        let claim_templates = ClaimTemplate::all_of(&set["spec"]);
+        let claim_templates = self.claim_templates(set);
         let seen = ObservedStatefulSet {
             uid: format!("{name} r{revision}"),
             claim_templates: claim_templates.clone(),
@@ -487,7 +507,7 @@ impl FakeCluster {
         self.observed.stateful_sets.insert(name.to_owned(), seen);
         let template = &pod_template;
         let annotation = |name: &str| template["metadata"]["annotations"][name].as_str().map(str::to_owned);
-        for id in ids(set) {
+        for id in ids(set).chain(self.extra_ids(name)) {
             self.pods_made += 1;
             self.pools.insert(id, (name.trim_start_matches("orders-").into(), claim_templates.clone()));
             let has_volume = self.create_claims(id);

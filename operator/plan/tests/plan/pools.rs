@@ -12,11 +12,11 @@ fn pool(name: &str, first_id: i32, replicas: i32, roles: &[&str]) -> Value {
     json!({"name": name, "firstId": first_id, "replicas": replicas, "roles": roles})
 }
 
-fn combined() -> Value {
+pub(crate) fn combined() -> Value {
     json!({"pools": [pool("brokers", 0, 3, &["broker", "controller"])]})
 }
 
-fn split() -> Value {
+pub(crate) fn split() -> Value {
     json!({"pools": [pool("brokers", 0, 3, &["broker"]), pool("controllers", 10, 3, &["controller"])]})
 }
 
@@ -81,7 +81,7 @@ fn a_new_cluster_has_its_quorum_on_the_controllers() {
         assert_eq!(Vec::from_iter(status.controllers.unwrap().iter().map(|one| one.id)), [10, 11, 12]);
         assert_eq!(status.summary.unwrap().in_sync, "3/3");
         assert_eq!(status.listeners.unwrap()[0].addresses.as_ref().unwrap().len(), 3);
-        assert_eq!(fake.manifests[&(Kind::PodDisruptionBudget, "orders".into())]["spec"]["minAvailable"], 5);
+        assert_eq!(fake.manifests[&(Kind::PodDisruptionBudget, "orders".into())]["spec"]["minAvailable"], 2);
     }
 }
 

@@ -184,10 +184,7 @@ fn a_lost_majority_stops_the_formation() {
     assert_eq!(steps(&mut fake, |_, _| {}), [""; 0]);
     let (status, reason, message) = fake.condition("Stalled");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "QuorumLost"), "{message}");
-    assert!(
-        message.contains("3 brokers are voters, and the volumes of brokers 0 and 1 are empty"),
-        "{message}"
-    );
+    assert!(message.contains("3 nodes are voters, and the volumes of nodes 0 and 1 are empty"), "{message}");
     assert_eq!(fake.condition("Ready").0, "False");
 }
 
@@ -206,7 +203,7 @@ fn a_majority_can_be_lost_while_a_voter_is_replaced() {
     assert_eq!(steps(&mut fake, |_, _| {}), [""; 0]);
     let (_, reason, message) = fake.condition("Stalled");
     assert_eq!(reason, "QuorumLost", "{message}");
-    assert!(message.contains("3 brokers are voters, and the volumes of brokers 0 and 1 are"), "{message}");
+    assert!(message.contains("3 nodes are voters, and the volumes of nodes 0 and 1 are"), "{message}");
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! The plans of a Topic.
 
 use klamm_operator_api::{OnDelete, Topic};
-use klamm_plan::topic::{ClusterState, Observed, ObservedTopic, Owner, Plan, Replicas, Step, plan};
+use klamm_plan::topic::{
+    ClusterState, Observed, ObservedRestore, ObservedTopic, Owner, Plan, Replicas, Step, plan,
+};
 use klamm_types::{BrokerId, PartitionIndex};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -31,7 +33,7 @@ pub fn observed(spec: Value, actual: Option<ObservedTopic>) -> Observed {
 
 pub fn topic(partitions: i32, config: &[(&str, &str)]) -> ObservedTopic {
     let config = config.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    ObservedTopic { id: "id".into(), partitions: on((0..partitions).map(|_| vec![0])), config }
+    ObservedTopic { id: "id".into(), partitions: on((0..partitions).map(|_| vec![0])), config, restore: None }
 }
 
 /// Returns partitions with these replicas.
@@ -55,7 +57,11 @@ fn carry_out(observed: &mut Observed, plan: &Plan) {
         Some(Step::RemoveFinalizer) => observed.topic.metadata.finalizers = None,
         Some(Step::Create { partitions, replicas, config }) => {
             let partitions = placed(observed, partitions, replicas);
-            observed.actual = Some(ObservedTopic { id: "id".into(), partitions, config });
+            observed.actual = Some(ObservedTopic { id: "id".into(), partitions, config, restore: None });
+        }
+        Some(Step::Restore(restore)) => {
+            let restore = Some(ObservedRestore { token: restore.token, ..ObservedRestore::default() });
+            observed.actual = Some(ObservedTopic { id: "restored".into(), restore, ..topic(2, &[]) });
         }
         Some(Step::Grow { partitions }) => {
             let replicas = observed.actual.as_ref().unwrap().replicas();
@@ -93,13 +99,13 @@ pub fn settle(observed: &mut Observed) -> Vec<Step> {
     }
 }
 
-fn condition(observed: &Observed, kind: &str) -> (String, String) {
+pub fn condition(observed: &Observed, kind: &str) -> (String, String) {
     let all = observed.topic.status.as_ref().unwrap().conditions.as_ref().unwrap();
     let found = all.iter().find(|condition| condition.type_ == kind).unwrap();
     (found.status.clone(), found.reason.clone())
 }
 
-fn is(status: &str, reason: &str) -> (String, String) {
+pub fn is(status: &str, reason: &str) -> (String, String) {
     (status.to_owned(), reason.to_owned())
 }
 

@@ -4,8 +4,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use klamm_operator_api::{ListenerStatus, MtlsPrincipal, User};
 use klamm_plan::tenancy::{Grant, Tenancy};
 use klamm_plan::user::{
-    KafkaUser, Observed, Outcome, Owners, SecretData, Step, assign_owners, kafka_name, orphans, plan,
-    removal_steps, secret_conflict, status, take_over_conflict,
+    KafkaUser, Observed, Outcome, Owners, SecretData, Step, assign_owners, awaits_release, kafka_name,
+    orphans, outcome_before_release, plan, removal_steps, secret_conflict, status, take_over_conflict,
 };
 use klamm_security::{acl::Acl, scram::Mechanism};
 use serde_json::{Value, from_value, json};
@@ -27,6 +27,7 @@ pub(crate) struct Fake {
     pub(crate) secret: SecretData,
     pub(crate) registry: Option<klamm_operator_api::RegistryStatus>,
     version: u32,
+    metadata_version: i16,
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) annotations: BTreeMap<String, String>,
     referenced: Option<Result<String, String>>,
@@ -70,6 +71,7 @@ impl Fake {
             owner: &self.owners[&name],
             grant: &self.grant,
             actual: &self.actual,
+            metadata_version: self.metadata_version,
             secret: Some(&from_value(secret).unwrap()),
             secret_data: self.secret.clone(),
             referenced_password: self.referenced.clone(),
@@ -186,6 +188,24 @@ fn acls_follow_the_spec() {
 }
 
 #[test]
+fn a_rule_for_a_network_waits_for_brokers_that_enforce_it() {
+    let spec = |host: &str| {
+        let deny = json!({"resource": "topic", "name": "a", "operations": ["Write"], "host": host, "effect": "Deny"});
+        json!({"access": [{"produce": "a"}], "acls": [deny]})
+    };
+    let mut fake = Fake { metadata_version: 30, ..Fake::default() };
+    assert!(fake.settle(spec("10.0.0.0/8")).contains("needs metadata.version"));
+    assert!(fake.acls().is_empty());
+
+    fake.metadata_version = 33;
+    assert!(fake.settle(spec("10.0.0.0/33")).contains("CIDR"));
+    assert!(fake.acls().is_empty());
+
+    fake.settle(spec("10.0.0.0/8"));
+    assert_eq!(fake.acls(), ["Allow Write Topic Literal a *", "Deny Write Topic Literal a 10.0.0.0/8"]);
+}
+
+#[test]
 fn a_deleted_user_leaves_only_credentials_of_others() {
     for (kind, left) in [("scram-sha-512", vec![]), ("none", vec![Mechanism::Sha256])] {
         let mut fake = Fake::default();
@@ -296,4 +316,28 @@ fn a_user_of_an_adopted_cluster_takes_no_password_and_no_acl_away() {
 
     let fewer = conflict(json!({"access": [access[0]]}), &strimzi.secret).unwrap();
     assert!(fewer.contains("such as Allow Read on Topic orders"), "{fewer}");
+}
+
+#[test]
+fn a_user_with_the_secret_of_a_kafka_user_is_ready_while_its_spec_is_in_effect() {
+    let spec = json!({"acls": [{"resource": "topic", "name": "a", "operations": ["Read"]}]});
+    let mut fake = Fake::default();
+    fake.settle(spec.clone());
+
+    let ann = user("ann", spec);
+    for (cluster, expected) in [("orders", true), ("other", false)] {
+        let secret = json!({"labels": {"strimzi.io/kind": "KafkaUser", "strimzi.io/cluster": cluster}});
+        assert_eq!(awaits_release(&ann, &from_value(secret).unwrap()), expected);
+    }
+
+    let outcome = outcome_before_release(&ann, "ann", &fake.actual);
+    let conditions = status(&ann, &outcome, Time(Default::default())).unwrap().conditions;
+    crate::manual::check("User", conditions.as_ref());
+    assert_eq!(
+        Vec::from_iter(conditions.iter().flatten().map(|one| &one.status)),
+        ["True", "False", "False"]
+    );
+
+    let revoked = outcome_before_release(&user("ann", json!({})), "ann", &fake.actual);
+    assert!(matches!(revoked, Outcome::Stalled(refusal) if refusal.message.contains("other ACLs")));
 }

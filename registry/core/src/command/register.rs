@@ -84,7 +84,7 @@ pub fn register(
     let (id, guid) = match context.and_then(|context| context.with_content(&new.content)) {
         Some((id, found)) => (id, found.stored.guid),
         None => {
-            let id = context.map_or(0, |context| context.last_id).checked_add(1);
+            let id = context.map_or(0, |context| context.last_id).max(store.last_lost_id).checked_add(1);
             let id = id.ok_or_else(|| Code::NotPermitted.because("The context has used all its ids."))?;
             (id, free_guid(store, &new.content))
         }

@@ -24,6 +24,9 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+/// The source of a restore is taken to have given out fewer ids than this after the restore point.
+const RESTORE_ID_MARGIN: i32 = 100_000;
+
 #[derive(Clone, Debug, Default)]
 pub struct Store {
     /// The versions of each subject, in rising order. No list is empty.
@@ -35,6 +38,8 @@ pub struct Store {
     modes: SharedMap<Subject, Mode>,
     /// For a key as we write it, the other spellings under which the log has a value.
     spellings: SharedMap<String, Arc<Vec<String>>>,
+    /// New ids are greater than this, in all contexts.
+    pub(crate) last_lost_id: i32,
     pub(crate) cache: Arc<cache::Cache>,
 }
 
@@ -85,6 +90,13 @@ impl Store {
             }
         }
         Ok(())
+    }
+
+    /// Notes that the log was restored up to here. Clients, caches and exported records still have the ids of later
+    /// schemas, so no other schema may get them.
+    pub fn skip_lost_ids(&mut self) {
+        let last = self.contexts.values().map(|context| context.last_id).fold(self.last_lost_id, i32::max);
+        self.last_lost_id = last.checked_add(RESTORE_ID_MARGIN).unwrap_or(self.last_lost_id);
     }
 
     fn note_spelling(&mut self, record: &Record, key: &[u8]) {

@@ -22,7 +22,7 @@ The expressions are in `manifests/dashboards/alerts.yaml`. A critical alert mean
 |---|---|---|---|---|
 ";
 
-const OPERATOR_SUMMARY: &str = "The operator does not work";
+const OPERATOR_SUMMARY: &str = "The operator cannot do its work";
 
 #[derive(Deserialize)]
 pub struct Catalogue {

@@ -31,6 +31,12 @@ impl ClassicGroup {
         response
     }
 
+    pub(crate) fn remove_all(&mut self, turn: &mut Turn<'_>) {
+        let ids: Vec<_> = self.members.keys().chain(self.pending_join.keys()).cloned().collect();
+        ids.iter().for_each(|id| self.remove(turn, id));
+        self.rebalance_after_removal(turn);
+    }
+
     fn remove_leaving_member(
         &mut self,
         turn: &mut Turn<'_>,

@@ -15,7 +15,7 @@ pub(super) fn generation_after(generation: i32) -> i32 {
 
 impl ClassicGroup {
     /// Starts a rebalance, or completes the join phase if all members have joined.
-    pub(super) fn rebalance_or_complete(&mut self, turn: &mut Turn<'_>) {
+    pub(crate) fn rebalance_or_complete(&mut self, turn: &mut Turn<'_>) {
         match self.state {
             State::Empty | State::CompletingRebalance | State::Stable => self.prepare_rebalance(turn),
             State::PreparingRebalance => self.complete_join_if_ready(turn),

@@ -46,8 +46,8 @@ impl ConsumerGroup {
             });
         }
         if instance.is_some() && !is_new {
-            self.identify(id, instance).map_err(|refused| refused.code)?;
-        } else if let Some(holder) = instance.and_then(|instance| self.instances.get(instance)).cloned() {
+            self.roster.identify(id, instance).map_err(|refused| refused.code)?;
+        } else if let Some(holder) = self.roster.holder(instance).cloned() {
             self.replace(step, &holder, id);
         }
         let had_pattern =
@@ -81,7 +81,9 @@ impl ConsumerGroup {
         let names = request.protocols.iter().map(|protocol| &protocol.name);
         let mut texts = names.clone().chain([id]).chain(&request.group_instance_id);
         texts.try_for_each(|text| check_id("text", text)).map_err(|refused| refused.code)?;
-        self.check_room(step, id, request.group_instance_id.as_ref()).map_err(|refused| refused.code)?;
+        self.roster
+            .check_room(id, request.group_instance_id.as_ref(), step.config.consumer_max_size)
+            .map_err(|refused| refused.code)?;
         let is_common = |name: &Str| {
             let mut others =
                 self.roster.members.values().filter_map(|member| member.profile.classic.as_ref());
@@ -146,7 +148,7 @@ impl ConsumerGroup {
         instance: Option<&Str>,
         generation: i32,
     ) -> Result<(&Member<ConsumerFormat>, &ClassicMemberMetadata), ErrorCode> {
-        let member = self.identify(id, instance).map_err(|refused| refused.code)?;
+        let member = self.roster.identify(id, instance).map_err(|refused| refused.code)?;
         let classic = member.profile.classic.as_ref().ok_or(ErrorCode::UnknownMemberId)?;
         if member.progress.epoch == generation {
             Ok((member, classic))
@@ -173,9 +175,9 @@ impl ConsumerGroup {
         let (mut leaving, mut response) = (BTreeSet::new(), LeaveGroupResponse::default());
         for listed in &request.members {
             let instance = listed.group_instance_id.as_ref();
-            let holder = instance.and_then(|instance| self.instances.get(instance));
+            let holder = self.roster.holder(instance);
             let id = holder.filter(|_| listed.member_id.is_empty()).unwrap_or(&listed.member_id);
-            let refused = self.identify(id, instance).err();
+            let refused = self.roster.identify(id, instance).err();
             leaving.extend(refused.is_none().then(|| id.clone()));
             response.members.push(MemberResponse {
                 member_id: listed.member_id.clone(),

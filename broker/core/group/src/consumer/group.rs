@@ -11,13 +11,11 @@ use crate::{
     classic::millis,
     event::LogRecord,
     modern::{
-        COMMITS_WITH_EPOCH_FROM, Cluster, Commit, JOIN, Member, Membership, Progress, Roster, Step, Summary,
-        metadata_hash,
+        COMMITS_WITH_EPOCH_FROM, Cluster, Commit, Member, Membership, Roster, Step, Summary, metadata_hash,
     },
 };
 use klamm_protocol::{
-    DecodeError, EncodeError, ErrorCode, Refused,
-    consumer_group_member_metadata_value::ClassicMemberMetadata,
+    DecodeError, EncodeError, ErrorCode, consumer_group_member_metadata_value::ClassicMemberMetadata,
     offset_fetch_request::OffsetFetchRequestGroup,
 };
 use klamm_types::{Mono, Str, Uuid, Wall};
@@ -50,40 +48,18 @@ pub(crate) struct ConsumerGroup {
     pub(super) patterns: BTreeMap<Str, Matches>,
     /// Number of members that name each topic.
     named: BTreeMap<Str, usize>,
-    /// Member ids by instance id.
-    pub(super) instances: BTreeMap<Str, Str>,
     /// Number of members with the classic protocol.
     pub(super) classic_members: usize,
 }
 
 impl ConsumerGroup {
-    /// Finds the sender of a request. A static member must have the latest member id of its instance.
-    pub(super) fn identify(
-        &self,
-        id: &str,
-        instance: Option<&Str>,
-    ) -> Result<&Member<ConsumerFormat>, Refused> {
-        match instance.map(|instance| (instance, self.instances.get(instance))) {
-            Some((instance, None)) => {
-                Err(Refused::new(ErrorCode::UnknownMemberId, format!("the group has no instance {instance}")))
-            }
-            Some((instance, Some(holder))) if *holder != *id => Err(Refused::new(
-                ErrorCode::FencedInstanceId,
-                format!("member {holder} is now instance {instance}"),
-            )),
-            _ => self.roster.member(id),
-        }
+    pub(crate) fn has_classic_members(&self) -> bool {
+        self.classic_members > 0
     }
 
-    /// A static member that restarts takes the place of its instance, so it fits into a full group.
-    pub(super) fn check_room(
-        &self,
-        step: &Step<'_>,
-        id: &Str,
-        instance: Option<&Str>,
-    ) -> Result<(), Refused> {
-        let holder = instance.and_then(|instance| self.instances.get(instance));
-        self.roster.check_room(holder.unwrap_or(id), step.config.consumer_max_size)
+    pub(crate) fn owns_deleted_topic(&self, cluster: &dyn Cluster) -> bool {
+        let mut owned = self.roster.members.values().flat_map(|member| member.progress.owned());
+        owned.any(|(topic, _)| cluster.topic_by_id(*topic).is_none())
     }
 
     /// Adds or changes a member. Returns true if it names other topics than before.
@@ -92,54 +68,40 @@ impl ConsumerGroup {
         let names_others =
             before.as_ref().map_or(!profile.topics.is_empty(), |old| old.topics != profile.topics);
         if before.as_ref() != Some(&profile) {
-            before.iter().for_each(|before| self.uncount(id, before));
-            self.count(id, &profile);
+            before.iter().for_each(|before| self.uncount(before));
+            self.count(&profile);
             self.roster.set_profile(step, id, profile);
         }
         names_others
     }
 
-    fn count(&mut self, id: &Str, profile: &Profile) {
+    fn count(&mut self, profile: &Profile) {
         profile.topics.iter().for_each(|topic| *self.named.entry(topic.clone()).or_default() += 1);
-        self.instances.extend(profile.instance.clone().map(|instance| (instance, id.clone())));
         self.classic_members += usize::from(profile.classic.is_some());
     }
 
-    fn uncount(&mut self, id: &Str, profile: &Profile) {
+    fn uncount(&mut self, profile: &Profile) {
         for topic in &profile.topics {
             match self.named.get_mut(topic) {
                 Some(count) if *count > 1 => *count -= 1,
                 _ => _ = self.named.remove(topic),
             }
         }
-        if let Some(instance) = profile.instance.as_ref().filter(|one| self.instances.get(*one) == Some(id)) {
-            self.instances.remove(instance);
-        }
         self.classic_members -= usize::from(profile.classic.is_some());
     }
 
-    /// Gives everything of a static member to the new member of its instance, so that no other member notices.
     pub(super) fn replace(&mut self, step: &mut Step<'_>, old: &Str, new: &Str) {
         if old != new && self.roster.members.contains_key(new) {
             self.remove(step, &BTreeSet::from([new.clone()]));
         }
-        let Some(member) = self.roster.remove(step, old) else { return };
-        step.turn.tally.replacements += 1;
-        self.uncount(old, &member.profile);
-        self.set_profile(step, new, member.profile);
-        self.roster.set_target(step, new, member.target);
-        self.roster.set_progress(
-            step,
-            new,
-            Progress { epoch: JOIN, previous_epoch: JOIN, ..member.progress },
-        );
+        self.roster.replace(step, old, new);
     }
 
     /// Removes members, and starts an epoch without them.
     pub(super) fn remove(&mut self, step: &mut Step<'_>, ids: &BTreeSet<Str>) {
         for id in ids {
             if let Some(member) = self.roster.remove(step, id) {
-                self.uncount(id, &member.profile);
+                self.uncount(&member.profile);
             }
         }
         if !ids.is_empty() {
@@ -233,9 +195,8 @@ impl ConsumerGroup {
 
     /// Builds what no record has: the counts, the owners and the timers.
     fn index(&mut self, step: &Step<'_>) {
-        let profiles: Vec<_> =
-            self.roster.members.iter().map(|(id, one)| (id.clone(), one.profile.clone())).collect();
-        profiles.iter().for_each(|(id, profile)| self.count(id, profile));
+        let profiles: Vec<_> = self.roster.members.values().map(|one| one.profile.clone()).collect();
+        profiles.iter().for_each(|profile| self.count(profile));
         let timeout = step.settings().consumer.session_timeout;
         self.roster.loaded(step.now.mono, |profile| {
             profile.classic.as_ref().map_or(timeout, |classic| millis(classic.session_timeout_ms))
@@ -277,6 +238,10 @@ impl Membership for ConsumerGroup {
     fn tick(&mut self, step: &mut Step<'_>) {
         let expired = self.roster.take_expired(step.now.mono);
         self.remove(step, &expired);
+    }
+
+    fn remove_all(&mut self, step: &mut Step<'_>) {
+        self.remove(step, &self.roster.members.keys().cloned().collect());
     }
 
     fn tombstones(&self, group: &Str) -> Result<Vec<LogRecord>, EncodeError> {

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     config::GroupConfig,
     event::Context,
-    modern::{JOIN, LEAVE, LEAVE_FOR_NOW, Patience, Progress, Step, TopicFilter, check_id, nest},
+    modern::{JOIN, LEAVE, LEAVE_FOR_NOW, Patience, Step, TopicFilter, check_id, nest},
 };
 use klamm_protocol::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode, Refused,
@@ -136,11 +136,14 @@ impl ConsumerGroup {
             request.member_id.detached()
         };
         let reported = beat.reported();
-        self.check_room(step, id, request.instance_id.as_ref())?;
+        let instance = request.instance_id.as_ref();
+        self.roster.check_room(id, instance, step.config.consumer_max_size)?;
         if request.member_epoch == JOIN {
-            self.take_instance(step, id, request.instance_id.as_ref())?;
+            if let Some(old) = self.roster.predecessor(id, instance, |profile| profile.classic.is_some())? {
+                self.replace(step, &old, id);
+            }
         } else {
-            let member = self.identify(id, request.instance_id.as_ref())?;
+            let member = self.roster.identify(id, instance)?;
             member.progress.check_epoch(request.member_epoch, reported.as_ref())?;
             self.roster.note_repetition(step.now.mono, id, request.member_epoch);
         }
@@ -150,6 +153,8 @@ impl ConsumerGroup {
         let had = member.map(|member| member.progress.assigned.clone()).unwrap_or_default();
         let has_other_pattern =
             request.subscribed_topic_regex.as_ref().is_some_and(|text| *text != before.pattern);
+        let votes = request.server_assignor.is_some() && request.server_assignor != before.assignor;
+        let former_assignor = votes.then(|| self.assignor(&step.config.assignors));
         let profile = beat.profile(context, before);
         let text = profile.pattern.clone();
         // As in Kafka, a member that joins with a new pattern first gets only the topics that it names.
@@ -160,7 +165,9 @@ impl ConsumerGroup {
         }
         let matches_others =
             !matches_later && self.match_pattern(step, &text, pattern.take(), &beat.may_describe);
-        self.update_epoch(step, has_resubscribed || matches_others);
+        let has_other_assignor =
+            former_assignor.is_some_and(|former| former != self.assignor(&step.config.assignors));
+        self.update_epoch(step, has_resubscribed || matches_others || has_other_assignor);
         self.reconcile(step, id, reported.as_ref(), has_resubscribed);
         if matches_later {
             self.match_pattern(step, &text, pattern, &beat.may_describe);
@@ -185,40 +192,15 @@ impl ConsumerGroup {
         })
     }
 
-    /// A static member replaces one that has left for now, or one with the classic protocol. It may also repeat its own
-    /// join, whose answer it has missed.
-    fn take_instance(
-        &mut self,
-        step: &mut Step<'_>,
-        id: &Str,
-        instance: Option<&Str>,
-    ) -> Result<(), Refused> {
-        let Some(holder) = instance.and_then(|instance| self.instances.get(instance)).cloned() else {
-            return Ok(());
-        };
-        let member = self.roster.member(&holder)?;
-        if member.progress.epoch == LEAVE_FOR_NOW || member.profile.classic.is_some() {
-            self.replace(step, &holder, id);
-        } else if holder != *id {
-            let text = format!("member {holder} has the same instance id, and has not left the group");
-            return Err(Refused::new(ErrorCode::UnreleasedInstanceId, text));
-        }
-        Ok(())
-    }
-
     fn leave(
         &mut self,
         step: &mut Step<'_>,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refused> {
         let id = request.member_id.detached();
-        let member = self.identify(&id, request.instance_id.as_ref())?;
+        self.roster.identify(&id, request.instance_id.as_ref())?;
         if request.member_epoch == LEAVE_FOR_NOW {
-            // its successor starts at epoch 0, and has owned these partitions ever since
-            let assigned = member.progress.assigned.keys().map(|partition| (*partition, JOIN)).collect();
-            let progress =
-                Progress { epoch: LEAVE_FOR_NOW, assigned, revoking: BTreeMap::new(), ..member.progress };
-            self.roster.set_progress(step, &id, progress);
+            self.roster.leave_for_now(step, &id);
         } else {
             self.remove(step, &BTreeSet::from([id.clone()]));
         }

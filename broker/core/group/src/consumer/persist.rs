@@ -45,6 +45,10 @@ impl Format for ConsumerFormat {
     type Profile = Profile;
     type Unit = Partition;
 
+    fn instance(profile: &Profile) -> Option<&Str> {
+        profile.instance.as_ref()
+    }
+
     fn revocation_timeout_ms(profile: &Profile) -> Option<i32> {
         profile.classic.is_none().then_some(profile.rebalance_timeout_ms)
     }

@@ -22,7 +22,12 @@ pub trait Cluster: fmt::Debug + Send + Sync {
 
     fn settings(&self, group: &str) -> GroupSettings;
 
-    /// Changes when a topic is created or deleted, or gets more partitions or other racks.
+    /// Returns true until the group has its offsets in a restored topic.
+    fn is_restoring(&self, _topic: &Str, _group: &str) -> bool {
+        false
+    }
+
+    /// Changes when a topic is created, deleted or restored, or gets more partitions or other racks.
     fn version(&self) -> i64;
 
     /// `max.message.bytes` of `__consumer_offsets`.

@@ -1,6 +1,6 @@
 //! The questions that the coordinator asks each kind of group but the classic one.
 
-use super::{Cluster, Step};
+use super::{COMMITS_WITH_EPOCH_FROM, Cluster, Step};
 use crate::{
     Assignments,
     event::{LogRecord, Transaction},
@@ -31,6 +31,12 @@ pub(crate) struct Commit<'a> {
 }
 
 impl Commit<'_> {
+    /// Older clients get `ILLEGAL_GENERATION` in place of `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH`.
+    pub(crate) fn knows_newer_errors(&self) -> bool {
+        const IN_TRANSACTIONS_FROM: i16 = 6; // KIP-1319
+        self.api_version >= self.transaction.map_or(COMMITS_WITH_EPOCH_FROM, |_| IN_TRANSACTIONS_FROM)
+    }
+
     /// A producer that does not name its consumer is fenced by its transactional id alone (before KIP-447).
     pub(crate) fn is_of_producer_alone(&self) -> bool {
         let request = self.request;
@@ -96,6 +102,9 @@ pub(crate) trait Membership: Debug {
     fn is_subscribed_to(&self, _topic: &str) -> bool {
         false
     }
+
+    /// Fences all members that have positions in partitions.
+    fn remove_all(&mut self, _step: &mut Step<'_>) {}
 
     fn topics_deleted(&mut self, _step: &mut Step<'_>, _topics: &[Str]) {}
 

@@ -6,6 +6,7 @@
 
 mod cluster;
 mod deadlines;
+mod instances;
 mod journal;
 mod membership;
 mod pace;

@@ -3,7 +3,9 @@
 //! The group's epoch counts the changes that need a new assignment. The target's epoch follows it when the assignor has
 //! run, and the epoch of each member follows that of the target.
 
-use super::{Cluster, Commit, Deadlines, JOIN, MemberState, Progress, Step, pace, to_millis};
+use super::{
+    Cluster, Commit, Deadlines, JOIN, MemberState, Progress, Step, instances::Instances, pace, to_millis,
+};
 use crate::{Assignments, classic::millis};
 use klamm_protocol::{ErrorCode, Refused, offset_fetch_request::OffsetFetchRequestGroup};
 use klamm_types::{Mono, Str, Uuid, Wall, invariant};
@@ -19,6 +21,11 @@ pub(crate) trait Format: Debug {
     type Profile: Clone + Debug + Default + PartialEq;
     /// What is assigned.
     type Unit: Clone + Debug + Ord;
+
+    /// The instance id of a static member.
+    fn instance(_: &Self::Profile) -> Option<&Str> {
+        None
+    }
 
     /// The time that the member has for a revocation. `None` if it has other deadlines for that.
     fn revocation_timeout_ms(profile: &Self::Profile) -> Option<i32>;
@@ -71,6 +78,7 @@ pub(crate) struct Roster<F: Format> {
     pub(crate) assigned_at: Wall,
     pub(crate) members: BTreeMap<Str, Member<F>>,
     pub(crate) timers: Deadlines<(Str, Timer)>,
+    pub(super) instances: Instances,
     /// The members that own each unit, also those that are giving it up.
     owners: BTreeMap<F::Unit, Vec<Str>>,
     /// The last change of the epoch or of a member's assignment.
@@ -89,6 +97,7 @@ impl<F: Format> Default for Roster<F> {
             assigned_at: Wall(0),
             members,
             timers,
+            instances: Instances::default(),
             owners,
             changed_at: None,
             emptied_at: None,
@@ -114,8 +123,14 @@ impl<F: Format> Roster<F> {
         self.members.get(id).ok_or_else(unknown)
     }
 
-    pub(crate) fn check_room(&self, id: &str, max_size: usize) -> Result<(), Refused> {
-        if self.members.len() < max_size || self.members.contains_key(id) {
+    /// A static member that restarts takes the place of its instance, so it fits into a full group.
+    pub(crate) fn check_room(
+        &self,
+        id: &str,
+        instance: Option<&Str>,
+        max_size: usize,
+    ) -> Result<(), Refused> {
+        if self.members.len() < max_size || self.members.contains_key(id) || self.holder(instance).is_some() {
             return Ok(());
         }
         Err(Refused::new(
@@ -168,7 +183,10 @@ impl<F: Format> Roster<F> {
             return false;
         }
         F::write_profile(step, id, Some(&profile));
-        self.members.entry(id.clone()).or_default().profile = profile;
+        let member = self.members.entry(id.clone()).or_default();
+        self.instances.remove(id, F::instance(&member.profile));
+        self.instances.add(id, F::instance(&profile));
+        member.profile = profile;
         true
     }
 
@@ -220,6 +238,7 @@ impl<F: Format> Roster<F> {
         F::write_progress(step, id, None);
         F::write_target(step, id, None);
         F::write_profile(step, id, None);
+        self.instances.remove(id, F::instance(&member.profile));
         disown(&mut self.owners, id, &member.progress);
         for timer in [Timer::Session, Timer::Revocation, Timer::Join, Timer::Sync] {
             self.timers.clear(&(id.clone(), timer));
@@ -228,10 +247,11 @@ impl<F: Format> Roster<F> {
     }
 
     /// Starts the retention of the offsets if the last member has left. Kafka's records have no field for this time, so
-    /// it is stored as that of the target, which has just lost its last entry.
+    /// it is stored as that of the target, which has just lost its last entry and needs no assignor.
     pub(crate) fn note_if_empty(&mut self, step: &mut Step<'_>) {
         if self.members.is_empty() {
             self.emptied_at = Some(step.now.wall);
+            self.target_epoch = self.epoch;
             F::write_target_epoch(step, self.target_epoch, step.now.wall);
         }
     }
@@ -290,6 +310,7 @@ impl<F: Format> Roster<F> {
                 .progress
                 .owned()
                 .for_each(|unit| self.owners.entry(unit.clone()).or_default().push(id.clone()));
+            self.instances.add(id, F::instance(&member.profile));
             sessions.push((id.clone(), session_timeout(&member.profile)));
         }
         for (id, timeout) in sessions {

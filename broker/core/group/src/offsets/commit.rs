@@ -22,10 +22,10 @@ impl Group {
         let request = commit.request;
         let admitted = match self.is_being_deleted {
             true => Err(ErrorCode::CoordinatorNotAvailable),
-            false => self.kind.admit_commit(turn.now, commit),
+            false => self.kind.admit_commit(turn.now, commit).and_then(|()| check_restores(turn, commit)),
         };
         if let Err(error) = admitted {
-            let is_stale = error == ErrorCode::StaleMemberEpoch && commit.transaction.is_some();
+            let is_stale = error == ErrorCode::StaleMemberEpoch && !commit.knows_newer_errors();
             let error = if is_stale { ErrorCode::IllegalGeneration } else { error };
             // the reason may be a change that is not committed yet
             return self.journal.answer(turn, caller, error_response(request, error));
@@ -43,7 +43,7 @@ impl Group {
     }
 
     /// Appends the changes. The answer is sent once they are committed.
-    pub(super) fn change_offsets(
+    pub(crate) fn change_offsets(
         &mut self,
         turn: &mut Turn<'_>,
         changes: Vec<OffsetChange>,
@@ -65,6 +65,21 @@ impl Group {
     }
 }
 
+/// While the offsets of a topic are restored, a commit has a position in the deleted topic. That of a member succeeds
+/// without effect, as if it had come before the deletion: a member that repeated it would never join the rebalance.
+fn check_restores(turn: &Turn<'_>, commit: Commit<'_>) -> Result<(), ErrorCode> {
+    let request = commit.request;
+    if !request.topics.iter().any(|topic| turn.cluster.is_restoring(&topic.name, &request.group_id)) {
+        return Ok(());
+    }
+
+    match commit.transaction {
+        Some(_) => Err(ErrorCode::IllegalGeneration), // the producer aborts, so its output is not there twice
+        None if request.generation_id_or_member_epoch < 0 => Err(ErrorCode::CoordinatorLoadInProgress),
+        None => Ok(()),
+    }
+}
+
 /// The valid offsets, and the response for the time at which they are committed.
 fn validate_offsets(
     turn: &Turn<'_>,
@@ -74,6 +89,10 @@ fn validate_offsets(
         .then(|| Wall(turn.now.wall.0.saturating_add(request.retention_time_ms)));
     let mut changes = Vec::new();
     let response = respond(request, |topic, partition| {
+        if turn.cluster.is_restoring(&topic.name, &request.group_id) {
+            return ErrorCode::None;
+        }
+
         let metadata = partition.committed_metadata.as_ref().map(Str::detached).unwrap_or_default();
         // as in Kafka, which counts the characters of a Java string
         if metadata.encode_utf16().count() > turn.config.offset_metadata_max_size {

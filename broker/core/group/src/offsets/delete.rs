@@ -52,9 +52,18 @@ impl Group {
         }
     }
 
-    /// Deletes the offsets of deleted topics.
+    /// Deletes the offsets of deleted topics. A broker that is behind may learn of a deletion after the restore, so
+    /// those of the topic that has the name now stay.
     pub(crate) fn forget_topics(&mut self, turn: &mut Turn<'_>, topics: &[Str]) {
-        let gone = self.offsets.partitions().filter(|(topic, _)| topics.contains(topic));
+        let is_live = |topic: &Str, partition| {
+            self.offsets
+                .get(topic, partition)
+                .is_some_and(|one| turn.cluster.topic_by_id(one.topic_id).is_some())
+        };
+        let gone = self
+            .offsets
+            .partitions()
+            .filter(|(topic, partition)| topics.contains(topic) && !is_live(topic, *partition));
         let changes: Vec<OffsetChange> = gone.map(|(topic, partition)| forget(topic, partition)).collect();
         if !changes.is_empty() && !self.is_being_deleted {
             self.change_offsets(turn, changes, None);

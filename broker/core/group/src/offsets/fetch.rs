@@ -43,7 +43,7 @@ pub(crate) fn fetch(
 }
 
 /// The offset belongs to the present topic, not to a deleted one of the same name.
-fn is_of_topic(offset: &CommittedOffset, topic_id: Uuid) -> bool {
+pub(crate) fn is_of_topic(offset: &CommittedOffset, topic_id: Uuid) -> bool {
     offset.topic_id.is_zero() || topic_id.is_zero() || offset.topic_id == topic_id
 }
 

@@ -10,7 +10,7 @@ mod stable;
 mod transactions;
 pub(crate) use commit::error_response as commit_error_response;
 pub(crate) use delete::error_response as delete_error_response;
-pub(crate) use fetch::{error_response as fetch_error_response, fetch};
+pub(crate) use fetch::{error_response as fetch_error_response, fetch, is_of_topic};
 pub(crate) use stable::DeferredFetches;
 pub(crate) use transactions::OpenTransactions;
 
@@ -68,6 +68,10 @@ impl Offsets {
     /// The partition has a committed offset or a change in progress.
     pub(crate) fn knows(&self, topic: &str, partition: i32) -> bool {
         self.topics.get(topic).is_some_and(|partitions| partitions.contains_key(&partition))
+    }
+
+    pub(crate) fn is_changing(&self, topic: &str) -> bool {
+        self.topics.get(topic).is_some_and(|partitions| partitions.values().any(|slot| slot.pending > 0))
     }
 
     /// All committed offsets, ordered by topic and partition.

@@ -44,7 +44,13 @@ impl GroupCoordinator {
         let is_open = |topic: &Str, partition| {
             require_stable && group.is_some_and(|group| group.offsets.is_unstable(topic, partition))
         };
+        let is_restoring = request
+            .topics
+            .iter()
+            .flatten()
+            .any(|topic| self.cluster.is_restoring(&topic.name, &request.group_id));
         let response = match group.map_or(Ok(()), |group| group.kind.check_fetch(request)) {
+            _ if is_restoring => fetch_error_response(request, ErrorCode::CoordinatorLoadInProgress),
             // as in Kafka, a kind without offsets counts as an unknown group
             Ok(()) | Err(ErrorCode::GroupIdNotFound) => {
                 Response::FetchOffsets(fetch(group, request, is_open))

@@ -51,7 +51,7 @@ impl ShareGroup {
             self.remove(step, &BTreeSet::from([id]));
             return Ok(ShareAnswer { heartbeat: Some(response), ..ShareAnswer::default() });
         }
-        self.roster.check_room(&id, step.config.share_max_size)?;
+        self.roster.check_room(&id, None, step.config.share_max_size)?;
         if epoch != JOIN {
             let progress = &self.roster.member(&id)?.progress;
             if ![progress.epoch, progress.previous_epoch].contains(&epoch) {
@@ -82,6 +82,7 @@ impl ShareGroup {
         Ok(ShareAnswer {
             heartbeat: Some(response),
             state_epoch: self.roster.epoch,
+            added: partitions.iter().copied().filter(|one| self.topics.is_added(*one)).collect(),
             partitions,
             ..ShareAnswer::default()
         })
@@ -130,11 +131,13 @@ impl ShareGroup {
         self.forget_deleted_topics(step);
         let subscribers = self.subscribers();
         let hash = metadata_hash(cluster, subscribers.keys().copied(), self.hash);
-        let topics = subscribers.keys().filter_map(|name| cluster.topic(name));
+        let topics = subscribers.keys().filter(|name| !cluster.is_restoring(name, step.group));
+        let topics = topics.filter_map(|name| cluster.topic(name));
         let missing: Vec<_> = topics.flat_map(|topic| self.topics.missing(step.now.mono, &topic)).collect();
         if std::mem::replace(&mut self.hash, hash) != hash || has_subscribed || !missing.is_empty() {
             self.next_epoch(step);
         }
+        self.topics.note_added(&missing);
         self.begin_initialization(step, &missing);
         missing
     }
@@ -209,6 +212,7 @@ impl ShareGroup {
             members.iter().for_each(|id| drop(self.roster.remove(step, id)));
             self.hash = metadata_hash(step.cluster, self.subscribers().into_keys(), self.hash);
             self.next_epoch(step);
+            self.roster.note_if_empty(step);
         }
     }
 }

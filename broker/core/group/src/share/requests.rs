@@ -26,6 +26,8 @@ pub enum ShareRequest {
     ListPartitions,
     /// Prepares new start offsets for these partitions, which must exist. Creates the group if there is none.
     BeginAlteration(Vec<(Uuid, i32)>),
+    /// The same for a restored topic, also in a group with members. The answer names those that still lack a state.
+    BeginRestore(Vec<(Uuid, i32)>),
     /// An initialization has ended, with success for these partitions.
     Initialized {
         state_epoch: i32,
@@ -44,6 +46,8 @@ pub struct ShareAnswer {
     /// The epoch with which the partitions are initialized.
     pub state_epoch: i32,
     pub partitions: Vec<(Uuid, i32)>,
+    /// Those of the partitions that were added to a topic of the group. It reads them from their first record.
+    pub added: BTreeSet<(Uuid, i32)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -78,7 +82,7 @@ impl ShareRequest {
             Self::Describe | Self::BeginAlteration(_) | Self::BeginDeletion(_) if group.is_empty() => {
                 Err(refusal(ErrorCode::InvalidGroupId))
             }
-            _ => Ok(matches!(self, Self::BeginAlteration(_))),
+            _ => Ok(matches!(self, Self::BeginAlteration(_) | Self::BeginRestore(_))),
         }
     }
 }
@@ -153,6 +157,15 @@ impl ShareGroup {
             }
             ShareRequest::BeginAlteration(partitions) => {
                 answer.state_epoch = self.begin_alteration(step, partitions)?
+            }
+            ShareRequest::BeginRestore(partitions) => {
+                let lacks_state = |(id, index): &Partition| {
+                    self.topics.0.get(id).is_none_or(|topic| !topic.initialized.contains(index))
+                };
+                answer.partitions = partitions.iter().copied().filter(lacks_state).collect();
+                if !answer.partitions.is_empty() {
+                    answer.state_epoch = self.begin_alteration(step, &answer.partitions)?;
+                }
             }
             ShareRequest::Initialized { state_epoch, partitions } => {
                 self.finish_initialization(step, *state_epoch, partitions);

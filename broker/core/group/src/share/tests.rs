@@ -171,3 +171,26 @@ fn the_records_of_kafka_are_loaded() {
     assert_eq!(member.assignment.topic_partitions[0].partitions, [0, 1]);
     assert_eq!(harness.beat("m", 3).unwrap().partitions, [], "they are initialized");
 }
+
+#[test]
+fn only_added_partitions_start_at_their_first_record() {
+    let mut harness = Harness::new(Vec::new());
+    let check = |harness: &mut Harness, added: &[Partition], succeeding: &[Partition]| {
+        let answer = harness.beat("a", 0).unwrap();
+        assert_eq!(Vec::from_iter(answer.added), added);
+        harness
+            .ask(ShareRequest::Initialized {
+                state_epoch: answer.state_epoch,
+                partitions: succeeding.to_vec(),
+            })
+            .unwrap();
+    };
+    check(&mut harness, &[], &BOTH[..1]);
+    check(&mut harness, &[], &BOTH[1..]);
+
+    harness.cluster.topics[0].partitions = 3;
+    harness.cluster.version += 1;
+    harness.announce_cluster();
+    check(&mut harness, &[(TOPIC, 2)], &[]);
+    check(&mut harness, &[(TOPIC, 2)], &[(TOPIC, 2)]);
+}

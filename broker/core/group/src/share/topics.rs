@@ -10,6 +10,8 @@ pub(super) struct Topic {
     pub(super) name: Str,
     pub(super) initialized: BTreeSet<i32>,
     pub(super) initializing: BTreeSet<i32>,
+    /// Partitions that appeared when the group already had a state for others. No record has them.
+    added: BTreeSet<i32>,
     pub(super) is_deleting: bool,
     /// Requests to share coordinators may be on their way until this time, so no others are started.
     pub(super) busy_until: Mono,
@@ -36,6 +38,22 @@ impl Topics {
         let is_missing =
             |index: &i32| topic.is_none_or(|one| one.busy_until <= now && !one.initialized.contains(index));
         (0..info.partitions).filter(is_missing).map(|index| (info.id, index)).collect()
+    }
+
+    /// A partition whose initialization is only repeated is not a new one.
+    pub(super) fn note_added(&mut self, missing: &[Partition]) {
+        for (id, index) in missing {
+            if let Some(topic) = self.0.get_mut(id)
+                && !topic.initialized.is_empty()
+                && !topic.initializing.contains(index)
+            {
+                topic.added.insert(*index);
+            }
+        }
+    }
+
+    pub(super) fn is_added(&self, (id, index): Partition) -> bool {
+        self.0.get(&id).is_some_and(|topic| topic.added.contains(&index))
     }
 
     pub(super) fn is_being_deleted(&self, now: Mono, id: Uuid) -> bool {

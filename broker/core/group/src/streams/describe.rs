@@ -32,6 +32,8 @@ impl StreamsGroup {
                 .into_iter()
                 .map(|(key, value)| KeyValue { key, value })
                 .collect(),
+            task_offsets: self.task_offsets.get(id).map(|one| one.positions.clone()).unwrap_or_default(),
+            task_end_offsets: self.task_offsets.get(id).map(|one| one.ends.clone()).unwrap_or_default(),
             assignment: assignment(member.progress.assigned.keys()),
             target_assignment: assignment(member.target.iter()),
             ..Default::default()
@@ -50,6 +52,7 @@ impl StreamsGroup {
             assignment_epoch: self.roster.target_epoch,
             topology,
             members: members.collect(),
+            assignor_name: Some(Str::from_static("sticky")),
             ..Default::default()
         }
     }

@@ -5,6 +5,7 @@ use super::{
     assignor::{self, Thread},
     persist::StreamsFormat,
     plan::Plan,
+    task_offsets::TaskOffsets,
     topology::Topology,
 };
 use crate::{
@@ -29,6 +30,17 @@ pub(super) struct Profile {
     /// The host and port for interactive queries.
     pub(super) endpoint: Option<(Str, u16)>,
     pub(super) tags: BTreeMap<Str, Str>,
+}
+
+impl Profile {
+    /// A static member starts no epoch by a change of its other fields, such as its address after a restart.
+    pub(super) fn keeps_assignment_of(&self, before: &Self) -> bool {
+        before.instance.is_some()
+            && self.topology_epoch == before.topology_epoch
+            && self.rack == before.rack
+            && self.tags == before.tags
+            && self.process == before.process
+    }
 }
 
 /// What an assignment depends on, beside the members.
@@ -56,6 +68,8 @@ pub(crate) struct StreamsGroup {
     pub(super) stopped_by: Option<Str>,
     /// Changes with the tasks of the members that have endpoints. No record has it.
     pub(super) endpoints_epoch: i32,
+    /// By member id.
+    pub(super) task_offsets: BTreeMap<Str, TaskOffsets>,
 }
 
 impl StreamsGroup {
@@ -90,6 +104,7 @@ impl StreamsGroup {
     /// Removes members, and starts an epoch without them.
     pub(super) fn remove(&mut self, step: &mut Step<'_>, ids: &BTreeSet<Str>) {
         for id in ids {
+            self.task_offsets.remove(id);
             if self.roster.remove(step, id).is_some_and(|member| member.profile.endpoint.is_some()) {
                 self.note_endpoints();
             }
@@ -101,6 +116,14 @@ impl StreamsGroup {
         if self.roster.members.is_empty() {
             self.stopped_by = None;
         }
+    }
+
+    pub(super) fn replace(&mut self, step: &mut Step<'_>, old: &Str, new: &Str) {
+        if old != new && self.roster.members.contains_key(new) {
+            self.remove(step, &BTreeSet::from([new.clone()]));
+        }
+        self.task_offsets.remove(old);
+        self.roster.replace(step, old, new);
     }
 
     pub(super) fn note_endpoints(&mut self) {
@@ -196,6 +219,10 @@ impl Membership for StreamsGroup {
     fn tick(&mut self, step: &mut Step<'_>) {
         let expired = self.roster.take_expired(step.now.mono);
         self.remove(step, &expired);
+    }
+
+    fn remove_all(&mut self, step: &mut Step<'_>) {
+        self.remove(step, &self.roster.members.keys().cloned().collect());
     }
 
     fn tombstones(&self, group: &Str) -> Result<Vec<LogRecord>, EncodeError> {

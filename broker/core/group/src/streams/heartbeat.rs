@@ -3,7 +3,7 @@
 use super::{Role, StreamsGroup, Task, by_role, group::Profile, plan::StatusCode, topology::Topology};
 use crate::{
     event::Context,
-    modern::{JOIN, LEAVE, Step, check_id, to_millis},
+    modern::{JOIN, LEAVE, LEAVE_FOR_NOW, Step, check_id, to_millis},
 };
 use klamm_protocol::{
     ErrorCode, Refused, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
@@ -13,6 +13,9 @@ use klamm_protocol::{
 };
 use klamm_types::Str;
 use std::{collections::BTreeSet, time::Duration};
+
+/// The default of `streams.acceptable.recovery.lag`. Members need it only for warm-up tasks.
+const ACCEPTABLE_RECOVERY_LAG: i64 = 10_000;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct StreamsHeartbeatAnswer {
@@ -25,24 +28,20 @@ pub struct StreamsHeartbeatAnswer {
 pub(super) fn check(request: &StreamsGroupHeartbeatRequest) -> Result<Option<Topology>, Refused> {
     check_id("member id", &request.member_id)?;
     check_id("group id", &request.group_id)?;
+    request.instance_id.iter().try_for_each(|id| check_id("instance id", id))?;
     request.rack_id.iter().try_for_each(|id| check_id("rack id", id))?;
     let (lists, joins) = (task_lists(request), request.member_epoch == JOIN);
     let mut subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let problems = [
-        (request.instance_id.is_some(), "streams groups have no static members"),
-        (
-            request.task_offsets.is_some() || request.task_end_offsets.is_some(),
-            "offsets of tasks are not supported",
-        ),
-        (
-            request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty()),
-            "warm-up tasks are not supported",
-        ),
         (
             subtopologies.any(|one| !one.source_topic_regex.is_empty()),
             "patterns of source topics are not supported",
         ),
-        (request.member_epoch < LEAVE, "the member epoch is less than -1"),
+        (request.member_epoch < LEAVE_FOR_NOW, "the member epoch is less than -2"),
+        (
+            request.member_epoch == LEAVE_FOR_NOW && request.instance_id.is_none(),
+            "epoch -2 needs an instance id",
+        ),
         (joins && request.rebalance_timeout_ms == -1, "a member that joins needs a rebalance timeout"),
         (
             joins && !lists.iter().all(|list| list.is_some_and(Vec::is_empty)),
@@ -79,7 +78,7 @@ fn profile(request: &StreamsGroupHeartbeatRequest, context: &Context, before: Pr
         .map(|tags| tags.iter().map(|tag| (tag.key.detached(), tag.value.detached())));
     let timeout = Some(request.rebalance_timeout_ms).filter(|timeout| *timeout != -1);
     Profile {
-        instance: before.instance,
+        instance: request.instance_id.as_ref().map(Str::detached).or(before.instance),
         rack: request.rack_id.as_ref().map(Str::detached).or(before.rack),
         client_id: context.client_id.detached(),
         client_host: context.client_host.clone(),
@@ -90,7 +89,7 @@ fn profile(request: &StreamsGroupHeartbeatRequest, context: &Context, before: Pr
             .user_endpoint
             .as_ref()
             .map(|one| (one.host.detached(), one.port))
-            .or(before.endpoint),
+            .or(before.endpoint.filter(|_| request.member_epoch != JOIN)),
         tags: tags.map_or(before.tags, Iterator::collect),
     }
 }
@@ -105,9 +104,10 @@ impl StreamsGroup {
         topology: Option<Topology>,
     ) -> Result<StreamsHeartbeatAnswer, Refused> {
         let (id, reported) = (&request.member_id.detached(), reported(request));
+        let instance = request.instance_id.as_ref();
         match (request.member_epoch, topology) {
-            (LEAVE, _) => return self.leave(step, id, request.shutdown_application),
-            (_, Some(topology)) => self.admit(step, id, topology)?,
+            (LEAVE | LEAVE_FOR_NOW, _) => return self.leave(step, id, request),
+            (_, Some(topology)) => self.admit(step, id, instance, topology)?,
             // a deletion that had seemed to fail has removed it from the log
             (_, None) if self.topology.is_none() => {
                 return Err(Refused::new(
@@ -115,7 +115,9 @@ impl StreamsGroup {
                     "the group has no topology: join again",
                 ));
             }
-            (epoch, None) => self.roster.member(id)?.progress.check_epoch(epoch, reported.as_ref())?,
+            (epoch, None) => {
+                self.roster.identify(id, instance)?.progress.check_epoch(epoch, reported.as_ref())?
+            }
         }
         let basis = self.replan(step);
         self.check_tasks(id, reported.as_ref())?;
@@ -123,28 +125,34 @@ impl StreamsGroup {
         let member = self.roster.members.get(id);
         let before = member.map(|member| member.profile.clone()).unwrap_or_default();
         let had = member.map(|member| member.progress.assigned.clone()).unwrap_or_default();
-        let is_other_member = self.roster.set_profile(step, id, profile(request, context, before));
+        let profile = profile(request, context, before.clone());
+        let keeps_assignment = profile.keeps_assignment_of(&before);
+        let is_other_member = self.roster.set_profile(step, id, profile) && !keeps_assignment;
         if is_other_member || basis != self.basis {
             self.basis = basis;
             self.next_epoch(step);
         }
         let delay = self.assign_if_due(step);
         self.reconcile(step, id, reported.as_ref());
-        let timing = step.settings().streams;
+        self.task_offsets.entry(id.clone()).or_default().update(request);
+        let settings = step.settings();
+        let timing = settings.streams;
         self.roster.extend_session(step.now.mono, id, timing.session_timeout);
         if request.shutdown_application {
             self.stopped_by.get_or_insert_with(|| id.clone());
         }
 
         let member = self.roster.member(id)?;
-        let has_changed = request.member_epoch == JOIN || member.progress.assigned != had;
-        if (has_changed || is_other_member) && member.profile.endpoint.is_some() {
+        let has_changed = member.progress.assigned != had;
+        if member.profile.endpoint != before.endpoint || (has_changed && before.endpoint.is_some()) {
             self.note_endpoints();
         }
         let member = self.roster.member(id)?;
         let assigned = member.progress.assigned.keys();
         // a member reports its tasks again after an error, and may have missed the answer that changed them
-        let is_needed = has_changed || reported.is_some_and(|reported| !reported.iter().eq(assigned.clone()));
+        let is_needed = request.member_epoch == JOIN
+            || has_changed
+            || reported.is_some_and(|reported| !reported.iter().eq(assigned.clone()));
         let lists = by_role(assigned, |subtopology_id, partitions| TaskIds { subtopology_id, partitions });
         let [active_tasks, standby_tasks, warmup_tasks] = lists.map(|list| is_needed.then_some(list));
         let has_old_endpoints = request.endpoint_information_epoch != self.endpoints_epoch;
@@ -156,6 +164,8 @@ impl StreamsGroup {
             member_id: id.clone(),
             member_epoch: member.progress.epoch,
             heartbeat_interval_ms,
+            task_offset_interval_ms: to_millis(settings.streams_task_offset_interval),
+            acceptable_recovery_lag: ACCEPTABLE_RECOVERY_LAG,
             status: Some(self.statuses(&member.profile, delay.map(|(setting, _)| setting))),
             active_tasks,
             standby_tasks,
@@ -168,8 +178,15 @@ impl StreamsGroup {
     }
 
     /// The first member of a group sets its topology. The others must have the same one, or one of an older epoch.
-    fn admit(&mut self, step: &mut Step<'_>, id: &Str, topology: Topology) -> Result<(), Refused> {
-        self.roster.check_room(id, step.config.streams_max_size)?;
+    fn admit(
+        &mut self,
+        step: &mut Step<'_>,
+        id: &Str,
+        instance: Option<&Str>,
+        topology: Topology,
+    ) -> Result<(), Refused> {
+        self.roster.check_room(id, instance, step.config.streams_max_size)?;
+        let predecessor = self.roster.predecessor(id, instance, |_| false)?;
         let is_first = self.roster.members.is_empty();
         let fits = self
             .topology
@@ -182,6 +199,9 @@ impl StreamsGroup {
         if fits != Some(true) {
             (self.topology, self.planned) = (Some(topology), None);
             self.write_topology(step);
+        }
+        if let Some(old) = predecessor {
+            self.replace(step, &old, id);
         }
         if is_first {
             self.delayed_until = Some(step.now.mono.plus(step.settings().streams_initial_rebalance_delay));
@@ -247,16 +267,23 @@ impl StreamsGroup {
         &mut self,
         step: &mut Step<'_>,
         id: &Str,
-        stops_all: bool,
+        request: &StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsHeartbeatAnswer, Refused> {
-        if stops_all && !self.roster.members.is_empty() {
+        if request.shutdown_application && !self.roster.members.is_empty() {
             self.stopped_by.get_or_insert_with(|| id.clone());
         }
-        self.roster.member(id)?;
-        self.remove(step, &BTreeSet::from([id.clone()]));
+        self.roster.identify(id, request.instance_id.as_ref())?;
+
+        let member_epoch = request.member_epoch;
+        if member_epoch == LEAVE_FOR_NOW {
+            self.roster.leave_for_now(step, id);
+        } else {
+            self.remove(step, &BTreeSet::from([id.clone()]));
+        }
+
         let (member_id, status) = (id.clone(), Some(Vec::new()));
         let response =
-            StreamsGroupHeartbeatResponse { member_id, member_epoch: LEAVE, status, ..Default::default() };
+            StreamsGroupHeartbeatResponse { member_id, member_epoch, status, ..Default::default() };
         Ok(StreamsHeartbeatAnswer { response, missing: Vec::new() })
     }
 }

@@ -8,6 +8,7 @@ mod heartbeat;
 mod persist;
 mod plan;
 mod requests;
+mod task_offsets;
 mod topology;
 
 pub use describe::refuse as describe_error;

@@ -47,6 +47,10 @@ impl Format for StreamsFormat {
     type Profile = Profile;
     type Unit = Task;
 
+    fn instance(profile: &Profile) -> Option<&Str> {
+        profile.instance.as_ref()
+    }
+
     fn revocation_timeout_ms(profile: &Profile) -> Option<i32> {
         Some(profile.rebalance_timeout_ms)
     }

@@ -9,6 +9,7 @@ pub(crate) struct FakeCluster {
     pub(crate) topics: Vec<TopicInfo>,
     pub(crate) settings: GroupSettings,
     pub(crate) version: i64,
+    pub(crate) is_restoring: bool,
 }
 
 impl FakeCluster {
@@ -36,6 +37,10 @@ impl Cluster for FakeCluster {
 
     fn settings(&self, _: &str) -> GroupSettings {
         self.settings.clone()
+    }
+
+    fn is_restoring(&self, topic: &Str, _: &str) -> bool {
+        self.is_restoring && topic == "t"
     }
 
     fn version(&self) -> i64 {

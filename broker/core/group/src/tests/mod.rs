@@ -15,6 +15,7 @@ mod membership;
 mod offsets;
 mod property;
 mod readers;
+mod restore;
 mod rig;
 mod sizes;
 mod static_members;

@@ -253,3 +253,42 @@ fn the_retention_of_offsets_begins_when_the_group_is_empty() {
     let mut a = Thread::new("a", "p");
     check_retention(&mut ready(), true, |rig| a.beat(rig).response.member_epoch);
 }
+
+#[test]
+fn a_static_member_keeps_its_tasks_across_a_restart_and_a_new_coordinator() {
+    let instance = |id| {
+        let mut thread = Thread::new(id, "p");
+        thread.0.instance_id = Some("i".into());
+        thread.0.user_endpoint = Some(Endpoint { host: id.into(), port: 80 });
+        thread
+    };
+    let rig = &mut ready();
+    let mut old = instance("old");
+    let mut new = instance("new");
+    let mut other = Thread::new("other", "q");
+    for _ in 0..4 {
+        assert_eq!([old.error(rig), other.error(rig)], [ErrorCode::None; 2]);
+    }
+    let epoch = old.0.member_epoch;
+    assert_eq!(new.error(rig), ErrorCode::UnreleasedInstanceId);
+
+    old.0.member_epoch = -2;
+    assert_eq!(old.error(rig), ErrorCode::None);
+    rig.compact(usize::MAX);
+    rig.fail_over();
+    assert_eq!([other.error(rig), new.error(rig)], [ErrorCode::None; 2]);
+    assert_eq!((new.0.member_epoch, new.tasks()), (epoch, old.tasks()));
+    assert_eq!(old.error(rig), ErrorCode::FencedInstanceId);
+
+    let endpoints = other.beat(rig).response.partitions_by_user_endpoint.unwrap();
+    assert_eq!(endpoints[0].user_endpoint.host, "new");
+    assert_eq!((other.0.member_epoch, other.tasks()[0].len()), (epoch, 3));
+
+    // an instance that does not return loses its tasks with its session
+    new.0.member_epoch = -2;
+    new.beat(rig);
+    for tasks in [3, 6] {
+        rig.wait(30_000);
+        assert_eq!((other.error(rig), other.tasks()[0].len()), (ErrorCode::None, tasks));
+    }
+}

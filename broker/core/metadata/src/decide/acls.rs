@@ -4,6 +4,7 @@ use super::{RECORDS_MAX, Refused};
 use crate::{Image, Record, image::acl_record};
 use klamm_protocol::{ErrorCode, RemoveAccessControlEntryRecord};
 use klamm_security::acl::{Acl, AclFilter, PatternFilter};
+use klamm_settings::{METADATA_VERSION, METADATA_VERSION_NETWORK_ACLS};
 use klamm_types::{Str, Uuid};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,13 +34,32 @@ pub fn create_acls(
     let mut create = |acl: &Result<Acl, Refused>| {
         let acl = acl.as_ref().map_err(Clone::clone)?;
         acl.validate().map_err(|error| Refused::new(ErrorCode::InvalidRequest, error.to_string()))?;
-        if !image.security().acls().contains(acl) && created.insert(acl.clone()) {
+        if image.security().acls().contains(acl) {
+            return Ok(());
+        }
+
+        check_network(image, acl)?;
+        if created.insert(acl.clone()) {
             records.push(acl_record(new_id(), acl).into());
         }
         Ok(())
     };
     let results = acls.iter().map(&mut create).collect();
     (records, results)
+}
+
+/// Below that level a broker may run, or come back, for which a network matches no client.
+fn check_network(image: &Image, acl: &Acl) -> Result<(), Refused> {
+    if !acl.is_for_network() || image.features.level(METADATA_VERSION) >= METADATA_VERSION_NETWORK_ACLS {
+        return Ok(());
+    }
+
+    let text = format!(
+        "the host {} needs {METADATA_VERSION} 4.4-IV1: upgrade all nodes, and run `kafka-features upgrade --feature \
+         {METADATA_VERSION}={METADATA_VERSION_NETWORK_ACLS}`",
+        acl.host
+    );
+    Err(Refused::new(ErrorCode::UnsupportedVersion, text))
 }
 
 /// Deletes the ACLs that one of the filters selects. Returns those of each filter.

@@ -3,6 +3,7 @@
 use super::{Change, DataLoss, Refused, Rules, change::TopicRules};
 use crate::{Endpoint, FeatureRange, Image, Partition, Record, Release, mutants};
 use klamm_protocol::{ErrorCode, RegisterBrokerRecord, RegisterControllerRecord, UnregisterControllerRecord};
+use klamm_settings::{METADATA_VERSION, METADATA_VERSION_4_4};
 use klamm_types::{BrokerEpoch, BrokerId, DirectoryId, Offset, Str, Uuid};
 use std::collections::BTreeSet;
 
@@ -97,11 +98,39 @@ pub fn register_broker(
     Ok((epoch, records))
 }
 
+/// The record that ends the registration of a controller, which would block later upgrades of features.
+///
+/// Klamm reads it at each level. So without Kafka, it also removes a controller that blocks the level of 4.4 itself.
+///
+/// # Errors
+/// `INVALID_REQUEST` for a voter, `UNSUPPORTED_VERSION`, `CONTROLLER_ID_NOT_REGISTERED`.
+pub fn unregister_controller(image: &Image, voters: &[BrokerId], id: BrokerId) -> Result<Record, Refused> {
+    // without its registration, a voter would not keep a level that it cannot read from being finalized
+    if voters.contains(&id) {
+        let text = format!("controller {id} is a voter: remove it from the quorum first");
+        return Err(Refused::new(ErrorCode::InvalidRequest, text));
+    }
+
+    let may_meet_kafka = image.has_kafka_nodes() || super::migration::is_trial(image);
+    if may_meet_kafka && image.features.level(METADATA_VERSION) < METADATA_VERSION_4_4 {
+        let text = format!("Apache Kafka needs {METADATA_VERSION} 4.4-IV2 to unregister a controller");
+        return Err(Refused::new(ErrorCode::UnsupportedVersion, text));
+    }
+
+    if !image.controllers().any(|one| one.id == id) {
+        return Err(Refused::new(
+            ErrorCode::ControllerIdNotRegistered,
+            format!("controller {id} is not registered"),
+        ));
+    }
+    Ok(UnregisterControllerRecord { controller_id: id.0 }.into())
+}
+
 /// Ends the controller registration of a node that is now only a broker. It would block later upgrades of features, and
 /// hand-overs would go to a listener that is closed.
 ///
 /// A process of Klamm with both roles registers as controller first, with the same incarnation. Kafka does not, and
-/// cannot read the record.
+/// before 4.4 it cannot read the record.
 fn unregister_former_controller(image: &Image, new: &Registration) -> Option<Record> {
     let is_former = image.controllers().any(|one| one.id == new.id && one.incarnation != new.incarnation);
     let may_meet_kafka = image.has_kafka_nodes()

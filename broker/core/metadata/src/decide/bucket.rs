@@ -54,6 +54,17 @@ pub fn reads_bucket(image: &Image) -> bool {
     image.configs().any(|(_, values)| is_on(values, TIERED) || restore::has_records_in_bucket(values))
 }
 
+#[must_use]
+pub fn is_excluded_from_backup(image: &Image, topic: &Str) -> bool {
+    excludes_from_backup(image.config(&Resource::topic(topic.clone())))
+}
+
+/// `values` are the settings of a topic.
+#[must_use]
+pub fn excludes_from_backup(values: &Values) -> bool {
+    is_on(values, "klamm.backup.exclude")
+}
+
 pub(super) fn is_on(values: &Values, name: &str) -> bool {
     values.get(name).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }

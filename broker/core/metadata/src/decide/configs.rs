@@ -285,6 +285,7 @@ fn changed_to(
         Subscription::parse(&values).map_err(|text| Refused::new(ErrorCode::InvalidConfig, text))?;
     }
     super::schemas_topic::check_settings(image, resource, &values, file)?;
+    super::restored_compaction::check(image, resource, &values, file)?;
     let before = image.config(resource);
     check_cluster_wide(image, resource, before, &values)?;
     let record = |name: &Str, value: Option<&Str>| {

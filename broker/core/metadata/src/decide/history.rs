@@ -10,10 +10,13 @@ const HISTORY: &str = "klamm.bucket.history";
 const DELETED_PREFIX: &str = "klamm.bucket.deleted.";
 
 /// The level of [`BUCKET_FEATURE`] from which a broker takes part in restore points.
-pub const HISTORY_LEVEL: i16 = 2;
+const HISTORY_LEVEL: i16 = 2;
+
+/// The level from which it knows late partitions and holds.
+pub const LATE_PARTITIONS_LEVEL: i16 = 3;
 
 pub(crate) fn is_marker(name: &str) -> bool {
-    name == HISTORY || name.starts_with(DELETED_PREFIX)
+    name == HISTORY || name.starts_with(DELETED_PREFIX) || name.starts_with(super::hold::PREFIX)
 }
 
 /// A random number that is committed before an entry has it. Copies of the cluster draw other ones.
@@ -86,10 +89,19 @@ impl History {
     /// Returns false while a broker of an earlier version writes to the bucket. It deletes what a history would need.
     #[must_use]
     pub fn is_possible(image: &Image) -> bool {
-        let mut features = image.brokers().flat_map(|broker| &broker.features);
-        Self::of(image).is_some()
-            || features.all(|one| one.name != BUCKET_FEATURE || one.max >= HISTORY_LEVEL)
+        Self::of(image).is_some() || all_have_level(image, HISTORY_LEVEL)
     }
+
+    /// Returns false while a registered broker would delete what a late partition or a hold needs.
+    #[must_use]
+    pub fn allows_late_partitions(image: &Image) -> bool {
+        all_have_level(image, LATE_PARTITIONS_LEVEL)
+    }
+}
+
+fn all_have_level(image: &Image, level: i16) -> bool {
+    let mut features = image.brokers().flat_map(|broker| &broker.features);
+    features.all(|one| one.name != BUCKET_FEATURE || one.max >= level)
 }
 
 /// The proof that a topic was deleted. It stays until the topic's objects are gone.
@@ -99,6 +111,34 @@ pub struct DeletedTopic {
     pub name: Str,
     /// The last entry of the history before the deletion.
     pub entry: u64,
+    /// Earlier versions did not record it.
+    pub deletion: Option<Deletion>,
+}
+
+/// It has a setting of its own, which earlier versions ignore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Deletion {
+    /// The offset of the metadata. It orders the deletions within one entry, whatever the clocks say.
+    sequence: i64,
+    pub time: Wall,
+    pub partitions: u32,
+    pub is_replaced: bool,
+}
+
+impl Deletion {
+    fn setting(id: TopicId) -> String {
+        format!("{DELETED_PREFIX}{}.details", id.0)
+    }
+
+    fn of(image: &Image, id: TopicId) -> Option<Self> {
+        let fields = &mut image.config(&Resource::all_brokers()).get(Self::setting(id).as_str())?.split(',');
+        Some(Self {
+            sequence: field(fields)?,
+            time: Wall(field(fields)?),
+            partitions: field(fields)?,
+            is_replaced: field(fields)?,
+        })
+    }
 }
 
 impl DeletedTopic {
@@ -106,23 +146,45 @@ impl DeletedTopic {
         image.config(&Resource::all_brokers()).iter().filter_map(|(key, value)| {
             let id = TopicId(key.strip_prefix(DELETED_PREFIX)?.parse().ok()?);
             let (entry, name) = value.split_once(',')?;
-            Some(Self { id, name: name.into(), entry: entry.parse().ok()? })
+            Some(Self {
+                id,
+                name: name.into(),
+                entry: entry.parse().ok()?,
+                deletion: Deletion::of(image, id),
+            })
         })
     }
 
-    /// The record that goes with the deletion of a topic. `None` if the cluster has no bucket.
     #[must_use]
-    pub fn note(image: &Image, topic: &Topic) -> Option<Record> {
-        BucketClaim::of(image)?;
-        image.brokers().flat_map(|broker| &broker.features).find(|one| one.name == BUCKET_FEATURE)?;
+    pub fn newest_first(image: &Image) -> Vec<Self> {
+        let mut all: Vec<_> = Self::all(image).collect();
+        all.sort_by_key(|one| std::cmp::Reverse((one.entry, one.deletion.map(|deletion| deletion.sequence))));
+        all
+    }
+
+    /// The records that go with the deletion of a topic. There are none if the cluster has no bucket.
+    #[must_use]
+    pub fn note(image: &Image, topic: &Topic, now: Wall, is_replaced: bool) -> Vec<Record> {
+        let mut features = image.brokers().flat_map(|broker| &broker.features);
+        if BucketClaim::of(image).is_none() || features.all(|one| one.name != BUCKET_FEATURE) {
+            return Vec::new();
+        }
 
         let entry = History::of(image).unwrap_or_default().number;
-        let value = format!("{entry},{}", topic.name).into();
-        Some(set(&Resource::all_brokers(), &format!("{DELETED_PREFIX}{}", topic.id.0), Some(&value)))
+        let proof = format!("{entry},{}", topic.name).into();
+        let details = format!("{},{},{},{is_replaced}", image.offset(), now.0, topic.partitions.len()).into();
+        Self::records(topic.id, Some(&proof), Some(&details))
     }
 
     #[must_use]
-    pub fn forget(&self) -> Record {
-        set(&Resource::all_brokers(), &format!("{DELETED_PREFIX}{}", self.id.0), None)
+    pub fn forget(&self) -> Vec<Record> {
+        Self::records(self.id, None, None)
+    }
+
+    fn records(id: TopicId, proof: Option<&Str>, details: Option<&Str>) -> Vec<Record> {
+        vec![
+            set(&Resource::all_brokers(), &format!("{DELETED_PREFIX}{}", id.0), proof),
+            set(&Resource::all_brokers(), &Deletion::setting(id), details),
+        ]
     }
 }

@@ -8,7 +8,7 @@ use super::{Refused, apply, minimum::set, newer_features, update_features};
 use crate::{FeatureRange, Image, Record, Release, Resource};
 use klamm_protocol::{ErrorCode, UnregisterControllerRecord};
 use klamm_settings::{
-    SKIP_DAMAGED, Values,
+    METADATA_VERSION, METADATA_VERSION_4_4, SKIP_DAMAGED, Values,
     migration::{MIGRATION, Stage},
 };
 use klamm_types::{BrokerId, Str};
@@ -19,7 +19,21 @@ use std::collections::BTreeMap;
 const LEVELS: &str = "klamm.migration.levels";
 
 /// Settings of topics and groups that Kafka does not know. It drops them, or refuses each later change of the topic.
-const OWN_SETTINGS: [&str; 3] = ["klamm.", "confluent.", "errors.deadletterqueue."];
+const OWN_SETTINGS: [&str; 2] = ["klamm.", "confluent."];
+
+/// The same for Kafka before 4.4.
+const SETTINGS_OF_4_4: [&str; 10] = [
+    "consumer.assignor.offload.",
+    "errors.deadletterqueue.",
+    "max.decompressed.message.bytes",
+    "remote.copy.lag.",
+    "share.assignor.offload.",
+    "streams.acceptable.recovery.lag",
+    "streams.assignor.",
+    "streams.num.warmup.replicas",
+    "streams.rack.aware.",
+    "streams.task.offset.",
+];
 
 const REMEDY: &str = "end the trial with `klamm migrate finish` first";
 
@@ -88,7 +102,9 @@ pub(super) fn check_settings(image: &Image, before: &Values, values: &Values) ->
     let own = changed.find(|(name, value)| {
         let is_tiered = name.as_str() == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true");
         let is_own = OWN_SETTINGS.iter().any(|prefix| name.starts_with(prefix));
-        is_tiered || (is_own && name.as_str() != SKIP_DAMAGED)
+        let is_too_new = SETTINGS_OF_4_4.iter().any(|prefix| name.starts_with(prefix))
+            && check_level(image, METADATA_VERSION, METADATA_VERSION_4_4).is_err();
+        is_tiered || is_too_new || (is_own && name.as_str() != SKIP_DAMAGED)
     });
     match own.filter(|_| is_trial(image)) {
         None => Ok(()),

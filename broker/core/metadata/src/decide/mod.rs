@@ -20,6 +20,8 @@ mod fencing;
 mod format;
 mod hand_over;
 pub(crate) mod history;
+mod hold;
+mod lineage;
 mod local_retention;
 mod migration;
 mod minimum;
@@ -32,19 +34,21 @@ mod reassign;
 mod request_size;
 mod restart_ticket;
 mod restore;
+mod restored_compaction;
 mod rules;
 mod schemas_topic;
 mod scram_credentials;
 #[cfg(test)]
 mod tests;
 mod topic_name;
+mod undelete;
 mod update_features;
 
 pub use acls::{create_acls, delete_acls};
 pub use alter_partition::{IsrChange, IsrDecision, alter_partition};
 pub use auto_create::{auto_topic, share_state_topic, transaction_state_topic};
-pub use brokers::{Registration, register_broker, register_controller};
-pub use bucket::{BUCKET_FEATURE, BucketClaim, reads_bucket};
+pub use brokers::{Registration, register_broker, register_controller, unregister_controller};
+pub use bucket::{BUCKET_FEATURE, BucketClaim, excludes_from_backup, is_excluded_from_backup, reads_bucket};
 pub use client_quotas::alter_quotas;
 pub use configs::{Alteration, Operation, alter_configs, replace_configs};
 pub use create_partitions::{NewPartitions, create_partitions};
@@ -59,8 +63,10 @@ pub use fencing::{
 };
 pub use format::bootstrap_records;
 pub use hand_over::{LedPartition, hand_overs};
-pub use history::{DeletedTopic, HISTORY_LEVEL, History, Seal};
+pub use history::{DeletedTopic, Deletion, History, LATE_PARTITIONS_LEVEL, Seal};
+pub use hold::Hold;
 pub use klamm_protocol::Refused;
+pub use lineage::{RestoreLoss, RestoreRequest, lineage, with_fork};
 pub use local_retention::RetentionDefaults;
 pub use migration::{finish_migration, mark_trial, migration_stage, serves_transactions};
 pub use minimum::agree_on_minimum;
@@ -83,6 +89,10 @@ pub use topic_name::{
 };
 
 pub use topic_name::SCHEMAS;
+pub use undelete::{
+    GroupRestore, RESTORE_LOSS, RESTORE_TOKEN, UNDELETE_FEATURE, broker_without_undelete, is_closed,
+    select_deleted, set_closed,
+};
 pub use update_features::{FeatureChange, FeatureUpdate, update_features};
 
 use brokers::{change_each, change_first};

@@ -13,14 +13,17 @@ use super::{
 use crate::{Image, Partition, Record, Resource, ResourceKind, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ProducerIdsRecord, TopicRecord};
 use klamm_settings::{Layers, Values, broker_def, keys};
-use klamm_types::{LeaderEpoch, Offset, PartitionIndex, Str, TopicId, Wall};
+use klamm_types::{LeaderEpoch, Lineage, Offset, PartitionIndex, Str, TopicId, Wall};
 use std::collections::BTreeMap;
 
 const STAGE: &str = "klamm.restore.stage";
 const POINT: &str = "klamm.restore.point";
+const ACCEPTED_LOSS: &str = "klamm.restore.accepted.loss";
 const PARTITION_PREFIX: &str = "klamm.restored.";
 const RESTORED_AT: &str = "klamm.restored.at";
 const RESTORED_FROM: &str = "klamm.restored.from";
+/// Set when the restore of one topic has ended. The restore of its cluster may still go on.
+const COPIED: &str = "klamm.restored.copied";
 
 /// The source may have used more epochs and producer ids than its backup knows. Clients that outlive it refuse
 /// metadata with lower epochs.
@@ -35,7 +38,7 @@ const OF_THE_SOURCE: [&str; 3] = [
 ];
 
 pub(super) fn is_marker(name: &str) -> bool {
-    [STAGE, POINT].contains(&name) || name.starts_with(PARTITION_PREFIX)
+    [STAGE, POINT, ACCEPTED_LOSS].contains(&name) || name.starts_with(PARTITION_PREFIX)
 }
 
 pub(super) fn has_records_in_bucket(values: &Values) -> bool {
@@ -93,11 +96,24 @@ impl Origin {
         image.config(&Resource::all_brokers()).get(POINT)
     }
 
+    /// What the restored point lacked, in words.
+    #[must_use]
+    pub fn accepted_loss(image: &Image) -> Option<&Str> {
+        image.config(&Resource::all_brokers()).get(ACCEPTED_LOSS)
+    }
+
+    #[must_use]
+    pub fn accept_loss(text: &str) -> Record {
+        set(&Resource::all_brokers(), ACCEPTED_LOSS, Some(&text.into()))
+    }
+
     /// `None` if no restore concerns the topic.
     #[must_use]
     pub fn of(image: &Image, id: TopicId) -> Option<Self> {
         let settings = image.config(&Resource::topic(image.topic_by_id(id)?.name.clone()));
-        let Some(text) = settings.get(RESTORED_FROM) else { return Self::of_cluster(image) };
+        let Some(text) = settings.get(RESTORED_FROM) else {
+            return Self::of_cluster(image).filter(|_| !settings.contains_key(COPIED));
+        };
         let (topic, point) = text.split_once(',')?;
         Some(Self::Own { point: point.into(), topic: TopicId(topic.parse().ok()?) })
     }
@@ -119,8 +135,9 @@ impl Origin {
     }
 
     #[must_use]
-    pub fn end_topic(topic: &Topic) -> Record {
-        set(&Resource::topic(topic.name.clone()), RESTORED_FROM, None)
+    pub fn end_topic(topic: &Topic) -> Vec<Record> {
+        let topic = Resource::topic(topic.name.clone());
+        vec![set(&topic, RESTORED_FROM, None), set(&topic, COPIED, Some(&Str::from_static("true")))]
     }
 }
 
@@ -141,6 +158,8 @@ pub struct RestoredPartition {
     pub is_local: bool,
     /// The records from `end` up to here always go to the disks, because transactions are open in them.
     pub tail_end: Offset,
+    /// The size in the backup. 0 if an earlier version has restored the partition.
+    pub bytes: u64,
 }
 
 impl RestoredPartition {
@@ -152,12 +171,14 @@ impl RestoredPartition {
         let (start, end, newest) = (Offset(number()?), Offset(number()?), Wall(number()?));
         let is_local = parts.next()? == "local";
         let tail_end = parts.next().and_then(|text| text.parse().ok()).map_or(end, Offset);
-        Some(Self { start, end, newest, is_local, tail_end })
+        let bytes = parts.next().and_then(|text| text.parse().ok()).unwrap_or(0);
+        Some(Self { start, end, newest, is_local, tail_end, bytes })
     }
 
     fn record(self, topic: &Str, index: PartitionIndex) -> Record {
         let place = if self.is_local { "local" } else { "bucket" };
-        let value = format!("{},{},{},{place},{}", self.start, self.end, self.newest.0, self.tail_end);
+        let value =
+            format!("{},{},{},{place},{},{}", self.start, self.end, self.newest.0, self.tail_end, self.bytes);
         set_config(topic, &format!("{PARTITION_PREFIX}{index}").into(), &value.into())
     }
 }
@@ -262,8 +283,10 @@ impl Backup {
 /// Returns true for a setting that means the same on other machines.
 fn is_portable(resource: &Resource, name: &str, values: &Values) -> bool {
     match resource.kind {
+        ResourceKind::Topic if name == super::RESTORE_TOKEN => true,
         ResourceKind::Topic => {
-            resource.name != TRANSACTION_STATE && !is_marker(name) && !OF_THE_SOURCE.contains(&name)
+            let is_state = is_marker(name) && !name.starts_with(Lineage::KEY);
+            resource.name != TRANSACTION_STATE && !is_state && !OF_THE_SOURCE.contains(&name)
         }
         ResourceKind::Broker => {
             let is_from_file = name == MIN_IN_SYNC && values.get(FROM_FILE) == values.get(MIN_IN_SYNC);

@@ -9,7 +9,10 @@ use crate::{
     METADATA_VERSION_4_3, Record,
 };
 use klamm_protocol::{ErrorCode, FeatureLevelRecord};
-use klamm_settings::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION, Values};
+use klamm_settings::{
+    GROUP_VERSION, METADATA_VERSION_4_4, METADATA_VERSION_NETWORK_ACLS, SHARE_VERSION, STREAMS_VERSION,
+    TRANSACTION_VERSION, Values,
+};
 use klamm_types::Str;
 
 /// The features that clients use, with the topics that have their state.
@@ -19,6 +22,11 @@ const STATE_TOPICS: [(&str, &str); 4] = [
     (SHARE_VERSION, SHARE_GROUP_STATE),
     (STREAMS_VERSION, CONSUMER_OFFSETS),
 ];
+
+/// The levels of `metadata.version` that add metadata: cordoned log directories, ACLs for networks, and the end of a
+/// controller's registration.
+const WITH_NEW_METADATA: [i16; 3] =
+    [METADATA_VERSION_4_3, METADATA_VERSION_NETWORK_ACLS, METADATA_VERSION_4_4];
 
 /// Allowed direction of a level change. The values are Kafka's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,8 +145,8 @@ fn downgrade(
 ) -> Result<Vec<Record>, Refused> {
     match name.as_str() {
         ELR_VERSION => Ok(clear_elr(image, None, false)),
-        // cordoned log directories exist since 4.3
-        METADATA_VERSION if now >= METADATA_VERSION_4_3 && level < METADATA_VERSION_4_3 => {
+        METADATA_VERSION if WITH_NEW_METADATA.iter().any(|added| level < *added && *added <= now) => {
+            check_network_acls(image, level)?;
             if change == FeatureChange::UnsafeDowngrade {
                 return Ok(Vec::new());
             }
@@ -154,6 +162,16 @@ fn downgrade(
         }
         _ => Ok(Vec::new()),
     }
+}
+
+/// Not even an unsafe downgrade admits brokers that would ignore a Deny.
+fn check_network_acls(image: &Image, level: i16) -> Result<(), Refused> {
+    let found = image.security().acls().iter().find(|(_, acl)| acl.is_for_network());
+    let Some((_, acl)) = found.filter(|_| level < METADATA_VERSION_NETWORK_ACLS) else { return Ok(()) };
+
+    let text =
+        format!("{METADATA_VERSION} {level} has no ACLs for networks: delete those for {} first", acl.host);
+    Err(Refused::new(ErrorCode::InvalidUpdateVersion, text))
 }
 
 /// The controller cannot see transactions and groups. So a feature counts as used once its topic exists.

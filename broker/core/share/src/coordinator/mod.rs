@@ -13,7 +13,7 @@ mod tests;
 pub use decide::{Answer, Operation, ShareState};
 pub use pruning::Prune;
 
-use crate::ShareKey;
+use crate::{Progress, ShareKey};
 use klamm_coordinator::{AppendId, Caller, Entry, Event, Load, Machine};
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_types::{LeaderEpoch, Mono, Now, Offset, TopicId, TopicIdPartition, invariant};
@@ -34,7 +34,7 @@ const QUEUE_MAX: usize = 16;
 #[derive(Clone)]
 pub struct KnownTopics(pub Arc<dyn Fn(TopicId) -> bool + Send + Sync>);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct CoordinatorConfig {
     pub updates_per_snapshot: u32,
     /// The time after which a caller gets an error. Its operation may still happen.
@@ -178,6 +178,12 @@ impl ShareCoordinator {
     #[must_use]
     pub fn unreadable_records(&self) -> u64 {
         self.unreadable
+    }
+
+    /// The committed progress of all groups in a topic.
+    pub fn progress_in(&self, topic: TopicId) -> impl Iterator<Item = (&ShareKey, &Progress)> {
+        let states = self.states.iter().filter(move |(key, _)| key.partition.topic == topic);
+        states.map(|(key, stored)| (key, &stored.state.progress))
     }
 
     fn replay(&mut self, entry: Entry) {

@@ -192,6 +192,9 @@ impl TransactionCoordinator {
                 let stored = self.slots.get(&id).and_then(|slot| slot.stored.clone());
                 stored.map(|one| Answer::Described(Box::new(one))).ok_or(ErrorCode::TransactionalIdNotFound)
             }
+            Request::Unmarked(id) => Ok(Answer::Unmarked(
+                self.slots.get(&id).and_then(Slot::unmarked).cloned().unwrap_or_default(),
+            )),
             Request::List(filter) => {
                 let matching = self.stored().filter(|(id, one)| filter.matches(now.wall, id, one));
                 let listed = matching.map(|(id, one)| TransactionState {

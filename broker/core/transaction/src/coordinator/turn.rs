@@ -145,9 +145,10 @@ impl Turn<'_> {
         match (std::mem::take(&mut self.slot.step), reply) {
             (_, Reply::Allocated(Ok(id))) => self.slot.spare_id = Some(id),
             (_, Reply::Allocated(Err(error))) => self.fail(error),
-            (Step::Marking(mut backoff), Reply::Unmarked(left)) if !left.is_empty() => {
+            (Step::Marking(attempt), Reply::Unmarked(left)) if !left.is_empty() => {
+                let (_, mut backoff) = *attempt;
                 self.slot.due = self.now.mono.plus(backoff.next_pause());
-                self.slot.step = Step::Pausing(Box::new((left, *backoff)));
+                self.slot.step = Step::Pausing(Box::new((left, backoff)));
             }
             (_, Reply::Unmarked(_)) => self.complete(),
         }
@@ -172,7 +173,7 @@ impl Turn<'_> {
             coordinator: self.coordinator.config.partition,
             coordinator_epoch: self.coordinator.config.epoch,
         };
-        let id = SendId(self.start(Step::Marking(Box::new(backoff))));
+        let id = SendId(self.start(Step::Marking(Box::new((markers.partitions.clone(), backoff)))));
         self.out.push(Effect::Send { id, message: Message::WriteMarkers(markers) });
     }
 

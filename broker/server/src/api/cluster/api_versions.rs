@@ -1,7 +1,7 @@
 //! ApiVersions (KIP-35, KIP-511, KIP-584): the APIs, versions and features of this broker.
 
 use crate::api::{
-    call::{Call, answer},
+    call::{Call, Scope, answer},
     isolation,
 };
 use klamm_net::PendingAnswer;
@@ -14,10 +14,8 @@ use klamm_types::Str;
 use std::sync::Arc;
 
 pub async fn handle(call: Arc<Call>, request: ApiVersionsRequest) -> ApiVersionsResponse {
-    if call.version >= 3
-        && !(is_name(&request.client_software_name) && is_name(&request.client_software_version))
-    {
-        return ApiVersionsResponse { error_code: ErrorCode::InvalidRequest.code(), ..Default::default() };
+    if let Err(error) = check(&call, &request) {
+        return ApiVersionsResponse { error_code: error.code(), ..Default::default() };
     }
     if call.version >= 3 {
         call.connection.software.get_or_init(|| {
@@ -55,6 +53,21 @@ pub async fn handle(call: Arc<Call>, request: ApiVersionsRequest) -> ApiVersions
             .collect(),
         ..Default::default()
     }
+}
+
+/// From version 5 on a client may say which broker it expects. Another one sends it back to its bootstrap servers,
+/// since its metadata has an outdated address (KIP-1242). As in Kafka, controller listeners do not compare.
+fn check(call: &Call, request: &ApiVersionsRequest) -> Result<(), ErrorCode> {
+    let has_names = is_name(&request.client_software_name) && is_name(&request.client_software_version);
+    let names_node = request.node_id != -1;
+    if (call.version >= 3 && !has_names) || request.cluster_id.is_some() != names_node {
+        return Err(ErrorCode::InvalidRequest);
+    }
+
+    let node = &call.broker.node;
+    let is_meant =
+        request.cluster_id.as_ref().is_none_or(|id| *id == node.cluster_id && request.node_id == node.id.0);
+    if is_meant || call.scope == Scope::Controller { Ok(()) } else { Err(ErrorCode::RebootstrapRequired) }
 }
 
 /// The response to a version that is not served: version 0 with `UNSUPPORTED_VERSION` and the served versions of ApiVersions (KIP-511).

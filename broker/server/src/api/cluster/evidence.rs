@@ -11,22 +11,29 @@ use klamm_security::acl::Operation;
 use klamm_types::Str;
 
 pub fn query_of(request: &DescribeConfigsRequest) -> Option<Query> {
+    Query::from_key(key_of(request)?)
+}
+
+pub(super) fn key_of(request: &DescribeConfigsRequest) -> Option<&str> {
     let [resource] = &request.resources[..] else { return None };
     let [key] = resource.configuration_keys.as_deref()? else { return None };
-    Query::from_key(key)
-        .filter(|_| resource.resource_type == Query::RESOURCE_TYPE && resource.resource_name.is_empty())
+    (resource.resource_type == Query::RESOURCE_TYPE && resource.resource_name.is_empty()).then_some(key)
 }
 
 pub async fn handle(call: &Call, query: Query) -> DescribeConfigsResponse {
+    respond(query.key(), collect(call, query).await.map(Evidence::encode))
+}
+
+pub(super) fn respond(key: &'static str, values: Result<Vec<String>, ErrorCode>) -> DescribeConfigsResponse {
     let mut result = DescribeConfigsResult { resource_type: Query::RESOURCE_TYPE, ..Default::default() };
     let entry = |value: String| DescribeConfigsResourceResult {
-        name: Str::from_static(query.key()),
+        name: Str::from_static(key),
         value: Some(value.into()),
         read_only: true,
         ..Default::default()
     };
-    match collect(call, query).await {
-        Ok(evidence) => result.configs = evidence.encode().into_iter().map(entry).collect(),
+    match values {
+        Ok(values) => result.configs = values.into_iter().map(entry).collect(),
         Err(code) => result.error_code = code.code(),
     }
     DescribeConfigsResponse { results: vec![result], ..Default::default() }

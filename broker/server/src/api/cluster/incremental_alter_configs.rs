@@ -1,6 +1,6 @@
 //! IncrementalAlterConfigs (KIP-339): changes single settings of a resource.
 
-use super::{loggers, resource};
+use super::{backup_holds, loggers, resource};
 use crate::api::{call::Call, forward, limits::repeated};
 use klamm_broker_controller::NotController;
 use klamm_metadata::{
@@ -22,6 +22,10 @@ pub async fn handle(
     call: Arc<Call>,
     mut request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
+    if backup_holds::resource_of(&request).is_some() {
+        return forward::forward_and_wait(&call, &request, decide, error_response).await;
+    }
+
     let mut answered = Vec::new();
     for one in std::mem::take(&mut request.resources) {
         if one.resource_type == loggers::RESOURCE_TYPE {
@@ -55,6 +59,15 @@ pub async fn decide(
     call: Arc<Call>,
     request: IncrementalAlterConfigsRequest,
 ) -> Result<IncrementalAlterConfigsResponse, NotController> {
+    if let Some(one) = backup_holds::resource_of(&request) {
+        let response = match backup_holds::execute(&call, one).await {
+            Ok(holds) => AlterConfigsResourceResponse { error_message: Some(holds), ..response(one, None) },
+            Err(refused) if refused.code == ErrorCode::NotController => return Err(NotController),
+            Err(refused) => response(one, Some(&refused)),
+        };
+        return Ok(IncrementalAlterConfigsResponse { responses: vec![response], ..Default::default() });
+    }
+
     let (broker, allowed) = (Arc::clone(&call.broker), Arc::clone(&call));
     let request = Arc::new(request);
     let shared = Arc::clone(&request);

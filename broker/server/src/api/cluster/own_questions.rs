@@ -1,12 +1,13 @@
 //! The requests that only Klamm knows. They travel as DescribeConfigs with one resource, whose type or keys Kafka does
 //! not use. So they need no port or login of their own, and Kafka answers them without closing the connection.
 
-use super::{call_registry, evidence, group_history, history, migration, record_traces};
+use super::{call_registry, evidence, group_history, history, migration, record_traces, topic_restores};
 use crate::{
     api::{Scope, call::Call},
     background::{compacted_ends, peer_clocks},
     demotion::questions::Question,
     tiering_host::POLL_RESOURCE_TYPE,
+    undelete::report,
 };
 use klamm_client::RegistryCall;
 use klamm_protocol::{DescribeConfigsRequest, DescribeConfigsResponse};
@@ -19,6 +20,10 @@ pub(super) async fn answer(
     call: &Arc<Call>,
     request: &DescribeConfigsRequest,
 ) -> Option<DescribeConfigsResponse> {
+    if let Some(response) = super::lineage::answer(call, request) {
+        return Some(response);
+    }
+
     let [only] = &request.resources[..] else { return None };
 
     match only.resource_type {
@@ -28,6 +33,11 @@ pub(super) async fn answer(
             if call.scope == Scope::Controller && call.may_on_cluster(Operation::ClusterAction) =>
         {
             Some(call.broker.serve_poll(only).await)
+        }
+        report::RESOURCE_TYPE
+            if call.scope == Scope::Controller && call.may_on_cluster(Operation::ClusterAction) =>
+        {
+            Some(report::serve(&call.broker, only).await)
         }
         _ => answer_by_keys(call, request).await,
     }
@@ -43,6 +53,10 @@ async fn answer_by_keys(
     }
 
     if let Some(response) = group_history::answer(call, request) {
+        return Some(response);
+    }
+
+    if let Some(response) = topic_restores::answer(call, request) {
         return Some(response);
     }
 

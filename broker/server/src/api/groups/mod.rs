@@ -15,5 +15,6 @@ pub mod offset_fetch;
 mod protocols;
 pub mod streams_group_describe;
 pub mod streams_group_heartbeat;
+pub mod streams_topology_description;
 pub mod sync_group;
 pub mod txn_offset_commit;

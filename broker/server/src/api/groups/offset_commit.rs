@@ -19,13 +19,15 @@ const TOPIC_IDS_FROM: i16 = 10;
 pub async fn handle(call: Arc<Call>, request: OffsetCommitRequest) -> OffsetCommitResponse {
     let group = request.group_id.clone();
     call.record_activity(&ClientActivity { commits: 1, ..ClientActivity::default() });
-    commit(&call, request, |known| call.ask_group(&group, Request::CommitOffsets(known))).await
+    let by_id = call.version >= TOPIC_IDS_FROM;
+    commit(&call, request, by_id, |known| call.ask_group(&group, Request::CommitOffsets(known))).await
 }
 
 /// Checks the permissions and the partitions. `ask` commits the offsets of those that are left.
 pub(super) async fn commit<A: Future<Output = OffsetCommitResponse>>(
     call: &Call,
     mut request: OffsetCommitRequest,
+    by_id: bool,
     ask: impl FnOnce(OffsetCommitRequest) -> A,
 ) -> OffsetCommitResponse {
     if let Err(error) = call.check_group(Operation::Read, &request.group_id) {
@@ -35,7 +37,7 @@ pub(super) async fn commit<A: Future<Output = OffsetCommitResponse>>(
     let mut known = Vec::new();
     let mut response = OffsetCommitResponse::default();
     for topic in std::mem::take(&mut request.topics) {
-        let (missing, topic) = split_topic(call, &image, topic);
+        let (missing, topic) = split_topic(call, &image, topic, by_id);
         response.topics.extend(missing);
         known.extend(topic);
     }
@@ -57,8 +59,8 @@ fn split_topic(
     call: &Call,
     image: &Image,
     mut topic: OffsetCommitRequestTopic,
+    by_id: bool,
 ) -> (Option<OffsetCommitResponseTopic>, Option<OffsetCommitRequestTopic>) {
-    let by_id = call.version >= TOPIC_IDS_FROM;
     let found = if by_id { image.topic_by_id(TopicId(topic.topic_id)) } else { image.topic(&topic.name) };
     if let Some(found) = found {
         // the id is stored with the offset, so that a new topic of the same name does not inherit the offset

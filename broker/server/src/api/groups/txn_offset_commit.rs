@@ -25,6 +25,8 @@ const KNOWS_LOADS_FROM: i16 = 2;
 const ABORTABLE_FROM: i16 = 4;
 /// The first version without AddOffsetsToTxn before it (KIP-890).
 const IMPLICIT_ADD_FROM: i16 = 5;
+/// The first version with topic ids (KIP-1319).
+const TOPIC_IDS_FROM: i16 = 6;
 
 pub async fn handle(call: Arc<Call>, request: TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
     let writer = Writer {
@@ -33,8 +35,9 @@ pub async fn handle(call: Arc<Call>, request: TxnOffsetCommitRequest) -> TxnOffs
         epoch: ProducerEpoch(request.producer_epoch),
     };
     let request = as_offset_commit(request);
+    let by_id = call.version >= TOPIC_IDS_FROM;
     let response = match call.check_transactional_id(Operation::Write, &writer.transactional_id) {
-        Ok(()) => commit(&call, request, |known| commit_in_transaction(&call, &writer, known)).await,
+        Ok(()) => commit(&call, request, by_id, |known| commit_in_transaction(&call, &writer, known)).await,
         Err(error) => refuse_all(&request, error),
     };
     let topics = response.topics.into_iter().map(|topic| {
@@ -46,7 +49,7 @@ pub async fn handle(call: Arc<Call>, request: TxnOffsetCommitRequest) -> TxnOffs
         TxnOffsetCommitResponseTopic {
             partitions: partitions.collect(),
             name: topic.name,
-            ..Default::default()
+            topic_id: topic.topic_id,
         }
     });
     TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() }
@@ -114,7 +117,11 @@ fn as_offset_commit(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
             committed_leader_epoch: one.committed_leader_epoch,
             committed_metadata: one.committed_metadata,
         });
-        OffsetCommitRequestTopic { name: topic.name, partitions: partitions.collect(), ..Default::default() }
+        OffsetCommitRequestTopic {
+            name: topic.name,
+            topic_id: topic.topic_id,
+            partitions: partitions.collect(),
+        }
     });
     OffsetCommitRequest {
         group_id: request.group_id,

@@ -323,7 +323,7 @@ fn local_partition(
         FetchClient::LeaderOnlyConsumer | FetchClient::Follower(_) => RequiredRole::Leader,
     };
     let is_follower = matches!(client, FetchClient::Follower(_) | FetchClient::Peer); // its permission is checked once for the request
-    if call.version >= TOPIC_IDS_FROM {
+    let local = if call.version >= TOPIC_IDS_FROM {
         if !is_follower {
             call.check_topic_id(Operation::Read, id.0)?;
         }
@@ -333,7 +333,10 @@ fn local_partition(
             call.check_topic(Operation::Read, name)?;
         }
         broker.partition_by_name(name, *partition, role)
-    }
+    }?;
+
+    let is_held = !is_follower && crate::undelete::holds_readers(broker, local.id.topic);
+    if is_held { Err(ErrorCode::NotLeaderOrFollower) } else { Ok(local) }
 }
 
 /// Reads the partitions until their data is in the page cache, so that no log thread waits for the device. The

@@ -13,6 +13,7 @@ use crate::{
     metrics::kafka_names::count_produce_error,
     state::RequiredRole,
 };
+use klamm_metadata::{Image, decide::is_closed};
 use klamm_net::{Answer, PendingAnswer, Reservation};
 use klamm_partition::{AppendInfo, LocalPartition, PendingProduce, ProduceError, ProduceResult};
 use klamm_protocol::{
@@ -25,7 +26,7 @@ use klamm_protocol::{
 };
 use klamm_records::ValidatedBatch;
 use klamm_security::acl::Operation;
-use klamm_types::{Offset, PartitionIndex};
+use klamm_types::{Offset, PartitionIndex, TopicId};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 /// The first version with zstd compression (KIP-110).
@@ -45,6 +46,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
     };
     let mut trace = ProduceTrace::start(&call, &request);
     let mut activity = ProduceActivity::start(&call);
+    let validated_at = call.broker.metadata.image().position;
     let pending = submit(&call, &request, reservation, trace.as_deref_mut(), &mut activity);
     // the batches are passed on, and the waiting request must not keep their memory
     for topic in &mut request.topic_data {
@@ -57,8 +59,13 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
         let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
         pending.wait(&call.broker.node.world, timeout).await;
         let outcomes = pending.outcomes_or(ErrorCode::RequestTimedOut).into_iter();
-        let outcomes: Vec<_> =
+        let mut outcomes: Vec<_> =
             outcomes.map(|one| one.map_err(|error| error_for_version(error, call.version))).collect();
+        let image = call.broker.metadata.image();
+        if image.position != validated_at {
+            refuse_closed(&image, &request, &mut outcomes);
+        }
+
         for ((topic, _), outcome) in partitions(&request).zip(&outcomes) {
             if let Err(error) = outcome {
                 count_produce_error(&call.broker, topic, error.code);
@@ -161,7 +168,20 @@ fn validate(
         .produces
         .rules(&call.broker, local.id.topic)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if rules.is_closed {
+        return refused(ErrorCode::NotLeaderOrFollower, "the topic is being deleted");
+    }
     Ok((local, batch, rules))
+}
+
+/// The last restore point of a topic may lack a batch that was still on its way when the topic was closed.
+fn refuse_closed(image: &Image, request: &ProduceRequest, outcomes: &mut [ProduceResult]) {
+    for ((topic, _), outcome) in partitions(request).zip(outcomes) {
+        let found = image.topic(&topic.name).or_else(|| image.topic_by_id(TopicId(topic.topic_id)));
+        if outcome.is_ok() && found.is_some_and(|found| is_closed(image, found)) {
+            *outcome = Err(ErrorCode::NotLeaderOrFollower.into());
+        }
+    }
 }
 
 fn respond(call: &Call, request: &ProduceRequest, outcomes: Vec<ProduceResult>) -> ProduceResponse {

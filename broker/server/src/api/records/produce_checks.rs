@@ -95,7 +95,7 @@ impl Turn {
         while work < self.work_max()
             && let Some(UncheckedBatch { slot, local, batch, rules, guard }) = batches.front_mut()
         {
-            let TopicRules { records: rules, contract } = rules;
+            let TopicRules { records: rules, contract, .. } = rules;
             let is_slow = contract.as_ref().is_some_and(BatchContract::is_slow);
             let header = batch.batch().header();
             let is_recompressed = rules.recompression(header).is_some();

@@ -1,7 +1,7 @@
 //! The state that the produce requests of one connection share.
 
 use crate::state::Broker;
-use klamm_metadata::Image;
+use klamm_metadata::{Image, decide::is_closed};
 use klamm_records::{Compression, Encoding, RecordRules};
 use klamm_registry_server::BatchContract;
 use klamm_settings::{TimestampType, TopicSettings};
@@ -36,6 +36,8 @@ struct State {
 pub struct TopicRules {
     pub records: RecordRules,
     pub contract: Option<BatchContract>,
+    /// The topic is about to be deleted.
+    pub is_closed: bool,
 }
 
 impl ProduceConnection {
@@ -79,7 +81,8 @@ impl ProduceConnection {
         let found = image.topic_by_id(topic)?;
         let settings = broker.node.topic_settings(&image, found);
         let contract = BatchContract::of(broker.registry.as_ref(), &found.name, &settings);
-        let rules = TopicRules { records: rules_of(&settings), contract };
+        let rules =
+            TopicRules { records: rules_of(&settings), contract, is_closed: is_closed(&image, found) };
         state.rules.insert(topic, rules.clone());
         Some(rules)
     }
@@ -94,6 +97,7 @@ fn rules_of(settings: &TopicSettings) -> RecordRules {
         before_max_ms: limit(settings.timestamp_before_max_ms),
         after_max_ms: limit(settings.timestamp_after_max_ms),
         batch_bytes_max: u32::try_from(settings.max_message_bytes).unwrap_or(0),
+        decompressed_record_bytes_max: settings.max_decompressed_message_bytes,
         encoding: match &*settings.compression_type {
             "uncompressed" => encoding(Compression::None, None),
             "gzip" => encoding(Compression::Gzip, Some(settings.compression_gzip_level)),

@@ -48,7 +48,8 @@ async fn serve_heartbeat(
         if answer.partitions.is_empty() {
             return Ok(response);
         }
-        let starts = answer.partitions.into_iter().map(|partition| (partition, Offset::NONE)).collect();
+        let start = |partition| if answer.added.contains(&partition) { Offset(0) } else { Offset::NONE };
+        let starts = answer.partitions.iter().map(|partition| (*partition, start(*partition))).collect();
         let (own, group, (done, is_done)) = (Arc::clone(call), group.detached(), oneshot::channel());
         let work = async move {
             let outcomes = initialize(&own, &group, answer.state_epoch, starts).await;

@@ -25,9 +25,9 @@ pub async fn decide(
 ) -> Result<CreateTopicsResponse, NotController> {
     let refused = refuse_topics(&call, &mut request);
     if let [topic] = &request.topics[..]
-        && let Some(wanted) = super::restore_topic::Wanted::of(topic)
+        && super::restore_topic::is_restore(topic)
     {
-        let restored = Box::pin(wanted.restore(&call, request.validate_only)).await?;
+        let restored = Box::pin(super::restore_topic::restore(&call, &request, topic)).await?;
         let mut topics = vec![restored.unwrap_or_else(|error| error_result(&topic.name, &error))];
         topics.extend(refused);
         return Ok(CreateTopicsResponse { topics, ..Default::default() });

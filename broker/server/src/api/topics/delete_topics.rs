@@ -1,6 +1,9 @@
 //! DeleteTopics. Version 6 and later name topics by name or id (KIP-516).
 
-use crate::api::{call::Call, limits::repeated};
+use crate::{
+    api::{call::Call, limits::repeated},
+    undelete::ClosedTopics,
+};
 use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
@@ -12,8 +15,8 @@ use klamm_protocol::{
 };
 use klamm_security::acl::{Operation, ResourceType};
 use klamm_settings::keys;
-use klamm_types::{Str, TopicId};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use klamm_types::{Str, TopicId, Wall};
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The first version whose clients can handle `THROTTLING_QUOTA_EXCEEDED` (KIP-599).
 const REFUSED_FROM: i16 = 5;
@@ -33,10 +36,7 @@ pub async fn decide(
     }
 
     let names = deletable_names(&call, &topics);
-    if !names.is_empty() {
-        let patience = Duration::from_millis(u64::try_from(request.timeout_ms / 2).unwrap_or(0));
-        klamm_tiering::back_up_before_deletion(&*call.broker, &names, patience).await;
-    }
+    let _closed = ClosedTopics::back_up(&call.broker, &names, request.timeout_ms).await?;
 
     let allowed = Arc::clone(&call);
     let controller = call.controller();
@@ -49,7 +49,8 @@ pub async fn decide(
             checked.inspect_err(|error| refused.push(error_result(&target, error))).is_ok()
         });
         let count = |partitions| allowed.count_changed_partitions(partitions, REFUSED_FROM);
-        let (records, mut answer) = delete(image, &topics, &count);
+        let now = allowed.broker.node.world.clock.now().wall;
+        let (records, mut answer) = delete(image, &topics, now, &count);
         answer.extend(refused);
         Decision { records, answer }
     });
@@ -109,6 +110,7 @@ fn requested_topics(request: &DeleteTopicsRequest) -> Vec<DeleteTopicState> {
 fn delete(
     image: &Image,
     topics: &[DeleteTopicState],
+    now: Wall,
     count: &dyn Fn(usize) -> Result<(), Refused>,
 ) -> (Vec<Record>, Vec<DeletableTopicResult>) {
     let mut next = image.clone();
@@ -134,7 +136,7 @@ fn delete(
         results.push(match deleted {
             Ok((found, record)) => {
                 records.push(record);
-                records.extend(klamm_metadata::decide::DeletedTopic::note(image, &found));
+                records.extend(klamm_metadata::decide::DeletedTopic::note(image, &found, now, false));
                 DeletableTopicResult {
                     name: Some(found.name.clone()),
                     topic_id: found.id.0,
@@ -196,7 +198,7 @@ mod tests {
         let by_name = |name: &str| DeleteTopicState { name: Some(name.into()), ..Default::default() };
         let by_id = |id: u8| DeleteTopicState { name: None, topic_id: Uuid([id; 16]) };
         let check = |topics: &[DeleteTopicState], expected: &[(Option<&str>, ErrorCode)], deleted: usize| {
-            let (records, results) = delete(&image, topics, &|_| Ok(()));
+            let (records, results) = delete(&image, topics, Wall(0), &|_| Ok(()));
             let codes: Vec<_> = results.iter().map(|one| (one.name.as_deref(), one.error_code)).collect();
             let expected: Vec<_> = expected.iter().map(|(name, code)| (*name, code.code())).collect();
             assert_eq!((codes, records.len()), (expected, deleted), "{topics:?}");

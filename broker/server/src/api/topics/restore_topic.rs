@@ -1,137 +1,204 @@
 //! The form of CreateTopics that restores a topic from the bucket. The request has one topic, whose only settings are
-//! `klamm.restore.topic` and perhaps `klamm.restore.time`. Other versions and Apache Kafka refuse these as unknown.
+//! those below. Other versions and Apache Kafka refuse these as unknown.
 
 use super::create_topics::REFUSED_FROM;
-use crate::api::call::Call;
+use crate::{api::call::Call, undelete::ClosedTopics};
 use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image,
-    decide::{Refused, check_case, check_name, migration_stage},
+    decide::{Refused, check_case, check_deletion_is_enabled, migration_stage},
 };
 use klamm_protocol::{
-    ErrorCode,
+    CreateTopicsRequest, ErrorCode,
     create_topics_request::CreatableTopic,
     create_topics_response::{CreatableTopicConfigs, CreatableTopicResult},
 };
 use klamm_security::acl::{self, Authorizer, Operation, ResourceType};
-use klamm_settings::migration::Stage;
-use klamm_tiering::TopicRestore;
+use klamm_settings::{keys, migration::Stage};
+use klamm_tiering::{TopicRequest, TopicRestore};
 use klamm_types::{Str, TopicId, Wall};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, str::FromStr, sync::Arc};
 
 const TOPIC: &str = "klamm.restore.topic";
 const TIME: &str = "klamm.restore.time";
+const ID: &str = "klamm.restore.id";
+const REPLACE: &str = "klamm.restore.replace";
+const ACCEPT_LOSS: &str = "klamm.restore.accept.loss";
+const OFFSETS: &str = "klamm.restore.offsets";
+const TOKEN: &str = "klamm.restore.token";
 
-pub(super) struct Wanted {
-    former: Str,
-    name: Str,
-    time: Option<Str>,
+/// Only in the response.
+const WARNING: &str = "klamm.restore.warning";
+
+/// The clock of a client may be ahead by this much.
+const CLOCK_TOLERANCE_MS: i64 = 60_000;
+
+/// Returns false for an ordinary topic. Its check refuses these settings beside other wishes.
+pub(super) fn is_restore(topic: &CreatableTopic) -> bool {
+    let has_shape =
+        topic.num_partitions != -1 || topic.replication_factor != -1 || !topic.assignments.is_empty();
+    let known = [TOPIC, TIME, ID, REPLACE, ACCEPT_LOSS, OFFSETS, TOKEN].map(|name| value(topic, name));
+
+    !has_shape && value(topic, TOPIC).is_some() && known.iter().flatten().count() == topic.configs.len()
 }
 
-impl Wanted {
-    /// `None` for an ordinary topic. Its check refuses the two settings beside other wishes.
-    pub fn of(topic: &CreatableTopic) -> Option<Self> {
-        let value =
-            |name| topic.configs.iter().find(|one| one.name == name)?.value.as_ref().map(Str::detached);
-        let wanted = Self { former: value(TOPIC)?, name: topic.name.detached(), time: value(TIME) };
-        let has_shape =
-            topic.num_partitions != -1 || topic.replication_factor != -1 || !topic.assignments.is_empty();
-        (!has_shape && topic.configs.len() == 1 + usize::from(wanted.time.is_some())).then_some(wanted)
+fn value(topic: &CreatableTopic, name: &str) -> Option<Str> {
+    topic.configs.iter().find(|one| one.name == name)?.value.as_ref().map(Str::detached)
+}
+
+fn parse_value<T: FromStr>(topic: &CreatableTopic, name: &str, kind: &str) -> Result<Option<T>, Refused> {
+    let Some(text) = value(topic, name) else { return Ok(None) };
+    text.parse()
+        .map(Some)
+        .map_err(|_| Refused::new(ErrorCode::InvalidRequest, format!("{text:?} is not {kind}")))
+}
+
+fn parse(topic: &CreatableTopic, now: Wall) -> Result<TopicRequest, Refused> {
+    let time = value(topic, TIME).map(|text| klamm_units::parse_time(&text, now.0)).transpose();
+    let time = time.map_err(|error| Refused::new(ErrorCode::InvalidConfig, format!("{TIME}: {error}")))?;
+    if let Some(time) = time.filter(|time| *time > now.0 + CLOCK_TOLERANCE_MS) {
+        let [time, now] = [time, now.0].map(klamm_units::time);
+        let text = format!("{time} UTC is in the future: it is {now} UTC, and a time without a zone is UTC");
+        return Err(Refused::new(ErrorCode::InvalidRequest, text));
     }
 
-    pub async fn restore(
-        self,
-        call: &Arc<Call>,
-        validate_only: bool,
-    ) -> Result<Result<CreatableTopicResult, Refused>, NotController> {
-        let found = match self.find(call).await {
-            Ok(found) => found,
-            Err(refused) => return Ok(Err(refused)),
-        };
-
-        let world = &call.broker.node.world;
-        let id = TopicId(random_id(world));
-        let now = world.clock.now().wall;
-        let time = CreatableTopicConfigs {
-            name: TIME.into(),
-            value: Some(format!("@{}", found.time().0).into()),
-            read_only: true,
-            ..Default::default()
-        };
-        let result = CreatableTopicResult {
-            name: self.name.clone(),
-            topic_id: id.0,
-            num_partitions: found.partition_count() as i32,
-            configs: Some(vec![time]),
-            ..Default::default()
-        };
-
-        let decide = move |image: &Image| match found.records(image, &self.name, id, now) {
-            Ok(records) if !validate_only => Decision { records, answer: Ok(result) },
-            checked => Decision { records: Vec::new(), answer: checked.map(|_| result) },
-        };
-        call.controller().decide(decide).await
+    let deleted = parse_value(topic, ID, "a topic id")?.map(TopicId);
+    if deleted.is_some() && time.is_some() {
+        return Err(Refused::new(ErrorCode::InvalidRequest, "give a time or a topic id, not both"));
     }
 
-    /// The records may have been deleted on purpose, or have belonged to another owner of the name. So it takes the
-    /// permission with which a client could grant itself any other.
-    async fn find(&self, call: &Call) -> Result<TopicRestore, Refused> {
-        let permitted =
-            call.check_cluster(Operation::Alter).and(call.check_topic(Operation::Read, &self.former));
-        permitted.map_err(|code| {
-            Refused::new(code, "a restore needs Alter on the cluster, and Read on the topic")
-        })?;
+    Ok(TopicRequest {
+        former: value(topic, TOPIC).unwrap_or_default(),
+        name: topic.name.detached(),
+        deleted,
+        time: time.map(Wall),
+        replaces: parse_value(topic, REPLACE, "a topic id")?.map(TopicId),
+        accepts_loss: parse_value(topic, ACCEPT_LOSS, "true or false")? == Some(true),
+        skips_offsets: parse_value(topic, OFFSETS, "true or false")? == Some(false),
+        token: value(topic, TOKEN),
+    })
+}
 
-        let image = call.broker.metadata.image();
-        // the records of a restored topic stay in the bucket, where Kafka does not find them
-        if migration_stage(&image) == Stage::Trial {
-            let text = "Apache Kafka could not take a restored topic back: end the trial with `klamm migrate finish` \
-                        first, or restore the bucket into a new cluster";
-            return Err(Refused::new(ErrorCode::PolicyViolation, text));
-        }
+pub(super) async fn restore(
+    call: &Arc<Call>,
+    request: &CreateTopicsRequest,
+    topic: &CreatableTopic,
+) -> Result<Result<CreatableTopicResult, Refused>, NotController> {
+    let (mut found, replaced) = match find(call, topic).await {
+        Ok(found) => found,
+        Err(refused) => return Ok(Err(refused)),
+    };
 
-        check_name(&image, &self.name)?;
-        if call.broker.shards.dirs().ignore_case() {
-            check_case(&image, &self.name)?;
+    let validate_only = request.validate_only;
+    let replaced = replaced.filter(|_| !validate_only);
+    let closed = ClosedTopics::back_up(&call.broker, replaced.as_slice(), request.timeout_ms).await?;
+    if let Some(name) = replaced.filter(|_| !closed.are_backed_up) {
+        let loss = format!("the backup lacks the last records of the live topic {name}, which is replaced");
+        if let Err(refused) = found.accept(vec![loss]) {
+            return Ok(Err(refused));
         }
-        if let Some(reader) = call.broker.authorizer.as_ref().and_then(|rules| self.new_reader(rules, &image))
-        {
-            let text =
-                format!("{reader} may read {} but not {}: choose another name", self.name, self.former);
-            return Err(Refused::new(ErrorCode::PolicyViolation, text));
-        }
-
-        let now = call.broker.node.world.clock.now().wall;
-        let time = self.time.as_ref().map(|text| klamm_units::parse_time(text, now.0)).transpose();
-        let time =
-            time.map_err(|error| Refused::new(ErrorCode::InvalidConfig, format!("{TIME}: {error}")))?;
-        let found = TopicRestore::find(&*call.broker, &self.former, time.map(Wall)).await?;
-        call.count_changed_partitions(found.partition_count(), REFUSED_FROM)?;
-        Ok(found)
     }
 
-    /// A principal that would get to read the records through their new name. `*` stands for those without an ACL.
-    fn new_reader<'a>(&self, rules: &Authorizer, image: &'a Image) -> Option<&'a str> {
-        let acls = image.security().acls();
-        let mut principals = BTreeSet::from(["User:*"]);
-        let mut hosts = BTreeSet::from(["*"]);
-        for (_, acl) in acls.iter() {
-            let name = acl.pattern.name.as_str();
-            if name == "*" || self.name.starts_with(name) || self.former.starts_with(name) {
-                principals.insert(&acl.principal);
-                hosts.insert(&acl.host);
-            }
-        }
+    let world = &call.broker.node.world;
+    let id = TopicId(random_id(world));
+    let now = world.clock.now().wall;
+    let result = describe(&found, topic.name.detached(), id);
+    let decide = move |image: &Image| match found.records(image, id, now) {
+        Ok(records) if !validate_only => Decision { records, answer: Ok(result) },
+        checked => Decision { records: Vec::new(), answer: checked.map(|_| result) },
+    };
+    call.controller().decide(decide).await
+}
 
-        principals.into_iter().find(|text| {
-            let Ok(principal) = text.parse() else { return false };
-            let may_read = |host, name| {
-                let topic = acl::Resource { resource_type: ResourceType::Topic, name };
-                rules
-                    .authorize(acls, acl::Client { principal: &principal, host }, Operation::Read, topic)
-                    .is_allowed
-            };
-            hosts.iter().any(|host| may_read(host, &self.name) && !may_read(host, &self.former))
-        })
+fn describe(found: &TopicRestore, name: Str, id: TopicId) -> CreatableTopicResult {
+    let entry = |name: &str, value: String| CreatableTopicConfigs {
+        name: name.into(),
+        value: Some(value.into()),
+        read_only: true,
+        ..Default::default()
+    };
+    let mut configs =
+        vec![entry(TIME, format!("@{}", found.time().0)), entry(OFFSETS, found.has_offsets.to_string())];
+    configs.extend(found.warnings.iter().map(|warning| entry(WARNING, warning.clone())));
+
+    CreatableTopicResult {
+        name,
+        topic_id: id.0,
+        num_partitions: found.partition_count() as i32,
+        configs: Some(configs),
+        ..Default::default()
     }
+}
+
+/// Also returns the name if a live topic is replaced.
+///
+/// The records may have been deleted on purpose, or have belonged to another owner of the name. So it takes the
+/// permission with which a client could grant itself any other.
+async fn find(call: &Call, topic: &CreatableTopic) -> Result<(TopicRestore, Option<Str>), Refused> {
+    let request = parse(topic, call.broker.node.world.clock.now().wall)?;
+    let TopicRequest { name, former, .. } = &request;
+    let permitted = call.check_cluster(Operation::Alter).and(call.check_topic(Operation::Read, former));
+    permitted
+        .map_err(|code| Refused::new(code, "a restore needs Alter on the cluster, and Read on the topic"))?;
+
+    let image = call.broker.metadata.image();
+    // the records of a restored topic stay in the bucket, where Kafka does not find them
+    if migration_stage(&image) == Stage::Trial {
+        let text = "Apache Kafka could not take a restored topic back: end the trial with `klamm migrate finish` \
+                    first, or restore the bucket into a new cluster";
+        return Err(Refused::new(ErrorCode::PolicyViolation, text));
+    }
+
+    let replaced = request.replaced(&image)?.map(|topic| topic.name.clone());
+    if request.replaces.is_some() {
+        check_deletion(call, name)?;
+    }
+    if replaced.is_none() && call.broker.shards.dirs().ignore_case() {
+        check_case(&image, name)?;
+    }
+    if let Some(reader) =
+        call.broker.authorizer.as_ref().and_then(|rules| new_reader(&request, rules, &image))
+    {
+        let text = format!("{reader} may read {name} but not {former}: choose another name");
+        return Err(Refused::new(ErrorCode::PolicyViolation, text));
+    }
+
+    let found = TopicRestore::find(&*call.broker, &request).await?;
+    call.count_changed_partitions(found.partition_count(), REFUSED_FROM)?;
+    Ok((found, replaced))
+}
+
+fn check_deletion(call: &Call, name: &str) -> Result<(), Refused> {
+    check_deletion_is_enabled(call.broker.node.settings.read(keys::DELETE_TOPIC_ENABLE))?;
+    if call.may_on_cluster(Operation::Delete) {
+        return Ok(());
+    }
+
+    let permitted = call.check_topic(Operation::Delete, name);
+    permitted.map_err(|code| Refused::new(code, "replacing a topic needs Delete on it"))
+}
+
+/// A principal that would get to read the records through their new name. `*` stands for those without an ACL.
+fn new_reader<'a>(request: &TopicRequest, rules: &Authorizer, image: &'a Image) -> Option<&'a str> {
+    let acls = image.security().acls();
+    let mut principals = BTreeSet::from(["User:*"]);
+    let mut hosts = BTreeSet::from(["*"]);
+    for (_, acl) in acls.iter() {
+        let name = acl.pattern.name.as_str();
+        if name == "*" || request.name.starts_with(name) || request.former.starts_with(name) {
+            principals.insert(&acl.principal);
+            hosts.insert(&acl.host);
+        }
+    }
+
+    principals.into_iter().find(|text| {
+        let Ok(principal) = text.parse() else { return false };
+        let may_read = |host, name| {
+            let topic = acl::Resource { resource_type: ResourceType::Topic, name };
+            rules
+                .authorize(acls, acl::Client { principal: &principal, host }, Operation::Read, topic)
+                .is_allowed
+        };
+        hosts.iter().any(|host| may_read(host, &request.name) && !may_read(host, &request.former))
+    })
 }

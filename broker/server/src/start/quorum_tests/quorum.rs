@@ -158,7 +158,7 @@ async fn an_observer_installs_the_snapshot_and_becomes_the_only_voter() {
     let second = node.start(&format!("127.0.0.1:{}", nodes[0].port)).await;
     second.published.has_topics(&names).await;
     assert!(!second.controller.leadership().active);
-    assert_eq!(second.published.image().features.level("metadata.version"), 30);
+    assert_eq!(second.published.image().features.level("metadata.version"), 33);
     assert!(second.quorum().snapshot().end.0 > 0, "the observer has the leader's snapshot");
 
     let mut connection = nodes[0].connect().await;

@@ -159,8 +159,8 @@ async fn malformed_requests_close_their_connection() {
     socket.write_all(&request(API_VERSIONS, 99, 2, b"\0\xff\xff\xff")).expect("the broker reads it");
     let versions = answer(&mut socket).expect("the broker responds");
     let expected =
-        [&2_i32.to_be_bytes()[..], &35_i16.to_be_bytes(), &1_i32.to_be_bytes(), b"\0\x12\0\0\0\x04"].concat();
-    assert_eq!(versions, expected, "UNSUPPORTED_VERSION (35), and versions 0 to 4 of ApiVersions (18)");
+        [&2_i32.to_be_bytes()[..], &35_i16.to_be_bytes(), &1_i32.to_be_bytes(), b"\0\x12\0\0\0\x05"].concat();
+    assert_eq!(versions, expected, "UNSUPPORTED_VERSION (35), and versions 0 to 5 of ApiVersions (18)");
     assert_eq!(api_versions(&mut socket), Some(0), "the connection stays open");
     assert_eq!(counters(), [3, 8]);
 

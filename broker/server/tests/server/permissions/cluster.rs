@@ -7,7 +7,8 @@ use klamm_protocol::{
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest,
     DescribeLogDirsRequest, DescribeQuorumRequest, DescribeUserScramCredentialsRequest, ErrorCode,
     GetTelemetrySubscriptionsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest,
-    PushTelemetryRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest, UpdateFeaturesRequest,
+    PushTelemetryRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest, UnregisterControllerRequest,
+    UpdateFeaturesRequest,
     alter_client_quotas_request::{EntityData, EntryData, OpData},
     alter_configs_request,
     alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic},
@@ -119,6 +120,9 @@ async fn nodes(rows: &mut Rows) {
     // the other requests name a node that does not exist
     let unregister = UnregisterBrokerRequest { broker_id: 99 };
     let unknown = Answer::Code(ErrorCode::BrokerIdNotRegistered);
+    rows.check(|_| unregister.clone(), &[&[on_cluster(Alter)]], unknown).await;
+    let unregister = UnregisterControllerRequest { controller_id: 99 };
+    let unknown = Answer::Code(ErrorCode::ControllerIdNotRegistered);
     rows.check(|_| unregister.clone(), &[&[on_cluster(Alter)]], unknown).await;
     let add = AddRaftVoterRequest { voter_id: 99, timeout_ms: 1000, ..Default::default() };
     let without_listener = Answer::Code(ErrorCode::InvalidRequest);

@@ -5,7 +5,8 @@ use klamm_protocol::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DescribeGroupsRequest,
     ErrorCode, FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
     ListGroupsRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
-    StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, SyncGroupRequest, TxnOffsetCommitRequest,
+    StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, StreamsGroupTopologyDescriptionUpdateRequest,
+    SyncGroupRequest, TxnOffsetCommitRequest,
     join_group_request::JoinGroupRequestProtocol,
     leave_group_request::MemberIdentity,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
@@ -84,6 +85,9 @@ async fn newer_protocols(rows: &mut Rows) {
     .await;
     let describe = StreamsGroupDescribeRequest { group_ids: vec![GROUP.into()], ..Default::default() };
     rows.check(|_| describe.clone(), &[&[group(Describe)]], other_kind).await;
+    let update =
+        StreamsGroupTopologyDescriptionUpdateRequest { group_id: GROUP.into(), ..Default::default() };
+    rows.check(|_| update.clone(), &[&[group(Read)]], Answer::Code(ErrorCode::UnsupportedVersion)).await;
 }
 
 async fn offsets(rows: &mut Rows) {
@@ -122,14 +126,18 @@ async fn offsets(rows: &mut Rows) {
 
 async fn offsets_in_transaction(rows: &mut Rows) {
     let partitions = vec![TxnOffsetCommitRequestPartition { partition_index: 99, ..Default::default() }];
-    let commit = TxnOffsetCommitRequest {
+    let commit = |topic_id| TxnOffsetCommitRequest {
         transactional_id: TRANSACTION.into(),
         group_id: GROUP.into(),
-        topics: vec![TxnOffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }],
+        topics: vec![TxnOffsetCommitRequestTopic {
+            name: TOPIC.into(),
+            topic_id,
+            partitions: partitions.clone(),
+        }],
         ..Default::default()
     };
     let needs: [&[_]; 3] = [&[transaction(Write)], &[group(Read)], &[topic(Read)]];
-    rows.check(|_| commit.clone(), &needs, Answer::Code(ErrorCode::UnknownTopicOrPartition)).await;
+    rows.check(commit, &needs, Answer::Code(ErrorCode::UnknownTopicOrPartition)).await;
 }
 
 async fn administration(rows: &mut Rows) {

@@ -26,7 +26,7 @@ use klamm_protocol::{
 use klamm_server::{OpenStore, Stores};
 use klamm_types::{PartitionIndex, TopicIdPartition, Wall};
 use klamm_world::World;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 pub(super) use store::Store;
 
 const FAULTS: u32 = 12;
@@ -40,6 +40,7 @@ pub(super) struct Buckets {
     object_bytes: u64,
     history_ms: u64,
     round_ms: u64,
+    archive_ms: u64,
     restore_time: Option<Wall>,
 }
 
@@ -54,11 +55,12 @@ impl Buckets {
         let object_bytes = 1 << simulation.random().within(15..20);
         let history_ms = simulation.random().within(2000..10_000);
         Self {
-            own: Some(Store::new(simulation)),
+            own: Some(Store::new(simulation).with_parent(source.clone())),
             source,
             object_bytes,
             history_ms,
             round_ms: 500,
+            archive_ms: 2000,
             restore_time: None,
         }
     }
@@ -78,6 +80,12 @@ impl Buckets {
     #[cfg(test)]
     pub(super) fn with_few_rounds(self) -> Self {
         Self { round_ms: 3000, ..self }
+    }
+
+    /// New records stay in the journal for the whole script.
+    #[cfg(test)]
+    pub(super) fn with_long_journal(self) -> Self {
+        Self { archive_ms: 600_000, ..self }
     }
 
     #[cfg(test)]
@@ -105,7 +113,7 @@ impl Buckets {
         self.own.clone().expect("the cluster has a bucket")
     }
 
-    /// Retention by time is off, because the wall clock jumps.
+    /// Retention by time is off, because the wall clock jumps. Restores have consent, and their records are checked.
     pub(super) fn settings(&self) -> String {
         if self.own.is_none() && self.source.is_none() {
             return String::new();
@@ -114,9 +122,9 @@ impl Buckets {
             self.restore_time.map(|time| format!("klamm.restore.time=@{}\n", time.0)).unwrap_or_default();
         format!(
             "klamm.bucket.object.bytes={}\nklamm.bucket.cache.bytes=2000000\nklamm.backup.interval.ms={}\n\
-             klamm.bucket.archive.interval.ms=2000\nlog.retention.check.interval.ms=1000\nlog.retention.ms=-1\n\
-             klamm.backup.history.ms={}\n{time}",
-            self.object_bytes, self.round_ms, self.history_ms
+             klamm.bucket.archive.interval.ms={}\nlog.retention.check.interval.ms=1000\nlog.retention.ms=-1\n\
+             klamm.bucket.scrub.interval.ms=20000\nklamm.backup.history.ms={}\nklamm.restore.accept.loss=true\n{time}",
+            self.object_bytes, self.round_ms, self.archive_ms, self.history_ms
         )
     }
 
@@ -125,7 +133,14 @@ impl Buckets {
             let client = store.client(world);
             Arc::new(move || Ok(Arc::clone(&client)))
         };
-        Stores { own: self.own.as_ref().map(open), source: self.source.as_ref().map(open) }
+
+        let ancestry = self.source.iter().flat_map(Store::ancestry);
+        let parents: BTreeMap<_, _> = ancestry.map(|store| (store.url(), open(store))).collect();
+        Stores {
+            own: self.own.as_ref().map(open),
+            source: self.source.as_ref().map(open),
+            parents: Some(Arc::new(move |url| Arc::clone(&parents[url]))),
+        }
     }
 
     pub(super) fn attach(&self, cluster: &Cluster) {

@@ -37,6 +37,8 @@ pub struct Store {
     simulation: Simulation,
     state: Arc<Mutex<State>>,
     is_of_copy: bool,
+    /// The source of its cluster.
+    parent: Option<Arc<Store>>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -50,13 +52,32 @@ enum Fault {
 
 impl Store {
     pub fn new(simulation: &Simulation) -> Self {
-        Self { simulation: simulation.clone(), state: Arc::default(), is_of_copy: false }
+        Self { simulation: simulation.clone(), state: Arc::default(), is_of_copy: false, parent: None }
+    }
+
+    pub fn with_parent(self, parent: Option<Store>) -> Self {
+        Self { parent: parent.map(Arc::new), ..self }
+    }
+
+    /// This store, and those from which its cluster was restored.
+    pub fn ancestry(&self) -> impl Iterator<Item = &Store> {
+        std::iter::successors(Some(self), |store| store.parent.as_deref())
+    }
+
+    pub fn url(&self) -> String {
+        format!("sim://bucket/{}", self.ancestry().count())
+    }
+
+    /// Lets a frozen store follow its cluster.
+    #[cfg(test)]
+    pub fn advance_to(&self, later: &Store) {
+        self.state.lock().contents = later.contents();
     }
 
     /// A copy of the objects as they are now. A write to it is a violation.
     pub fn frozen(&self) -> Self {
         let state = State { contents: self.contents(), is_read_only: true, ..State::default() };
-        Self { simulation: self.simulation.clone(), state: Arc::new(Mutex::new(state)), is_of_copy: false }
+        Self { state: Arc::new(Mutex::new(state)), is_of_copy: false, ..self.clone() }
     }
 
     pub fn contents(&self) -> Contents {
@@ -132,7 +153,17 @@ impl Store {
         self.state.lock().contents.remove(key);
     }
 
-    /// The time of a random restore point with records of a topic. `None` if a jump of the clock has mixed them up.
+    /// Flips a bit in the first occurrence of a text.
+    #[cfg(test)]
+    pub fn damage(&self, key: &str, text: &str) {
+        let mut bytes = self.object(key).unwrap().to_vec();
+        let position = bytes.windows(text.len()).position(|part| part == text.as_bytes()).unwrap();
+
+        bytes[position] ^= 1;
+        self.state.lock().contents.insert(key.to_owned(), bytes.into());
+    }
+
+    /// The time of a random exact point with records of a topic. `None` if a jump of the clock has mixed them up.
     pub fn random_time(&self, topic: &str) -> Option<Wall> {
         let contents = self.contents();
         let entries = contents.iter().filter(|(key, _)| key.ends_with(".entry"));
@@ -146,7 +177,8 @@ impl Store {
         points.retain(|point| {
             let content =
                 contents.get(&point.name.key("point")).and_then(|bytes| Point::decode(bytes.clone()).ok());
-            content.is_some_and(|content| content.marks.keys().any(|id| id.topic == topic))
+            content
+                .is_some_and(|content| content.is_exact() && content.marks.keys().any(|id| id.topic == topic))
         });
         let chosen = self.simulation.random().within(0..points.len().max(1) as u64) as usize;
         Some(points.get(chosen)?.time)
@@ -174,7 +206,7 @@ impl Store {
 
     /// The store as a process sees it.
     pub fn client(&self, world: &World) -> Arc<dyn Objects> {
-        Arc::new(Client { store: self.clone(), world: world.clone() })
+        Arc::new(Client { store: self.clone(), world: world.clone(), url: self.url() })
     }
 
     fn draw_fault(&self) -> Option<Fault> {
@@ -270,6 +302,7 @@ fn version(bytes: &Bytes) -> ObjectVersion {
 struct Client {
     store: Store,
     world: World,
+    url: String,
 }
 
 impl Client {
@@ -371,6 +404,19 @@ impl Objects for Client {
     }
 
     fn url(&self) -> &str {
-        "sim://bucket"
+        &self.url
+    }
+
+    fn can_copy(&self, _: &str) -> bool {
+        true
+    }
+
+    fn copy<'a>(&'a self, url: &'a str, key: &'a str) -> ObjectFuture<'a, ()> {
+        let original = |store: &Store| store.object(url.strip_prefix(&store.url())?.strip_prefix('/')?);
+
+        Box::pin(async move {
+            let bytes = self.store.ancestry().find_map(original).ok_or(ObjectError::NotFound)?;
+            self.put(key, vec![bytes], When::Always).await.map(drop)
+        })
     }
 }

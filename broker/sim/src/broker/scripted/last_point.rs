@@ -75,7 +75,7 @@ fn brokers_that_stop_together_leave_all_records_in_the_last_point() {
     check(all_stop_under_a_producer, mutants::AppendAfterLastPoint);
 }
 
-async fn batches(setup: &Setup) -> Vec<Bytes> {
+pub(super) async fn batches(setup: &Setup) -> Vec<Bytes> {
     let leader = setup.leader(setup.node(1)).await;
     let mut batches = Vec::new();
     loop {
@@ -127,7 +127,7 @@ fn a_deletion_waits_for_the_first_point() {
     }
 }
 
-async fn delete_and_restore(setup: &Setup) -> Result<(), Violation> {
+pub(super) async fn delete_and_restore(setup: &Setup) -> Result<(), Violation> {
     let (controller, _) = setup.quorum().await;
     delete_topic(setup, controller).await;
 
@@ -202,7 +202,7 @@ async fn same_point_after_the_copy(setup: &Setup, store: &Store) -> Store {
     after
 }
 
-/// About half of all seeds, such as 0, reach the limit of an undelete in `docs/guides/backup.md`: if the janitor runs
+/// About half of all seeds, such as 0, reach the limit of an undelete in `docs/guides/undelete.md`: if the janitor runs
 /// between the second deletion and its restore, it expires the point from which the deleted topic still borrows.
 #[test]
 fn a_point_borrows_the_records_that_are_not_copied_yet() {

@@ -11,7 +11,8 @@ use crate::{
 use klamm_types::{Offset, PartitionIndex, TopicIdPartition};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// A point has all markers of a commit, or none. `logs` are the committed records at the end of the run.
+/// Apart from its late partitions, a point has all markers of a commit or none.
+/// `logs` are the committed records at the end of the run.
 pub(super) fn check_points(store: &Store, logs: &[Records]) -> Result<(), Violation> {
     let Some(topic) = store.topic_id(TOPIC) else { return Ok(()) };
     store.with_rules(|rules| {
@@ -25,6 +26,9 @@ pub(super) fn check_points(store: &Store, logs: &[Records]) -> Result<(), Violat
 
         for (sampled, point) in &rules.points {
             for (number, markers) in &markers {
+                let mut markers = markers.clone();
+                markers.retain(|id, _| !point.lag.late.contains_key(id));
+
                 let within = markers.iter().filter(|(id, marker)| {
                     marker.zip(point.marks.get(*id)).is_some_and(|(marker, mark)| marker < mark.end)
                 });

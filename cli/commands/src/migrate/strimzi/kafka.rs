@@ -21,7 +21,7 @@ pub fn translate(mut resource: Resource, node_pools: Vec<Resource>, adopts: bool
     let mut spec = resource.spec;
     let mut kafka = spec.take("kafka");
     let mut template = kafka.take("template");
-    skip_replaced_parts(&mut spec, &mut kafka, adopts);
+    skip_replaced_parts(&mut spec, &mut kafka, resource.namespace.as_deref(), adopts);
 
     let pools = pools::translate(&name, &mut kafka, &mut template, node_pools, adopts);
     let mut config = settings::of_brokers(kafka.take("config"));
@@ -73,7 +73,7 @@ pub fn check_entities(kafka: &Resource, others: &[Resource]) {
     }
 }
 
-fn skip_replaced_parts(spec: &mut Field, kafka: &mut Field, adopts: bool) {
+fn skip_replaced_parts(spec: &mut Field, kafka: &mut Field, namespace: Option<&str>, adopts: bool) {
     use Weight::{Lost, Note, Obstacle};
 
     kafka.skip_all(
@@ -93,15 +93,17 @@ fn skip_replaced_parts(spec: &mut Field, kafka: &mut Field, adopts: bool) {
     spec.take("zookeeper").skip(only_by_mirror(Note), "Klamm has only KRaft");
 
     let entities = spec.take("entityOperator");
-    if ["topicOperator", "userOperator"]
-        .iter()
-        .any(|key| entities.peek()[key]["watchedNamespace"].is_string())
-    {
+    let watches_other = |operator: &str| {
+        entities.peek()[operator]["watchedNamespace"]
+            .as_str()
+            .is_some_and(|watched| Some(watched) != namespace)
+    };
+    if watches_other("topicOperator") || watches_other("userOperator") {
         entities.remark(Lost, "watchedNamespace: Topics and Users of another namespace need spec.tenants");
     }
     // A User that does not find Strimzi's Secret would replace the password of its clients.
     let users = &entities.peek()["userOperator"];
-    if adopts && users["watchedNamespace"].is_string() {
+    if adopts && watches_other("userOperator") {
         entities
             .remark(Obstacle, "userOperator.watchedNamespace: Users take over only Secrets beside the Kafka");
     }

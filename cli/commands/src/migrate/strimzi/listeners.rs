@@ -12,9 +12,6 @@ use std::collections::BTreeMap;
 /// The port of the proxy in front of a route or an ingress.
 const PROXY_PORT: i64 = 443;
 
-const KEPT_BY_STRIMZI: &str =
-    "Strimzi keeps it for now; set it again when the listener gets its type, or that may be public";
-
 pub struct Surroundings<'a> {
     pub cluster: &'a str,
     pub brokers: &'a [Broker],
@@ -72,12 +69,16 @@ pub fn translate(listeners: Field, surroundings: &Surroundings<'_>, config: &mut
 fn listener(mut field: Field, surroundings: &Surroundings<'_>, config: &mut Value) -> Value {
     let name = field.take("name").text().unwrap_or_default();
     let kind = field.take("type").choice(&KINDS).unwrap_or(Kind::Internal);
-    // An adoption keeps Strimzi's Services and routes. Further ones would compete for their DNS names.
-    let is_served_by_strimzi = surroundings.adopts && !matches!(kind, Kind::Internal | Kind::NodePort);
-    let is_sni = kind == Kind::TlsRoute && !is_served_by_strimzi;
-    if kind == Kind::Proxied && !is_served_by_strimzi {
-        let text =
-            "Klamm creates only the Services: lead your own routes or ingresses to them, or use the type sni";
+    // An adoption keeps Strimzi's TLSRoutes. Further ones would compete for their host names.
+    let kind = if kind == Kind::TlsRoute && surroundings.adopts { Kind::Proxied } else { kind };
+    let is_sni = kind == Kind::TlsRoute;
+    if kind == Kind::Proxied {
+        let text = match surroundings.adopts {
+            true => "Strimzi's routes or ingresses stay, but a new broker gets only a Service: add its route",
+            false => {
+                "Klamm creates only the Services: lead your own routes or ingresses to them, or use the type sni"
+            }
+        };
         field.remark(Weight::Lost, text);
     }
 
@@ -116,43 +117,22 @@ fn listener(mut field: Field, surroundings: &Surroundings<'_>, config: &mut Valu
     let mut advertised = advertised(kind, &mut options, &mut of_brokers, surroundings);
     advertised["bootstrapHost"] = json!(bootstrap_host.filter(|_| is_sni));
 
-    if is_served_by_strimzi {
-        let rest = [options.members(), bootstrap.members()]
-            .into_iter()
-            .chain(of_brokers.into_values().map(Field::members));
-        rest.flatten().for_each(|(_, one)| one.skip(Weight::Lost, KEPT_BY_STRIMZI));
-
-        let has_annotations = surroundings.brokers.iter().any(|broker| !broker.annotations.is_null());
-        if has_annotations || !surroundings.bootstrap_annotations.is_null() {
-            let text =
-                format!("the annotations of perPodService and externalBootstrapService: {KEPT_BY_STRIMZI}");
-            field.remark(Weight::Lost, &text);
-        }
-        return complete(
-            field,
-            json!({ "name": name, "tls": tls, "advertised": compact(advertised) }),
-            &prefix,
-            config,
-        );
+    if surroundings.adopts {
+        let text = "Strimzi's Services and routes stay as they are";
+        options.skip_all(&["createBootstrapService", "parentRefs"], Weight::Note, text);
     }
 
-    let listener = json!({
+    compact(json!({
         "name": name,
         "type": kind.name(),
         "tls": tls,
         "advertised": compact(advertised),
         "gatewayRef": gateway(options.take("parentRefs")),
         "service": service(kind, &mut options, bootstrap, of_brokers, surroundings),
-    });
-    complete(field, listener, &prefix, config)
-}
-
-/// Adds the fields that all types have.
-fn complete(mut field: Field, mut listener: Value, prefix: &str, config: &mut Value) -> Value {
-    listener["port"] = json!(field.take("port").number());
-    listener["authentication"] = logins::of_listener(field.take("authentication"), prefix, config);
-    listener["networkPolicyPeers"] = compact(field.take("networkPolicyPeers").carry());
-    compact(listener)
+        "port": field.take("port").number(),
+        "authentication": logins::of_listener(field.take("authentication"), &prefix, config),
+        "networkPolicyPeers": compact(field.take("networkPolicyPeers").carry()),
+    }))
 }
 
 fn tls(switch: Field, mut certificate: Field, names: Field, extra_name: Option<String>) -> Value {
@@ -196,14 +176,10 @@ fn advertised(
         let mut host = None;
         let mut port = None;
         if let Some(own) = of_brokers.get_mut(id) {
-            // Strimzi's Service keeps its address during an adoption.
-            let kept = if surroundings.adopts { own.peek().clone() } else { Value::Null };
             let proxy = if kind.has_hosts() { own.take("host").text() } else { None };
 
             host = own.take("advertisedHost").text().or(proxy);
-            host = host.or(kept["loadBalancerIP"].as_str().filter(|_| pattern.is_none()).map(str::to_owned));
             port = own.take("advertisedPort").number();
-            port = port.or(kept["nodePort"].as_i64().filter(|_| kind == Kind::NodePort && ports.is_none()));
         }
 
         let port = port.or(ports.as_ref().and_then(|ports| ports.get(id).copied()));
@@ -213,6 +189,12 @@ fn advertised(
     }
 
     let node_address = options.take("preferredNodePortAddressType");
+    let has_hosts = pattern.is_some() || brokers.iter().any(|broker| broker["host"].is_string());
+    if kind == Kind::NodePort && !has_hosts && !node_address.exists() {
+        let text = "Strimzi prefers a node's external address, and Klamm its internal one; if your nodes have both, \
+                    set advertised.nodeAddress";
+        node_address.remark(Weight::Lost, text);
+    }
     let node_address = match kind == Kind::NodePort && pattern.is_none() {
         true => node_address.text(),
         false => {
@@ -299,7 +281,7 @@ fn options_of_services(
         }
 
         let mut own = match of_brokers.get_mut(id) {
-            Some(field) => one_service(field, annotations, surroundings.adopts),
+            Some(field) => one_service(field, annotations),
             None => compact(json!({ "annotations": annotations })),
         };
         if !own.is_null() {
@@ -309,7 +291,7 @@ fn options_of_services(
     }
 
     let mut service = json!({
-        "bootstrap": one_service(&mut bootstrap, surroundings.bootstrap_annotations.clone(), surroundings.adopts),
+        "bootstrap": one_service(&mut bootstrap, surroundings.bootstrap_annotations.clone()),
         "brokers": compact(brokers.into()),
         "externalTrafficPolicy": options.take("externalTrafficPolicy").text(),
         "ipFamilyPolicy": options.take("ipFamilyPolicy").text(),
@@ -322,11 +304,8 @@ fn options_of_services(
     compact(service)
 }
 
-fn one_service(field: &mut Field, mut annotations: Value, adopts: bool) -> Value {
+fn one_service(field: &mut Field, mut annotations: Value) -> Value {
     const ADDRESSES: [&str; 3] = ["externalIPs", "loadBalancerIP", "nodePort"];
-    if adopts {
-        field.skip_all(&ADDRESSES, Weight::Note, "Strimzi's Service keeps it, and leads to Klamm's pod");
-    }
     field.take("labels").skip(Weight::Lost, "service.labels applies to all Services of a listener");
     extend(&mut annotations, &texts(field.take("annotations")));
 

@@ -8,10 +8,12 @@ mod listeners;
 mod logins;
 mod metrics;
 mod mirror;
+mod node_ids;
 mod pods;
 mod pools;
 mod resource;
 mod secrets;
+mod selectors;
 mod settings;
 #[cfg(test)]
 mod tests;

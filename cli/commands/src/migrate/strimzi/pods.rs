@@ -3,7 +3,7 @@
 use super::{
     field::{Field, Weight, compact, extend},
     resource::{template_metadata, texts},
-    secrets,
+    secrets, selectors,
 };
 use serde_json::{Value, json};
 
@@ -62,7 +62,7 @@ impl Pod {
             self.metadata = template_metadata(pod.take("metadata"));
             self.spec = POD_FIELDS.iter().map(|key| (*key, pod.take(key).carry())).collect();
             for key in ["affinity", "topologySpreadConstraints"] {
-                self.spec[key] = with_own_labels(pod.take(key));
+                self.spec[key] = selectors::translate(pod.take(key));
             }
         }
 
@@ -126,51 +126,6 @@ fn variable(mut field: Field, owner: &str) -> Value {
         return json!({ "name": name, "valueFrom": { "secretKeyRef": secrets::move_out(value, owner, &name) } });
     }
     compact(json!({ "name": name, "value": value.carry(), "valueFrom": field.take("valueFrom").carry() }))
-}
-
-/// A rule that spreads the brokers by Strimzi's labels would match no pod of Klamm, and so allow everything.
-fn with_own_labels(field: Field) -> Value {
-    let mut rules = field.peek().clone();
-    rename_labels(&mut rules);
-
-    if rules.to_string().contains("strimzi.io/") {
-        field.remark(
-            Weight::Lost,
-            "Klamm's pods lack a label of Strimzi that it selects; change the selector",
-        );
-    }
-    field.convert(|_| Some(rules)).unwrap_or_default()
-}
-
-fn rename_labels(rules: &mut Value) {
-    if let Some(labels) = rules.get_mut("matchLabels").and_then(Value::as_object_mut) {
-        for (key, value) in std::mem::take(labels) {
-            let (key, value) =
-                own_label(&key, &value).map_or((key, value), |(key, value)| (key.to_owned(), value));
-            labels.insert(key, value);
-        }
-    } else if let Some((key, values)) = rules["key"].as_str().zip(rules["values"].as_array()) {
-        let own: Option<Vec<_>> = values.iter().map(|value| own_label(key, value)).collect();
-        if let Some(own) = own.filter(|own| !own.is_empty()) {
-            rules["key"] = own[0].0.into();
-            rules["values"] = own.into_iter().map(|(_, value)| value).collect();
-        }
-    }
-
-    match rules {
-        Value::Object(members) => members.values_mut().for_each(rename_labels),
-        Value::Array(items) => items.iter_mut().for_each(rename_labels),
-        _ => {}
-    }
-}
-
-fn own_label(key: &str, value: &Value) -> Option<(&'static str, Value)> {
-    match key {
-        "strimzi.io/cluster" => Some(("klamm.dev/cluster", value.clone())),
-        "strimzi.io/name" => Some(("klamm.dev/cluster", value.as_str()?.strip_suffix("-kafka")?.into())),
-        "strimzi.io/pool-name" => Some(("klamm.dev/pool", value.clone())),
-        _ => None,
-    }
 }
 
 /// Translates the template of an object of which Klamm takes only the annotations.

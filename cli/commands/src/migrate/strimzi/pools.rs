@@ -2,14 +2,17 @@
 
 use super::{
     field::{Field, Weight, compact},
+    node_ids,
     pods::{self, Pod},
     resource::Resource,
 };
 use serde_json::{Value, json};
 
-/// Room for each pool to grow, since the ids of a pool are consecutive.
+/// Room for each pool to grow without a gap in its ids.
 const IDS_PER_POOL: i64 = 100;
-const REPLICAS_MAX: i64 = 1000;
+const SPARE_IDS: i64 = 5000;
+/// The limit of the CRD.
+const NAME_MAX: usize = 21;
 
 #[derive(Default)]
 pub struct Pools {
@@ -65,7 +68,8 @@ pub fn translate(
         if adopts || kafka.peek()["replicas"].is_null() {
             kafka.remark(Weight::Obstacle, "the input has no KafkaNodePool for this Kafka");
         }
-        pools.add(cluster, "kafka", 0, kafka, &shared, adopts);
+        let ids = Vec::from_iter((0..).take(node_ids::replicas(kafka.peek())));
+        pools.add(cluster, "kafka", &ids, kafka, &shared, adopts);
         return pools;
     }
     kafka.skip_all(&["replicas", "storage"], Weight::Note, "the KafkaNodePools replace it");
@@ -75,12 +79,11 @@ pub fn translate(
     let listeners = kafka.peek()["listeners"].to_string();
     let keeps_ids = adopts || listeners.contains("\"brokers\"") || listeners.contains("{node");
 
-    let mut next_id = 0;
-    for (mut pool, index) in node_pools.into_iter().zip(0..) {
-        let first_id = if keeps_ids { first_id(&pool, next_id) } else { index * IDS_PER_POOL };
-        if !keeps_ids && index > 0 {
+    let all_ids = if keeps_ids { node_ids::of_pools(&node_pools) } else { spaced_ids(&node_pools) };
+    for (mut pool, ids) in node_pools.into_iter().zip(all_ids) {
+        if pool.name.len() > NAME_MAX {
             pool.spec
-                .remark(Weight::Note, &format!("the ids begin at {first_id}, so that each pool can grow"));
+                .remark(Weight::Refused, &format!("the name of a pool has at most {NAME_MAX} characters"));
         }
         pool.dissolve();
 
@@ -89,48 +92,33 @@ pub fn translate(
         pods::skip_other_objects(&mut own_template);
         pool.spec.take("jvmOptions").skip(Weight::Note, "the brokers have no JVM");
 
-        next_id = next_id.max(pools.add(cluster, &pool.name, first_id, &mut pool.spec, &own, adopts));
+        pools.add(cluster, &pool.name, &ids, &mut pool.spec, &own, adopts);
     }
     pools
 }
 
-/// Returns the id that Strimzi has given to the pool's first node.
-fn first_id(pool: &Resource, next_id: i64) -> i64 {
-    let mut ids: Vec<i64> =
-        pool.status["nodeIds"].as_array().into_iter().flatten().filter_map(Value::as_i64).collect();
-    ids.sort_unstable();
-
-    if ids.windows(2).any(|pair| pair[0].checked_add(1) != Some(pair[1])) {
-        pool.spec.remark(
-            Weight::Obstacle,
-            "status.nodeIds has a gap, and the ids of Klamm's pools are consecutive",
-        );
-    }
-    ids.first().copied().unwrap_or_else(|| {
-        let id = pool.annotated_number("strimzi.io/next-node-ids").unwrap_or(next_id);
-        pool.spec
-            .remark(Weight::Note, &format!("without status.nodeIds, the ids are assumed to begin at {id}"));
-        id
-    })
+fn spaced_ids(pools: &[Resource]) -> Vec<Vec<i64>> {
+    let of_pool = |(pool, index): (&Resource, i64)| {
+        let first_id = index * IDS_PER_POOL;
+        if index > 0 {
+            pool.spec
+                .remark(Weight::Note, &format!("the ids begin at {first_id}, so that each pool can grow"));
+        }
+        (first_id..).take(node_ids::replicas(pool.spec.peek())).collect()
+    };
+    pools.iter().zip(0..).map(of_pool).collect()
 }
 
 impl Pools {
-    /// Returns the id after the pool's last one.
-    fn add(
-        &mut self,
-        cluster: &str,
-        name: &str,
-        first_id: i64,
-        spec: &mut Field,
-        own: &Shared,
-        adopts: bool,
-    ) -> i64 {
+    fn add(&mut self, cluster: &str, name: &str, ids: &[i64], spec: &mut Field, own: &Shared, adopts: bool) {
         let replicas = spec.take("replicas").number();
-        let end = first_id.saturating_add(replicas.unwrap_or_default().clamp(0, REPLICAS_MAX));
+        let has_gap = !ids.is_sorted_by(|one, next| one.checked_add(1) == Some(*next));
+        // A pool without nodes needs an id too, for the day when it grows.
+        let first_id = ids.first().copied().unwrap_or(SPARE_IDS + IDS_PER_POOL * self.specs.len() as i64);
 
         let roles: Vec<String> = spec.take("roles").items().into_iter().filter_map(Field::text).collect();
         if roles != ["controller"] {
-            self.brokers.extend((first_id..end).map(|id| Broker {
+            self.brokers.extend(ids.iter().map(|&id| Broker {
                 id,
                 pod: format!("{cluster}-{name}-{id}"),
                 annotations: own.service_annotations.clone(),
@@ -144,13 +132,13 @@ impl Pools {
         self.specs.push(compact(json!({
             "name": name,
             "firstId": first_id,
+            "nodeIds": has_gap.then_some(ids),
             "replicas": replicas,
             "roles": (roles.len() == 1).then_some(roles),
             "storage": compact(storage),
             "resources": own.resources,
             "template": own.pod.template("broker"),
         })));
-        end
     }
 }
 

@@ -16,8 +16,16 @@ const GENERATED: &[&str] =
     &["creationTimestamp", "finalizers", "generation", "managedFields", "resourceVersion", "selfLink", "uid"];
 
 /// Beginnings of the labels and annotations that describe the original object, and would be wrong on another one.
-const BOUND: &[&str] =
-    &["argocd.argoproj.io/tracking-id", "kubectl.kubernetes.io/last-applied-configuration", "meta.helm.sh/"];
+/// Argo CD would prune a copy with its tracking label that is not in Git.
+const BOUND: &[&str] = &[
+    "app.kubernetes.io/instance",
+    "argocd.argoproj.io/instance",
+    "argocd.argoproj.io/tracking-id",
+    "helm.toolkit.fluxcd.io/name",
+    "kustomize.toolkit.fluxcd.io/name",
+    "kubectl.kubernetes.io/last-applied-configuration",
+    "meta.helm.sh/",
+];
 
 pub struct Resource {
     pub kind: String,
@@ -88,10 +96,8 @@ impl Resource {
         self.namespace.as_ref().zip(other.namespace.as_ref()).is_none_or(|(own, other)| own == other)
     }
 
-    /// Returns the first number in an annotation.
-    pub fn annotated_number(&self, key: &str) -> Option<i64> {
-        let text = self.metadata.peek()["annotations"][key].as_str()?;
-        text.split(|letter: char| !letter.is_ascii_digit()).find_map(|digits| digits.parse().ok())
+    pub fn annotation(&self, key: &str) -> Option<&str> {
+        self.metadata.peek()["annotations"][key].as_str()
     }
 
     /// Returns the metadata of the new resource.
@@ -113,7 +119,7 @@ impl Resource {
 
     /// Returns true for a topic or user whose spec is not in effect. It may have a retention that would delete records.
     fn is_idle(&self) -> bool {
-        let managed = self.metadata.peek()["annotations"]["strimzi.io/managed"].as_str();
+        let managed = self.annotation("strimzi.io/managed");
         let mut conditions = self.status["conditions"].as_array().into_iter().flatten();
         let has_failed = conditions.any(|one| {
             (one["type"] == "Ready" && one["status"] == "False")

@@ -14,7 +14,8 @@ pub struct Authorizer {
 #[derive(Clone, Copy, Debug)]
 pub struct Client<'a> {
     pub principal: &'a Principal,
-    /// Address of the client, as [`host_of`] writes it.
+    /// Address of the client, as [`host_of`] writes it. A network stands for those of its addresses that no
+    /// narrower ACL names.
     pub host: &'a str,
 }
 

@@ -1,6 +1,6 @@
 //! One access control entry.
 
-use super::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use super::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD, network::Network};
 use klamm_types::Str;
 
 /// The resources that an ACL applies to.
@@ -17,7 +17,7 @@ pub struct Acl {
     pub pattern: Pattern,
     /// Type and name, for example `User:alice`. `User:*` stands for all users.
     pub principal: Str,
-    /// Address of the client, or `*`.
+    /// Address of the client, a network such as `10.0.0.0/8`, or `*`.
     pub host: Str,
     pub operation: Operation,
     pub permission: Permission,
@@ -32,6 +32,21 @@ pub enum InvalidAcl {
     ClusterName,
     #[error("the principal {0:?} has no type: write for example User:alice")]
     Principal(Str),
+    #[error("the host is empty: write * for all hosts")]
+    EmptyHost,
+    #[error("the host {0:?} is not valid CIDR notation: write for example 10.0.0.0/8 or 2001:db8::/32")]
+    Network(Str),
+}
+
+/// Checks the host of a new ACL.
+pub(super) fn check_host(host: &str) -> Result<(), InvalidAcl> {
+    if host.is_empty() {
+        Err(InvalidAcl::EmptyHost)
+    } else if host.contains('/') && Network::parse(host).is_none() {
+        Err(InvalidAcl::Network(Str::from(host)))
+    } else {
+        Ok(())
+    }
 }
 
 impl Acl {
@@ -45,8 +60,13 @@ impl Acl {
         } else if !self.principal.contains(':') {
             Err(InvalidAcl::Principal(self.principal.clone()))
         } else {
-            Ok(())
+            check_host(&self.host)
         }
+    }
+
+    #[must_use]
+    pub fn is_for_network(&self) -> bool {
+        Network::parse(&self.host).is_some()
     }
 
     /// Copies the texts, so that the record or request they come from can be freed.
@@ -56,7 +76,9 @@ impl Acl {
     }
 
     pub(super) fn matches_host(&self, host: &str) -> bool {
-        self.host == WILDCARD || self.host == host
+        self.host == WILDCARD
+            || self.host == host
+            || Network::parse(&self.host).is_some_and(|network| network.contains(host))
     }
 
     /// The ACL decides on `operation`. Only permissions imply other operations: who may read may also describe, but who must not

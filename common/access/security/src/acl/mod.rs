@@ -6,6 +6,7 @@ mod codes;
 mod entry;
 mod filter;
 mod index;
+mod network;
 mod operations;
 #[cfg(test)]
 mod tests;

@@ -143,6 +143,10 @@ fn claims_are_checked() {
     check(&strict, json!({"iss": "https://id"}), Err("aud"));
     check(&strict, json!({"iss": "https://id/", "aud": "kafka"}), Err("iss"));
     check(&strict, json!({"aud": "kafka"}), Err("iss"));
+
+    let unverified = Validator { allows_any_audience: true, ..Validator::default() };
+    check(&unverified, json!({"aud": "other"}), Ok(&[]));
+    check(&Validator { audiences: strict.audiences, ..unverified }, json!({"aud": "other"}), Err("aud"));
 }
 
 #[test]

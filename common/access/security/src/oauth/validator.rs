@@ -10,6 +10,8 @@ use std::collections::BTreeSet;
 pub struct Validator {
     /// `expected.audience`. If it is empty, tokens with an audience are refused.
     pub audiences: BTreeSet<String>,
+    /// `allow.unverified.audience`: without expected audiences, tokens may have any.
+    pub allows_any_audience: bool,
     /// `expected.issuer`. `None` accepts any.
     pub issuer: Option<String>,
     /// `scope.claim.name`.
@@ -24,6 +26,7 @@ impl Default for Validator {
     fn default() -> Self {
         Self {
             audiences: BTreeSet::new(),
+            allows_any_audience: false,
             issuer: None,
             scope_claim: "scope".to_owned(),
             user_claim: "sub".to_owned(),
@@ -54,6 +57,7 @@ impl Validator {
     fn check_audience(&self, claims: &Map<String, Value>) -> Result<(), InvalidToken> {
         let is_expected = |one: &Value| one.as_str().is_some_and(|one| self.audiences.contains(one));
         let is_valid = match claims.get("aud") {
+            _ if self.allows_any_audience && self.audiences.is_empty() => true,
             None | Some(Value::Null) => self.audiences.is_empty(),
             Some(Value::Array(all)) => all.iter().all(Value::is_string) && all.iter().any(is_expected),
             Some(one) => is_expected(one),

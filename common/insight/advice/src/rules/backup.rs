@@ -1,21 +1,26 @@
 //! Rules about the bucket.
 
-use super::{Check, Rule};
+use super::{
+    Check, Rule,
+    topics::{alter, with_settings},
+};
 use crate::{
     Alert, Component, NO_EVIDENCE,
     Severity::{Hint, Warning},
     Subject,
-    text::{list, time},
+    text::{argument, list, time},
 };
 use klamm_evidence::Bucket;
 use std::time::Duration;
 
 pub(super) const RULES: &[Rule] = &[
+    super::restore::INCOMPLETE,
     Rule {
         name: "backup-failing",
         title: "The backup does not work",
         effect: "A restore would lack the newest records, and tiered topics stay on the disks.",
-        reports: "A [bucket](../guides/backup.md) error, or a restore point that is five minutes late. Klamm only.",
+        reports: "A [bucket](../guides/backup.md) error, a partition that restore points have lacked for a minute, \
+                  or a restore point that is five minutes late. Klamm only.",
         cause: Some(Component::Backup.rank(120)),
         alerts: &[
             Alert {
@@ -45,6 +50,24 @@ pub(super) const RULES: &[Rule] = &[
         cause: None,
         alerts: &[],
         check: short_history,
+    },
+    Rule {
+        name: "restore-point-held",
+        title: "A hold keeps the backup from expiring",
+        effect: "Nothing that was deleted since the held restore point leaves the bucket, so the bucket grows.",
+        reports: "A [hold](../guides/backup.md#hold-a-restore-point) that is older than the history. Klamm only.",
+        cause: None,
+        alerts: &[],
+        check: restore_point_held,
+    },
+    Rule {
+        name: "excluded-from-backup",
+        title: "A topic has no backup",
+        effect: "Its records cannot be restored.",
+        reports: "`klamm.backup.exclude=true`. Klamm only.",
+        cause: None,
+        alerts: &[],
+        check: excluded_from_backup,
     },
 ];
 
@@ -88,6 +111,28 @@ fn failure(bucket: &Bucket) -> Option<String> {
     let is_late = age > Duration::from_millis(bucket.backup_interval_millis) + DELAY_MAX;
     let error = bucket.error.as_ref().map(|error| error.trim_end_matches('.').to_owned());
     error.or_else(|| is_late.then(|| format!("the last restore point is {} old", time(age))))
+}
+
+fn restore_point_held(check: &mut Check<'_>) {
+    let brokers = check.of_brokers(|broker| &broker.evidence);
+    let hold = brokers.iter().find_map(|(_, evidence)| evidence.bucket.as_ref()?.blocking_hold.clone());
+
+    if let Some(name) = hold {
+        let evidence = format!("The hold {name} is older than the history.");
+        let change =
+            format!("When you no longer need it: `klamm backup release {}`.", argument(&name, "NAME"));
+        check.report(Hint, Subject::Cluster, evidence, change);
+    }
+}
+
+fn excluded_from_backup(check: &mut Check<'_>) {
+    for (name, _, settings) in with_settings(check) {
+        if settings.is_excluded_from_backup {
+            let evidence = "It has klamm.backup.exclude=true.".to_owned();
+            let change = format!("If you need its records: {}.", alter(name, "klamm.backup.exclude=false"));
+            check.report(Hint, Subject::Topic(name.clone()), evidence, change);
+        }
+    }
 }
 
 fn short_history(check: &mut Check<'_>) {

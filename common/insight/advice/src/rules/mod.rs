@@ -2,6 +2,7 @@
 
 mod access;
 mod backup;
+mod bucket_repairs;
 mod clients;
 mod cluster;
 mod connectors;
@@ -15,6 +16,7 @@ mod offsets;
 mod outage_tests;
 mod probes;
 mod quorum;
+mod restore;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -48,6 +50,7 @@ const AREAS: &[(Area, &[Rule])] = &[
     (Area::Cluster, quorum::RULES),
     (Area::Cluster, cluster::RULES),
     (Area::Cluster, backup::RULES),
+    (Area::Cluster, bucket_repairs::RULES),
     (Area::Cluster, access::RULES),
     (Area::Topics, topics::RULES),
     (Area::Clients, clients::RULES),

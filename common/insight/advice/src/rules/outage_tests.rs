@@ -203,6 +203,8 @@ fn a_backup_fails_by_an_error_or_by_its_age() {
     let with = |error: Option<&str>, age: u64, interval: u64, expected| {
         let bucket = Bucket {
             is_used: true,
+            blocking_hold: None,
+            restore: Default::default(),
             is_tried: true,
             error: error.map(Into::into),
             backup_age_millis: age * 1000,

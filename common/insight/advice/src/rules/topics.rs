@@ -150,12 +150,12 @@ fn broker_list<'a>(ids: impl Iterator<Item = &'a i32>) -> String {
     list("broker", &Vec::from_iter(ids.collect::<BTreeSet<_>>()))
 }
 
-fn with_settings<'a>(check: &mut Check<'a>) -> Vec<(&'a String, &'a Topic, &'a TopicSettings)> {
+pub(super) fn with_settings<'a>(check: &mut Check<'a>) -> Vec<(&'a String, &'a Topic, &'a TopicSettings)> {
     let topics = check.state.topics.iter();
     topics.filter_map(|(name, topic)| Some((name, topic, check.seen(&topic.settings)?))).collect()
 }
 
-fn alter(topic: &str, setting: &str) -> String {
+pub(super) fn alter(topic: &str, setting: &str) -> String {
     format!("`klamm topics alter {} -c {setting}`", argument(topic, "TOPIC"))
 }
 

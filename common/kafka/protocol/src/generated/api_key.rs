@@ -184,6 +184,10 @@ pub enum ApiKey {
     AlterShareGroupOffsets = 91,
     #[doc = "Versions 0."]
     DeleteShareGroupOffsets = 92,
+    #[doc = "Versions 0."]
+    StreamsGroupTopologyDescriptionUpdate = 93,
+    #[doc = "Versions 0."]
+    UnregisterController = 94,
 }
 
 impl ApiKey {
@@ -278,6 +282,8 @@ impl ApiKey {
         ApiKey::DescribeShareGroupOffsets,
         ApiKey::AlterShareGroupOffsets,
         ApiKey::DeleteShareGroupOffsets,
+        ApiKey::StreamsGroupTopologyDescriptionUpdate,
+        ApiKey::UnregisterController,
     ];
 
     /// Returns the API with this key on the wire.
@@ -373,6 +379,8 @@ impl ApiKey {
             90 => ApiKey::DescribeShareGroupOffsets,
             91 => ApiKey::AlterShareGroupOffsets,
             92 => ApiKey::DeleteShareGroupOffsets,
+            93 => ApiKey::StreamsGroupTopologyDescriptionUpdate,
+            94 => ApiKey::UnregisterController,
             _ => return None,
         })
     }
@@ -470,6 +478,8 @@ impl ApiKey {
             ApiKey::DescribeShareGroupOffsets => "DescribeShareGroupOffsets",
             ApiKey::AlterShareGroupOffsets => "AlterShareGroupOffsets",
             ApiKey::DeleteShareGroupOffsets => "DeleteShareGroupOffsets",
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => "StreamsGroupTopologyDescriptionUpdate",
+            ApiKey::UnregisterController => "UnregisterController",
         }
     }
 
@@ -566,6 +576,8 @@ impl ApiKey {
             ApiKey::DescribeShareGroupOffsets => 0..=1,
             ApiKey::AlterShareGroupOffsets => 0..=0,
             ApiKey::DeleteShareGroupOffsets => 0..=0,
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => 0..=0,
+            ApiKey::UnregisterController => 0..=0,
         }
     }
 
@@ -662,6 +674,8 @@ impl ApiKey {
             ApiKey::DescribeShareGroupOffsets => 0,
             ApiKey::AlterShareGroupOffsets => 0,
             ApiKey::DeleteShareGroupOffsets => 0,
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => 0,
+            ApiKey::UnregisterController => 0,
         }
     }
 }

@@ -87,6 +87,23 @@ fn malformed_records_are_refused_in_each_compression() {
 }
 
 #[test]
+fn the_limit_of_a_decompressed_record_applies_to_compressed_batches() {
+    let rules = |max| RecordRules {
+        checks_records: false,
+        decompressed_record_bytes_max: Some(max),
+        ..RecordRules::default()
+    };
+    for compression in Compression::ALL {
+        let batch = claiming(compression, 2, &[plain(0), plain(1)].concat());
+        let error =
+            (compression != Compression::None).then_some(InvalidBatch::RecordTooLarge { bytes: 7, max: 6 });
+
+        assert_eq!(refusal(&batch, &rules(7)), None);
+        assert_eq!(refusal(&batch, &rules(6)), error);
+    }
+}
+
+#[test]
 fn each_record_must_meet_the_rules_of_the_topic() {
     let rules =
         RecordRules { needs_keys: true, before_max_ms: 100, after_max_ms: 10, ..RecordRules::default() };

@@ -50,7 +50,22 @@ pub(super) const BUCKET: &[ConfigDef] = &[
         "klamm.bucket.object.bytes",
         "16777216",
         Between(4096, 268_435_456),
-        "Size of the objects with records. Uploads need five times as much memory.",
+        "Target size of a partition's objects. Journal objects have twice this size. Uploads need about six times as \
+         much memory.",
+    ),
+    long(
+        "klamm.bucket.scrub.bytes",
+        "4294967296",
+        From(0),
+        "Bytes that each broker downloads per scrub interval to verify checksums. With 0 the scrub only looks for \
+         missing, truncated and archived objects.",
+    ),
+    unset(
+        "klamm.bucket.scrub.interval.ms",
+        Kind::Long,
+        From(100),
+        "Interval at which each leader checks its partition's objects, and uploads missing or damaged ones again. The \
+         default is 144 times klamm.bucket.archive.interval.ms, which is a day.",
     ),
     unset(
         "klamm.bucket.takeover",
@@ -65,6 +80,12 @@ pub(super) const BUCKET: &[ConfigDef] = &[
         Any,
         "Bucket for the backup and for tiered storage: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, \
          az://CONTAINER/PREFIX, or a folder that all brokers share. All nodes need the same.",
+    ),
+    flag(
+        "klamm.restore.accept.loss",
+        "false",
+        "Accepts a restore point that is stale, or in which some partitions are behind the others. Without it the \
+         restore waits, and its error names them.",
     ),
     unset(
         "klamm.restore.credentials.dir",

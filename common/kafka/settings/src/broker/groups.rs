@@ -248,6 +248,12 @@ pub(super) const GROUPS: &[ConfigDef] = &[
         "Smallest streams.session.timeout.ms of a group.",
     ),
     int(
+        "group.streams.min.task.offset.interval.ms",
+        "15000",
+        From(1),
+        "Smallest streams.task.offset.interval.ms of a group.",
+    ),
+    int(
         "group.streams.num.standby.replicas",
         "0",
         From(0),
@@ -258,6 +264,12 @@ pub(super) const GROUPS: &[ConfigDef] = &[
         "45000",
         From(1),
         "Time without a heartbeat after which a member of a streams group is removed.",
+    ),
+    int(
+        "group.streams.task.offset.interval.ms",
+        "60000",
+        From(1),
+        "Time between two reports of the changelog offsets of a member's tasks.",
     ),
 ];
 

@@ -1,4 +1,4 @@
-//! Settings of brokers: all of Kafka 4.3's, and Klamm's own.
+//! Settings of brokers: all of Kafka 4.4's, and Klamm's own.
 
 mod bucket;
 mod coordination;

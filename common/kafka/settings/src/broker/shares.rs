@@ -16,13 +16,15 @@ pub(super) const SHARES: &[ConfigDef] = &[
         "errors.deadletterqueue.auto.create.topics.enable",
         "false",
         "Creates the dead-letter topic of a share group if it does not exist (KIP-1191).",
-    ),
+    )
+    .cluster_wide(),
     text(
         "errors.deadletterqueue.topic.name.prefix",
         "dlq.",
         Any,
         "Prefix that the name of a dead-letter topic must have. An empty one allows all names.",
-    ),
+    )
+    .cluster_wide(),
     list("group.share.assignors", "simple", Any, "Assignor of share groups.")
         .no_effect("Klamm has only the assignor simple"),
     int(

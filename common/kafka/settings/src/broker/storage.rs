@@ -6,7 +6,7 @@ use super::super::{
     definition::{double, flag, int, list, long, text, unset},
     topic::{
         COMPRESSIONS, DELETED_AT_ONCE, DURABILITIES, FLUSHES, NEVER, NOT_PREALLOCATED, ONE_LZ4_LEVEL,
-        TOMBSTONES_WAIT,
+        ONLY_PRODUCED, TOMBSTONES_WAIT,
     },
 };
 
@@ -101,6 +101,10 @@ pub(super) const STORAGE: &[ConfigDef] = &[
     unset("log.roll.ms", Kind::Long, From(1), "Default of the topic setting segment.ms. Overrides log.roll.hours.").cluster_wide(),
     int("log.segment.bytes", "1073741824", From(1_048_576), "Default of the topic setting segment.bytes.").cluster_wide(),
     long("log.segment.delete.delay.ms", "60000", From(0), "Default of the topic setting file.delete.delay.ms.").no_effect(DELETED_AT_ONCE).cluster_wide(),
+    int("max.decompressed.message.bytes", "2147483639", Between(1, 2_147_483_639),
+        "Default of the topic setting max.decompressed.message.bytes.")
+        .differs(ONLY_PRODUCED)
+        .cluster_wide(),
     int("message.max.bytes", "1048588", From(0), "Default of the topic setting max.message.bytes.").cluster_wide(),
     int("min.insync.replicas", "1", From(1), "Default of the topic setting min.insync.replicas. All brokers use one value: that of the active controller's file, until it is changed with kafka-configs.").cluster_wide(),
     int("num.partitions", "1", From(1), "Number of partitions of topics that are created without one."),

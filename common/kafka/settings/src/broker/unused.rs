@@ -2,11 +2,13 @@
 
 use super::super::{
     ConfigDef,
-    Kind::{Boolean, Double, Int, Long, String},
+    Kind::{Boolean, Class, Double, Int, List, Long, String},
     ValidValues::{Any, From},
     definition::{refused, unused},
-    topic::OWN_TIERING,
+    group::{NO_OFFLOAD, NO_TAGS, NO_WARMUP, ONLY_STICKY},
+    topic::{NO_COPY_LAG, OWN_TIERING},
 };
+use super::NO_CLASSES;
 
 const FIXED_TIMEOUT: &str = "connections between nodes have a fixed timeout of two seconds";
 const OWN_TIMERS: &str = "each transactional id has a timer of its own";
@@ -58,6 +60,7 @@ pub(super) const UNUSED: &[ConfigDef] = &[
     unused("fetch.purgatory.purge.interval.requests", Int, Some("1000"), Any, NO_PURGATORY),
     unused("follower.fetch.last.tiered.offset.enable", Boolean, Some("false"), Any, AFTER_THE_BUCKET)
         .cluster_wide(),
+    unused("group.consumer.assignor.offload.enable", Boolean, Some("true"), Any, NO_OFFLOAD).cluster_wide(),
     unused(
         "group.coordinator.append.linger.ms",
         Int,
@@ -80,6 +83,21 @@ pub(super) const UNUSED: &[ConfigDef] = &[
         "the coordinator shares the log threads",
     )
     .cluster_wide(),
+    unused("group.share.assignor.offload.enable", Boolean, Some("true"), Any, NO_OFFLOAD).cluster_wide(),
+    unused(
+        "group.share.dlq.manager.class.name",
+        String,
+        Some("org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager"),
+        Any,
+        NO_CLASSES,
+    ),
+    unused("group.streams.acceptable.recovery.lag", Long, Some("10000"), From(0), NO_WARMUP),
+    unused("group.streams.assignor.offload.enable", Boolean, Some("true"), Any, NO_OFFLOAD).cluster_wide(),
+    unused("group.streams.assignors", List, Some("sticky"), Any, ONLY_STICKY),
+    unused("group.streams.max.warmup.replicas", Int, Some("20"), From(0), NO_WARMUP),
+    unused("group.streams.num.warmup.replicas", Int, Some("2"), From(0), NO_WARMUP),
+    unused("group.streams.rack.aware.assignment.tags", List, Some(""), Any, NO_TAGS),
+    unused("group.streams.topology.description.plugin.class", Class, None, Any, NO_CLASSES),
     unused("internal.metadata.delete.delay.millis", Long, Some("60000"), Any, KAFKAS_TESTS),
     unused("internal.metadata.log.segment.bytes", Int, None, Any, KAFKAS_TESTS),
     unused("internal.metadata.max.batch.size.in.bytes", Int, Some("8388608"), Any, KAFKAS_TESTS),
@@ -91,6 +109,8 @@ pub(super) const UNUSED: &[ConfigDef] = &[
         "a broker reports a failed log directory until the controller has answered",
     ),
     unused("log.initial.task.delay.ms", Long, Some("30000"), From(0), KAFKAS_TESTS),
+    unused("log.remote.copy.lag.bytes", Long, Some("-1"), From(-1), NO_COPY_LAG).cluster_wide(),
+    unused("log.remote.copy.lag.ms", Long, Some("0"), From(-1), NO_COPY_LAG).cluster_wide(),
     unused(
         "num.replica.alter.log.dirs.threads",
         Int,

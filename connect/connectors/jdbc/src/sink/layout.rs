@@ -33,7 +33,7 @@ impl Part {
             _ => Cow::default(),
         };
         match self.place {
-            Place::Topic => Cow::Owned(Value::String(record.origin.partition.0.to_string())),
+            Place::Topic => Cow::Owned(Value::String(record.origin.qualify(&record.origin.partition.0))),
             Place::Partition => Cow::Owned(Value::Int32(record.origin.partition.1)),
             Place::Offset => Cow::Owned(Value::Int64(record.origin.offset)),
             Place::Key => Cow::Borrowed(&record.record.key.value),

@@ -9,7 +9,7 @@ use crate::{
     writer::Opener,
 };
 use klamm_connect_api::{Bookmark, Error, Gap, LogId, Start, async_trait};
-use klamm_connect_commits::{Admission, Bounds, Owner, Stamp};
+use klamm_connect_commits::{Bounds, Stamp};
 
 /// One partition. Its records from `fork` on are not those that the table has got.
 struct Forked {
@@ -59,29 +59,32 @@ async fn a_table_continues_after_the_last_record_that_it_has() {
 
     for format in ["Iceberg", "Delta", "Hudi"] {
         let mut writer = filled(&config(&Arc::default(), format, "append"), END).await;
-        for (gap, epoch, fork, end, wanted) in [
-            (Some(Gap::Recreated), 1000, 100, 900, (100, 0)),
-            (Some(Gap::Recreated), 1000, 501, 501, (501, 0)),
-            (Some(Gap::Recreated), 1000, END, END, (END - 1, 0)),
-            (Some(Gap::Recreated), 1000, 0, 900, (0, 1)),
-            (Some(Gap::Recreated), 0, 900, 900, (0, 1)),
-            (rewound, 0, 100, 200, (100, 0)),
-            (rewound, 0, 0, 0, (0, 0)),
-            (None, 1000, 100, 900, (100, 0)),
-            (None, 1000, 0, 900, (0, 0)),
-            (None, 1000, 900, 900, (END, 0)),
+        for (gap, may_be_copy, fork, end, wanted) in [
+            (Some(Gap::Recreated), true, 100, 900, (100, 0)),
+            (Some(Gap::Recreated), true, 501, 501, (501, 0)),
+            (Some(Gap::Recreated), true, END, END, (END - 1, 0)),
+            (Some(Gap::Recreated), true, 0, 900, (0, 1)),
+            (Some(Gap::Recreated), false, 900, 900, (0, 1)),
+            (rewound, false, 100, 200, (100, 0)),
+            (rewound, false, 0, 0, (0, 0)),
+            (None, true, 100, 900, (100, 0)),
+            (None, true, 0, 900, (0, 0)),
+            (None, true, 900, 900, (END, 0)),
         ] {
             let topic = if gap == Some(Gap::Recreated) { "new" } else { "id" };
-            let log = Arc::new(LogId { cluster: "c".into(), topic: topic.into() });
+            let log = Arc::new(LogId { cluster: "c".into(), topic: topic.into(), generation: None });
             let at = Bookmark { log, offset: if gap.is_some() { 0 } else { END }, leader_epoch: None };
             let starts = [(("t".into(), 0), Start { at, gap })].into();
-            writer.progress.owner = Some(Owner { epoch, ..Owner::default() });
 
             let log = Forked { fork, end };
-            let next = history::resume(&mut writer.table, &writer.progress, Admission::Owner, &starts, &log)
+            let next = history::resume(&mut writer.table, &writer.progress, may_be_copy, &starts, &log)
                 .await
                 .unwrap();
-            assert_eq!((next.offsets[&0], next.recreated), wanted, "{format} {gap:?} {epoch} {fork} {end}");
+            assert_eq!(
+                (next.offsets[&0], next.recreated),
+                wanted,
+                "{format} {gap:?} {may_be_copy} {fork} {end}"
+            );
         }
     }
 }

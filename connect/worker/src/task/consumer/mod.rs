@@ -25,7 +25,7 @@ use crate::{
 use futures::FutureExt;
 use klamm_connect_api::{Bookmark, Error, LogId, Logs, Offsets, Origin, Result, Starts, TopicPartition};
 use klamm_records::Record;
-use klamm_types::Backoff;
+use klamm_types::{Backoff, PartitionIndex};
 use std::{
     collections::{BTreeMap, BTreeSet},
     pin::pin,
@@ -88,6 +88,12 @@ fn find<'a>(topics: &'a Topics, (name, index): &TopicPartition) -> Option<(&'a A
     Some((&topic.log, *topic.leaders.get(*index as usize)?))
 }
 
+/// The group does not store the generation.
+fn is_same_commit(one: &Bookmark, other: &Bookmark) -> bool {
+    (one.offset, one.leader_epoch) == (other.offset, other.leader_epoch)
+        && (&one.log.cluster, &one.log.topic) == (&other.log.cluster, &other.log.topic)
+}
+
 /// An assignment depends only on these.
 fn shapes(topics: &Topics) -> impl Iterator<Item = (&str, &LogId, usize)> {
     topics.iter().map(|(name, topic)| (&**name, &*topic.log, topic.leaders.len()))
@@ -136,7 +142,7 @@ impl<'a> Consumer<'a> {
 
         // The group's leader can know newer partitions. The next look-up shows them, and leads to another join.
         self.committed.retain(|partition, _| find(&self.topics, partition).is_some());
-        Ok(self.committed.keys().map(|one| (one.clone(), self.topics[&one.0].log.clone())).collect())
+        Ok(self.committed.keys().map(|one| (one.clone(), self.topics[&one.0].log_of(one.1))).collect())
     }
 
     fn lose_assignment(&self, cause: String) -> Error {
@@ -224,7 +230,10 @@ impl<'a> Consumer<'a> {
                 let offset = record.offset.0;
                 let Bookmark { log, leader_epoch, .. } = self.trails[&partition].bookmark(offset + 1);
                 bytes += size(&record);
-                let origin = Origin { partition, offset, log, leader_epoch };
+
+                let lineage = &self.topics[&partition.0].lineage;
+                let generation = lineage.generation_at(PartitionIndex(partition.1), record.offset);
+                let origin = Origin { partition, offset, log, leader_epoch, generation };
                 batch.records.push(Received { origin, record, is_foreign: rest.is_foreign(offset) });
             } else {
                 batch.reached.insert(partition, rest.next);
@@ -289,7 +298,9 @@ impl<'a> Consumer<'a> {
     pub async fn commit(&mut self, offsets: &Offsets) -> Result<()> {
         let mut bookmarks: Bookmarks =
             offsets.iter().map(|(one, offset)| (one.clone(), self.trails[one].bookmark(*offset))).collect();
-        bookmarks.retain(|partition, bookmark| self.committed[partition].as_ref() != Some(bookmark));
+        bookmarks.retain(|partition, bookmark| {
+            self.committed[partition].as_ref().is_none_or(|known| !is_same_commit(known, bookmark))
+        });
         if bookmarks.is_empty() {
             return Ok(());
         }

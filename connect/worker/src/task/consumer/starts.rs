@@ -4,7 +4,7 @@ use super::{Consumer, find};
 use crate::{
     retry::{BROKERS, retry},
     settings::clients::Reset,
-    task::positions::{LogState, Trail, describe, goes_back, is_same_log},
+    task::positions::{LogState, Trail, describe, goes_back},
 };
 use klamm_connect_api::{Bookmark, Gap, Offsets, Result, Start, Starts, Stored, TopicPartition};
 use std::collections::BTreeMap;
@@ -33,7 +33,8 @@ impl Consumer<'_> {
             if let Some(Stored::Position(_)) = stored.get(partition) {
                 self.own_positions.insert(partition.clone());
             } else {
-                let earlier = self.trails.get(partition).map(Trail::end);
+                // The task may not have stored all that was fetched, which matters if the topic is restored.
+                let earlier = self.trails.get(partition).map(Trail::start);
                 let earlier = earlier.filter(|at| at.log.topic != self.topics[&partition.0].log.topic);
                 of_group.bookmarks.insert(partition.clone(), committed.clone().or(earlier));
             }
@@ -157,13 +158,14 @@ impl Consumer<'_> {
         let topics = self.input.look_up().await?;
         let mut epochs = BTreeMap::new();
         for (partition, bookmark) in &claims.bookmarks {
-            let found = find(&topics, partition).filter(|(log, _)| **log == self.topics[&partition.0].log);
+            let found =
+                find(&topics, partition).filter(|(log, _)| log.matches(&self.topics[&partition.0].log));
             let Some((log, leader)) = found else {
                 return Err(
                     self.lose_assignment(format!("the topic {} was deleted or replaced", partition.0))
                 );
             };
-            if leader.is_online || bookmark.as_ref().is_none_or(|at| !is_same_log(&at.log, log)) {
+            if leader.is_online || bookmark.as_ref().is_none_or(|at| !at.log.matches(log)) {
                 let epoch = bookmark.as_ref().and_then(|at| at.leader_epoch);
                 epochs.insert(partition.clone(), epoch.unwrap_or(leader.epoch));
             }
@@ -175,11 +177,9 @@ impl Consumer<'_> {
 
         let mut states = BTreeMap::new();
         for (partition, asked_epoch) in epochs {
-            let (log, leader) = find(&topics, &partition).expect("it was found above");
             let state = LogState {
-                log: log.clone(),
+                log: topics[&partition.0].log_of(partition.1),
                 bounds: bounds[&partition].clone(),
-                leader_epoch: leader.epoch,
                 asked_epoch,
                 epoch_end: ends.get(&partition).copied(),
             };

@@ -3,7 +3,7 @@
 use super::{TIMEOUT_MILLIS, TOPIC_RESOURCE, TopicErrors, TopicName, check};
 use crate::error::Error;
 use klamm_client::ClientError;
-use klamm_plan::topic::Step;
+use klamm_plan::topic::{Restore, Step};
 use klamm_protocol::{
     AlterPartitionReassignmentsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
     IncrementalAlterConfigsRequest,
@@ -13,7 +13,7 @@ use klamm_protocol::{
     delete_topics_request::DeleteTopicState,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
-use klamm_sdk::Cluster;
+use klamm_sdk::{Cluster, RestoreRequest};
 use klamm_types::Str;
 use std::collections::BTreeMap;
 
@@ -24,6 +24,7 @@ const DELETE: i8 = 1;
 #[derive(Default)]
 struct Requests {
     create: CreateTopicsRequest,
+    restore: Vec<RestoreRequest>,
     grow: CreatePartitionsRequest,
     configure: IncrementalAlterConfigsRequest,
     reassign: AlterPartitionReassignmentsRequest,
@@ -51,6 +52,18 @@ impl Requests {
                     .collect(),
                 ..Default::default()
             }),
+            Step::Restore(restore) => {
+                let Restore { id, time, replaces, accepts_loss, token } = restore.clone();
+                self.restore.push(RestoreRequest {
+                    topic: name,
+                    id,
+                    time,
+                    replaces,
+                    accepts_loss,
+                    token,
+                    ..Default::default()
+                });
+            }
             Step::Grow { partitions } => {
                 self.grow.topics.push(CreatePartitionsTopic { name, count: *partitions, assignments: None })
             }
@@ -84,8 +97,13 @@ pub(super) async fn carry_out(
     client: &Cluster,
     steps: &BTreeMap<TopicName, Step>,
 ) -> Result<TopicErrors, ClientError> {
-    let Requests { create, grow, configure, reassign } = Requests::new(steps);
+    let Requests { create, restore, grow, configure, reassign } = Requests::new(steps);
     let mut errors = TopicErrors::new();
+    for request in restore {
+        let topic = TopicName::from(&request.topic);
+        errors.extend(client.restore_topic(&request).await.err().map(|error| (topic, error)));
+    }
+
     let mut record = |code, message, action: &str, topic: &Str| {
         errors.extend(check(code, message, action, topic).err().map(|error| (TopicName::from(topic), error)));
     };

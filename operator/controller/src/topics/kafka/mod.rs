@@ -8,7 +8,7 @@ use crate::{context::Context, error::Error, observe};
 use klamm_client::ClientError;
 use klamm_plan::{
     cluster::Names,
-    topic::{ObservedTopic, Step},
+    topic::{ObservedRestore, ObservedTopic, Step},
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, Str};
@@ -38,6 +38,9 @@ pub(crate) trait Kafka: Sync {
 
     fn read(&self, query: &Query) -> impl Future<Output = Result<Snapshot, Error>> + Send;
 
+    /// Returns the restored topics by their ids.
+    fn restores(&self) -> impl Future<Output = Result<BTreeMap<String, ObservedRestore>, Error>> + Send;
+
     fn change(
         &self,
         steps: &BTreeMap<TopicName, Step>,
@@ -65,6 +68,16 @@ impl Kafka for Brokers<'_> {
     async fn read(&self, query: &Query) -> Result<Snapshot, Error> {
         let admin = observe::admin(self.context, self.names).await?;
         Ok(read::topics(&*admin.client().await, query).await?)
+    }
+
+    async fn restores(&self) -> Result<BTreeMap<String, ObservedRestore>, Error> {
+        let admin = observe::admin(self.context, self.names).await?;
+        let restored = admin.client().await.topic_restores().await?.unwrap_or_default().restored.into_iter();
+        Ok(restored
+            .map(|one| {
+                (one.id, ObservedRestore { token: one.token, waits_for: one.waits_for, loss: one.loss })
+            })
+            .collect())
     }
 
     async fn change(&self, steps: &BTreeMap<TopicName, Step>) -> Result<TopicErrors, Error> {

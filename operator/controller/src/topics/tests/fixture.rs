@@ -66,6 +66,10 @@ impl Kafka for Mutex<FakeKafka> {
         if kafka.is_down { Err(error(ErrorCode::RequestTimedOut).into()) } else { Ok(kafka.offset) }
     }
 
+    async fn restores(&self) -> Result<BTreeMap<String, klamm_plan::topic::ObservedRestore>, Error> {
+        unreachable!("no Topic of these tests has restoreFrom")
+    }
+
     async fn read(&self, query: &Query) -> Result<Snapshot, Error> {
         let mut kafka = self.lock();
         kafka.reads += 1;
@@ -88,7 +92,7 @@ impl Kafka for Mutex<FakeKafka> {
                         [(PartitionIndex(0), Replicas { all: vec![BrokerId(0)], ..Replicas::default() })]
                             .into();
                     let id = format!("{name}/{}", kafka.offset);
-                    kafka.topics.insert(name, ObservedTopic { id, partitions, config });
+                    kafka.topics.insert(name, ObservedTopic { id, partitions, config, restore: None });
                 }
                 Step::Configure { set, reset } => {
                     let config = &mut kafka.topics.get_mut(&name).unwrap().config;

@@ -3,11 +3,14 @@
 //! An edit is a JSON merge patch (RFC 7386). The same patch stores its inverse in an annotation of the object. So the
 //! way back needs no record beside the objects, and no crash can separate a change from its undo.
 
-use super::strimzi::{Object, StrimziKind, items};
+use super::{
+    pruning,
+    strimzi::{Object, StrimziKind, items},
+};
 use crate::cluster::INSTANCE_LABEL;
 use serde_json::{Map, Value, json};
 
-const UNDO_ANNOTATION: &str = "klamm.dev/undo";
+pub(super) const UNDO_ANNOTATION: &str = "klamm.dev/undo";
 
 /// A change of one of Strimzi's objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,9 +29,13 @@ pub(super) fn edit(object: &Object, purpose: &'static str, change: impl FnOnce(&
     change(&mut desired);
     let mut patch = difference(&object.json, &desired)?;
 
-    // An owner never comes back: if it has been deleted since, Kubernetes would delete the object at once.
+    // An owner never comes back: if it has been deleted since, Kubernetes would delete the object at once. So the
+    // protection that has taken its place stays too.
     let mut previous = object.json.clone();
     previous["metadata"]["ownerReferences"] = desired["metadata"]["ownerReferences"].clone();
+    for key in pruning::keys() {
+        previous["metadata"]["annotations"][key] = desired["metadata"]["annotations"][key].clone();
+    }
 
     let mut undo = stored_undo(object).unwrap_or_else(|| json!({}));
     combine(&mut undo, &difference(&desired, &previous).unwrap_or_else(|| json!({})));
@@ -59,7 +66,7 @@ pub(super) fn original_pods(set: &Object) -> Vec<Value> {
     }
 }
 
-/// Lets an object outlive Strimzi's resources. Argo CD would delete it by its label once it has no owner.
+/// Lets an object outlive Strimzi's resources. The write that removes its owners also protects it from pruning.
 pub(super) fn detach(object: &mut Value) {
     let is_of_strimzi =
         |owner: &Value| owner["apiVersion"].as_str().is_some_and(|api| api.contains("strimzi.io/"));
@@ -67,6 +74,11 @@ pub(super) fn detach(object: &mut Value) {
         owners.retain(|owner| !is_of_strimzi(owner));
     }
     object["metadata"]["labels"][INSTANCE_LABEL] = Value::Null;
+
+    let present = object["metadata"]["annotations"].clone();
+    for (key, value) in pruning::protection(|key| present[key].as_str()) {
+        object["metadata"]["annotations"][key] = json!(value);
+    }
 }
 
 fn stored_undo(object: &Object) -> Option<Value> {

@@ -5,11 +5,13 @@ use super::{
     AdoptionStep, Mark,
     edit::{self, Edit, detach, edit},
     node::Node,
-    strimzi::{CERTIFICATE, Object, Strimzi, StrimziKind, items},
+    services,
+    strimzi::{CERTIFICATE, Object, POD_NAME_LABEL, Strimzi, StrimziKind, items},
 };
 use crate::{
     cluster::{
-        Authority, CLUSTER_ID_ANNOTATION, INSTANCE_LABEL, Names, Observed, ValidatedCluster, ValidatedPool,
+        Authority, CLUSTER_ID_ANNOTATION, ExtraPodStep, INSTANCE_LABEL, LISTENER_LABEL, Names, Observed,
+        Step, ValidatedCluster, ValidatedPool,
     },
     user::USER_ANNOTATION,
 };
@@ -19,8 +21,6 @@ use std::collections::BTreeMap;
 
 /// Strimzi deletes the claims with this annotation when their node or volume is removed from its resources.
 const DELETE_CLAIM_ANNOTATION: &str = "strimzi.io/delete-claim";
-/// Both operators give each pod this label.
-const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 
 fn steps(edits: impl IntoIterator<Item = Option<Edit>>) -> Vec<AdoptionStep> {
     edits.into_iter().flatten().map(AdoptionStep::Edit).collect()
@@ -63,7 +63,7 @@ pub(super) fn keep(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<Adoptio
 
     let trusted = strimzi.find(StrimziKind::SECRET, &names.strimzi_authority());
     let entrances = StrimziKind::ENTRANCES.into_iter().flat_map(|kind| strimzi.of_nodes(kind, names));
-    let others = entrances.chain(trusted);
+    let others = entrances.filter(|object| !is_released(object)).chain(trusted);
     steps(claims.chain(own).chain(others.map(|object| edit(object, PURPOSE, detach))))
 }
 
@@ -81,7 +81,9 @@ pub(super) fn mark(cluster: &ValidatedCluster, strimzi: &Strimzi, mark: Mark) ->
     let service = strimzi.find(StrimziKind::SERVICE, &cluster.pod_domain());
     steps(service.map(|service| {
         edit(service, mark.purpose(), |json| {
-            json["metadata"]["annotations"][Mark::ANNOTATION] = json!(mark.name())
+            json["metadata"]["annotations"][Mark::ANNOTATION] = json!(mark.name());
+            let record = services::record(&cluster.accepted.spec).map(|record| json!(record).to_string());
+            json["metadata"]["annotations"][services::RECORD_ANNOTATION] = json!(record);
         })
     }))
 }
@@ -128,9 +130,7 @@ pub(super) fn stop_kafka(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<A
 
 /// Lets Strimzi's Services lead to Klamm's pods. They keep their addresses, node ports and load balancers.
 pub(super) fn redirect(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<AdoptionStep> {
-    let change = |json: &mut Value| {
-        let old = json["spec"]["selector"].take();
-        let pod = [POD_NAME_LABEL, "strimzi.io/pod-name"].into_iter().find_map(|label| old[label].as_str());
+    let change = |json: &mut Value, pod: Option<&str>| {
         let mut selector = cluster.names.selector();
         selector.extend(pod.map(|pod| (POD_NAME_LABEL.to_owned(), pod.to_owned())));
         json["spec"]["selector"] = json!(selector);
@@ -140,8 +140,22 @@ pub(super) fn redirect(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<Ado
             port["targetPort"] = port["port"].clone();
         }
     };
-    let services = strimzi.of_nodes(StrimziKind::SERVICE, &cluster.names);
-    steps(services.map(|service| edit(service, "led it to Klamm's pods", change)))
+    let services = strimzi.of_nodes(StrimziKind::SERVICE, &cluster.names).filter(|one| !is_released(one));
+    steps(services.map(|one| edit(one, "led it to Klamm's pods", |json| change(json, one.selected_pod()))))
+}
+
+/// Gives the inherited Services the labels with which the ordinary plan takes them over.
+pub(super) fn release_services(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<AdoptionStep> {
+    steps(services::in_use(cluster, strimzi).map(|(service, listener, _)| {
+        edit(service, "made it the Cluster's own", |json| {
+            add_labels(json, cluster.names.labels());
+            json["metadata"]["labels"][LISTENER_LABEL] = json!(listener.name);
+        })
+    }))
+}
+
+fn is_released(service: &Object) -> bool {
+    service.label(LISTENER_LABEL).is_some()
 }
 
 /// Lets the Secrets of KafkaUsers outlive them. A User of the same name then takes the Secret with its credentials.
@@ -173,7 +187,7 @@ pub(super) fn publish_authority(
 }
 
 /// Stops Klamm, again with the controllers last. The claims stay, because a trial allows no `onDelete: Delete`.
-pub(super) fn stop_klamm(cluster: &ValidatedCluster, observed: &Observed) -> Vec<AdoptionStep> {
+pub(super) fn stop_klamm(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Step> {
     let set_of =
         |pool: &ValidatedPool| observed.stateful_sets.get_key_value(&cluster.names.stateful_set(&pool.name));
     let runs = |pool: &ValidatedPool| {
@@ -181,8 +195,18 @@ pub(super) fn stop_klamm(cluster: &ValidatedCluster, observed: &Observed) -> Vec
     };
     let brokers_run = cluster.pools.iter().any(|pool| !pool.roles.controller && runs(pool));
 
-    let sets = cluster.pools.iter().filter(|pool| !brokers_run || !pool.roles.controller).filter_map(set_of);
-    sets.map(|(name, set)| AdoptionStep::StopKlamm { set: name.clone(), uid: set.uid.clone() }).collect()
+    let mut steps = vec![];
+    for pool in cluster.pools.iter().filter(|pool| !brokers_run || !pool.roles.controller) {
+        if let Some((name, set)) = set_of(pool) {
+            steps.push(Step::Adoption(AdoptionStep::StopKlamm { set: name.clone(), uid: set.uid.clone() }));
+        }
+
+        let names = Vec::from_iter(pool.brokers.iter().map(|id| cluster.names.broker(&pool.name, *id)));
+        for pod in observed.extra_pods.iter().filter(|pod| names.contains(&pod.name)) {
+            steps.push(Step::ExtraPod(ExtraPodStep::Delete { pod: pod.name.clone(), uid: pod.uid.clone() }));
+        }
+    }
+    steps
 }
 
 /// Undoes all edits. The one that removes the mark comes last, so that the mark covers all others.

@@ -3,6 +3,7 @@
 
 use super::{
     node::Node,
+    services,
     strimzi::{Object, Strimzi, StrimziKind, items},
 };
 use crate::cluster::{ValidatedCluster, ValidatedListener, port, security_config::protocol};
@@ -66,7 +67,7 @@ pub(super) fn obstacles(
         let declared = declared.unwrap_or(&Value::Null);
         let mut missing = of_access(listener, running, declared);
         missing.extend(of_peers(listener, declared));
-        missing.extend(of_address(cluster, listener, running, node));
+        missing.extend(of_address(cluster, listener, running, node, strimzi));
         missing.extend(of_certificate(cluster, listener, declared, strimzi));
         found.extend(missing.into_iter().map(|text| format!("spec.listeners[{}] {text}", listener.name)));
     }
@@ -108,20 +109,27 @@ fn of_peers(listener: &ValidatedListener, declared: &Value) -> Option<String> {
     (!is_same).then(|| format!("needs networkPolicyPeers: {declared}, as Kafka has them"))
 }
 
-/// Klamm's own load balancers and node ports would be other ones, so the spec has to name Strimzi's.
+/// The address comes from the spec or from an inherited Service. A new Service would have another one.
 fn of_address(
     cluster: &ValidatedCluster,
     listener: &ValidatedListener,
     running: &KafkaListener<'_>,
     node: &Node<'_>,
+    strimzi: &Strimzi,
 ) -> Option<String> {
+    let service = services::find(cluster, strimzi, listener, Some(node.id));
     let own = listener.own_address(node.id).cloned().unwrap_or_default();
     let host = match own.host.as_ref().or(listener.advertised.host.as_ref()) {
         Some(pattern) => Some(pattern.replace("{id}", &node.id.to_string()).replace("{pod}", &node.name)),
-        None => (listener.kind == ListenerType::Internal).then(|| cluster.client_host(&node.name)),
+        None => match listener.kind {
+            ListenerType::Internal => Some(cluster.client_host(&node.name)),
+            ListenerType::ClusterIp => service.map(|service| cluster.names.host(service.name())),
+            ListenerType::Loadbalancer => service.and_then(Object::ingress),
+            ListenerType::Nodeport | ListenerType::Sni => None,
+        },
     };
     let port = own.port.or(listener.advertised.port).or(match listener.kind {
-        ListenerType::Nodeport => None,
+        ListenerType::Nodeport => service.and_then(Object::node_port),
         ListenerType::Sni => Some(port::GATEWAY),
         _ => Some(listener.port),
     });
@@ -160,12 +168,13 @@ fn of_certificate(
     let mut hosts: Vec<String> = named.filter_map(Value::as_str).map(str::to_owned).collect();
     for service in strimzi.of_nodes(StrimziKind::SERVICE, &cluster.names) {
         let has_port = items(&service.json["spec"]["ports"]).any(|one| one["port"] == listener.port);
-        if !has_port || !service.name().ends_with("-bootstrap") {
+        // The certificate has the addresses of an inherited Service anyway.
+        let is_inherited = cluster.inherited_service(&listener.name, None).is_some();
+        if !has_port || is_inherited || !service.name().ends_with("-bootstrap") {
             continue;
         }
 
-        let ingress = &service.json["status"]["loadBalancer"]["ingress"][0];
-        hosts.extend(ingress["hostname"].as_str().or(ingress["ip"].as_str()).map(str::to_owned));
+        hosts.extend(service.ingress());
         hosts.extend((declared["type"] == "cluster-ip").then(|| cluster.names.host(service.name())));
     }
 

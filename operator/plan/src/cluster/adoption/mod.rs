@@ -19,16 +19,21 @@ mod listeners;
 mod node;
 mod obstacles;
 mod preview;
+mod pruning;
 mod report;
+mod services;
 mod settings;
 mod spec;
 mod strimzi;
 
 pub use edit::Edit;
 pub use preview::preview_adoption;
+pub(super) use pruning::protection_of_claim;
+pub use services::node_host;
+pub(super) use services::node_service_prefix;
 pub(crate) use spec::STATIC_VOTERS;
-pub use spec::is_adopting;
 pub(super) use spec::{adapt, in_effect};
+pub use spec::{is_adopting, with_inherited_services};
 pub use strimzi::{CLUSTER_LABEL, KIND_LABEL, STANDALONE_SELECTOR, Strimzi, StrimziKind};
 
 use super::{
@@ -106,7 +111,7 @@ pub fn is_strimzi_removed(cluster: &Cluster, accepted: Option<&Accepted>) -> boo
 pub(super) fn plan(requested: &Observed) -> Plan {
     let accepted = requested.accepted.as_ref();
     let (in_effect, refusal) = in_effect(&requested.cluster, accepted, requested.strimzi.as_ref());
-    let observed = Observed { cluster: in_effect.into_owned(), ..requested.clone() };
+    let mut observed = Observed { cluster: in_effect.into_owned(), ..requested.clone() };
 
     let Served { cluster, mut refusals } = match served(&observed) {
         Ok(served) => served,
@@ -119,6 +124,8 @@ pub(super) fn plan(requested: &Observed) -> Plan {
 
     let nothing = Strimzi::default();
     let strimzi = requested.strimzi.as_ref().unwrap_or(&nothing);
+    services::observe(&cluster, strimzi, &mut observed);
+
     let mark = match spec::is_finished(&requested.cluster, accepted, Some(strimzi)) {
         true => Some(Mark::Finished),
         false => Mark::of(strimzi, &cluster.names),
@@ -290,7 +297,8 @@ impl Adoption<'_> {
             }
             // A request that cannot succeed would hold back the steps that repair the cluster.
             Some(Mark::Finishing) if rollout::are_all_ready(self.cluster, self.observed) => {
-                [vec![AdoptionStep::EndTrial], mark(Mark::Finished)].concat()
+                let services = hand_over::release_services(self.cluster, self.strimzi);
+                [vec![AdoptionStep::EndTrial], services, mark(Mark::Finished)].concat()
             }
             Some(Mark::Finished) => {
                 let published = hand_over::publish_authority(self.cluster, self.observed, self.strimzi);
@@ -321,12 +329,12 @@ impl Adoption<'_> {
         if self.has_klamm() {
             let steps = hand_over::stop_klamm(self.cluster, self.observed);
             let report = Report::Waiting(Phase::Returning, "the end of Klamm's pods".to_owned());
-            return self.report(with_steps(Plan::default(), steps), report);
+            return self.report(Plan { steps, ..Plan::default() }, report);
         }
 
         let steps = hand_over::give_back(self.strimzi, &self.cluster.names);
         let report = match steps.is_empty() {
-            true => Report::Returned,
+            true => Report::Returned(settings::changed(self.cluster, self.strimzi)),
             false => Report::Waiting(Phase::Returning, "Strimzi's objects to be restored".to_owned()),
         };
         self.report(with_steps(Plan::default(), steps), report)
@@ -345,7 +353,7 @@ impl Adoption<'_> {
     }
 
     fn report(&self, plan: Plan, report: Report) -> Plan {
-        report.add_to(plan, self.observed)
+        report.add_to(plan, self.cluster, self.observed)
     }
 }
 

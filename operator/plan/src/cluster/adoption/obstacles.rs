@@ -6,11 +6,11 @@
 use super::{
     listeners,
     node::Node,
-    settings,
+    services, settings,
     strimzi::{CERTIFICATE, Object, PAUSE_ANNOTATION, Strimzi, StrimziKind, variable},
 };
 use crate::{
-    cluster::{Authority, Names, Roles, ValidatedCluster, ValidatedPool, problem::list, size_bytes},
+    cluster::{Authority, Names, Roles, ValidatedCluster, ValidatedPool, size_bytes},
     resources,
 };
 use klamm_types::BrokerId;
@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The versions of Kafka with which the exchange in place works in both directions (ADR 65).
 const OLDEST_KAFKA: (u32, u32) = (3, 9);
-const NEWEST_KAFKA: (u32, u32) = (4, 3);
+const NEWEST_KAFKA: (u32, u32) = (4, 4);
 const OLDEST_METADATA: (u32, u32) = (3, 7);
 
 /// Kubernetes allows 256 KiB for the annotations of an object, and the undo of a StrimziPodSet has all of its pods.
@@ -77,6 +77,7 @@ pub(super) fn of_spec(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<Stri
     let mut found = of_pools(cluster, &nodes);
     found.extend(of_authorities(&cluster.names, kafka, strimzi));
     found.extend(of_names(cluster, strimzi));
+    found.extend(services::obstacles(cluster, strimzi));
     if !kafka.json["spec"]["kafka"]["tieredStorage"].is_null() {
         found.push(format!("Klamm cannot read the objects of Kafka's tiered storage; {MIRROR}"));
     }
@@ -124,7 +125,7 @@ fn of_pools(cluster: &ValidatedCluster, nodes: &[Node<'_>]) -> Vec<String> {
     let mut theirs = BTreeMap::new();
     for node in nodes {
         let ids = Vec::from_iter(nodes.iter().filter(|other| other.pool == node.pool).map(|other| other.id));
-        theirs.insert(node.pool, (describe_pool(&ids, node.roles(), &node.volumes()), ids));
+        theirs.insert(node.pool, describe_pool(&ids, node.roles(), &node.volumes()));
     }
 
     let mut ours = BTreeMap::new();
@@ -134,13 +135,8 @@ fn of_pools(cluster: &ValidatedCluster, nodes: &[Node<'_>]) -> Vec<String> {
     }
 
     let mut found = vec![];
-    for (name, (description, ids)) in &theirs {
-        if ids.windows(2).any(|pair| pair[0].0 + 1 != pair[1].0) {
-            found.push(format!(
-                "the pool {name} has the nodes {}, but the ids of a pool must be consecutive; change them with Strimzi",
-                list(ids)
-            ));
-        } else if ours.get(name) != Some(description) {
+    for (name, description) in &theirs {
+        if ours.get(name) != Some(description) {
             found.push(format!("spec.pools needs the pool {name} with {description}"));
         }
     }
@@ -159,7 +155,11 @@ fn describe_pool(ids: &[BrokerId], roles: Roles, volumes: &BTreeMap<&str, bool>)
         false => format!("storage.volumes: [{}]", Vec::from_iter(volumes.iter().map(volume)).join(", ")),
     };
     let first = ids.first().map_or(0, |id| id.0);
-    format!("firstId: {first}, replicas: {}, roles: [{}] and {volumes}", ids.len(), roles.setting())
+    let listed = match ids.is_sorted_by(|one, next| one.0 + 1 == next.0) {
+        true => String::new(),
+        false => format!(" nodeIds: {:?},", Vec::from_iter(ids.iter().map(|id| id.0))),
+    };
+    format!("firstId: {first},{listed} replicas: {}, roles: [{}] and {volumes}", ids.len(), roles.setting())
 }
 
 fn of_program(node: &Node<'_>) -> Vec<String> {
@@ -167,7 +167,7 @@ fn of_program(node: &Node<'_>) -> Vec<String> {
     let kafka = node.set.annotation("strimzi.io/kafka-version").unwrap_or("of an unknown version");
     if version(kafka).is_none_or(|version| !(OLDEST_KAFKA..=NEWEST_KAFKA).contains(&version)) {
         found.push(format!(
-            "the cluster runs Kafka {kafka}, and an adoption needs 3.9 to 4.3; upgrade, or {MIRROR}"
+            "the cluster runs Kafka {kafka}, and an adoption needs 3.9 to 4.4; upgrade, or {MIRROR}"
         ));
     }
     if version(node.metadata_version).is_none_or(|version| version < OLDEST_METADATA) {
@@ -304,7 +304,6 @@ fn has_several_certificates(secret: &Object) -> bool {
         || secret.certificate().is_some_and(|text| text.matches("BEGIN CERTIFICATE").count() > 1)
 }
 
-/// Strimzi names the Services of a listener `external` on port 9094 after the pods, as Klamm does its internal ones.
 fn of_names(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<String> {
     let keys = resources::keys(cluster, false, false);
     let is_needed = |object: &&Object| {

@@ -1,7 +1,7 @@
 //! The steps and obstacles of an adoption, for `klamm plan`.
 
 use super::{
-    CLOSED, Mark, Strimzi, StrimziKind, hand_over, in_effect, obstacles,
+    CLOSED, Mark, Strimzi, StrimziKind, hand_over, in_effect, obstacles, settings,
     spec::{is_finished, stage},
 };
 use crate::{
@@ -45,6 +45,9 @@ pub fn preview_adoption(
             true => Some(CLOSED.to_owned()),
             false => obstacles::of_return(&cluster, strimzi).filter(|_| has_begun),
         };
+        if has_begun && obstacle.is_none() {
+            effects.extend(reverted_settings(&cluster, strimzi));
+        }
         effects.extend(obstacle.map_or_else(|| way_back(&cluster, has_begun), |text| vec![refuse(text)]));
         return Ok((effects, None));
     }
@@ -103,6 +106,16 @@ fn take_over(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<Effect> {
         step("start Klamm on the same volumes; spec.adopt.stage: Return goes back", START_SECONDS),
     ]);
     steps
+}
+
+fn reverted_settings(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Option<Effect> {
+    let changed = settings::changed(cluster, strimzi);
+    let detail = format!(
+        "Kafka goes back to its old values of {}; copy the new ones into spec.kafka.config before the pause ends, and \
+         set a raised retention on the topics before the rollback",
+        changed.join(", ")
+    );
+    (!changed.is_empty()).then_some(Effect { action: "warn", detail, seconds: 0 })
 }
 
 fn way_back(cluster: &ValidatedCluster, has_begun: bool) -> Vec<Effect> {

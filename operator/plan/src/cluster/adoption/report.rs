@@ -2,7 +2,11 @@
 
 use crate::{
     ConditionState, Conditions, Reason, Refusal,
-    cluster::{Observed, Plan, requeue},
+    cluster::{
+        Observed, Plan, ValidatedCluster, Wait,
+        deadline::{Activity, Deadlines},
+        requeue,
+    },
 };
 use klamm_operator_api::{AdoptionPhase as Phase, ClusterStatus};
 
@@ -11,12 +15,10 @@ pub(super) enum Report {
     Blocked(Refusal),
     /// Klamm does not run, and the adoption waits for this event.
     Waiting(Phase, String),
-    Returned,
+    /// Strimzi has the cluster back. It lacks the changes of these settings.
+    Returned(Vec<String>),
     /// The ordinary plan runs the Cluster and decides its conditions.
-    Running {
-        phase: Phase,
-        awaits_finish: bool,
-    },
+    Running { phase: Phase, awaits_finish: bool },
 }
 
 /// Returns the status that the Cluster has after the plan.
@@ -39,24 +41,47 @@ pub(super) fn has_started(status: &ClusterStatus) -> bool {
 }
 
 impl Report {
-    pub(super) fn add_to(self, mut plan: Plan, observed: &Observed) -> Plan {
+    pub(super) fn add_to(self, mut plan: Plan, cluster: &ValidatedCluster, observed: &Observed) -> Plan {
         // The operator does not watch Strimzi's objects.
         let has_writes = !plan.apply.is_empty() || !plan.steps.is_empty();
         plan.requeue_millis = match &self {
             _ if has_writes => requeue::EFFECT_MILLIS,
             Self::Blocked(_) => requeue::back_off(observed, requeue::STALLED_MILLIS),
             Self::Waiting(..) => requeue::back_off(observed, requeue::STARTING_MILLIS),
-            Self::Returned => requeue::REST_MILLIS,
+            Self::Returned(_) => requeue::REST_MILLIS,
             Self::Running { .. } => plan.requeue_millis,
         };
 
-        let status = self.status(status_after(&plan, observed), observed);
+        let status = self.status(status_after(&plan, observed), cluster, observed);
         plan.status = Some(status).filter(|status| observed.cluster.status.as_ref() != Some(status));
         plan
     }
 
-    fn status(self, mut status: ClusterStatus, observed: &Observed) -> ClusterStatus {
-        let (phase, changed) = self.conditions(&status, observed);
+    /// Returns the event that the adoption itself waits for.
+    fn event(&self, status: &ClusterStatus) -> Option<Wait> {
+        let is_idle = condition(status, "Reconciling").or_else(|| condition(status, "Stalled")).is_none();
+        match self {
+            Self::Waiting(_, event) => Some(Wait::Adoption(event.clone())),
+            Self::Running { awaits_finish, .. } => (*awaits_finish && is_idle).then_some(Wait::AdoptionEnd),
+            Self::Blocked(_) | Self::Returned(_) => None,
+        }
+    }
+
+    fn status(
+        self,
+        mut status: ClusterStatus,
+        cluster: &ValidatedCluster,
+        observed: &Observed,
+    ) -> ClusterStatus {
+        let waits = self.event(&status).map(|event| (Activity::Adoption, event)).into_iter().collect();
+        let deadlines = Deadlines::check(&waits, cluster, observed);
+        // The ordinary plan also waits for the pods that the adoption holds back.
+        if !waits.is_empty() || !matches!(self, Self::Running { .. }) {
+            status.waits = deadlines.records;
+        }
+
+        let error = observed.failed.clone().or(deadlines.overdue);
+        let (phase, changed) = self.conditions(&status, cluster, error);
         let generation = observed.cluster.metadata.generation;
 
         // A condition keeps its time if its state is the same as in the stored status.
@@ -84,7 +109,8 @@ impl Report {
     fn conditions(
         self,
         status: &ClusterStatus,
-        observed: &Observed,
+        cluster: &ValidatedCluster,
+        error: Option<Refusal>,
     ) -> (Phase, Vec<(&'static str, ConditionState)>) {
         let no_error = ConditionState::no(Reason::Progressing, "No error");
         let stalled = |refusal: Refusal| {
@@ -101,25 +127,25 @@ impl Report {
             Self::Waiting(phase, event) => {
                 let message = format!("Waiting for {event}");
                 let progress = (ConditionState::yes(Reason::Adopting, message.clone()), no_error);
-                (
-                    phase,
-                    ConditionState::no(Reason::Adopting, message),
-                    observed.failed.clone().map_or(progress, stalled),
-                )
+                (phase, ConditionState::no(Reason::Adopting, message), error.map_or(progress, stalled))
             }
-            Self::Returned => {
-                let message = "Strimzi has the cluster back. Copy the changes of Topics and Users into its resources, \
-                               then remove the pause from the Kafka, and delete this Cluster";
+            Self::Returned(settings) => {
+                let settings = match settings.is_empty() {
+                    true => String::new(),
+                    false => format!(" and of spec.config ({})", settings.join(", ")),
+                };
+                let message = format!(
+                    "Strimzi has the cluster back. Copy the changes of Topics and Users{settings} into its resources, \
+                     then remove the pause from the Kafka, and delete this Cluster"
+                );
                 let done = ConditionState::no(Reason::Done, "The Cluster matches the spec");
                 (Phase::Returned, ConditionState::no(Reason::Returned, message), (done, no_error))
             }
-            Self::Running { phase, awaits_finish } => {
-                let is_idle =
-                    condition(status, "Reconciling").or_else(|| condition(status, "Stalled")).is_none();
-                let message =
-                    "Waiting for the end of the trial, which needs all nodes ready and all replicas in sync";
-                let waiting = ("Reconciling", ConditionState::yes(Reason::Adopting, message));
-                return (phase, Vec::from_iter((awaits_finish && is_idle).then_some(waiting)));
+            Self::Running { phase, .. } => {
+                let Some(event) = self.event(status) else { return (phase, vec![]) };
+                let progress = (ConditionState::yes(Reason::Adopting, event.message(cluster)), no_error);
+                let (reconciling, stalled) = error.map_or(progress, stalled);
+                return (phase, vec![("Reconciling", reconciling), ("Stalled", stalled)]);
             }
         };
         (phase, vec![("Ready", ready), ("Reconciling", reconciling), ("Stalled", stalled)])

@@ -1,7 +1,7 @@
 //! Compares the settings of a Kafka broker with those that Klamm would get. A shorter retention would delete records,
 //! and a missing authorizer would let everybody in, so each difference is an obstacle.
 
-use super::{listeners::KafkaListener, node::Node};
+use super::{Strimzi, listeners::KafkaListener, node::Node};
 use crate::cluster::{ValidatedCluster, ValidatedPool};
 use klamm_metadata::config::{ConfigDef, Support, broker_def};
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,7 +58,7 @@ pub(super) fn obstacles(cluster: &ValidatedCluster, pool: &ValidatedPool, node: 
     }
 
     let is_compared = |key: &&String| match of_listener(key) {
-        None => !WIRING.iter().any(|prefix| key.starts_with(prefix)),
+        None => !is_wiring(key),
         Some((name, setting)) => {
             renamed.values().any(|one| *one == name)
                 && !LISTENER_WIRING.iter().any(|one| setting.starts_with(one))
@@ -66,6 +66,24 @@ pub(super) fn obstacles(cluster: &ValidatedCluster, pool: &ValidatedPool, node: 
     };
     let keys: BTreeSet<&String> = theirs.keys().chain(ours.keys()).filter(is_compared).collect();
     keys.into_iter().filter_map(|key| compare(key, &theirs, ours)).chain(super_users(&theirs, ours)).collect()
+}
+
+/// Returns the broker settings that have changed since the adoption. Kafka starts from its old files after a rollback,
+/// and a resumed Strimzi also resets the dynamic settings.
+pub(super) fn changed(cluster: &ValidatedCluster, strimzi: &Strimzi) -> Vec<String> {
+    let mut changed: BTreeSet<String> = cluster.accepted.pinned.keys().cloned().collect();
+    for node in Node::all(strimzi, &cluster.names).iter().flatten().filter(|node| node.roles().broker) {
+        let Some(ours) = cluster.pools.iter().find_map(|pool| pool.settings.get(&node.id)) else { continue };
+
+        let keys = node.settings.keys().chain(ours.keys());
+        let keys = keys.filter(|key| of_listener(key).is_none() && !is_wiring(key));
+        changed.extend(keys.filter(|key| compare(key, &node.settings, ours).is_some()).cloned());
+    }
+    changed.into_iter().collect()
+}
+
+fn is_wiring(key: &str) -> bool {
+    WIRING.iter().any(|prefix| key.starts_with(prefix))
 }
 
 /// Splits `listener.name.<listener>.<setting>`.

@@ -1,11 +1,11 @@
 //! The effect of `spec.adopt` on the rest of the spec.
 
-use super::{Mark, Strimzi};
+use super::{Mark, Strimzi, services};
 use crate::{
     Reason, Refusal,
     cluster::{
         Accepted, BOOTSTRAP_SERVERS, Roles, ValidatedCluster, ValidatedPool, broker_ids, check_storage,
-        names, pools_or_default, port, size_bytes,
+        names, pools_or_default, port, size_bytes, validated::node_ids,
     },
 };
 use klamm_operator_api::{AdoptionStage, Cluster, ClusterSpec, OnDelete, Pool, Role};
@@ -51,8 +51,8 @@ pub(in crate::cluster) fn in_effect<'a>(
         accepted.is_none() && strimzi.is_none() && stage(&cluster.spec) == Some(AdoptionStage::Finish);
     let has_ended = is_finished(cluster, accepted, strimzi) || may_be_finished;
 
-    let mut result = cluster.clone();
-    let refusal = accepted.and_then(|accepted| check_change(&cluster.spec, &accepted.spec, has_ended).err());
+    let mut result = with_inherited_services(cluster, accepted, strimzi).into_owned();
+    let refusal = accepted.and_then(|accepted| check_change(&cluster.spec, accepted, has_ended).err());
     if let (Some(accepted), Some(_)) = (accepted, &refusal) {
         result.spec = accepted.spec.clone();
     }
@@ -62,7 +62,31 @@ pub(in crate::cluster) fn in_effect<'a>(
     (Cow::Owned(result), refusal)
 }
 
-fn check_change(new: &ClusterSpec, old: &ClusterSpec, has_ended: bool) -> Result<(), Refusal> {
+/// Returns the Cluster with the record of Strimzi's Services, on which the names of its own depend.
+#[must_use]
+pub fn with_inherited_services<'a>(
+    cluster: &'a Cluster,
+    accepted: Option<&Accepted>,
+    strimzi: Option<&Strimzi>,
+) -> Cow<'a, Cluster> {
+    let mut result = Cow::Borrowed(cluster);
+    let record = match (accepted, strimzi) {
+        (Some(accepted), _) => services::record(&accepted.spec).cloned(),
+        (None, Some(strimzi)) => services::discover(&names(cluster), &cluster.spec, strimzi),
+        (None, None) => None,
+    };
+
+    if record.is_some()
+        && let Some(adopt) = &mut result.to_mut().spec.adopt
+    {
+        adopt.services = record;
+    }
+    result
+}
+
+fn check_change(new: &ClusterSpec, accepted: &Accepted, has_ended: bool) -> Result<(), Refusal> {
+    let new = &node_ids::assign(new, Some(accepted));
+    let old = &accepted.spec;
     let refuse =
         |text: &str| Err(Refusal::new(Reason::ImmutableField, format!("{text} (the whole edit waits)")));
     if new.adopt.as_ref().map(|one| &one.strimzi) != old.adopt.as_ref().map(|one| &one.strimzi) {
@@ -74,6 +98,12 @@ fn check_change(new: &ClusterSpec, old: &ClusterSpec, has_ended: bool) -> Result
     if !has_ended && layout(new) != layout(old) {
         return refuse(&format!(
             "spec.pools: Strimzi could not return to other nodes, roles or volumes, so these stay {UNTIL_FINISH}"
+        ));
+    }
+
+    if !has_ended && let Some(name) = services::changed_listener(new, old) {
+        return refuse(&format!(
+            "spec.listeners[{name}] uses Strimzi's Services, so its name, type, port and service stay {UNTIL_FINISH}"
         ));
     }
     Ok(())
@@ -91,7 +121,10 @@ fn layout(spec: &ClusterSpec) -> BTreeSet<String> {
 }
 
 /// Gives the nodes of an adopted Cluster the folders, the owner and the voters that they had under Strimzi.
-pub(in crate::cluster) fn adapt(mut cluster: ValidatedCluster) -> Result<ValidatedCluster, Refusal> {
+pub(in crate::cluster) fn adapt(
+    mut cluster: ValidatedCluster,
+    accepted: Option<&Accepted>,
+) -> Result<ValidatedCluster, Refusal> {
     let Some(adopt) = &cluster.accepted.spec.adopt else { return Ok(cluster) };
     if adopt.strimzi.name != cluster.names.cluster {
         return Err(invalid(format!(
@@ -103,6 +136,10 @@ pub(in crate::cluster) fn adapt(mut cluster: ValidatedCluster) -> Result<Validat
     let is_on_trial = cluster.is_on_trial();
     if is_on_trial {
         check_trial(&cluster)?;
+    }
+
+    if let Some(accepted) = accepted {
+        services::check_growth(&cluster, accepted)?;
     }
 
     // The volumes may bind two brokers to one node.
@@ -188,7 +225,7 @@ fn use_folders_of_kafka(pool: &mut ValidatedPool) {
 
 fn voters(cluster: &ValidatedCluster) -> String {
     let voter = |(pool, id): (&ValidatedPool, _)| {
-        format!("{id}@{}:{}", cluster.names.controller_host(&pool.name, id), port::CONTROLLER)
+        format!("{id}@{}:{}", cluster.node_host(&pool.name, id), port::CONTROLLER)
     };
     Vec::from_iter(cluster.with_role(Role::Controller).map(voter)).join(",")
 }

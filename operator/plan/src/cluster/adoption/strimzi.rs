@@ -10,6 +10,8 @@ pub const CLUSTER_LABEL: &str = "strimzi.io/cluster";
 pub const KIND_LABEL: &str = "strimzi.io/kind";
 /// Selects the Deployments among which a standalone topic or user operator may be.
 pub const STANDALONE_SELECTOR: &str = "!strimzi.io/kind";
+/// Both operators give each pod this label.
+pub(super) const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 const NAME_LABEL: &str = "strimzi.io/name";
 
 pub(super) const PAUSE_ANNOTATION: &str = "strimzi.io/pause-reconciliation";
@@ -171,6 +173,22 @@ impl Object {
 
     pub(super) fn has_condition(&self, kind: &str) -> bool {
         items(&self.json["status"]["conditions"]).any(|one| one["type"] == kind && one["status"] == "True")
+    }
+
+    /// Returns the pod of a Service that leads to only one.
+    pub(super) fn selected_pod(&self) -> Option<&str> {
+        let selector = &self.json["spec"]["selector"];
+        [POD_NAME_LABEL, "strimzi.io/pod-name"].into_iter().find_map(|label| selector[label].as_str())
+    }
+
+    pub(super) fn node_port(&self) -> Option<i32> {
+        self.json["spec"]["ports"][0]["nodePort"].as_i64()?.try_into().ok()
+    }
+
+    /// Returns the address of a Service's load balancer.
+    pub(super) fn ingress(&self) -> Option<String> {
+        let ingress = &self.json["status"]["loadBalancer"]["ingress"][0];
+        ingress["hostname"].as_str().or(ingress["ip"].as_str()).map(str::to_owned)
     }
 
     /// Returns the text of a Secret's `ca.crt`.

@@ -4,9 +4,11 @@
 //! operator can remove the throttle.
 
 mod adaptive_rate;
+mod log_dirs;
 pub(super) mod moves;
 mod request;
 
+pub use log_dirs::{LogMove, ObservedLogDir};
 pub use moves::{ObservedPlacement, PartitionPlacement};
 pub use request::RebalanceRequest;
 
@@ -29,18 +31,22 @@ pub enum BalanceStep {
     /// Sets or removes the default `follower.replication.throttled.rate`.
     SetRate(Option<i64>),
     /// Sets or removes `follower.replication.throttled.replicas`.
-    Throttle { topic: String, replicas: Option<String> },
+    Throttle {
+        topic: String,
+        replicas: Option<String>,
+    },
     Move {
         topic: String,
         targets: BTreeMap<PartitionIndex, Vec<BrokerId>>,
         /// False lets the move fail if somebody has changed the replication factor in the meantime.
         removes_replicas: bool,
     },
+    MoveLog(LogMove),
 }
 
 #[must_use]
 pub fn needs_placement(cluster: &ValidatedCluster, observed: &Observed) -> bool {
-    mode(cluster) != BalanceMode::Off
+    goal(cluster, observed) != Goal::Drain
         || !removal::draining(cluster, observed).is_empty()
         || has_throttles(observed)
 }
@@ -69,6 +75,18 @@ pub(super) fn mode(cluster: &ValidatedCluster) -> BalanceMode {
     cluster.accepted.spec.balance.as_ref().and_then(|balance| balance.mode).unwrap_or(BalanceMode::Off)
 }
 
+fn goal(cluster: &ValidatedCluster, observed: &Observed) -> Goal {
+    if !removal::draining(cluster, observed).is_empty() {
+        Goal::Drain
+    } else if mode(cluster) != BalanceMode::Off {
+        Goal::Balance
+    } else if cluster.accepted.rebalance.is_open_for_racks && are_all_ready(cluster, observed) {
+        Goal::Racks
+    } else {
+        Goal::Drain
+    }
+}
+
 /// Returns the steps and the new status, and closes a request that is fulfilled.
 pub(super) fn phase(
     cluster: &ValidatedCluster,
@@ -77,6 +95,7 @@ pub(super) fn phase(
     request: &mut RebalanceRequest,
 ) -> (Outcome, Option<BalanceStatus>) {
     let mut outcome = Outcome::default();
+    request.watch_racks(cluster, observed);
     if !needs_placement(cluster, observed) {
         return (outcome, None);
     }
@@ -84,17 +103,23 @@ pub(super) fn phase(
     let mut adaptive = adaptive_rate::next(status.adaptive_rate.take(), observed);
     let rate = fixed_rate(cluster).unwrap_or(adaptive.bytes_per_second);
     let is_draining = !removal::draining(cluster, observed).is_empty();
-    let may_move = is_draining || mode(cluster) == BalanceMode::Auto;
+    let goal = goal(cluster, observed);
+    let may_move = is_draining || goal == Goal::Racks || mode(cluster) == BalanceMode::Auto;
     let steps = match &observed.placement {
         Some(placement) if placement.reassignments == 0 => {
             let moves = if is_rolling { None } else { next_moves(cluster, observed, placement) };
-            request.is_open &= is_draining || moves.as_ref().is_none_or(|moves| !moves.is_empty());
+            let is_goal_met = moves.as_ref().is_some_and(Vec::is_empty);
+            request.is_open_for_racks &= !is_goal_met || goal == Goal::Drain;
             if moves.is_none() && (is_draining || request.is_open) {
                 outcome.wait_for(Wait::ReadyBeforeMoves);
             }
             let moves = moves.unwrap_or_default();
             status.partitions = i32::try_from(moves.len()).unwrap_or(i32::MAX);
             status.moves = moves.iter().take(BATCH_MOVES_MAX).map(describe).collect();
+            if is_goal_met && goal == Goal::Balance {
+                outcome = even_volumes(placement, may_move, &mut status);
+                request.is_open &= outcome.waiting_on.is_some();
+            }
             let batch = if may_move { batch(&moves, rate) } else { &[] };
             adaptive.overdue_at =
                 adaptive_rate::overdue_at(&observed.now, batch.iter().map(copied_bytes).sum());
@@ -122,6 +147,24 @@ pub(super) fn phase(
     (outcome, Some(status).filter(|status| *status != BalanceStatus::default()))
 }
 
+/// The last goal, because each move between brokers changes their volumes again.
+fn even_volumes(placement: &ObservedPlacement, may_move: bool, status: &mut BalanceStatus) -> Outcome {
+    let mut outcome = Outcome::default();
+    for (broker, dirs) in &placement.log_dirs {
+        let next = log_dirs::next(*broker, dirs);
+        status.partitions += i32::from(next.is_some());
+        status.moves.extend(next.as_ref().map(ToString::to_string));
+
+        let running = dirs.iter().filter_map(|dir| dir.copied_bytes).max();
+        if may_move && (next.is_some() || running.is_some()) {
+            let logs = dirs.iter().map(|dir| dir.logs.len()).collect();
+            outcome.wait_for(Wait::LogMove { broker: *broker, logs, copied_bytes: running.unwrap_or(0) });
+            outcome.steps.extend(next.map(|next| Step::Balance(BalanceStep::MoveLog(next))));
+        }
+    }
+    outcome
+}
+
 /// Returns `None` while a remaining broker is down.
 fn next_moves<'a>(
     cluster: &ValidatedCluster,
@@ -140,9 +183,7 @@ fn next_moves<'a>(
     let ids: BTreeSet<BrokerId> =
         cluster.with_role(Role::Broker).map(|(_, id)| id).chain(leaving.iter().copied()).collect();
     let brokers: Vec<Broker> = ids.into_iter().map(broker).collect::<Option<_>>()?;
-    let goal =
-        if leaving.is_empty() && mode(cluster) != BalanceMode::Off { Goal::Balance } else { Goal::Drain };
-    Some(moves::next(&brokers, &placement.partitions, goal))
+    Some(moves::next(&brokers, &placement.partitions, goal(cluster, observed)))
 }
 
 fn copied_bytes(one: &Move<'_>) -> u64 {

@@ -15,10 +15,11 @@ const IDLE_BYTES: u64 = 1 << 20;
 pub struct ObservedPlacement {
     /// Number of running reassignments. The other fields are only read if there are none.
     pub reassignments: usize,
-    /// Total and free bytes of each live broker's volume.
+    /// Total and free bytes of each live broker's volume with the most room.
     pub volumes: BTreeMap<BrokerId, (u64, u64)>,
     /// Partitions with a leader.
     pub partitions: Vec<PartitionPlacement>,
+    pub log_dirs: BTreeMap<BrokerId, Vec<super::ObservedLogDir>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -71,7 +71,7 @@ fn hosts(cluster: &ValidatedCluster, observed: &Observed, listener: &ValidatedLi
     if listener.kind == ListenerType::ClusterIp {
         for (_, broker) in resources::external_services(cluster).filter(|(one, _)| one.name == listener.name)
         {
-            let service = cluster.names.external_service(&listener.name, broker.map(|(_, id)| id));
+            let service = cluster.external_service(&listener.name, broker.map(|(_, id)| id));
             hosts.extend(name_forms(cluster, &service));
         }
     }

@@ -95,7 +95,7 @@ fn request(cluster: &ValidatedCluster, pool: &str, id: BrokerId) -> CertificateR
     let names = &cluster.names;
     let (headless, broker) = (names.headless(), names.broker(pool, id));
     let pod = format!("{broker}.{headless}");
-    let dns_names = [pod, broker, headless, names.bootstrap()]
+    let dns_names = [pod, cluster.node_service(pool, id), headless, names.bootstrap()]
         .iter()
         .flat_map(|name| name_forms(cluster, name))
         .collect();

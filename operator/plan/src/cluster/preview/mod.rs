@@ -27,7 +27,7 @@ const START_SECONDS: u64 = 5;
 /// One effect of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effect {
-    /// One of add, adopt, configure, restart, resize, move, remove, warn and refuse.
+    /// One of add, adopt, configure, restart, resize, move, remove, restore, warn and refuse.
     pub action: &'static str,
     pub detail: String,
     /// Estimated duration.

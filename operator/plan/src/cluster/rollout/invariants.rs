@@ -3,11 +3,11 @@
 //! The checks read the finished plan and the observed state, not the rollout's own state, so that a wrong state cannot
 //! hide its wrong steps.
 
-use super::{are_all_ready, is_part_of_outage, ticket};
+use super::{is_part_of_outage, is_ready, ticket};
 use crate::{
     Kind,
     cluster::{
-        Observed, ObservedPod, Operation, Plan, RestartTicket, Step, ValidatedCluster, safe,
+        Observed, ObservedPod, Operation, Plan, RestartTicket, Step, ValidatedCluster, removal, safe,
         status::was_ready,
     },
 };
@@ -112,7 +112,8 @@ fn stays_available(deletions: &[Deletion<'_>], cluster: &ValidatedCluster, obser
         return false;
     };
     let stopped = deletions.iter().map(|one| one.broker).collect();
-    (!is_any_ready || are_all_ready(cluster, observed))
+    let is_awaited = |id| !is_ready(observed, id) && !removal::is_abandoned(cluster, observed, id);
+    !(is_any_ready && cluster.brokers().any(|(_, id)| is_awaited(id)))
         && safe::blockers(&stopped, partitions, quorum).is_empty()
 }
 

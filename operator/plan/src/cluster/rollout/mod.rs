@@ -35,6 +35,7 @@ pub(super) struct Rollout {
     pub(super) steps: Vec<Step>,
     /// Progress for the Cluster's status. `None` if no broker has to be restarted.
     pub(super) status: Option<RolloutStatus>,
+    pub(super) waiting_on: Option<Wait>,
 }
 
 /// The reason why a rollout waits although its next pod could stop.
@@ -50,7 +51,8 @@ pub(super) enum Hold {
 #[must_use]
 pub fn needs_partitions(cluster: &ValidatedCluster, observed: &Observed) -> bool {
     is_rolling(cluster, observed)
-        || drain::blocker(cluster, observed).is_some()
+        || drain::blockers(cluster, observed).next().is_some()
+        || cluster.accepted.spread_record.has_vacancy()
         || !removal::leaving(cluster, observed).is_empty()
         || retirement::claims(cluster, observed).next().is_some()
 }
@@ -65,25 +67,30 @@ pub fn is_rolling(cluster: &ValidatedCluster, observed: &Observed) -> bool {
 pub(super) fn next(cluster: &ValidatedCluster, observed: &Observed, hold: Option<Hold>) -> Rollout {
     let outdated = outdated_pods(cluster, observed);
     let state = State::of(cluster, observed, &outdated, hold);
-    let status = match &state {
+    let current = match &state {
         State::Idle => None,
-        State::Blocked { next, event } => {
-            Some(status(cluster, observed, &next.reason, event, outdated.len(), next.broker))
-        }
+        State::Blocked { next, event } => Some((next.reason.as_str(), next.broker, event.clone())),
         State::Restarting { next, .. } => {
             let event = Wait::Stop { broker: next.broker, impact: impact(cluster, observed, next) };
-            Some(status(cluster, observed, &next.reason, &event, outdated.len(), next.broker))
+            Some((next.reason.as_str(), next.broker, event))
         }
         State::Finishing { broker, event } => {
             let reason = previous(observed).map_or("the pod was replaced", |rollout| &rollout.reason);
-            Some(status(cluster, observed, reason, event, 1, *broker))
+            Some((reason, *broker, event.clone()))
         }
     };
+
+    let left = outdated.len().max(1); // the last broker counts until it is back
+    let status =
+        current.as_ref().map(|(reason, id, event)| status(cluster, observed, reason, event, left, *id));
+    let waiting_on = current.map(|(_, _, event)| event);
+
     let is_replacing = |pool| hold != Some(Hold::Halt) && state.is_replacing(cluster, observed, pool);
     Rollout {
         replacing: cluster.pools.iter().map(is_replacing).collect(),
         steps: steps(cluster, observed, state),
         status,
+        waiting_on,
     }
 }
 
@@ -117,15 +124,6 @@ fn previous(observed: &Observed) -> Option<&RolloutStatus> {
 
 pub(super) fn are_all_ready(cluster: &ValidatedCluster, observed: &Observed) -> bool {
     cluster.brokers().all(|(_, id)| is_ready(observed, id))
-}
-
-/// Returns true if all voters are ready, so that the voters can change although pods have to be replaced.
-pub(super) fn are_voters_ready(observed: &Observed) -> bool {
-    observed
-        .quorum_members
-        .iter()
-        .flat_map(|quorum| &quorum.voters)
-        .all(|voter| is_ready(observed, voter.broker))
 }
 
 pub(super) fn is_ready(observed: &Observed, id: BrokerId) -> bool {
@@ -167,7 +165,7 @@ fn status(
         done: i32::try_from(total.saturating_sub(outdated)).unwrap_or(i32::MAX),
         total: i32::try_from(total).unwrap_or(i32::MAX),
         current: Some(current.0),
-        waiting_on: Some(event.to_string()),
+        waiting_on: Some(event.text(cluster)),
         started_at: Some(started_at.unwrap_or_else(|| observed.now.clone())),
         ..RolloutStatus::default()
     }

@@ -6,7 +6,7 @@ use super::{
     ticket::{self, Permission},
 };
 use crate::cluster::{
-    Observed, RestartTicket, ValidatedCluster, ValidatedPool, Wait, balance, ephemeral, safe,
+    Observed, RestartTicket, ValidatedCluster, ValidatedPool, Wait, balance, ephemeral, removal, safe,
     status::was_ready,
     voters::{self, VoterChange},
 };
@@ -150,7 +150,12 @@ fn down_brokers(
         let is_outdated = outdated.iter().any(|pod| pod.broker == *id);
         !is_next && (is_ending(observed, *id) || (!is_outdated && !is_ready(observed, *id)))
     };
-    cluster.brokers().map(|(_, id)| id).filter(is_down).collect()
+    cluster
+        .brokers()
+        .map(|(_, id)| id)
+        .filter(is_down)
+        .filter(|id| !removal::is_abandoned(cluster, observed, *id))
+        .collect()
 }
 
 /// The error is the event that must happen before the next pod can be deleted.

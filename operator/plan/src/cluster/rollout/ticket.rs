@@ -28,7 +28,9 @@ pub(super) fn safe_set<'a>(
     for other in outdated[1..].iter().filter(|one| {
         // Two ephemeral volumes may be each other's only copy.
         let keeps_data = keeps_volume(one.broker) && !one.pool.storage.is_ephemeral;
-        one.pod.rack == first.pod.rack && one.broker != controller.id && keeps_data
+        // The eviction of the first pod keeps drains only from the pods of its own disruption budget.
+        let is_peer = one.pool.roles.broker == first.pool.roles.broker;
+        is_peer && one.pod.rack == first.pod.rack && one.broker != controller.id && keeps_data
     }) {
         set.push(other);
         if !safe::blockers(&set.iter().map(|one| one.broker).collect(), partitions, quorum).is_empty() {

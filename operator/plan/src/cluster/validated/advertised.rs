@@ -1,9 +1,6 @@
 //! Checks of the addresses that a spec gives to the brokers. Each must lead to one broker.
 
-use super::{
-    ValidatedListener,
-    limits::{ids, invalid},
-};
+use super::{ValidatedListener, limits::invalid, node_ids::ids};
 use crate::{Refusal, cluster::port, labels::is_domain};
 use klamm_operator_api::{BrokerAddress, ListenerType, Pool};
 use klamm_types::BrokerId;

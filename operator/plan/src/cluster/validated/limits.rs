@@ -1,11 +1,11 @@
 //! Checks of a spec. Fields and values that this version does not support are refused, never ignored.
 
+use super::node_ids::{self, ids};
 use crate::{
     Reason, Refusal,
     cluster::{Roles, roles},
 };
 use klamm_operator_api::{ClusterSpec, Pool, Role};
-use klamm_types::BrokerId;
 
 /// Default for `spec.rackKey`.
 pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
@@ -56,7 +56,8 @@ pub(super) fn pools(spec: &ClusterSpec, brokers_max: usize) -> Result<Vec<Pool>,
         let has_same_id = |other: &&Pool| ids(other).any(|id| ids(pool).any(|own| own == id));
         if let Some(other) = pools[..index].iter().find(has_same_id) {
             return Err(invalid(format!(
-                "spec.pools[{}]: some broker ids also belong to the pool {}; change firstId so that the ranges do not overlap",
+                "spec.pools[{}]: some node ids also belong to the pool {}; choose firstId and nodeIds so that the \
+                 ranges do not overlap",
                 pool.name, other.name
             )));
         }
@@ -91,17 +92,7 @@ fn check_pool(pool: &Pool) -> Result<(), Refusal> {
     if pool.roles.as_ref().is_some_and(Vec::is_empty) {
         return Err(invalid(format!("{field}.roles: name broker, controller or both")));
     }
-    let first = pool.first_id.unwrap_or_default();
-    if !(0..=9999).contains(&first) {
-        return Err(invalid(format!("{field}.firstId must be a number from 0 to 9999, not {first}")));
-    }
-    Ok(())
-}
-
-/// Returns the ids of a pool's brokers.
-pub(in crate::cluster) fn ids(pool: &Pool) -> impl Iterator<Item = BrokerId> {
-    let first = pool.first_id.unwrap_or_default();
-    (first..first + pool.replicas.unwrap_or(3)).map(BrokerId)
+    node_ids::check(pool)
 }
 
 /// Refuses changes of fields that cannot be changed.
@@ -124,6 +115,7 @@ fn check_change(pools: &[Pool], previous: &Pool) -> Result<(), Refusal> {
     let (count, previous_count) = (ids(pool).count(), ids(previous).count());
     let fewer = format!("spec.pools[{}].replicas: a reduction from {previous_count} to {count}", pool.name);
     refuse(count < previous_count, &fewer, "the same number of brokers or more")?;
+    node_ids::check_change(pool, previous)?;
     check_roles(pool, previous)?;
     super::storage::check_change(pool, previous)
 }

@@ -1,6 +1,7 @@
 //! The adoption of a Strimzi cluster, with a kill of the operator after each write.
 
 mod obstacles;
+mod services;
 mod strimzi;
 mod world;
 
@@ -11,6 +12,9 @@ use serde_json::{Value, json};
 use world::{Invariant, World};
 
 const NO_KILL: usize = usize::MAX;
+
+const SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+const PROTECTED: &str = "Prune=false,Delete=false";
 
 fn on_trial() -> World {
     let mut world = World::new();
@@ -44,6 +48,9 @@ fn resume_entity_operator(world: &mut World) {
 fn comparable(world: &World) -> Vec<Value> {
     let mut objects = Vec::from_iter(world.objects.values().cloned());
     for metadata in objects.iter_mut().map(|object| object["metadata"].as_object_mut().unwrap()) {
+        if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
+            annotations.retain(|key, _| !key.starts_with("argocd."));
+        }
         metadata.retain(|field, value| {
             ["name", "labels", "annotations"].contains(&field.as_str()) && *value != json!({})
         });
@@ -87,6 +94,24 @@ fn klamm_starts_on_the_folders_and_addresses_of_kafka() {
         !format!("{:?}", world.snapshot())
             .contains(world.get("Secret", "bob")["data"]["password"].as_str().unwrap())
     );
+}
+
+#[test]
+fn a_pod_of_kafka_that_does_not_end_stalls_the_adoption_until_it_does() {
+    let mut world = World::new();
+    while world.phase() != Some(Phase::Stopping) {
+        world.round(NO_KILL).unwrap();
+    }
+
+    // Only the status is written, so no pod ends.
+    for _ in 0..12 {
+        world.klamm.pass_seconds(60);
+        let status = world.plan().status;
+        world.klamm.observed.cluster.status = status.or(world.klamm.observed.cluster.status.take());
+    }
+    world.klamm.assert_stalled("ProgressDeadlineExceeded", "the end of the pods orders-");
+
+    assert_eq!(world.settle(NO_KILL), Ok(Phase::Trial));
 }
 
 #[test]
@@ -189,6 +214,7 @@ fn the_invariants_catch_seeded_bugs() {
         },
         Invariant::Detached,
     );
+    check(|object| object["metadata"]["annotations"][SYNC_OPTIONS] = json!(PROTECTED), Invariant::NotPruned);
 }
 
 #[test]
@@ -288,4 +314,25 @@ fn the_authorities_are_renewed_only_after_the_trial() {
     // The quorum is dynamic now, and no node has restarted for it.
     assert!(!world.klamm.settings(BrokerId(3)).contains_key("controller.quorum.voters"));
     assert!(world.klamm.observed.pods.values().map(|pod| &pod.uid).eq(pods.values().map(|pod| &pod.uid)));
+}
+
+#[test]
+fn the_annotations_of_the_spec_do_not_lift_the_protection_from_pruning() {
+    let mut world = on_trial();
+    let adopted =
+        world.get("PersistentVolumeClaim", "data-orders-controllers-3")["metadata"]["annotations"].clone();
+    world.klamm.observed.claims.get_mut(&BrokerId(3)).unwrap().annotations =
+        serde_json::from_value(adopted).unwrap();
+
+    for (annotations, expected) in [
+        (json!({SYNC_OPTIONS: "Prune=confirm, Replace=true"}), format!("Replace=true,{PROTECTED}")),
+        (Value::Null, PROTECTED.to_owned()),
+    ] {
+        let mut pools = json!(world.klamm.observed.cluster.spec.pools);
+        pools[1]["storage"]["annotations"] = annotations;
+        world.edit(json!({"pools": pools}));
+
+        assert_eq!(world.settle(NO_KILL), Ok(Phase::Trial));
+        assert_eq!(world.klamm.observed.claims[&BrokerId(3)].annotations[SYNC_OPTIONS], expected);
+    }
 }

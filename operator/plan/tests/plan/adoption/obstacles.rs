@@ -86,10 +86,7 @@ fn the_spec_must_have_the_nodes_and_volumes_of_strimzi() {
         "needs runAsUser: 1001",
     );
 
-    check(
-        |world| add_setting(world, "node.id=7"),
-        "has the nodes 0, 2 and 7, but the ids of a pool must be consecutive",
-    );
+    check(|world| add_setting(world, "node.id=7"), "firstId: 0, nodeIds: [0, 2, 7], replicas: 3");
     let claim = "data-1-orders-brokers-2";
     let deleted = json!({"metadata": {"deletionTimestamp": "2026-11-23T00:00:00Z"}});
     check_object(
@@ -284,10 +281,10 @@ fn some_clusters_cannot_be_adopted() {
 
     let external = |world: &mut World| {
         let mut service = world.get("Service", "orders-brokers-scram-0").clone();
-        service["metadata"]["name"] = json!("orders-brokers-0");
+        service["metadata"]["name"] = json!("orders-bootstrap");
         world.create(service);
     };
-    check(external, "Klamm needs the name of Strimzi's Service orders-brokers-0");
+    check(external, "Klamm needs the name of Strimzi's Service orders-bootstrap");
 }
 
 #[test]
@@ -344,4 +341,16 @@ fn kafka_metric_names_are_no_obstacle() {
     world.edit(spec);
 
     assert_eq!(world.settle(NO_KILL), Ok(AdoptionPhase::Trial));
+}
+
+#[test]
+fn a_rollback_names_the_settings_that_strimzi_would_revert() {
+    let mut world = on_trial();
+    world.edit(json!({"config": {"log.retention.ms": 172_800_000, "num.partitions": 9}}));
+    assert_eq!(world.settle(NO_KILL), Ok(AdoptionPhase::Trial));
+
+    world.ask("Return");
+    assert!(preview(&world)[0].detail.contains("old values of log.retention.ms, num.partitions;"));
+    assert_eq!(world.settle(NO_KILL), Ok(AdoptionPhase::Returned));
+    assert!(world.klamm.condition("Ready").2.contains("spec.config (log.retention.ms, num.partitions)"));
 }

@@ -6,9 +6,37 @@
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
-/// Name, ids and volumes of each pool. The last volume has the metadata log.
-const POOLS: [(&str, [i32; 3], &[&str]); 2] =
-    [("brokers", [0, 1, 2], &["data-0", "data-1"]), ("controllers", [3, 4, 5], &["data"])];
+pub(crate) struct Layout {
+    pub(crate) brokers: &'static [i32],
+    pub(crate) controllers: &'static [i32],
+    /// Name of the listener on port 9094.
+    listener: &'static str,
+}
+
+/// Its Cluster declares the listener as internal, and names Strimzi's addresses.
+pub(crate) const SIX_NODES: Layout =
+    Layout { brokers: &[0, 1, 2], controllers: &[3, 4, 5], listener: "scram" };
+
+/// It has got a broker later, and its Services are named after the pods. Its Cluster inherits them.
+pub(crate) const GROWN: Layout = Layout { brokers: &[0, 1, 3], controllers: &[2], listener: "external" };
+
+impl Layout {
+    /// Returns the name, the ids and the volumes of each pool. The last volume has the metadata log.
+    pub(crate) fn pools(&self) -> [(&'static str, &'static [i32], &'static [&'static str]); 2] {
+        [("brokers", self.brokers, &["data-0", "data-1"]), ("controllers", self.controllers, &["data"])]
+    }
+
+    fn broker_service(&self, id: i32) -> String {
+        match self.listener {
+            "external" => format!("orders-brokers-{id}"),
+            name => format!("orders-brokers-{name}-{id}"),
+        }
+    }
+
+    fn bootstrap_service(&self) -> String {
+        format!("orders-kafka-{}-bootstrap", self.listener)
+    }
+}
 
 pub(crate) const CLUSTER_ID: &str = "c3RyaW16aS1hZG9wdGlvbg";
 
@@ -23,9 +51,20 @@ const CONFIG: [(&str, &str); 7] = [
     ("offsets.topic.num.partitions", "3"),
 ];
 
-pub(crate) fn cluster(namespace: &str) -> Value {
-    let address = |id: i32| json!({"id": id, "host": format!("orders-brokers-scram-{id}.{namespace}.svc")});
-    let bootstrap = format!("orders-kafka-scram-bootstrap.{namespace}.svc");
+pub(crate) fn cluster(namespace: &str, layout: &Layout) -> Value {
+    let mut listener = json!({
+        "name": layout.listener, "port": 9094, "authentication": {"type": "scram-sha-512"}, "tls": {"enabled": true},
+    });
+    if layout.listener == "external" {
+        listener["type"] = json!("cluster-ip");
+    } else {
+        let address =
+            |id: &i32| json!({"id": id, "host": format!("{}.{namespace}.svc", layout.broker_service(*id))});
+        listener["tls"]["alternativeNames"] =
+            json!([format!("{}.{namespace}.svc", layout.bootstrap_service())]);
+        listener["advertised"]["brokers"] = layout.brokers.iter().map(address).collect();
+    }
+
     json!({
         "apiVersion": "klamm.dev/v1alpha1",
         "kind": "Cluster",
@@ -35,13 +74,12 @@ pub(crate) fn cluster(namespace: &str) -> Value {
             "pools": [
                 {"name": "brokers", "firstId": 0, "roles": ["broker"],
                  "storage": {"size": "1Gi", "volumes": [{"id": 0}, {"id": 1, "metadata": true}]}},
-                {"name": "controllers", "firstId": 3, "roles": ["controller"], "storage": {"size": "1Gi"}},
+                {"name": "controllers", "firstId": layout.controllers[0], "replicas": layout.controllers.len(),
+                 "roles": ["controller"], "storage": {"size": "1Gi"}},
             ],
             "listeners": [
                 {"name": "tls", "port": 9093, "tls": {"enabled": true}, "authentication": {"type": "mtls"}},
-                {"name": "scram", "port": 9094, "authentication": {"type": "scram-sha-512"},
-                 "tls": {"enabled": true, "alternativeNames": [bootstrap]},
-                 "advertised": {"brokers": [address(0), address(1), address(2)]}},
+                listener,
             ],
             "mtlsPrincipal": "Subject",
             "authorization": {"enabled": true, "superUsers": ["User:CN=admin"]},
@@ -52,16 +90,17 @@ pub(crate) fn cluster(namespace: &str) -> Value {
 
 /// Returns the objects, each after its owner. Their references to owners lack the uid. `file` returns a key or a
 /// certificate by its name in `certificates.sh`.
-pub(crate) fn objects(namespace: &str, file: &dyn Fn(&str) -> String) -> Vec<Value> {
+pub(crate) fn objects(namespace: &str, layout: &Layout, file: &dyn Fn(&str) -> String) -> Vec<Value> {
     let listeners = json!([
         {"name": "tls", "port": 9093, "type": "internal", "tls": true, "authentication": {"type": "tls"}},
-        {"name": "scram", "port": 9094, "type": "cluster-ip", "tls": true, "authentication": {"type": "scram-sha-512"}},
+        {"name": layout.listener, "port": 9094, "type": "cluster-ip", "tls": true,
+         "authentication": {"type": "scram-sha-512"}},
     ]);
     let mut all = vec![resource("Kafka", "orders", json!({"kafka": {"listeners": listeners}}))];
-    all.extend(POOLS.map(|(pool, ..)| resource("KafkaNodePool", pool, json!({}))));
+    all.extend(layout.pools().map(|(pool, ..)| resource("KafkaNodePool", pool, json!({}))));
     all.extend(["ann", "bob"].map(|user| resource("KafkaUser", user, json!({}))));
-    all.extend(secrets(file));
-    all.extend([entity_operator(), ingress()]);
+    all.extend(secrets(layout, file));
+    all.extend([entity_operator(), ingress(&layout.bootstrap_service())]);
 
     let brokers = labels(&[("strimzi.io/broker-role", "true")]);
     let internal = [("tcp-ctrlplane", 9090), ("tcp-replication", 9091), ("tcp-clientstls", 9093)];
@@ -71,12 +110,12 @@ pub(crate) fn objects(namespace: &str, file: &dyn Fn(&str) -> String) -> Vec<Val
     all.extend([
         headless,
         service("orders-kafka-bootstrap", brokers.clone(), &internal[1..]),
-        service("orders-kafka-scram-bootstrap", brokers, &[("tcp-scram", 9094)]),
+        service(&layout.bootstrap_service(), brokers, &[("tcp-scram", 9094)]),
     ]);
 
-    for (pool, ids, volumes) in POOLS {
+    for (pool, ids, volumes) in layout.pools() {
         for id in ids {
-            all.extend(of_node(namespace, pool, id, volumes));
+            all.extend(of_node(namespace, layout, pool, *id, volumes));
         }
 
         let mut set = owned("StrimziPodSet", &format!("orders-{pool}"), ("KafkaNodePool", pool));
@@ -84,7 +123,7 @@ pub(crate) fn objects(namespace: &str, file: &dyn Fn(&str) -> String) -> Vec<Val
         set["metadata"]["annotations"] = json!({"strimzi.io/kafka-version": "4.3.1"});
         set["spec"] = json!({
             "selector": {"matchLabels": labels(&[("strimzi.io/pool-name", pool)])},
-            "pods": ids.map(|id| pod(pool, id, volumes)),
+            "pods": Vec::from_iter(ids.iter().map(|id| pod(pool, *id, volumes))),
         });
         all.push(set);
     }
@@ -116,7 +155,7 @@ fn owned(kind: &str, name: &str, (owner_kind, owner): (&str, &str)) -> Value {
     json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "labels": labels, "ownerReferences": [owner]}})
 }
 
-fn secrets(file: &dyn Fn(&str) -> String) -> Vec<Value> {
+fn secrets(layout: &Layout, file: &dyn Fn(&str) -> String) -> Vec<Value> {
     let secret = |name: &str, owner: (&str, &str), files: &[(&str, &str)]| {
         let mut secret = owned("Secret", name, owner);
         secret["data"] =
@@ -133,9 +172,11 @@ fn secrets(file: &dyn Fn(&str) -> String) -> Vec<Value> {
         secret("ann", ("KafkaUser", "ann"), &[("user.crt", "ann.crt"), ("user.key", "ann.key")]),
         secret("bob", ("KafkaUser", "bob"), &[("password", "bob.password")]),
     ];
-    for (pool, ids, _) in POOLS {
+    for (pool, ids, _) in layout.pools() {
         let files = [("node.crt", "node.crt"), ("node.key", "node.key")];
-        all.extend(ids.map(|id| secret(&format!("orders-{pool}-{id}"), ("KafkaNodePool", pool), &files)));
+        all.extend(
+            ids.iter().map(|id| secret(&format!("orders-{pool}-{id}"), ("KafkaNodePool", pool), &files)),
+        );
     }
     all
 }
@@ -169,8 +210,7 @@ pub(crate) fn standalone_operator(servers: &str) -> Value {
 }
 
 /// It stands for the Ingresses, Routes and TLSRoutes of external listeners.
-fn ingress() -> Value {
-    let name = "orders-kafka-scram-bootstrap";
+fn ingress(name: &str) -> Value {
     let mut ingress = owned("Ingress", name, ("Kafka", "orders"));
     ingress["apiVersion"] = json!("networking.k8s.io/v1");
     ingress["spec"] = json!({"defaultBackend": {"service": {"name": name, "port": {"number": 9094}}}});
@@ -186,11 +226,11 @@ fn service(name: &str, selector: Value, ports: &[(&str, i32)]) -> Value {
     service
 }
 
-fn of_node(namespace: &str, pool: &str, id: i32, volumes: &[&str]) -> Vec<Value> {
+fn of_node(namespace: &str, layout: &Layout, pool: &str, id: i32, volumes: &[&str]) -> Vec<Value> {
     let name = format!("orders-{pool}-{id}");
     let mut files = owned("ConfigMap", &name, ("KafkaNodePool", pool));
     files["data"] = json!({
-        "server.config": server_config(namespace, pool, id, volumes),
+        "server.config": server_config(namespace, layout, pool, id, volumes),
         "cluster.id": CLUSTER_ID,
         "metadata.version": "4.1-IV1",
     });
@@ -208,15 +248,17 @@ fn of_node(namespace: &str, pool: &str, id: i32, volumes: &[&str]) -> Vec<Value>
     if pool == "brokers" {
         let selector =
             labels(&[("strimzi.io/pool-name", pool), ("statefulset.kubernetes.io/pod-name", &name)]);
-        all.push(service(&format!("orders-brokers-scram-{id}"), selector, &[("tcp-scram", 9094)]));
+        all.push(service(&layout.broker_service(id), selector, &[("tcp-scram", 9094)]));
     }
     all
 }
 
-fn server_config(namespace: &str, pool: &str, id: i32, volumes: &[&str]) -> String {
+fn server_config(namespace: &str, layout: &Layout, pool: &str, id: i32, volumes: &[&str]) -> String {
     let host = |pool: &str, id: i32| format!("orders-{pool}-{id}.orders-kafka-brokers.{namespace}.svc");
     let own = host(pool, id);
-    let voters = POOLS[1].1.map(|id| format!("{id}@{}:9090", host("controllers", id))).join(",");
+    let voters =
+        Vec::from_iter(layout.controllers.iter().map(|id| format!("{id}@{}:9090", host("controllers", *id))))
+            .join(",");
     let folders =
         Vec::from_iter(volumes.iter().map(|volume| format!("/var/lib/kafka/{volume}/kafka-log{id}")));
 
@@ -247,7 +289,7 @@ fn server_config(namespace: &str, pool: &str, id: i32, volumes: &[&str]) -> Stri
         return lines.join("\n");
     }
 
-    let scram = format!("orders-brokers-scram-{id}.{namespace}.svc");
+    let scram = format!("{}.{namespace}.svc", layout.broker_service(id));
     let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
     lines.extend([stores("replication-9091", Some("cluster-ca")), stores("tls-9093", Some("clients-ca"))]);
     lines.extend([stores("scram-9094", None), "inter.broker.listener.name=REPLICATION-9091".to_owned()]);

@@ -2,7 +2,7 @@
 //!
 //! Unlike Kubernetes, it lets two pods have one name. So the plan alone has to keep Kafka and Klamm apart.
 
-use super::strimzi::{self, CLUSTER_ID};
+use super::strimzi::{self, CLUSTER_ID, Layout};
 use crate::fake::FakeCluster;
 use klamm_operator_api::AdoptionPhase;
 use klamm_plan::cluster::{
@@ -20,10 +20,12 @@ const ENDING_ROUNDS: u64 = 4;
 pub(super) enum Invariant {
     /// Klamm has no pod and no StatefulSet while Kafka has a pod, or a StrimziPodSet that would create one.
     OneProcess,
-    /// The operator deletes only pods, and formats no volume.
+    /// The operator deletes only pods, and formats no volume of Kafka.
     NothingDeleted,
     /// From Kafka's stop on, the removal of Strimzi would delete no claim, Service, route or authority.
     Detached,
+    /// Argo CD would prune no object that has lost its owner, whichever label it tracks.
+    NotPruned,
     /// Nothing that Kafka cannot take back happens before the end of the trial, and Kafka never starts after it.
     WayBack,
     /// A controller stops only after all brokers.
@@ -41,6 +43,7 @@ pub(super) struct World {
     /// False if Strimzi's operator is down.
     pub(super) keeps_pods: bool,
     pub(super) writes: usize,
+    layout: &'static Layout,
     versions: u64,
 }
 
@@ -69,15 +72,27 @@ fn has_owner(object: &Value) -> bool {
     object["metadata"]["ownerReferences"].as_array().is_some_and(|owners| !owners.is_empty())
 }
 
+fn is_prunable(object: &Value) -> bool {
+    let options = object["metadata"]["annotations"]["argocd.argoproj.io/sync-options"].as_str();
+    object["metadata"]["ownerReferences"] == json!([])
+        && !options.is_some_and(|all| all.contains("Prune=false"))
+}
+
 impl World {
     /// Returns a healthy, paused Strimzi cluster and a new Cluster that asks for the trial.
     pub(super) fn new() -> Self {
-        let mut cluster = strimzi::cluster("shop");
+        Self::with(&strimzi::SIX_NODES)
+    }
+
+    pub(super) fn with(layout: &'static Layout) -> Self {
+        let mut cluster = strimzi::cluster("shop", layout);
         merge(&mut cluster, &json!({"metadata": {"uid": "11111111-2222", "generation": 1}}));
         let mut klamm = FakeCluster::new(&cluster.to_string());
         klamm.metadata =
             Some(ObservedMetadata { has_newer_features: true, feature_levels: 40, ..Default::default() });
-        (0..6).for_each(|id| klamm.inherit_volume(BrokerId(id), CLUSTER_ID, id >= 3));
+        for id in layout.brokers.iter().chain(layout.controllers) {
+            klamm.inherit_volume(BrokerId(*id), CLUSTER_ID, layout.controllers.contains(id));
+        }
 
         let objects = BTreeMap::new();
         let mut world = Self {
@@ -87,9 +102,10 @@ impl World {
             bug: |_| {},
             keeps_pods: true,
             writes: 0,
+            layout,
             versions: 0,
         };
-        strimzi::objects("shop", &file).into_iter().for_each(|object| world.create(object));
+        strimzi::objects("shop", layout, &file).into_iter().for_each(|object| world.create(object));
         world.pause(true);
         world.run_strimzi();
         world
@@ -210,6 +226,11 @@ impl World {
     fn carry_out(&mut self, step: &Step) -> Result<(), Invariant> {
         match step {
             Step::Adoption(step) => return self.adoption_step(step),
+            Step::Format { broker, .. }
+                if self.layout.pools().iter().all(|(_, ids, _)| !ids.contains(&broker.0)) =>
+            {
+                self.klamm.carry_out_step(step)
+            }
             Step::DeleteClaim { .. } | Step::ReplaceVolume { .. } | Step::Format { .. } => {
                 return Err(Invariant::NothingDeleted);
             }
@@ -241,7 +262,9 @@ impl World {
                 self.delete_pod(pod);
             }
             AdoptionStep::StopKlamm { set, .. } => {
-                if set.contains("controllers") && self.klamm.observed.pods.keys().any(|id| id.0 < 3) {
+                if set.contains("controllers")
+                    && self.klamm.observed.pods.keys().any(|id| self.layout.brokers.contains(&id.0))
+                {
                     return Err(Invariant::ControllersLast);
                 }
                 self.klamm.delete_set(set);
@@ -311,12 +334,15 @@ impl World {
             kind => ["Ingress", "PersistentVolumeClaim", "Service"].contains(&kind),
         };
         let kept = self.objects.values().filter(is_needed).filter(|object| !has_owner(object)).count();
+        let controllers = self.layout.controllers.len();
 
-        if has_kafka && has_klamm {
+        if self.objects.values().any(is_prunable) {
+            Err(Invariant::NotPruned)
+        } else if has_kafka && has_klamm {
             Err(Invariant::OneProcess)
         } else if has_kafka && self.has_trial_ended {
             Err(Invariant::WayBack)
-        } else if listed < 6 && kept != 9 + 6 + 1 + 3 {
+        } else if listed < 3 + controllers && kept != (6 + controllers) + 6 + 1 + 3 {
             Err(Invariant::Detached)
         } else {
             Ok(())

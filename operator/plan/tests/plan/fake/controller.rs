@@ -31,6 +31,12 @@ impl FakeCluster {
         self.operations.push(operation.clone());
     }
 
+    /// The new voters must commit their own change.
+    pub(super) fn check_majority(&self) {
+        let live = self.members.voters.iter().filter(|one| one.behind_millis == 0).count();
+        assert!(live * 2 > self.members.voters.len(), "a change of the voters loses the majority");
+    }
+
     /// Elects a quorum leader if a majority of the voters run with their log directories.
     pub(super) fn quorum(&mut self) {
         let carries = |seen: &ObservedBroker| seen.directory_id.clone();
@@ -50,18 +56,21 @@ impl FakeCluster {
         }
         let is_live = |one: &&mut ObservedMember| directories.get(&one.broker) == Some(&one.directory);
         let all = self.members.voters.len();
-        self.members.voters.iter_mut().for_each(|one| one.behind_millis = 60_000);
+        self.members.voters.iter_mut().for_each(|one| one.behind_millis = one.behind_millis.max(60_000));
         self.members.voters.iter_mut().filter(is_live).for_each(|one| one.behind_millis = 0);
-        self.members.observers.iter_mut().for_each(|one| one.behind_millis = 60_000);
+        self.members.observers.iter_mut().for_each(|one| one.behind_millis = one.behind_millis.max(60_000));
         self.members.observers.iter_mut().filter(is_live).for_each(|one| one.behind_millis = 0);
         let live: Vec<_> = self.members.voters.iter().filter(|one| one.behind_millis == 0).collect();
-        let leader = live.first().filter(|_| live.len() * 2 > all).map(|one| one.broker);
+        let active = live.first().filter(|_| live.len() * 2 > all).map(|one| one.broker);
+        let is_importing = self.import_backup(active.is_some());
+        let leader = active.filter(|_| !is_importing); // only a node that serves reports it
         self.observed.quorum_members = leader.map(|_| self.members.clone());
         for (id, broker) in &mut self.observed.brokers {
             let Ok(broker) = broker else { continue };
             let image = self.observed.pods.get(id).map(|pod| pod.image.clone()).unwrap_or_default();
             broker.version = image.rsplit(':').next().unwrap_or_default().into();
             broker.serving = broker.cluster_id.is_some() && leader.is_some();
+            broker.is_active_controller = active == Some(*id);
             broker.quorum_leader = leader.filter(|_| broker.serving);
             broker.metadata = self.metadata.clone().filter(|_| broker.cluster_id.is_some());
             let pod = self.observed.pods.get_mut(id);

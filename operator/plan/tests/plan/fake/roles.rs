@@ -71,8 +71,9 @@ impl FakeCluster {
         }
 
         for (kind, field) in [(Kind::PodDisruptionBudget, "selector"), (Kind::NetworkPolicy, "podSelector")] {
-            let Some(spec) = spec(kind, "orders") else { continue };
-            let covered = self.selected(&spec[field]);
+            let Some(first) = spec(kind, "orders") else { continue };
+            let all = [first].into_iter().chain(spec(kind, "orders-controllers"));
+            let covered = Vec::from_iter(all.flat_map(|spec| self.selected(&spec[field])));
             let mut pods = self.observed.pods.keys().filter(|id| self.labels.contains_key(id));
             assert!(pods.all(|id| covered.contains(&id.0)), "the {kind:?} leaves out a pod");
         }

@@ -1,15 +1,28 @@
-//! Volume claims and ephemeral volumes. The first volume of a pool has the metadata log.
+//! Volume claims and ephemeral volumes.
 
 use super::FakeCluster;
 use klamm_operator_api::annotation::ACCEPT_DATA_LOSS;
 use klamm_plan::{
     Kind,
-    cluster::{BrokerClaim, ObservedClaim, ObservedQuorum},
+    cluster::{BrokerClaim, ClaimTemplate, ObservedClaim, ObservedQuorum},
 };
 use klamm_types::BrokerId;
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 impl FakeCluster {
+    /// Returns the templates of a StatefulSet, beginning with that of the metadata log.
+    pub(super) fn claim_templates(&self, set: &Value) -> Vec<ClaimTemplate> {
+        let pools = self.observed.accepted.iter().flat_map(|accepted| accepted.spec.pools.iter().flatten());
+        let own = pools.filter(|pool| set["metadata"]["labels"]["klamm.dev/pool"] == pool.name);
+        let mut volumes = own.filter_map(|pool| pool.storage.as_ref()?.volumes.as_ref()).flatten();
+        let metadata = volumes.find(|one| one.metadata == Some(true)).map(|one| format!("data-{}", one.id));
+
+        let mut templates = ClaimTemplate::all_of(&set["spec"]);
+        templates.sort_by_key(|template| Some(&template.volume) != metadata.as_ref());
+        templates
+    }
+
     pub(super) fn is_ephemeral(&self, id: BrokerId) -> bool {
         self.pools.get(&id).is_some_and(|(_, templates)| templates.is_empty())
     }

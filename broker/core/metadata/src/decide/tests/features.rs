@@ -34,9 +34,10 @@ fn feature_levels_change_if_every_node_supports_them() {
     check(&[update(ELR_VERSION, 2, upgrade)], no("has levels 0 to 1, not 2"));
     check(&[update(ELR_VERSION, 1, 7)], no("the update type is"));
     check(&[update("tea.version", 1, upgrade)], no("has no feature tea.version"));
+    check(&[update(METADATA_VERSION, 32, safe)], no("needs an unsafe downgrade"));
     check(&[update(METADATA_VERSION, 29, safe)], no("needs an unsafe downgrade"));
     check(&[update(METADATA_VERSION, 29, unsafe_)], Ok(&[(METADATA_VERSION, 29)]));
-    check(&[update(METADATA_VERSION, 0, unsafe_)], no("has levels 19 to 30, not 0"));
+    check(&[update(METADATA_VERSION, 0, unsafe_)], no("has levels 19 to 33, not 0"));
     check(&[update(METADATA_VERSION, 21, unsafe_)], no("needs metadata.version 25"));
     check(&[update(KRAFT_VERSION, 1, upgrade)], Ok(&[]));
     check(&[update(KRAFT_VERSION, 0, safe)], no("cannot be downgraded"));

@@ -138,3 +138,42 @@ fn damaged_records_can_be_skipped_during_the_trial() {
     let records = alter_configs(&image, &Resource::topic("old".into()), &[skip], &Values::new());
     assert_eq!(records.unwrap().len(), 1);
 }
+
+/// Node 0 ran Kafka at its highest level, and runs Klamm now.
+fn exchanged_at(max: i16) -> Image {
+    let level = FeatureLevelRecord { name: METADATA_VERSION.into(), feature_level: max };
+    let mut node = kafka(0);
+    node.features[0].max = max;
+    start(&start(&apply_all(&Image::default(), &[level.into()]), &node), &klamm(0))
+}
+
+#[test]
+fn settings_of_4_4_need_that_version_for_the_way_back() {
+    for (name, value) in
+        [("max.decompressed.message.bytes", "9"), ("errors.deadletterqueue.group.enable", "true")]
+    {
+        let topic = NewTopic { configs: vec![(name.into(), Some(value.into()))], ..wanted("new", 1, 1) };
+        refused(
+            create(&exchanged_at(30), DEFAULTS, &topic),
+            ErrorCode::InvalidConfig,
+            "klamm migrate finish",
+        );
+        assert!(create(&exchanged_at(33), DEFAULTS, &topic).is_ok());
+    }
+}
+
+#[test]
+fn a_controller_is_unregistered_unless_kafka_could_not_read_that() {
+    let unregister = |image: Image, id| {
+        let image = apply_all(&image, &register_controller(&image, &klamm(7)).unwrap());
+        let record = unregister_controller(&image, &[BrokerId(0)], BrokerId(id))?;
+        Ok(apply_all(&image, &[record]).controllers().any(|one| one.id == BrokerId(7)))
+    };
+    refused(unregister(exchanged_at(30), 7), ErrorCode::UnsupportedVersion, "4.4-IV2");
+    refused(unregister(exchanged_at(33), 8), ErrorCode::ControllerIdNotRegistered, "8");
+    refused(unregister(exchanged_at(33), 0), ErrorCode::InvalidRequest, "voter");
+    assert_eq!(unregister(exchanged_at(33), 7), Ok(false));
+
+    let level = FeatureLevelRecord { name: METADATA_VERSION.into(), feature_level: 30 };
+    assert_eq!(unregister(apply_all(&brokers(&[None]), &[level.into()]), 7), Ok(false));
+}

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{METADATA_VERSION, METADATA_VERSION_4_0, METADATA_VERSION_4_3};
+use crate::{METADATA_VERSION, METADATA_VERSION_4_0, config::METADATA_VERSION_4_4};
 use klamm_protocol::FeatureLevelRecord;
 use std::collections::BTreeMap;
 
@@ -94,7 +94,7 @@ fn features_are_raised_once_an_old_node_is_unregistered() {
     image = apply_all(&image, &unregister_node(rules(&image), old.id).unwrap());
     assert_eq!((image.brokers().count(), unregister_node(rules(&image), old.id)), (1, Ok(vec![])));
     image = apply_all(&image, &upgrade(&image).unwrap());
-    assert_eq!(image.features.level(METADATA_VERSION), METADATA_VERSION_4_3);
+    assert_eq!(image.features.level(METADATA_VERSION), METADATA_VERSION_4_4);
     assert!(newer_features(&image, Release::THIS).is_empty());
 }
 

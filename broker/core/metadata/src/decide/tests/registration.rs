@@ -49,7 +49,7 @@ fn registrations_are_validated() {
     check(
         serves(features),
         false,
-        Err((UnsupportedVersion, "metadata.version 30, but broker 2 supports 7 to 25")),
+        Err((UnsupportedVersion, "metadata.version 33, but broker 2 supports 7 to 25")),
     );
     check(serves(vec![]), false, Err((UnsupportedVersion, "broker 2 does not support it")));
     refused(register_controller(&image, &serves(vec![])), UnsupportedVersion, "controller 2");

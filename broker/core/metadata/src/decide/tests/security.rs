@@ -154,3 +154,26 @@ fn quotas_are_checked_and_changed() {
     let image = apply_all(&image, &alter(&image, user, "producer_byte_rate", None).expect("it is valid"));
     assert_eq!(image.security().quotas().count(), 0);
 }
+
+#[test]
+fn acls_for_networks_need_their_level_and_keep_it() {
+    let lower = |image: &Image, level| {
+        let update = FeatureUpdate {
+            name: crate::METADATA_VERSION.into(),
+            level,
+            change: Some(FeatureChange::UnsafeDowngrade),
+        };
+        update_features(image, &Values::new(), &[update]).map(|records| apply_all(image, &records))
+    };
+    let add = |image: &Image, host: &str| {
+        let requested = [Ok(Acl { host: host.into(), ..acl("a", "User:x") })];
+        let (records, mut results) = create_acls(image, &requested, || Uuid([1; 16]));
+        results.remove(0).map(|()| apply_all(image, &records))
+    };
+    let new = brokers(&[None]);
+    refused(add(&new, "10.0.0.0/33"), ErrorCode::InvalidRequest, "CIDR");
+    refused(add(&lower(&new, 31).unwrap(), "10.0.0.0/8"), ErrorCode::UnsupportedVersion, "kafka-features");
+
+    let with_acl = lower(&add(&new, "10.0.0.0/8").unwrap(), 32).unwrap();
+    refused(lower(&with_acl, 31), ErrorCode::InvalidUpdateVersion, "10.0.0.0/8");
+}

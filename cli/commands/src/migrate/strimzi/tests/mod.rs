@@ -112,12 +112,12 @@ fn the_fields_of_v1beta2_are_translated() {
 }
 
 #[test]
-fn an_adoption_deletes_nothing_and_takes_no_address_from_strimzi() {
+fn an_adoption_deletes_nothing_and_keeps_the_load_balancers() {
     let rows = [
         ("Cluster shop", "/adopt", "{strimzi: {name: shop}}"),
         ("Cluster shop", "/pools/1/storage", "{size: 5Gi}"),
-        ("Cluster shop", "/listeners/1/type", "null"),
-        ("Cluster shop", "/listeners/1/service", "null"),
+        ("Cluster shop", "/listeners/1/type", "loadbalancer"),
+        ("Cluster shop", "/listeners/1/service/brokers/1/loadBalancerIP", "192.0.2.4"),
         ("Cluster shop", "/listeners/1/advertised/brokers/0/port", "9106"),
         ("User billing", "/authentication/passwordSecretRef", "{name: vault, key: billing}"),
     ];
@@ -129,7 +129,6 @@ fn an_adoption_deletes_nothing_and_takes_no_address_from_strimzi() {
     let has_obstacle = |text: &str, part: &str| {
         with_weight(&run(text, true), Weight::Obstacle).iter().any(|one| one.contains(part))
     };
-    assert!(has_obstacle(&SHOP.replace("[4, 3]", "[5, 3]"), "has a gap"));
     assert!(has_obstacle(
         &SHOP.replace("userOperator: {}", "userOperator: {secretPrefix: u-}"),
         "secretPrefix"
@@ -139,7 +138,7 @@ fn an_adoption_deletes_nothing_and_takes_no_address_from_strimzi() {
         "watched"
     ));
     assert!(has_obstacle(&SHOP.replace("topology.kubernetes.io/zone", "example.com/room"), "rack"));
-    assert!(with_weight(&run(SHOP, true), Weight::Lost).iter().any(|one| one.contains("perPodService")));
+    assert!(!has_obstacle(&SHOP.replace("userOperator: {}", "userOperator: {watchedNamespace: prod}"), ""));
     assert!(has_obstacle(&SHOP.replace("topicOperator: {}, ", ""), "nobody applies the KafkaTopics"));
     assert!(has_obstacle(&SHOP.replace(", userOperator: {}", ""), "nobody applies the KafkaUsers"));
 
@@ -305,4 +304,58 @@ fn exported_metrics_keep_their_names() {
         assert_eq!(losses.len(), usize::from(loss.is_some()), "{losses:?}");
         assert!(loss.is_none_or(|loss| losses[0].contains(loss)), "{losses:?}");
     }
+}
+
+#[test]
+fn pools_get_the_node_ids_of_strimzi() {
+    check(&run(&SHOP.replace("[4, 3]", "[7, 4]"), true), &[("Cluster shop", "/pools/0/nodeIds", "[4, 7]")]);
+
+    for (next, first, ids) in [("[0-99]", "3", "null"), ("[2, 4, 8-9]", "4", "[4, 8]"), ("[4]", "3", "null")]
+    {
+        let annotated = format!("{{name: data, annotations: {{strimzi.io/next-node-ids: '{next}'}},");
+        let text = SHOP.replace("status: {nodeIds: [4, 3]}", "").replace("{name: data,", &annotated);
+        let rows = [("Cluster shop", "/pools/0/firstId", first), ("Cluster shop", "/pools/0/nodeIds", ids)];
+        check(&run(&text, true), &rows);
+    }
+}
+
+#[test]
+fn whole_numbers_from_helm_are_integers() {
+    let with_setting =
+        |line: &str| run(&SHOP.replace("min.insync.replicas: 2", line).replace("1000000", "1e+06"), true);
+    let rows = [
+        ("Cluster shop", "/config/message.max.bytes", "10485760"),
+        ("User billing", "/quotas/consumerByteRate", "1000000"),
+    ];
+    check(&with_setting("message.max.bytes: 1.048576e+07"), &rows);
+
+    for inexact in ["log.retention.ms: 1.0000005e+06", "log.retention.ms: 9.007199254740993e+15"] {
+        assert_eq!(with_weight(&with_setting(inexact), Weight::Refused).len(), 1, "{inexact}");
+    }
+}
+
+#[test]
+fn an_anti_affinity_selects_the_new_pods_or_is_reported() {
+    let with_label = |key: &str, value: &str| {
+        run(
+            &SHOP.replace("key: strimzi.io/name", &format!("key: {key}")).replace("[shop-kafka]", value),
+            true,
+        )
+    };
+    let path = "/pools/0/template/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution/0\
+                /labelSelector/matchExpressions";
+    let nodes = "[{key: app.kubernetes.io/name, operator: In, values: [klamm]}, \
+                 {key: app.kubernetes.io/component, operator: In, values: [broker, controller]}]";
+    for (key, value) in [("app.kubernetes.io/name", "[kafka]"), ("strimzi.io/kind", "[Kafka]")] {
+        check(&with_label(key, value), &[("Cluster shop", path, nodes)]);
+    }
+
+    let losses = with_weight(&with_label("app.kubernetes.io/name", "[kafka-connect]"), Weight::Lost);
+    assert!(losses.iter().any(|one| one.contains("change the selector")));
+}
+
+#[test]
+fn tracking_labels_are_not_copied() {
+    let labels = "team: sales, argocd.argoproj.io/instance: app, kustomize.toolkit.fluxcd.io/namespace: flux";
+    assert_eq!(run(&SHOP.replace("team: sales", labels), true).yaml, run(SHOP, true).yaml);
 }

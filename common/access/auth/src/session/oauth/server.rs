@@ -92,6 +92,7 @@ fn validator(options: Options<'_>) -> Validator {
         audiences: elements(&text(keys::SASL_OAUTHBEARER_EXPECTED_AUDIENCE.name).unwrap_or_default())
             .map(str::to_owned)
             .collect(),
+        allows_any_audience: options.read(keys::SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE),
         issuer: text(keys::SASL_OAUTHBEARER_EXPECTED_ISSUER.name),
         scope_claim: text(keys::SASL_OAUTHBEARER_SCOPE_CLAIM_NAME.name).unwrap_or(default.scope_claim),
         user_claim: text(keys::SASL_OAUTHBEARER_SUB_CLAIM_NAME.name).unwrap_or(default.user_claim),

@@ -3,6 +3,7 @@ mod decisions;
 mod filters;
 mod index;
 mod kafka;
+mod networks;
 mod property;
 
 use super::*;

@@ -67,6 +67,7 @@ const FIELDS: &[Field] = &[
     field("pools.*.config.*", Harm::Unless(is_harmless_setting), Reach::Pod),
     field("pools.*.firstId", Harm::Never, Reach::Live),
     field("pools.*.name", Harm::Never, Reach::Live),
+    field("pools.*.nodeIds", Harm::Never, Reach::Live),
     field("pools.*.replicas", Harm::Never, Reach::Live),
     field("pools.*.resources", Harm::Never, Reach::Pod),
     field("pools.*.roles", Harm::Possible, Reach::Live),

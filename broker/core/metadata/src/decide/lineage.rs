@@ -1,0 +1,120 @@
+//! The facts that a restore records: the lineage of each topic, what was requested, and what was lost.
+
+use super::{RestoreStage, RestoredPartition, minimum::set};
+use crate::{Image, Record, Resource};
+use klamm_settings::Values;
+use klamm_types::{Fork, LeaderEpoch, Lineage, Offset, Str, TopicId, TopicIdPartition, Wall, invariant};
+use std::ops::Range;
+
+// All versions hide and keep the settings below `klamm.restored.`.
+const BEGAN: &str = "klamm.restored.began";
+const URL: &str = "klamm.restored.url";
+const TIME: &str = "klamm.restored.time";
+const LOST_PREFIX: &str = "klamm.restored.lost.";
+
+/// `settings` are those of the topic.
+#[must_use]
+pub fn lineage(settings: &Values) -> Lineage {
+    Lineage::decode(settings.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+}
+
+/// Adds a restore to the settings that its topic has in the backup.
+#[must_use]
+pub fn with_fork(
+    settings: &Values,
+    parent_cluster: &str,
+    parent_topic: TopicId,
+    partitions: &[(RestoredPartition, LeaderEpoch)],
+    now: Wall,
+) -> Values {
+    let mut expected = lineage(settings);
+    let fork = Fork {
+        generation: now.0.max(expected.generation() + 1),
+        parent_cluster: parent_cluster.to_owned(),
+        parent_topic,
+        ends: partitions.iter().map(|(partition, _)| partition.tail_end).collect(),
+    };
+
+    let mut settings = settings.clone();
+    for (name, value) in fork.encode() {
+        settings.insert(name.into(), value.into());
+    }
+
+    expected.forks.push(fork);
+    invariant("a_restore_only_extends_the_lineage", lineage(&settings) == expected);
+    settings
+}
+
+/// `klamm.restore.url` and `klamm.restore.time`. Each is empty if it is not set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreRequest {
+    pub url: Str,
+    pub time: Str,
+}
+
+impl RestoreRequest {
+    /// `None` if the cluster was not restored, or by a version that did not record it.
+    #[must_use]
+    pub fn began(image: &Image) -> Option<Wall> {
+        image.config(&Resource::all_brokers()).get(BEGAN)?.parse().ok().map(Wall)
+    }
+
+    /// A controller that continues an import keeps the point of the first, and so its request.
+    #[must_use]
+    pub fn records(&self, image: &Image, now: Wall) -> Vec<Record> {
+        if RestoreStage::of(image).is_some() {
+            return Vec::new();
+        }
+
+        let began = Str::from(now.0.to_string());
+        let values = [(BEGAN, &began), (URL, &self.url), (TIME, &self.time)];
+        values.map(|(name, value)| set(&Resource::all_brokers(), name, Some(value))).into()
+    }
+
+    /// Returns the reason if the cluster does not have the result of this request, and never will.
+    #[must_use]
+    pub fn why_ignored(&self, image: &Image) -> Option<String> {
+        let Some(stage) = RestoreStage::of(image) else {
+            return (image.topic_count() > 0).then(|| "the cluster already had topics".to_owned());
+        };
+
+        let recorded = image.config(&Resource::all_brokers());
+        let url = recorded.get(URL)?;
+        let time = recorded.get(TIME)?;
+
+        // A source can move while it is needed. A wrong one then fails the copy.
+        let is_other = *time != self.time || (*url != self.url && stage == RestoreStage::Done);
+        let time = if time.is_empty() { "its latest restore point" } else { time.as_str() };
+        is_other.then(|| format!("the cluster was already restored from {url}, to {time}"))
+    }
+}
+
+/// Records that the source of a restore had deleted before they were copied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreLoss {
+    pub id: TopicIdPartition,
+    pub offsets: Range<Offset>,
+}
+
+impl RestoreLoss {
+    /// `None` if the partition has a recorded loss, or is deleted.
+    #[must_use]
+    pub fn record(&self, image: &Image) -> Option<Record> {
+        let topic = &image.topic_by_id(self.id.topic)?.name;
+        let name = Str::from(format!("{LOST_PREFIX}{}", self.id.partition));
+        let value = format!("{} to {}", self.offsets.start, self.offsets.end.plus(-1));
+
+        let is_new = !image.config(&Resource::topic(topic.clone())).contains_key(&name);
+        is_new.then(|| super::create_topics::set_config(topic, &name, &value.into()))
+    }
+
+    /// Returns a text such as `offsets 0 to 99 of orders-2` for each partition.
+    pub fn describe_all(image: &Image) -> impl Iterator<Item = String> {
+        image.configs().flat_map(|(topic, settings)| {
+            settings.iter().filter_map(move |(name, offsets)| {
+                let partition = name.strip_prefix(LOST_PREFIX)?;
+                Some(format!("offsets {offsets} of {}-{partition}", topic.name))
+            })
+        })
+    }
+}

@@ -1,0 +1,66 @@
+//! Reads the lineages of a sink's topics, and turns them into the logs that its task gets (ADR 93).
+
+use super::clients::{Topic, Topics};
+use crate::settings::clients::error;
+use klamm_connect_api::{Error, Log, LogId, Result};
+use klamm_sdk::Cluster;
+use klamm_types::{Lineage, PartitionIndex, Str};
+use std::sync::Arc;
+
+/// Adds the lineage and the generation to each topic. Apache Kafka and earlier versions have neither.
+///
+/// A restore changes the ids or the leader epochs, so a topic that is as in `known` needs no request.
+pub async fn complete(cluster: &Cluster, topics: &mut Topics, known: &Topics) -> Result<()> {
+    let mut names = Vec::new();
+    for (name, topic) in topics.iter_mut() {
+        let epoch = |topic: &Topic| topic.leaders.first().map(|leader| leader.epoch);
+        let Some(known) = known.get(name).filter(|known| known.log.matches(&topic.log)) else {
+            names.push(Str::from(&**name));
+            continue;
+        };
+
+        topic.log = known.log.clone();
+        topic.lineage = known.lineage.clone();
+        names.extend((epoch(known) != epoch(topic)).then(|| Str::from(&**name)));
+    }
+
+    for (name, entries) in cluster.topic_configs(&names, Some(&[Lineage::KEY])).await.map_err(error)? {
+        let id = entries.iter().find(|entry| entry.name == Lineage::KEY);
+        let Some((id, topic)) = id.zip(topics.get_mut(&*name)) else { continue };
+        if id.value.as_deref() != Some(topic.log.topic.as_str()) {
+            return Err(Error::Retriable(format!(
+                "the brokers do not agree on the id of the topic {name} yet"
+            )));
+        }
+
+        let lineage =
+            Lineage::decode(entries.iter().filter_map(|entry| Some((&*entry.name, entry.value.as_deref()?))));
+        topic.log = Arc::new(LogId { generation: Some(lineage.generation()), ..LogId::clone(&topic.log) });
+        topic.lineage = Arc::new(lineage);
+    }
+    Ok(())
+}
+
+impl Topic {
+    pub fn log_of(&self, partition: i32) -> Log {
+        let mut ancestors: Vec<(LogId, i64)> = Vec::new();
+        let mut generation = 0;
+
+        for fork in &self.lineage.forks {
+            // An unclean election can have cut the log before an earlier fork.
+            let end = fork.end(PartitionIndex(partition)).0;
+            for (_, earlier) in &mut ancestors {
+                *earlier = end.min(*earlier);
+            }
+
+            let parent = LogId {
+                cluster: fork.parent_cluster.clone(),
+                topic: fork.parent_topic.to_string(),
+                generation: Some(generation),
+            };
+            ancestors.push((parent, end));
+            generation = fork.generation;
+        }
+        Log { id: self.log.clone(), ancestors, leader_epoch: self.leaders[partition as usize].epoch }
+    }
+}

@@ -1,0 +1,86 @@
+//! Makes sure that `spec.restoreFrom` is carried out or refused. Brokers restore only a cluster without topics.
+//!
+//! The claims record the source of their Cluster. So a Cluster that is applied again continues with its own volumes,
+//! and any other restore is refused before a pod starts on them. The brokers report what that check cannot see, such
+//! as a volume from a snapshot.
+
+use super::{
+    Observed, ValidatedCluster, Wait, backup,
+    bucket::{RESTORE, restore_millis},
+    problem::answers,
+};
+use crate::{Reason, Refusal};
+use klamm_operator_api::ClusterSpec;
+
+/// Annotation of volume claims: the URL and the time of `spec.restoreFrom`.
+pub(super) const SOURCE_ANNOTATION: &str = "klamm.dev/restore-from";
+
+fn source(spec: &ClusterSpec) -> Option<String> {
+    let time = restore_millis(spec).ok()?.map(|millis| format!("@{millis}"));
+    Some(format!("{}{}", RESTORE.place(spec)?, time.unwrap_or_default()))
+}
+
+/// Returns the value of [`SOURCE_ANNOTATION`].
+pub(super) fn annotation(cluster: &ValidatedCluster, observed: &Observed) -> Option<String> {
+    source(&cluster.accepted.spec).filter(|_| !is_ignored(observed))
+}
+
+/// Refuses a new Cluster that would start on the volumes of an earlier one instead of its backup.
+pub(super) fn check_kept_claims(cluster: &ValidatedCluster, observed: &Observed) -> Option<Refusal> {
+    let source = source(&cluster.accepted.spec)?;
+    let kept = &observed.kept_claims;
+    if kept.is_empty() || kept.iter().any(|one| one.claim.annotations.get(SOURCE_ANNOTATION) == Some(&source))
+    {
+        return None;
+    }
+
+    let claims =
+        kept.iter().filter_map(|one| Some(cluster.names.claim(one.volume.as_ref()?, &one.pool, one.broker)));
+    let message = format!(
+        "spec.restoreFrom: a restore needs empty volumes, but these claims have the data of an earlier Cluster: {}. \
+         To restore, give the Cluster another name, or delete the claims with their records. To continue with their \
+         data, remove spec.restoreFrom; if they come from this same restore, annotate them with \
+         {SOURCE_ANNOTATION}={source} instead",
+        Vec::from_iter(claims).join(", ")
+    );
+    Some(Refusal::new(Reason::NotRestored, message))
+}
+
+/// Returns true if the brokers have started with other data than the backup. Only a node that serves knows it.
+fn is_ignored(observed: &Observed) -> bool {
+    if answers(observed).any(|node| node.serving) {
+        return answers(observed).any(|node| node.is_restore_ignored);
+    }
+
+    let previous = backup::condition(&observed.cluster, backup::RESTORING);
+    previous.is_some_and(|condition| condition.reason == Reason::NotRestored.as_str())
+}
+
+pub(super) fn refusal(cluster: &ValidatedCluster, observed: &Observed) -> Option<Refusal> {
+    RESTORE.url(&cluster.accepted.spec).filter(|_| is_ignored(observed))?;
+
+    let claims = cluster.brokers().flat_map(|(pool, id)| {
+        observed.claims_of(pool, id).map(move |(volume, _)| cluster.names.claim(&volume.name, &pool.name, id))
+    });
+    let message = format!(
+        "spec.restoreFrom: nothing was restored, because these claims already had topics: {}. To restore, create a \
+         Cluster with another name and another spec.bucket.url. To continue with their data, remove spec.restoreFrom",
+        Vec::from_iter(claims).join(", ")
+    );
+    Some(Refusal::new(Reason::NotRestored, message))
+}
+
+/// Returns the event to wait for while the active controller creates the topics of the backup. No broker serves before.
+pub(super) fn event(observed: &Observed) -> Option<Wait> {
+    let starting = answers(observed).filter(|node| !node.serving);
+    let is_awaited = starting.filter_map(|node| node.bucket.as_ref()).any(|report| report.is_restoring);
+    let has_controller = answers(observed).any(|node| node.is_active_controller);
+    if !is_awaited || !has_controller || backup::has_served(&observed.cluster) {
+        return None;
+    }
+
+    // Unlike the reports, the condition does not change with each answer of the object store.
+    let condition = backup::condition(&observed.cluster, backup::RESTORING);
+    let failure = condition.filter(|one| one.is_true && one.reason != Reason::SourceInUse.as_str());
+    Some(Wait::Restore { error: failure.map(|one| one.message) })
+}
