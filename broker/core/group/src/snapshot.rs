@@ -38,6 +38,8 @@ pub struct GroupSnapshot {
     pub kind: &'static str,
     pub state: &'static str,
     pub assignments: Assignments,
+    /// Of any one member. It tells which kind of application reads.
+    pub client_id: Option<Str>,
     /// Those of a share group are with the share coordinators instead.
     pub offsets: Vec<(Str, i32, Offset)>,
     pub turnover: Turnover,
@@ -56,6 +58,13 @@ impl Kind {
         match self.modern() {
             Classic(group) => group.members.len(),
             Modern(group) => group.member_count(),
+        }
+    }
+
+    fn any_client_id(&self) -> Option<&Str> {
+        match self.modern() {
+            Classic(group) => group.members.values().next().map(|member| &member.client_id),
+            Modern(group) => group.any_client_id(),
         }
     }
 
@@ -111,6 +120,7 @@ impl Group {
             kind: summary.kind,
             state: summary.state,
             assignments: self.kind.assignments(cluster),
+            client_id: self.kind.any_client_id().cloned(),
             offsets: offsets.map(|(topic, index, one)| (topic.clone(), index, one.offset)).collect(),
             turnover: self.turnover.clone(),
             used_at: committed_at.max(self.turnover.joined_at),

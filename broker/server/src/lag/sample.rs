@@ -148,6 +148,9 @@ impl Sample {
             members: self.snapshot.assignments.iter().map(member).collect(),
             ..Group::default()
         };
+        if let (Some(member), Some(client_id)) = (group.members.first_mut(), &self.snapshot.client_id) {
+            member.client_id = client_id.as_str().to_owned();
+        }
 
         for (topic, id, position) in self.partitions() {
             let name = (topic.as_str().to_owned(), id.partition.0);

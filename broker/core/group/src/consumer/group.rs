@@ -219,6 +219,10 @@ impl Membership for ConsumerGroup {
         self.roster.members.len()
     }
 
+    fn any_client_id(&self) -> Option<&Str> {
+        self.roster.members.values().next().map(|member| &member.profile.client_id)
+    }
+
     fn assignments(&self, cluster: &dyn Cluster) -> Assignments {
         self.roster.target_partitions(cluster)
     }

@@ -1,14 +1,17 @@
 //! Rules about the workers of Kafka Connect, their connectors, and the tables that those write.
 
 use super::{Check, Rule, groups::WAIT_OF_WARNING};
-use crate::{Activity, Alert, Component, Connector, Losses, Severity::Warning, Subject};
+use crate::{
+    Activity, Alert, Component, Connector, Losses, Severity::Warning, Subject, trend::has_sink_tasks,
+};
 
 pub(super) const RULES: &[Rule] = &[
     Rule {
         name: "worker-down",
         title: "A worker of Kafka Connect does not answer",
         effect: "If it has stopped, its connectors and tables get no further.",
-        reports: "A worker of `--connect`, of `klamm up` or of the operator that does not answer.",
+        reports: "A worker of `--connect`, of `klamm up` or of the operator that does not answer, and a native \
+                  worker that is cut off from its group.",
         cause: Some(Component::Connectors.rank(140)),
         alerts: &[Alert {
             name: "WorkerDown",
@@ -218,7 +221,7 @@ fn note_unseen(check: &mut Check<'_>) {
 
     let active =
         state.groups.iter().filter(|(_, group)| group.members.iter().any(|one| !one.partitions.is_empty()));
-    let mut sinks = active.filter_map(|(id, _)| sink_of(id));
+    let mut sinks = active.filter(|(_, group)| has_sink_tasks(group)).filter_map(|(id, _)| sink_of(id));
     if let Some(sink) = sinks.find(|sink| !state.connect.connectors.contains_key(*sink)) {
         check.skip(&format!("the worker of connector {sink} is not known (--connect names it)"));
     }

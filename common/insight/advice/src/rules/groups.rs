@@ -1,13 +1,15 @@
 //! Rules about the members and the lag of groups.
 
-use super::{Check, Rule, connectors::sink_of};
+use super::{Check, Rule};
 pub(super) use crate::trend::WAIT_OF_WARNING;
 use crate::{
     Alert, Component, Group, GroupStatus, INTERVAL_MIN, PartitionName,
     Severity::{self, Hint, Warning},
     Subject,
     text::{argument, count, list, time},
-    trend::{LAG_MIN, WAIT_MIN, compare_states, describe_position, is_far_behind, is_rebalancing},
+    trend::{
+        LAG_MIN, WAIT_MIN, compare_states, describe_position, has_sink_tasks, is_far_behind, is_rebalancing,
+    },
 };
 use klamm_evidence::{Pace, Standstill, Trend};
 use std::{borrow::Cow, collections::BTreeSet};
@@ -36,7 +38,7 @@ pub(super) const RULES: &[Rule] = &[
         effect: "Its records wait. If they are handled and only not committed, a restart handles them again.",
         reports: "An assigned partition in which ten records wait, without a commit for 10 s and for twice the usual \
                   pause between its commits. Warning: for a minute. The time in which its member works off a backlog \
-                  in another partition does not count.",
+                  in another partition does not count. A sink connector has 90 minutes, unless its tasks leave.",
         cause: Some(Component::Groups.rank(200)),
         alerts: &[Alert {
             name: "GroupStuck",
@@ -44,7 +46,7 @@ pub(super) const RULES: &[Rule] = &[
             minutes: 5,
             query: Some("klamm_health_group{check=\"stalled-group\"} == 1"),
             runbook: "`klamm doctor` names the group, and `klamm groups describe GROUP` its partitions. Read the log \
-                      of its consumer.",
+                      of its consumer. For a sink connector, check whether it is paused, and restart its tasks.",
         }],
         check: stalled_group,
     },
@@ -125,23 +127,21 @@ pub(super) fn trends_over_time<'a>(check: &mut Check<'a>) -> Trends<'a> {
     trends(check)
 }
 
-/// Makes a warning about a group a fault. Sinks are left to their connectors: many commit only every few minutes.
+/// Makes a warning about a group a fault.
 pub(super) fn fault(check: &mut Check<'_>, severity: Severity, id: &str, state: &str) {
-    if severity == Warning && sink_of(id).is_none() {
+    if severity == Warning {
         check.fault(Warning, format!("Group {id} {state}."), [format!("{id} {state}")]);
         check.signs.groups.push(id.to_owned());
     }
 }
 
 pub(super) fn note_doubt(check: &mut Check<'_>, id: &str, sign: &str) {
-    if sink_of(id).is_none() {
-        check.doubt(format!("Group {id} may be stuck: {sign}."));
-    }
+    check.doubt(format!("Group {id} may be stuck: {sign}."));
 }
 
 /// One sample cannot tell a group that is stuck from one that catches up, or that has only just begun a rebalance.
 fn note_unwatched(check: &mut Check<'_>, id: &str, group: &Group) {
-    if group.members.is_empty() || sink_of(id).is_some() {
+    if group.members.is_empty() || has_sink_tasks(group) {
         return;
     }
 
@@ -198,15 +198,11 @@ fn crash_looping_group(check: &mut Check<'_>) {
             time(longest.duration)
         );
 
-        // A sink's task also joins again after each failure of its destination, and then no record is at fault.
-        let change = match sink_of(id) {
-            Some(name) => format!("Read the error in the status of connector {name}, and remove its cause."),
-            None => format!(
-                "Read the consumer's log, and the records from this offset on. Fix the consumer, or stop it and skip \
-                 the record with `klamm groups reset {}`.",
-                argument(id, "GROUP")
-            ),
-        };
+        let change = format!(
+            "Read the consumer's log, and the records from this offset on. Fix the consumer, or stop it and skip the \
+             record with `klamm groups reset {}`.",
+            argument(id, "GROUP")
+        );
         check.report(Warning, Subject::Group(id.clone()), evidence, change);
     }
 }
@@ -230,7 +226,7 @@ fn stalled_group(check: &mut Check<'_>) {
         let Some(longest) = stalled.iter().max_by_key(|one| one.duration) else { continue };
         let severity = if longest.duration >= WAIT_OF_WARNING { Warning } else { Hint };
         let position = describe_position(longest);
-        if severity == Warning && sink_of(id).is_none() {
+        if severity == Warning {
             let sentence = format!("Group {id} does not commit. It is stuck at {position}.");
             check.fault(Warning, sentence, [format!("{id} does not commit")]);
             check.signs.groups.push(id.clone());
@@ -253,9 +249,7 @@ fn stalled_group(check: &mut Check<'_>) {
 
 fn growing_lag(check: &mut Check<'_>) {
     for (id, group, trend) in trends_over_time(check) {
-        if let GroupStatus { detail: Some(recovery), is_trouble: false, .. } = GroupStatus::of(&trend)
-            && sink_of(id).is_none()
-        {
+        if let GroupStatus { detail: Some(recovery), is_trouble: false, .. } = GroupStatus::of(&trend) {
             check.signs.remark.get_or_insert_with(|| format!("Group {id} {recovery}."));
         }
 

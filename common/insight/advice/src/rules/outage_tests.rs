@@ -4,8 +4,14 @@ use super::{tests::healthy, *};
 use crate::{
     Activity, Connector, DENIED, NO_EVIDENCE, Progress, Quorum, Recent, Status, Transaction, Verdict,
 };
-use klamm_evidence::{Bucket, Demotion, DiskCondition, DiskTrouble, Evidence, Standstill, Trend};
+use klamm_evidence::{Bucket, Demotion, DiskCondition, DiskTrouble, Evidence};
 use std::sync::Arc;
+
+fn turn_into_sink(state: &mut State) {
+    let mut group = state.groups["g"].clone();
+    group.members[0].client_id = "connector-consumer-c-0".into();
+    state.groups = [("connect-c".into(), group)].into();
+}
 
 /// Applies `change` to two states that are ten seconds apart. It gets the second of each.
 fn judge(change: impl Fn(&mut State, i64)) -> [Advice; 2] {
@@ -179,7 +185,7 @@ fn what_cannot_be_seen_is_unknown() {
         (|state| state.transactions_missing = Some("timeout".into()), "transactions"),
         (|state| evidence(state, 1).bucket = None, "backup"),
         (|state| state.connect.hidden = Some("refused".into()), "connectors"),
-        (|state| state.groups = [("connect-x".into(), state.groups["g"].clone())].into(), "tables"),
+        (turn_into_sink, "tables"),
     ];
     for (change, name) in blind {
         let [_, Advice { health, .. }] = judge(|state, _| change(state));
@@ -239,6 +245,7 @@ fn connectors_and_tables_count_unless_they_are_paused() {
 
 #[test]
 fn a_table_that_stands_still_behind_a_running_task_is_named() {
+    let catching_up = format!("{HEALTHY} Group connect-c is catching up, with about 2 min left.");
     let with = |pace: i64, interval: u64, expected| {
         let change = |state: &mut State, second: i64| {
             let committed = pace * second;
@@ -247,7 +254,7 @@ fn a_table_that_stands_still_behind_a_running_task_is_named() {
                 state,
                 Progress { committed, end: 900, lag: 900 - committed, age, ..Progress::default() },
             );
-            state.groups = [("connect-c".into(), state.groups["g"].clone())].into();
+            turn_into_sink(state);
 
             let table = Connector {
                 is_table: true,
@@ -265,7 +272,7 @@ fn a_table_that_stands_still_behind_a_running_task_is_named() {
 
     let doubt = "Unknown: The table of connector c may stand still: its commit is more than a minute late.";
     with(0, 10, [doubt, doubt]);
-    with(5, 10, [doubt, HEALTHY]);
+    with(5, 10, [doubt, &catching_up]);
     with(0, 3600, [HEALTHY, HEALTHY]);
 }
 
@@ -354,20 +361,5 @@ fn a_view_that_looks_often_compares_with_a_state_that_is_old_enough() {
     for second in (0..20).chain([500]) {
         let advice = recent.advise(&Arc::new(healthy(second)));
         assert_eq!(advice.passed.contains(&"growing-lag"), (6..20).contains(&second), "{second}");
-    }
-}
-
-#[test]
-fn a_sink_that_restarts_is_not_told_to_skip_a_record() {
-    for (id, may_skip) in [("g", true), ("connect-c", false)] {
-        let [advice, _] = judge(|state, _| {
-            let mut group = state.groups.remove("g").unwrap();
-            let crash_loops = vec![Standstill { records: 5, joins: 9, ..Standstill::default() }];
-            group.trend = Some(Trend { crash_loops, ..Trend::default() });
-            state.groups.insert(id.into(), group);
-        });
-
-        let finding = advice.findings.iter().find(|one| one.rule == "crash-looping-group").unwrap();
-        assert_eq!(finding.change.contains("groups reset"), may_skip, "{}", finding.change);
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     Severity::{Hint, Warning},
     Subject, Transaction,
     text::{argument, time},
-    trend::is_console_consumer,
+    trend::{has_sink_tasks, is_console_consumer},
 };
 use klamm_evidence::Standstill;
 
@@ -73,7 +73,8 @@ pub(super) const RULES: &[Rule] = &[
             minutes: 3,
             query: Some("klamm_health_group{check=\"uncommitted-group\"} == 1"),
             runbook: "`klamm doctor` names the group, and `klamm groups describe GROUP` its partitions. Its consumer \
-                      hangs on its first record, or has `enable.auto.commit=false` and never commits.",
+                      hangs on its first record, or has `enable.auto.commit=false` and never commits. The alert also \
+                      ends when the coordinator removes the empty group, so check that the application runs.",
         }],
         check: uncommitted_group,
     },
@@ -166,7 +167,7 @@ fn uncommitted_group(check: &mut Check<'_>) {
         let (severity, evidence) = if arrived >= LAG_MIN {
             let partitions = names(overdue.map(|one| &one.partition));
             (Warning, format!("It has no offset for {partitions}, where {arrived} new records have arrived."))
-        } else if !has_only_unread {
+        } else if !has_only_unread || has_sink_tasks(group) {
             continue;
         } else if trend.observed < INTERVAL_MIN {
             note_doubt(check, id, "it has never committed");

@@ -1,6 +1,6 @@
 //! The progress of a group in one partition.
 
-use super::{LAG_MIN, RECENT, WAIT_OF_WARNING};
+use super::{HANG_MIN, LAG_MIN, RECENT, WAIT_OF_WARNING};
 use crate::{PartitionName, Progress};
 use klamm_evidence::{RecordLoss, Standstill, Trend};
 use std::{ops::Range, time::Duration};
@@ -88,7 +88,7 @@ pub(super) struct Cursor {
     /// The times of the last two commits that advanced the offset, older first.
     commits: [Option<Duration>; 2],
     /// The time for which a member has let records wait, without a commit and without other urgent work.
-    idle: Duration,
+    pub idle: Duration,
     /// `idle` at the last two commits that have ended it.
     pauses: [Duration; 2],
     /// Its member has committed other partitions during `idle`.
@@ -175,8 +175,9 @@ impl Cursor {
         let records_wait = before.has_waiting_records() && reading.has_waiting_records();
 
         // A consumer that hangs leaves its group after max.poll.interval.ms. That does not end the standstill.
-        let was_stuck =
-            reading.committed.is_some() && self.idle >= WAIT_OF_WARNING.max(2 * self.commit_pause());
+        // Without an offset, a member that leaves earlier may be a short job that never commits.
+        let idle_min = if reading.committed.is_some() { WAIT_OF_WARNING } else { HANG_MIN };
+        let was_stuck = self.idle >= idle_min.max(2 * self.commit_pause());
         let is_owed = self.is_assigned && is_assigned || was_stuck && tick.members == 0;
         if !(stands && records_wait && is_owed) {
             self.idle = Duration::ZERO;

@@ -42,6 +42,8 @@ pub(super) struct Workload {
     pub lag: i64,
     pub wait: Duration,
     pub commit_pause: Duration,
+    /// The pause that lasts now. The next commit may cover all records that have arrived in it.
+    pub idle: Duration,
 }
 
 /// A point that leaves one tier moves to the next, unless that has one nearby.
@@ -142,7 +144,8 @@ fn falling_behind(points: &[Point], workload: &Workload) -> Option<Pace> {
 
     let produced = last.produced - first.produced;
     let consumed = last.consumed - first.consumed;
-    let is_late = takes_at_least(WAIT_MIN + workload.commit_pause, workload.lag, produced, window);
+    let pause = workload.commit_pause.max(workload.idle);
+    let is_late = takes_at_least(WAIT_MIN + pause, workload.lag, produced, window);
     (is_growing && is_late).then_some(Pace::FallingBehind { window, produced, consumed, lag: workload.lag })
 }
 

@@ -13,6 +13,7 @@ struct World {
     second: i64,
     partitions: Vec<Progress>,
     members: usize,
+    client_id: &'static str,
     /// At the end of each partition. The sampler leaves them out of the lag.
     markers: i64,
     is_rebalancing: bool,
@@ -59,8 +60,9 @@ impl World {
 
     fn group(&self) -> Group {
         let state = if self.is_rebalancing { "PreparingRebalance" } else { "Stable" };
+        let member = Member { client_id: self.client_id.into(), ..Member::default() };
         let mut group =
-            Group { state: state.into(), members: vec![Member::default(); self.members], ..Group::default() };
+            Group { state: state.into(), members: vec![member; self.members], ..Group::default() };
 
         for (index, one) in self.partitions.iter().enumerate() {
             let name = ("t".to_owned(), index as i32);
@@ -90,7 +92,7 @@ impl World {
 
     fn failing(&self) -> Vec<&'static str> {
         let group = Group { trend: Some(self.trend()), ..Group::default() };
-        let state = State { groups: [("g".into(), group)].into(), ..State::default() };
+        let state = State { groups: [("connect-app".into(), group)].into(), ..State::default() };
         let outcomes = monitor(&state, |area| area == Area::Groups).outcomes;
         outcomes
             .into_iter()
@@ -165,6 +167,46 @@ fn a_hung_consumer_stays_stuck_after_it_has_left_its_group() {
     let left = hung.run(900, |world| world.members = 0).check("Stuck", &["stalled-group"]);
 
     left.run(5, |world| world.consume(0, 500)).check("Inactive", &[]);
+}
+
+#[test]
+fn a_consumer_that_hangs_before_its_first_commit_stays_stuck_but_a_short_job_does_not() {
+    for (seconds, label, faults) in [(300, "Stuck", &["uncommitted-group"][..]), (120, "Inactive", &[])] {
+        let mut world = World::new(1, 50, 1);
+        world.partitions[0].committed = -1;
+
+        let world = world.run(seconds, |world| world.produce(5)).forgive();
+        world.run(600, |world| world.members = 0).check(label, faults);
+    }
+}
+
+fn sink() -> World {
+    World { client_id: "connector-consumer-lake-0", ..World::new(1, 0, 1) }.run(300, commit_every(10))
+}
+
+fn commit_every(seconds: i64) -> impl Fn(&mut World) {
+    move |world| world.flow(50, if world.second % seconds == 0 { i64::MAX } else { 0 })
+}
+
+#[test]
+fn a_sink_that_commits_rarely_or_restarts_is_left_to_its_connector() {
+    for interval in [60, 300, 600, 900, 3600] {
+        sink().run(4 * 3600 - 300, commit_every(interval)).check("Keeping up", &[]);
+    }
+
+    let fail = |world: &mut World| {
+        world.produce(50);
+        world.restart_every(15);
+    };
+    sink().run(900, fail).check("Behind", &[]);
+}
+
+#[test]
+fn a_sink_that_hangs_is_stuck() {
+    let hung = || sink().run(300, |world| world.produce(50)).check("Behind", &[]);
+
+    hung().run(600, |world| world.members = 0).check("Stuck", &["stalled-group"]);
+    hung().run(5400, idle).check("Stuck", &["stalled-group"]);
 }
 
 #[test]

@@ -6,8 +6,9 @@
 //! 4. The totals become a point of the series.
 
 use super::{
-    RECENT, WAIT_OF_WARNING,
+    HANG_MIN, RECENT, SINK_WAIT, WAIT_OF_WARNING,
     cursor::{Cursor, Reading, Tick},
+    has_sink_tasks,
     series::{Point, Series, Workload},
 };
 use crate::{Group, PartitionName};
@@ -53,6 +54,9 @@ pub(super) struct Tracker {
     joined_at: Duration,
     active_since: Option<Duration>,
     rebalancing_since: Option<Duration>,
+    has_members: bool,
+    /// Its last members were the tasks of a sink connector.
+    is_sink: bool,
 }
 
 pub(crate) fn is_rebalancing(group: &Group) -> bool {
@@ -117,8 +121,12 @@ impl Tracker {
         let tick = self.record_membership(now, group, facts);
         self.advance_cursors(&tick, group, facts);
 
-        let is_active =
-            !group.members.is_empty() || self.cursors.iter().any(|(_, cursor)| cursor.is_read(now));
+        self.has_members = !group.members.is_empty();
+        if self.has_members {
+            self.is_sink = has_sink_tasks(group);
+        }
+
+        let is_active = self.has_members || self.cursors.iter().any(|(_, cursor)| cursor.is_read(now));
         self.active_since = is_active.then(|| self.active_since.unwrap_or(now));
 
         let is_known = group.unknown.is_empty() && !group.progress.is_empty();
@@ -216,6 +224,15 @@ impl Tracker {
         for (name, cursor) in &self.cursors {
             cursor.add_to(&mut trend, now, name);
         }
+
+        // A task also joins again after each failure of its destination, which its connector's status reports. One
+        // that hangs reports nothing, but it leaves the group.
+        if self.is_sink {
+            let wait = if self.has_members { SINK_WAIT } else { HANG_MIN };
+            trend.crash_loops.clear();
+            trend.stalled.retain(|one| one.duration >= wait);
+            trend.uncommitted.retain(|one| one.duration >= wait);
+        }
         trend
     }
 
@@ -228,6 +245,7 @@ impl Tracker {
             since,
             lag: read.clone().map(|cursor| cursor.reading.lag).sum(),
             wait: read.clone().map(|cursor| cursor.wait(self.updated)).max()?,
+            idle: read.clone().map(|cursor| cursor.idle).max()?,
             commit_pause: read.map(Cursor::commit_pause).max()?,
         })
     }
