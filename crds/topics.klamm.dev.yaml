@@ -99,6 +99,36 @@ spec:
                 minimum: 1.0
                 nullable: true
                 type: integer
+              restoreFrom:
+                description: |-
+                  Restores the topic and its consumer group offsets from the Cluster's backup, instead of creating it empty. `{}`
+                  selects the most recently deleted topic of this name. A topic that was restored in this way is left alone.
+                nullable: true
+                properties:
+                  acceptLoss:
+                    description: "Restores the topic even if the backup is known to lack records. Default: false."
+                    nullable: true
+                    type: boolean
+                  replace:
+                    description: |-
+                      Replaces a topic that has the name, such as one that a producer has recreated. That one stays restorable.
+                      Default: false.
+                    nullable: true
+                    type: boolean
+                  time:
+                    description: Restores the topic as it was at this time, such as 2027-01-31T09:30:00Z.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                  topicId:
+                    description: >-
+                      Restores the deleted topic with this id, from `klamm topics --deleted`. It
+                      excludes `time`.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                type: object
+                x-kubernetes-map-type: atomic
               table:
                 description: |-
                   Keeps a table with the topic's records; `{}` is an Iceberg table in the Cluster's bucket. The table stays when

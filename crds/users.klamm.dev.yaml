@@ -92,7 +92,7 @@ spec:
                       nullable: true
                       type: string
                     host:
-                      description: "IP address of the client. Default: `*`, all addresses."
+                      description: "IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses."
                       maxLength: 64
                       minLength: 1
                       nullable: true

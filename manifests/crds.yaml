@@ -121,7 +121,8 @@ spec:
                   mode:
                     description: |-
                       Handling of unevenly distributed partitions. Auto moves them, and Suggest lists the moves in the status. Partitions leave a
-                      removed broker in every mode. By default, partitions also move once after brokers have joined; Off prevents this.
+                      removed broker in every mode. By default, partitions also move once after brokers have joined or a rack has
+                      returned; Off prevents this.
                     enum:
                     - Auto
                     - Suggest
@@ -2035,7 +2036,7 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                     firstId:
                       description: |-
-                        Id of the pool's first broker. The other brokers have the ids that follow. It cannot be
+                        Id of the pool's first node. Its other nodes get the next ids that no other pool has. It cannot be
                         changed. Required if there are several pools. Default: 0.
                       format: int32
                       maximum: 9999.0
@@ -2043,10 +2044,21 @@ spec:
                       nullable: true
                       type: integer
                     name:
-                      description: "Name of the pool: 1 to 16 lower-case letters, digits and hyphens."
-                      maxLength: 16
+                      description: "Name of the pool: 1 to 21 lower-case letters, digits and hyphens."
+                      maxLength: 21
                       pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                       type: string
+                    nodeIds:
+                      description: |-
+                        Ids of the pool's nodes in ascending order, beginning with `firstId`. Further replicas get the next free ids.
+                        The id of a running node cannot be changed. Default: the next ids that no other pool has.
+                      items:
+                        format: int32
+                        type: integer
+                      maxItems: 1000
+                      minItems: 1
+                      nullable: true
+                      type: array
                     replicas:
                       description: "Number of brokers. A lower number takes effect when the last brokers of the pool have no partitions. Default: 3."
                       format: int32
@@ -2151,8 +2163,9 @@ spec:
                           type: string
                         replaceOnDrainAfter:
                           description: |-
-                            Time after which the operator replaces a local volume that blocks the drain of its node, or Never. It does so only if two other
-                            brokers have all records of each partition on the volume. Default: 5m.
+                            Time after which the operator replaces a local volume that blocks the drain of its node, or moves a displaced
+                            pod back to a free node or zone. Never prevents both. Two other brokers must have all records of each partition
+                            on the volume. Default: 5m.
                           maxLength: 16
                           nullable: true
                           pattern: ^(Never|([0-9]+(ms|s|m|h))+)$
@@ -2476,6 +2489,12 @@ spec:
                   until the condition Restoring is False, which needs `bucket`.
                 nullable: true
                 properties:
+                  acceptLoss:
+                    description: |-
+                      Restores although the restore point is stale, or some of its partitions are behind the others. Without it the
+                      restore waits, and the condition Restoring names them. Default: false.
+                    nullable: true
+                    type: boolean
                   secretRef:
                     description: |-
                       Secret whose keys are variables of the store, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. Default: the
@@ -2790,7 +2809,7 @@ spec:
               conditions:
                 description: |-
                   Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
-                  Damaged, Degraded, Established, Healthy, NodeLossTolerated, Restoring and UpgradeAvailable.
+                  Damaged, Degraded, Established, Healthy, NodeLossTolerated, Restoring, SpreadLost and UpgradeAvailable.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -3269,6 +3288,31 @@ spec:
                 - listener
                 - url
                 type: object
+              restore:
+                description: Bytes and time that running restores have left.
+                nullable: true
+                properties:
+                  remainingBytes:
+                    description: >-
+                      Size of those that are not copied yet. It follows changes of more than a
+                      hundredth of the total.
+                    format: int64
+                    type: integer
+                  remainingSeconds:
+                    description: >-
+                      Estimate from the rate of the last minute, rounded up to minutes. It is absent
+                      while a broker copies nothing.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  totalBytes:
+                    description: Size of the records that are copied.
+                    format: int64
+                    type: integer
+                required:
+                - remainingBytes
+                - totalBytes
+                type: object
               rollout:
                 description: Progress of a rolling restart. Absent when no broker has to be restarted.
                 nullable: true
@@ -3403,6 +3447,34 @@ spec:
                 description: "Klamm version of the brokers. During an upgrade: the oldest version that a broker still runs."
                 nullable: true
                 type: string
+              waits:
+                description: >-
+                  The activities that wait for something. One that makes no progress for too long
+                  sets the condition Stalled.
+                items:
+                  description: The progress of an activity that waits.
+                  properties:
+                    activity:
+                      description: Name of the activity, for example Rollout.
+                      type: string
+                    lastProgressTime:
+                      description: Time of the last progress. It is updated at most every 30 seconds.
+                      format: date-time
+                      type: string
+                    states:
+                      description: Hashes of the latest states. A return to one of them is no progress.
+                      items:
+                        type: string
+                      maxItems: 16
+                      type: array
+                  required:
+                  - activity
+                  - lastProgressTime
+                  - states
+                  type: object
+                maxItems: 32
+                nullable: true
+                type: array
             type: object
         required:
         - spec
@@ -4181,6 +4253,36 @@ spec:
                 minimum: 1.0
                 nullable: true
                 type: integer
+              restoreFrom:
+                description: |-
+                  Restores the topic and its consumer group offsets from the Cluster's backup, instead of creating it empty. `{}`
+                  selects the most recently deleted topic of this name. A topic that was restored in this way is left alone.
+                nullable: true
+                properties:
+                  acceptLoss:
+                    description: "Restores the topic even if the backup is known to lack records. Default: false."
+                    nullable: true
+                    type: boolean
+                  replace:
+                    description: |-
+                      Replaces a topic that has the name, such as one that a producer has recreated. That one stays restorable.
+                      Default: false.
+                    nullable: true
+                    type: boolean
+                  time:
+                    description: Restores the topic as it was at this time, such as 2027-01-31T09:30:00Z.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                  topicId:
+                    description: >-
+                      Restores the deleted topic with this id, from `klamm topics --deleted`. It
+                      excludes `time`.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                type: object
+                x-kubernetes-map-type: atomic
               table:
                 description: |-
                   Keeps a table with the topic's records; `{}` is an Iceberg table in the Cluster's bucket. The table stays when
@@ -4569,7 +4671,7 @@ spec:
                       nullable: true
                       type: string
                     host:
-                      description: "IP address of the client. Default: `*`, all addresses."
+                      description: "IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses."
                       maxLength: 64
                       minLength: 1
                       nullable: true

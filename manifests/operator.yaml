@@ -76,11 +76,12 @@ rules:
   resources: [configmaps, secrets, services]
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
-  resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch, delete]
-- apiGroups: [""]
-  resources: [pods]
-  verbs: [get, list, watch, patch, delete]
+  resources: [persistentvolumeclaims, pods]
+  verbs: [get, list, watch, create, patch, delete]
+# the template for the pods after a gap in a pool's node ids
+- apiGroups: [apps]
+  resources: [controllerrevisions]
+  verbs: [get]
 # whether it is being deleted
 - apiGroups: [""]
   resources: [namespaces]

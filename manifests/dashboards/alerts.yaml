@@ -29,6 +29,15 @@ groups:
       summary: "Brokers cannot connect to a running broker"
       description: "Its partitions cannot be replicated and its transactions cannot end, at the latest when the open connections close."
       runbook: "`klamm doctor` names the broker and the error. Check the advertised address of its inter-broker listener, firewalls, network policies, certificates and credentials."
+  - alert: KlammBucketObjectsLost
+    expr: "klamm_health{check=\"bucket-objects-lost\",severity=\"critical\"} == 1"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The bucket has lost records"
+      description: "Consumers wait at these offsets, and the topic cannot be restored in full."
+      runbook: "`klamm doctor` names the object. Put it back, or delete its records (docs/guides/bucket-protection.md, section missing-and-damaged-objects)."
   - alert: KlammCertificateExpired
     expr: "klamm_health{check=\"certificate-expiry\",severity=\"critical\"} == 1"
     for: 1m
@@ -83,6 +92,15 @@ groups:
       summary: "A log directory is offline"
       description: "Failed log directories. The value is {{ $value | humanize }}."
       runbook: "The log names it. Repair or replace the disk, and restart the broker."
+  - alert: KlammLogWaitsForBucket
+    expr: "klamm_health{check=\"log-waits-for-bucket\",severity=\"critical\"} == 1"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Partitions are offline until they are copied from the bucket"
+      description: "Their producers and consumers wait."
+      runbook: "`klamm doctor` shows the progress or the error. Repair the bucket, or give up the records (docs/guides/bucket-protection.md, section when-the-last-replica-loses-its-disk)."
   - alert: KlammPartitionsDamaged
     expr: "klamm_partitions_damaged > 0"
     for: 1m
@@ -200,6 +218,15 @@ groups:
       summary: "The backup does not work"
       description: "1 while the bucket fails; /bucketz and the log name the cause. The value is {{ $value | humanize }}."
       runbook: "`/bucketz` of the broker names the cause (docs/guides/backup.md, section troubleshoot-the-bucket)."
+  - alert: KlammBucketObjectsReplaced
+    expr: "klamm_health{check=\"bucket-objects-replaced\",severity=\"warning\"} == 1"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Objects in the bucket were lost or damaged"
+      description: "They are uploaded again from disk, but earlier restore points stay incomplete."
+      runbook: "Look for a lifecycle rule (docs/guides/bucket-protection.md, section lifecycle-rules), or another program that writes to the bucket."
   - alert: KlammCertificateExpiresSoon
     expr: "klamm_health{check=\"certificate-expiry\",severity=\"warning\"} == 1"
     for: 10m
@@ -227,6 +254,15 @@ groups:
       summary: "A broker's clock may be wrong"
       description: "Time by which the system clock is ahead of most other nodes; negative if it is behind. The value is {{ $value | humanize }}."
       runbook: "Check NTP on that machine."
+  - alert: KlammClusterStalled
+    expr: "klamm_operator_cluster_stalled > 0"
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The operator cannot do its work"
+      description: "1 if the condition Stalled of a Cluster is true. The value is {{ $value | humanize }}."
+      runbook: "A Cluster needs your help. Its condition `Stalled` names the cause and the fix](conditions.md, section changes-that-make-no-progress)."
   - alert: KlammCommittedRecordsCut
     expr: "rate(klamm_log_cut_committed_records_total[1h]) > 0"
     for: 1m
@@ -370,7 +406,7 @@ groups:
     annotations:
       summary: "A group has never committed"
       description: "Its lag is unknown. After a restart auto.offset.reset decides, so it repeats or skips records."
-      runbook: "`klamm doctor` names the group, and `klamm groups describe GROUP` its partitions. Its consumer hangs on its first record, or has `enable.auto.commit=false` and never commits."
+      runbook: "`klamm doctor` names the group, and `klamm groups describe GROUP` its partitions. Its consumer hangs on its first record, or has `enable.auto.commit=false` and never commits. The alert also ends when the coordinator removes the empty group, so check that the application runs."
   - alert: KlammGroupOffsetBeyondEnd
     expr: "klamm_health_group{check=\"offset-beyond-end\"} == 1"
     for: 5m
@@ -397,7 +433,7 @@ groups:
     annotations:
       summary: "A group does not commit"
       description: "Its records wait. If they are handled and only not committed, a restart handles them again."
-      runbook: "`klamm doctor` names the group, and `klamm groups describe GROUP` its partitions. Read the log of its consumer."
+      runbook: "`klamm doctor` names the group, and `klamm groups describe GROUP` its partitions. Read the log of its consumer. For a sink connector, check whether it is paused, and restart its tasks."
   - alert: KlammIsrUnstable
     expr: "rate(klamm_isr_unplanned_shrinks_total[5m]) > 0"
     for: 30m
@@ -407,6 +443,15 @@ groups:
       summary: "Followers keep leaving the ISR"
       description: "ISR shrinks of partitions led by this broker, without controlled shutdowns and reassignments. The rate is {{ $value | humanize }} per second."
       runbook: "Look for a CPU limit, a slow disk or lost packets. Where pauses are normal, raise `broker.session.timeout.ms` and the quorum timeouts (docs/adr/0009-quorum-timeouts.md)."
+  - alert: KlammLastReplicaLost
+    expr: "klamm_health{check=\"last-replica-lost\",severity=\"warning\"} == 1"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The last replica of a partition had lost records"
+      description: "Records that it could not copy from the bucket are lost, and new ones take their offsets."
+      runbook: "The broker's log has the offsets. Check producers and consumer groups (docs/guides/bucket-protection.md, section when-the-last-replica-loses-its-disk)."
   - alert: KlammLogsRepaired
     expr: "rate(klamm_log_repairs_total[1h]) > 0"
     for: 1m
@@ -422,7 +467,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The operator does not work"
+      summary: "The operator cannot do its work"
       description: "Prometheus cannot read the metrics of {{ $labels.instance }}."
       runbook: "Read its pod's Events and log."
   - alert: KlammOperatorWithoutLeader
@@ -431,7 +476,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The operator does not work"
+      summary: "The operator cannot do its work"
       description: "1 if this process holds the Lease. The value is {{ $value | humanize }}."
       runbook: "Its log shows whether it reaches the API server and may write the Lease."
   - alert: KlammOrphanTransactionsAborted
@@ -476,7 +521,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The operator does not work"
+      summary: "The operator cannot do its work"
       description: "Number of reconciliations. The rate is {{ $value | humanize }} per second."
       runbook: "Look for `RequestFailed` or `Refused` in the conditions, and at the operator's log."
   - alert: KlammRequestMemoryLow
@@ -488,6 +533,24 @@ groups:
       summary: "The memory for requests is nearly used up"
       description: "Free memory for request bodies. The value is {{ $value | humanize }}."
       runbook: "Look for a slow disk or follower with `klamm trace`. Otherwise raise the memory limit or `klamm.memory.budget.bytes`."
+  - alert: KlammRestoreIncomplete
+    expr: "klamm_health{check=\"restore-incomplete\",severity=\"warning\"} == 1"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The cluster lacks records of its restore"
+      description: "Consumers do not get all records of the restore point that was asked for."
+      runbook: "`klamm cluster restore-status` names the cause. Restore again (docs/guides/backup.md, section large-restores), or accept the result by removing `klamm.restore.url`."
+  - alert: KlammSpreadLost
+    expr: "klamm_operator_spread_lost > 0"
+    for: 20m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The operator cannot do its work"
+      description: "1 if the condition SpreadLost of a Cluster is true. The value is {{ $value | humanize }}."
+      runbook: "Brokers or controllers share a node or zone that they did not share before. The Cluster's condition `SpreadLost` says what keeps them from moving back."
   - alert: KlammTableDroppingRecords
     expr: "klamm_health{check=\"table-dropping-records\",severity=\"warning\"} == 1"
     for: 5m
@@ -506,11 +569,6 @@ groups:
       summary: "A table gets no new rows"
       description: "Queries see old data. Records that retention deletes meanwhile never reach the table."
       runbook: "`klamm doctor` and the console show the error. Remove its cause before retention deletes the records."
-  - alert: KlammSpreadLost
-    expr: "klamm_operator_spread_lost > 0"
-    for: 20m
-    labels:
-      severity: warning
   - alert: KlammTelemetryDropped
     expr: "rate(klamm_otlp_dropped_items_total[5m]) > 0"
     for: 15m
