@@ -21,7 +21,10 @@ impl Request {
     #[must_use]
     pub fn needs_confirmed_leadership(&self) -> bool {
         match self {
-            Self::Describe(_) | Self::Unmarked(_) | Self::List(_) | Self::Change(_, Change::Verify { .. }) => true,
+            Self::Describe(_)
+            | Self::Unmarked(_)
+            | Self::List(_)
+            | Self::Change(_, Change::Verify { .. }) => true,
             Self::Change(_, Change::Add { protocol, .. }) => *protocol == Protocol::SameEpoch,
             Self::Change(_, Change::Init { .. } | Change::End { .. }) => false,
         }

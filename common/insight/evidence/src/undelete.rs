@@ -21,9 +21,9 @@ pub struct RestoredTopic {
     pub id: String,
     /// Identifies the last `restoreFrom` of a Topic resource that was carried out.
     pub token: Option<String>,
-    /// What the restore of its group offsets waits for. `None` once consumers can read it.
+    /// The reason why the restore of its group offsets waits. `None` once consumers can read it.
     pub waits_for: Option<String>,
-    /// What the restore is known to lack.
+    /// The known gaps of the restore.
     pub loss: Option<String>,
 }
 

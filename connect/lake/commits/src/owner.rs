@@ -13,7 +13,7 @@ pub struct Owner {
     pub generation: Option<i64>,
 }
 
-/// What the topic of an applicant is to that of the table.
+/// The relation between the topic of an applicant and that of the table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Descent {
     Same,
