@@ -6,8 +6,8 @@ use super::{
 };
 use klamm_sdk::{ConfigEntry, ConfigSource};
 use klamm_settings::{
-    ConfigError, Kind, METADATA_VERSION, METADATA_VERSION_3_7, METADATA_VERSION_4_4, Release, Support,
-    broker_def, kafka_file, keys,
+    ConfigDef, ConfigError, Kind, METADATA_VERSION, METADATA_VERSION_3_7, METADATA_VERSION_4_4, Release,
+    Support, broker_def, group_def, kafka_file, keys,
     migration::{KAFKA_TIMEOUTS, Program, Stage},
     parse_listeners, topic_def,
 };
@@ -22,7 +22,7 @@ pub enum Effect {
     Changes,
 }
 
-/// Each finding with the nodes or topics that have it.
+/// Each finding with the nodes, topics or groups that have it.
 #[derive(Debug, Default)]
 pub struct Findings(pub BTreeMap<(Effect, String), BTreeSet<String>>);
 
@@ -45,6 +45,7 @@ impl Findings {
             findings.check_defaults(&place, &node.settings);
         }
         findings.check_topics(observed);
+        findings.check_groups(observed);
         findings
     }
 
@@ -244,24 +245,51 @@ impl Findings {
         }
     }
 
+    fn check_groups(&mut self, observed: &Observed) {
+        for (group, settings) in &observed.group_settings {
+            let place = format!("group {group}");
+            let Some(settings) = settings else {
+                self.add(
+                    Effect::Changes,
+                    &place,
+                    "the settings were not checked: give this user DescribeConfigs",
+                );
+                continue;
+            };
+
+            for entry in settings.iter().filter(|entry| entry.source == ConfigSource::Group) {
+                let value = entry.value.as_deref().unwrap_or_default();
+                if let Some(text) = difference(group_def(&entry.name), &entry.name, value) {
+                    self.add(Effect::Changes, &place, text);
+                }
+            }
+        }
+    }
+
     fn check_topic_setting(&mut self, place: &str, name: &str, value: &str) {
         if name == "remote.storage.enable" && value.eq_ignore_ascii_case("true") {
             let text = "Klamm cannot read Kafka's tiered storage: mirror the topic, or switch tiering off";
             return self.add(Effect::Stops, place, text);
         }
 
-        let checked = topic_def(name).and_then(|definition| definition.check(value).map(|()| definition));
-        let change = match (checked, kafka_file::successors(&format!("log.{name}"))) {
-            (Ok(definition), _) => definition.change_from_kafka(name, value),
+        let change = match (topic_def(name), kafka_file::successors(&format!("log.{name}"))) {
             (Err(_), Some(of_brokers)) => {
                 let names: Vec<_> = of_brokers.iter().map(|one| one.trim_start_matches("log.")).collect();
                 Some(format!("{name} has no effect: set {} instead", names.join(" and ")))
             }
-            (Err(ConfigError::Unknown { .. }), None) => Some(format!("{name} has no effect: delete it")),
-            (Err(error), None) => Some(format!("{error}: change it")),
+            (definition, _) => difference(definition, name, value),
         };
         if let Some(text) = change {
             self.add(Effect::Changes, place, text);
         }
+    }
+}
+
+/// Describes what changes for a setting of a topic or a group.
+fn difference(definition: Result<&ConfigDef, ConfigError>, name: &str, value: &str) -> Option<String> {
+    match definition.and_then(|definition| definition.check(value).map(|()| definition)) {
+        Ok(definition) => definition.change_from_kafka(name, value),
+        Err(ConfigError::Unknown { .. }) => Some(format!("{name} has no effect: delete it")),
+        Err(error) => Some(format!("{error}: change it")),
     }
 }

@@ -3,19 +3,21 @@
 use anyhow::Context;
 use klamm_client::{ClientError, check_error_code};
 use klamm_protocol::{
-    ApiVersionsRequest, DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource,
+    ApiVersionsRequest, DescribeConfigsRequest, ErrorCode, ListConfigResourcesRequest,
+    describe_configs_request::DescribeConfigsResource,
     describe_configs_response::DescribeConfigsResourceResult,
 };
 use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, Metadata, Quorum};
 use klamm_settings::{
-    Features, METADATA_VERSION, Source, Values,
+    Features, METADATA_VERSION, METADATA_VERSION_4_0, Source, Values,
     migration::{MIGRATION, Program, Stage},
 };
 use klamm_types::{BrokerId, Str};
 use std::{collections::BTreeMap, time::Duration};
 
-/// The resource type of brokers in DescribeConfigs.
+/// The resource types in DescribeConfigs.
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
 /// A member of the quorum counts as running if it had the whole metadata log within this time.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
@@ -30,6 +32,8 @@ pub struct Observed {
     pub features: Features,
     pub metadata: Metadata,
     pub topic_settings: BTreeMap<Str, Vec<ConfigEntry>>,
+    /// `None` if the user may not read them.
+    pub group_settings: BTreeMap<Str, Option<Vec<ConfigEntry>>>,
 }
 
 #[derive(Default)]
@@ -67,6 +71,14 @@ pub async fn observe(cluster: &Cluster) -> anyhow::Result<Observed> {
 
     let topics: Vec<Str> = observed.metadata.topics.iter().map(|topic| topic.name.clone()).collect();
     observed.topic_settings = cluster.topic_configs(&topics, None).await?;
+
+    for group in observed.groups_with_settings(cluster).await? {
+        let settings = match cluster.configs(&ConfigResource::Group(group.clone())).await {
+            Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => None,
+            settings => Some(settings?),
+        };
+        observed.group_settings.insert(group, settings);
+    }
     Ok(observed)
 }
 
@@ -97,6 +109,28 @@ impl Observed {
             self.nodes.insert(id, node);
         }
         Ok(())
+    }
+
+    /// Groups have settings since Kafka 4.0. That version cannot tell which do, so the result then has all groups.
+    async fn groups_with_settings(&self, cluster: &Cluster) -> anyhow::Result<Vec<Str>> {
+        let brokers = self.nodes.values().filter(|node| node.is_broker);
+        let levels = brokers.filter_map(|node| match node.program {
+            Some(Program::Kafka(level)) => Some(level),
+            _ => None,
+        });
+
+        match levels.min() {
+            Some(..METADATA_VERSION_4_0) => Ok(Vec::new()),
+            Some(METADATA_VERSION_4_0) => {
+                Ok(cluster.groups().await?.into_iter().map(|group| group.id).collect())
+            }
+            _ => {
+                let response =
+                    cluster.ask(&ListConfigResourcesRequest { resource_types: vec![GROUP] }).await?;
+                check_error_code(response.error_code, None, || "list the groups with settings".to_owned())?;
+                Ok(response.config_resources.into_iter().map(|one| one.resource_name).collect())
+            }
+        }
     }
 
     fn add_quorum(&mut self, quorum: &Quorum, registered: &BTreeMap<BrokerId, Program>) {

@@ -58,6 +58,7 @@ fn set(source: ConfigSource, line: &str) -> impl FnOnce(&mut Observed) {
     };
     move |observed| match source {
         ConfigSource::Topic => observed.topic_settings.get_mut("orders").unwrap().push(entry),
+        ConfigSource::Group => observed.group_settings.extend([("app".into(), Some(vec![entry]))]),
         _ => broker(observed).settings.push(entry),
     }
 }
@@ -113,6 +114,13 @@ fn differences_in_the_table_are_listed_wherever_they_are_set() {
     }
     check(set(ConfigSource::Topic, "flush.ms=1000"), Effect::Changes, "flush.ms works differently");
     check(set(ConfigSource::Topic, "preallocate=true"), Effect::Changes, "has no effect");
+}
+
+#[test]
+fn the_settings_of_groups_are_checked() {
+    check(set(ConfigSource::Group, "streams.num.warmup.replicas=5"), Effect::Changes, "has no effect");
+    check(set(ConfigSource::Group, "share.auto.offset.reset=never"), Effect::Changes, "change it");
+    check(|one| one.group_settings.extend([("app".into(), None)]), Effect::Changes, "DescribeConfigs");
 }
 
 #[test]
