@@ -1,15 +1,18 @@
 //! The report of this node about itself, for its own health checks and for `klamm doctor`.
 
 use super::{interval, unless_late};
-use crate::state::Broker;
+use crate::state::{Broker, Node};
 use futures::future::join;
 use klamm_evidence::{
     Bucket, Coordinators, Evidence, ListenerCertificate, Probe, ProbeResult, QuorumView, RecentEvents, Vitals,
 };
-use klamm_metadata::decide::Hold;
+use klamm_metadata::{
+    Image, Resource,
+    decide::{Hold, allows_periodic_flush},
+};
 use klamm_net::Counters;
 use klamm_protocol::ApiKey;
-use klamm_settings::keys;
+use klamm_settings::{Values, keys, topic_def};
 use klamm_tiering::BucketReport;
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -110,10 +113,39 @@ fn vitals(broker: &Broker) -> Vitals {
         uncleanable_partitions: compaction.uncleanable_partitions(),
         held_back_compactions: compaction.held_back_replicas(),
         request_memory_percent: percent(memory.saturating_sub(broker.budget.free_bytes()), memory),
+        topics_with_ignored_flush_interval: ignored_flush_intervals(&broker.node, &image),
+        file_forbids_periodic_flush: !allows_periodic_flush(&broker.node.settings),
         coordinators: None,
         recent: recent_events(broker),
         last_denial: broker.monitor.last_denial.lock().clone(),
     }
+}
+
+/// Counts the topics that sync each write only because their flush interval is not periodic, unless the settings
+/// agree on an explicit `false`.
+fn ignored_flush_intervals(node: &Node, image: &Image) -> u64 {
+    let key = keys::KLAMM_FLUSH_PERIODIC;
+    let layers = image.layers(node.id, node.settings.values());
+    let is_set =
+        [layers.broker, layers.all_brokers, layers.file].iter().any(|one| one.contains_key(key.name));
+    let is_overruled = layers.read(key) && !allows_periodic_flush(&node.settings);
+    if is_set && !is_overruled {
+        return 0;
+    }
+
+    let has_interval = |own: &Values| {
+        let value = |name| layers.topic_value(topic_def(name).ok()?, own);
+        let limit = |name| value(name).and_then(|text| text.parse().ok()).unwrap_or(i64::MAX);
+        let messages = limit("flush.messages");
+        let millis = limit("flush.ms");
+
+        messages.min(millis) < i64::MAX
+            && messages > 1
+            && millis > 0
+            && value("klamm.durability").as_deref() != Some("fsync")
+    };
+    image.topics().filter(|topic| has_interval(image.config(&Resource::topic(topic.name.clone())))).count()
+        as u64
 }
 
 fn open_probes(broker: &Broker) -> Vec<Probe> {

@@ -3,7 +3,7 @@
 use super::ClusterClock;
 use crate::metrics::Metrics;
 use klamm_broker_controller::Peers;
-use klamm_metadata::{Image, Resource, Topic};
+use klamm_metadata::{Image, Resource, Topic, decide::allows_periodic_flush};
 use klamm_partition::trace::Tracer;
 use klamm_protocol::ApiKey;
 use klamm_settings::{Settings, TopicSettings};
@@ -67,6 +67,39 @@ impl Node {
     #[must_use]
     pub fn topic_settings(&self, image: &Image, topic: &Topic) -> TopicSettings {
         let own = image.config(&Resource::topic(topic.name.clone()));
-        TopicSettings::of(own, image.layers(self.id, self.settings.values()))
+        with_durability_of_file(
+            TopicSettings::of(own, image.layers(self.id, self.settings.values())),
+            &self.settings,
+        )
+    }
+}
+
+/// A dynamic `klamm.flush.periodic=true` may come from a node that never saw this file, so the file's `false` wins.
+fn with_durability_of_file(mut settings: TopicSettings, file: &Settings) -> TopicSettings {
+    let has_flush_limit = settings.flush_messages.is_some() || settings.flush_ms.is_some();
+    settings.fsync |= has_flush_limit && !allows_periodic_flush(file);
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_settings::{Layers, Values};
+
+    #[test]
+    fn a_file_that_forbids_periodic_flushes_overrules_the_dynamic_value() {
+        let syncs = |lines: [(&str, &str); 2]| {
+            let file = Settings::new([("node.id", "0"), lines[0], lines[1]]).unwrap();
+            let dynamic = Values::from([("klamm.flush.periodic".into(), "true".into())]);
+            let layers = Layers { broker: &Values::new(), all_brokers: &dynamic, file: file.values() };
+            with_durability_of_file(TopicSettings::of(&Values::new(), layers), &file).fsync
+        };
+        let forbidden = ("klamm.flush.periodic", "false");
+
+        for limit in ["log.flush.interval.ms", "log.flush.interval.messages"] {
+            assert!(syncs([(limit, "1000"), forbidden]));
+            assert!(!syncs([(limit, "1000"), ("num.partitions", "3")]));
+        }
+        assert!(!syncs([("num.partitions", "3"), forbidden]));
     }
 }

@@ -22,6 +22,9 @@ pub struct Vitals {
     pub bucket_repairs: BucketRepairs,
     pub uncleanable_partitions: u64,
     pub held_back_compactions: u64,
+    /// They sync each write instead.
+    pub topics_with_ignored_flush_interval: u64,
+    pub file_forbids_periodic_flush: bool,
     pub request_memory_percent: u64,
     /// `None` if they have not responded.
     pub coordinators: Option<Coordinators>,

@@ -16,6 +16,7 @@ pub const SETTINGS: Expected = &[
     ("min-isr-high", "high"),
     ("unclean-election", "unclean"),
     ("endless-retention", "endless"),
+    ("flush-not-periodic", "1"),
 ];
 
 pub const BALANCE: Expected = &[
@@ -62,6 +63,7 @@ async fn topics_are_risky_and_a_broker_is_overloaded_and_fails() {
     create(&cluster, "high", 1, 3, &[("min.insync.replicas", "3")]).await;
     create(&cluster, "unclean", 1, 3, &[("unclean.leader.election.enable", "true")]).await;
     create(&cluster, "endless", 1, 3, &[("retention.ms", "-1")]).await;
+    create(&cluster, "flushed", 1, 3, &[("flush.ms", "1000")]).await;
     let advice = patient.until_found(0, SETTINGS);
     assert!(findings(&advice).iter().all(|(_, subject)| subject != "good"), "{advice:#}");
 

@@ -106,6 +106,16 @@ pub(super) const RULES: &[Rule] = &[
         check: endless_retention,
     },
     Rule {
+        name: "flush-not-periodic",
+        title: "A flush interval syncs each write",
+        effect: "Producers with acks=all wait for an fsync, which costs throughput and latency.",
+        reports: "A [flush interval](../guides/durability.md#periodic-flush) while `klamm.flush.periodic` is not set, \
+                  or while a broker's file overrules a dynamic `true`. Klamm only.",
+        cause: None,
+        alerts: &[],
+        check: flush_not_periodic,
+    },
+    Rule {
         name: "skewed-partitions",
         title: "One partition is much larger than the others",
         effect: "Its broker and its consumer do most of the work, and more partitions do not help.",
@@ -318,6 +328,26 @@ fn endless_retention(check: &mut Check<'_>) {
                 "If that is not intended, set retention.ms or retention.bytes, with cleanup.policy=delete.";
             check.report(Hint, Subject::Topic(name.clone()), evidence, change);
         }
+    }
+}
+
+fn flush_not_periodic(check: &mut Check<'_>) {
+    for (id, vitals) in check.vitals() {
+        let topics = vitals.topics_with_ignored_flush_interval as usize;
+        if topics == 0 {
+            continue;
+        }
+
+        let (cause, remedy) = if vitals.file_forbids_periodic_flush {
+            ("is false in its file, which overrules the dynamic true", "remove it from the file and restart")
+        } else {
+            ("is not set", "run `klamm cluster config --set klamm.flush.periodic=true`")
+        };
+        let evidence = format!("klamm.flush.periodic {cause}. This affects {}.", count(topics, "topic"));
+        let change = format!(
+            "For periodic flushes, {remedy}. To keep syncing each write, set klamm.durability=fsync."
+        );
+        check.report(Hint, Subject::Broker(id), evidence, change);
     }
 }
 
