@@ -13,6 +13,7 @@ use crate::{
     doctor::{Workers, announce},
     output::{self, Colour, Format},
     topics,
+    up::features,
 };
 use anyhow::ensure;
 use clap::{Args, Subcommand};
@@ -50,6 +51,8 @@ enum Action {
     Reassignments(progress::Arguments),
     /// Show the bytes and the time that running restores have left; the exit code is 1 if one lacks records
     RestoreStatus,
+    /// Raise the feature levels once all nodes are upgraded; older versions cannot open the data afterwards
+    FinalizeUpgrade,
     /// Show or change the dynamic settings of all brokers, or the settings of one
     Config {
         /// Id of the broker
@@ -85,6 +88,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Action::Reassign(arguments) => reassign::run(&cluster, &arguments, format).await,
         Action::Reassignments(arguments) => progress::run(&cluster, &arguments, format).await,
         Action::RestoreStatus => restore_status::run(&cluster, format).await,
+        Action::FinalizeUpgrade => features::finalize(&cluster, format).await,
         Action::Config { broker, changes, all } => {
             if let Some(id) = broker {
                 let is_live = cluster.metadata(Some(&[])).await?.brokers.iter().any(|one| one.id.0 == id);

@@ -1,13 +1,15 @@
 //! The end of an upgrade: data of an older version gets the features that a new cluster has.
 
 use crate::output;
-use anyhow::bail;
+use anyhow::{bail, ensure};
+use klamm_client::check_error_code;
 use klamm_protocol::{
     ApiVersionsRequest, ErrorCode, UpdateFeaturesRequest, update_features_request::FeatureUpdateKey,
 };
 use klamm_sdk::Cluster;
 use klamm_settings::{
-    GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, SUPPORTED_FEATURES, TRANSACTION_VERSION,
+    GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, SUPPORTED_FEATURES, SupportedFeature,
+    TRANSACTION_VERSION,
 };
 use klamm_types::Str;
 use std::time::{Duration, Instant};
@@ -23,7 +25,8 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 pub async fn raise(client: &Cluster) -> anyhow::Result<()> {
     let (deadline, mut refusal) = (Instant::now() + RAISE_MAX, None::<Str>);
     loop {
-        let feature_updates = missing(client).await?;
+        let feature_updates =
+            missing(client, |feature, level| FOR_CLIENTS.contains(&feature.name) && level == 0).await?;
         if feature_updates.is_empty() {
             return Ok(());
         }
@@ -48,8 +51,46 @@ pub async fn raise(client: &Cluster) -> anyhow::Result<()> {
     }
 }
 
-/// The features that are off for at least one broker.
-async fn missing(client: &Cluster) -> anyhow::Result<Vec<FeatureUpdateKey>> {
+/// `klamm cluster finalize-upgrade`. Unlike [`raise`], it includes `metadata.version` and features that are already on.
+pub async fn finalize(client: &Cluster, format: output::Format) -> anyhow::Result<()> {
+    let is_low = |feature: &SupportedFeature, level: i16| {
+        (feature.name == METADATA_VERSION || FOR_CLIENTS.contains(&feature.name)) && level < feature.initial
+    };
+    let feature_updates = missing(client, is_low).await?;
+    let row =
+        |one: &FeatureUpdateKey| vec![one.feature.as_str().into(), i32::from(one.max_version_level).into()];
+    let rows: Vec<_> = feature_updates.iter().map(row).collect();
+
+    if rows.is_empty() {
+        output::progress("The upgrade is already final.");
+    } else {
+        let response = client.ask(&UpdateFeaturesRequest { feature_updates, ..Default::default() }).await?;
+        check_error_code(response.error_code, response.error_message.as_ref(), || {
+            "finalize the upgrade".to_owned()
+        })?;
+        for one in &response.results {
+            check_error_code(one.error_code, one.error_message.as_ref(), || {
+                format!("raise {}", one.feature)
+            })?;
+        }
+    }
+
+    let deadline = Instant::now() + RAISE_MAX;
+    while !missing(client, is_low).await?.is_empty() {
+        ensure!(
+            Instant::now() < deadline,
+            "a broker does not know the new levels yet: see `klamm cluster health`"
+        );
+        tokio::time::sleep(RETRY_AFTER).await;
+    }
+    output::rows(format, &["FEATURE", "LEVEL"], &rows)
+}
+
+/// The updates for the features whose level is too low on at least one broker.
+async fn missing(
+    client: &Cluster,
+    is_low: fn(&SupportedFeature, i16) -> bool,
+) -> anyhow::Result<Vec<FeatureUpdateKey>> {
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("klamm"),
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
@@ -59,9 +100,12 @@ async fn missing(client: &Cluster) -> anyhow::Result<Vec<FeatureUpdateKey>> {
     for broker in client.metadata(Some(&[])).await?.brokers {
         finalized.push(client.ask_broker(broker.id, &request).await?.finalized_features);
     }
-    let is_on = |name: &str| finalized.iter().all(|all| all.iter().any(|one| one.name == name));
-    let off = SUPPORTED_FEATURES.iter().filter(|one| FOR_CLIENTS.contains(&one.name) && !is_on(one.name));
-    let updates = off.map(|one| FeatureUpdateKey {
+
+    let low = SUPPORTED_FEATURES.iter().filter(|feature| {
+        let mut known = finalized.iter().map(|all| all.iter().find(|one| one.name == feature.name));
+        known.any(|found| is_low(feature, found.map_or(0, |one| one.max_version_level)))
+    });
+    let updates = low.map(|one| FeatureUpdateKey {
         feature: Str::from_static(one.name),
         max_version_level: one.initial,
         ..Default::default()

@@ -11,7 +11,7 @@ mod change;
 mod connect;
 mod console;
 mod deployment;
-mod features;
+pub(crate) mod features;
 mod growth;
 mod managed;
 mod manifest;

@@ -55,8 +55,7 @@ fn check_network(image: &Image, acl: &Acl) -> Result<(), Refused> {
     }
 
     let text = format!(
-        "the host {} needs {METADATA_VERSION} 4.4-IV1: upgrade all nodes, and run `kafka-features upgrade --feature \
-         {METADATA_VERSION}={METADATA_VERSION_NETWORK_ACLS}`",
+        "the host {} needs {METADATA_VERSION} 4.4-IV1: upgrade all nodes, and run `klamm cluster finalize-upgrade`",
         acl.host
     );
     Err(Refused::new(ErrorCode::UnsupportedVersion, text))

@@ -40,7 +40,7 @@ fn partition_id(topic: Uuid, partition: i32) -> TopicIdPartition {
 /// Checks that the cluster has share groups, and that the client may do this with the group.
 fn admit(call: &Call, operation: Operation, group: &str) -> Result<(), Refused> {
     if call.broker.metadata.image().features.level(SHARE_VERSION) < 1 {
-        let message = "share groups need share.version 1: raise it with kafka-features";
+        let message = "share groups need share.version 1: raise it with `klamm cluster finalize-upgrade`";
         return Err(Refused::new(ErrorCode::UnsupportedVersion, message));
     }
     call.check_group(operation, group).map_err(refusal)

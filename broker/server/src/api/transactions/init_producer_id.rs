@@ -47,8 +47,8 @@ async fn init_transactional(
         tracing::warn!(
             transactional_id = %id,
             client_id = %call.client_id,
-            "a transactional producer is refused, because transaction.version is 0: finish the upgrade, or run \
-             `kafka-features upgrade --feature transaction.version=2`"
+            "a transactional producer is refused, because transaction.version is 0: upgrade all nodes, and run \
+             `klamm cluster finalize-upgrade`"
         );
         // this error is fatal for all clients; with another one they would wait for a coordinator forever
         return Err(ErrorCode::TransactionalIdAuthorizationFailed);

@@ -172,7 +172,7 @@ fn acls_for_networks_need_their_level_and_keep_it() {
     };
     let new = brokers(&[None]);
     refused(add(&new, "10.0.0.0/33"), ErrorCode::InvalidRequest, "CIDR");
-    refused(add(&lower(&new, 31).unwrap(), "10.0.0.0/8"), ErrorCode::UnsupportedVersion, "kafka-features");
+    refused(add(&lower(&new, 31).unwrap(), "10.0.0.0/8"), ErrorCode::UnsupportedVersion, "finalize-upgrade");
 
     let with_acl = lower(&add(&new, "10.0.0.0/8").unwrap(), 32).unwrap();
     refused(lower(&with_acl, 31), ErrorCode::InvalidUpdateVersion, "10.0.0.0/8");
