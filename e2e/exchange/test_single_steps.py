@@ -77,11 +77,17 @@ def test_an_acl_for_a_network_is_enforced_or_refused(tmp_path, options):
     cluster.klamm(*add, "--allow-principal", "User:*")
     cluster.klamm("produce", "orders", stdin="allowed\n")
 
-    denial = cluster.klamm(*add, "--deny-principal", "User:*", "--deny-host", "127.0.0.0/8", check=False)
+    add += ["--allow-principal", "User:ann", "--deny-principal", "User:*", "--deny-host", "127.0.0.0/8"]
+    denial = cluster.klamm(*add, check=False)
     if options:
-        assert denial.returncode == 1 and "kafka-features upgrade" in denial.stderr
-    else:
-        assert "TOPIC_AUTHORIZATION_FAILED" in cluster.klamm("produce", "orders", stdin="denied\n", check=False).stderr
+        assert denial.returncode == 1 and "klamm cluster finalize-upgrade" in denial.stderr
+        assert "User:ann" not in cluster.klamm("acls", "list").stdout
+
+        assert "metadata.version" in cluster.klamm("cluster", "finalize-upgrade").stdout
+        assert json.loads(cluster.klamm("cluster", "finalize-upgrade", "-o", "json").stdout) == []
+        cluster.klamm(*add)
+
+    assert "TOPIC_AUTHORIZATION_FAILED" in cluster.klamm("produce", "orders", stdin="denied\n", check=False).stderr
 
 
 @pytest.mark.parametrize("kind", ["Klamm", pytest.param("Kafka", marks=pytest.mark.long)])

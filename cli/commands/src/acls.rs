@@ -91,7 +91,8 @@ struct Selection {
     /// With --producer, also IdempotentWrite on the cluster, which Kafka needs before 2.8
     #[arg(long, requires = "producer")]
     idempotent: bool,
-    /// IP address or CIDR network of the client [default with --allow-principal and --deny-principal: *]
+    /// IP address or CIDR network of the client as brokers see it, which for users of the console is the console's
+    /// address [default with --allow-principal and --deny-principal: *]
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<String>,
     /// The same only for --allow-principal

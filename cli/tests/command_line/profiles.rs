@@ -73,6 +73,10 @@ fn a_user_works_through_a_profile() {
     assert!(home.fail(&format!("{as_kcat}other"), b"").contains("SASL_AUTHENTICATION_FAILED"));
 
     let deny = "--deny-principal ann --operation Read --topic pay --profile admin";
+    home.fail(&format!("acls add {deny} --deny-host 10.0.0.0/33 --allow-principal eve"), b"");
+    assert_eq!(home.json("acls list --principal eve --profile admin"), json!([]));
+    assert!(home.succeed("acls add --help", b"").contains("console's"));
+
     home.succeed(&format!("acls add {deny}"), b"");
     home.succeed(&format!("acls add {deny} --pattern prefixed"), b"");
     assert_eq!(column(&home.json(&format!("acls --remove --force {deny}")), "pattern"), json!(["Literal"]));

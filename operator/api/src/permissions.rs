@@ -45,6 +45,8 @@ pub struct AclRule {
     #[schemars(length(min = 1, max = 16))]
     pub operations: Vec<AclOperation>,
     /// IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses.
+    /// Users of the console have the console's address, and external clients keep theirs only with
+    /// `externalTrafficPolicy: Local`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub host: Option<String>,

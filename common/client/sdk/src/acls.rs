@@ -3,12 +3,13 @@
 use crate::{Cluster, Result};
 use klamm_client::check_error_code;
 use klamm_protocol::{
-    CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest,
+    ApiVersionsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, ErrorCode,
     create_acls_request::AclCreation,
     delete_acls_request::DeleteAclsFilter,
     describe_acls_response::{AclDescription, DescribeAclsResource},
 };
 use klamm_security::acl::{Acl, Operation, Pattern, PatternType, Permission, ResourceType};
+use klamm_settings::{METADATA_VERSION, METADATA_VERSION_NETWORK_ACLS};
 use klamm_types::Str;
 use klamm_world::BoxFuture;
 
@@ -39,8 +40,14 @@ impl Cluster {
         })
     }
 
+    /// Creates none if one is invalid or too new for the cluster, so that no Allow is stored without its Deny.
+    ///
+    /// All go in one request: with `allow.everyone.if.no.acl.found`, a Deny that went ahead alone would lock everybody
+    /// out, on the cluster also the caller.
     pub fn create_acls<'a>(&'a self, acls: &'a [Acl]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
+            self.check_new_acls(acls).await?;
+
             let creation = |acl: &Acl| AclCreation {
                 resource_type: acl.pattern.resource_type.code(),
                 resource_name: acl.pattern.name.clone(),
@@ -50,13 +57,56 @@ impl Cluster {
                 operation: acl.operation.code(),
                 permission_type: acl.permission.code(),
             };
-            let response =
-                self.ask(&CreateAclsRequest { creations: acls.iter().map(creation).collect() }).await?;
+            let creations = starting_with(Permission::Deny, acls).map(creation).collect();
+            let response = self.ask(&CreateAclsRequest { creations }).await?;
             response.results.iter().try_for_each(|result| {
                 check_error_code(result.error_code, result.error_message.as_ref(), || {
                     "create ACLs".to_owned()
                 })
             })
+        })
+    }
+
+    /// The controller refuses such entries one by one and stores the rest. An older one stores a network, and
+    /// ignores it.
+    async fn check_new_acls(&self, acls: &[Acl]) -> Result<()> {
+        let refuse = |code: ErrorCode, text: String| {
+            check_error_code(code.code(), Some(&Str::from(text)), || "create ACLs".to_owned())
+        };
+        if let Err(invalid) = acls.iter().try_for_each(Acl::validate) {
+            return refuse(ErrorCode::InvalidRequest, invalid.to_string());
+        }
+        if !acls.iter().any(Acl::is_for_network)
+            || self.metadata_version().await? >= METADATA_VERSION_NETWORK_ACLS
+        {
+            return Ok(());
+        }
+
+        let existing = self.acls().await?;
+        let Some(new) = acls.iter().find(|acl| acl.is_for_network() && !existing.contains(acl)) else {
+            return Ok(());
+        };
+        let text = format!(
+            "the host {} needs {METADATA_VERSION} 4.4-IV1: upgrade all nodes, and run `klamm cluster finalize-upgrade`",
+            new.host
+        );
+        refuse(ErrorCode::UnsupportedVersion, text)
+    }
+
+    /// Returns the finalized level that one of the brokers knows, or 0.
+    pub fn metadata_version(&self) -> BoxFuture<'_, Result<i16>> {
+        Box::pin(async move {
+            let request = ApiVersionsRequest {
+                client_software_name: Str::from_static("klamm"),
+                client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+                ..Default::default()
+            };
+
+            let features = self.ask(&request).await?.finalized_features;
+            Ok(features
+                .iter()
+                .find(|one| one.name == METADATA_VERSION)
+                .map_or(0, |one| one.max_version_level))
         })
     }
 
@@ -71,32 +121,42 @@ impl Cluster {
                 operation: acl.operation.code(),
                 permission_type: acl.permission.code(),
             };
-            self.delete_matching_acls(acls.iter().map(filter).collect()).await
+            self.delete_matching_acls(starting_with(Permission::Allow, acls).map(filter).collect()).await
         })
     }
 
     /// Deletes all ACLs of a principal, such as `User:ann`.
     pub fn delete_acls_of(&self, principal: Str) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let filter = DeleteAclsFilter {
+            let filter = |permission: Permission| DeleteAclsFilter {
                 resource_type_filter: ANY,
                 resource_name_filter: None,
                 pattern_type_filter: ANY,
-                principal_filter: Some(principal),
+                principal_filter: Some(principal.clone()),
                 host_filter: None,
                 operation: ANY,
-                permission_type: ANY,
+                permission_type: permission.code(),
             };
-            self.delete_matching_acls(vec![filter]).await
+            self.delete_matching_acls(vec![filter(Permission::Allow), filter(Permission::Deny)]).await
         })
     }
 
     async fn delete_matching_acls(&self, filters: Vec<DeleteAclsFilter>) -> Result<()> {
         let response = self.ask(&DeleteAclsRequest { filters }).await?;
         response.filter_results.iter().try_for_each(|result| {
-            check_error_code(result.error_code, result.error_message.as_ref(), || "delete ACLs".to_owned())
+            let what = || "delete ACLs".to_owned();
+            check_error_code(result.error_code, result.error_message.as_ref(), what)?;
+
+            let mut matching = result.matching_acls.iter();
+            matching.try_for_each(|acl| check_error_code(acl.error_code, acl.error_message.as_ref(), what))
         })
     }
+}
+
+/// Puts the changes that take access away first, for brokers that apply those of a request one by one.
+fn starting_with(first: Permission, acls: &[Acl]) -> impl Iterator<Item = &Acl> {
+    let others = acls.iter().filter(move |acl| acl.permission != first);
+    acls.iter().filter(move |acl| acl.permission == first).chain(others)
 }
 
 fn decode(resource: &DescribeAclsResource, entry: &AclDescription) -> Option<Acl> {

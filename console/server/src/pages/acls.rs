@@ -93,6 +93,9 @@ fn dialog(visit: &Visit) -> Markup {
             (select("Pattern", "pattern", "Literal", PatternType::from_code))
         }
         label { span { "Name" } input name="name" placeholder="* for all; empty for the cluster"; }
+        p.muted {
+            "For people who use the console, the host is compared with the console's address, not the browser's."
+        }
     };
     Dialog { label: "Add ACL", class: "primary", action: "/acls", submit: "Add" }.with(visit, fields)
 }

@@ -2,7 +2,7 @@
 
 use crate::{broker_admin::Admin, error::Error};
 use klamm_plan::user::{KafkaUser, Step, principal};
-use klamm_protocol::{ApiVersionsRequest, ErrorCode};
+use klamm_protocol::ErrorCode;
 use klamm_sdk::{QuotaEntity, UserInfo};
 use std::collections::BTreeMap;
 
@@ -25,14 +25,7 @@ pub(super) async fn read(admin: &Admin) -> Result<BTreeMap<String, KafkaUser>, E
 }
 
 pub(super) async fn metadata_version(admin: &Admin) -> Result<i16, Error> {
-    let request = ApiVersionsRequest {
-        client_software_name: "klamm-operator".into(),
-        client_software_version: env!("CARGO_PKG_VERSION").into(),
-        ..Default::default()
-    };
-
-    let features = admin.client().await.ask(&request).await?.finalized_features;
-    Ok(features.iter().find(|one| one.name == "metadata.version").map_or(0, |one| one.max_version_level))
+    Ok(admin.client().await.metadata_version().await?)
 }
 
 pub(super) async fn carry_out(admin: &Admin, name: &str, steps: &[Step]) -> Result<(), Error> {
