@@ -2,7 +2,8 @@
 
 use super::{Check, Rule, groups::WAIT_OF_WARNING};
 use crate::{
-    Activity, Alert, Component, Connector, Losses, Severity::Warning, Subject, trend::has_sink_tasks,
+    Activity, Alert, Component, Connector, Group, LAG_MIN, Losses, Severity::Warning, Subject,
+    trend::has_sink_tasks,
 };
 
 pub(super) const RULES: &[Rule] = &[
@@ -219,9 +220,14 @@ fn note_unseen(check: &mut Check<'_>) {
         check.skip("a worker of Kafka Connect does not answer");
     }
 
-    let active =
-        state.groups.iter().filter(|(_, group)| group.members.iter().any(|one| !one.partitions.is_empty()));
-    let mut sinks = active.filter(|(_, group)| has_sink_tasks(group)).filter_map(|(id, _)| sink_of(id));
+    // A task that fails leaves its group. Only a worker can tell that from a connector that was deleted.
+    let may_have_failed = |group: &Group| {
+        let records_wait = group.progress.values().any(|one| one.lag >= LAG_MIN);
+        records_wait && group.members.is_empty() && !state.connect.has_worker
+    };
+
+    let groups = state.groups.iter().filter(|(_, group)| has_sink_tasks(group) || may_have_failed(group));
+    let mut sinks = groups.filter_map(|(id, _)| sink_of(id));
     if let Some(sink) = sinks.find(|sink| !state.connect.connectors.contains_key(*sink)) {
         check.skip(&format!("the worker of connector {sink} is not known (--connect names it)"));
     }

@@ -173,6 +173,20 @@ pub(super) fn names<'a>(partitions: impl Iterator<Item = &'a PartitionName>) -> 
     list("partition", &partitions.map(|(topic, index)| format!("{topic}-{index}")).collect::<Vec<_>>())
 }
 
+pub(super) fn remedy_for_standstill(id: &str, group: &Group) -> String {
+    if group.state == "Empty" {
+        return "Its last consumer has left, as one that hangs does after max.poll.interval.ms. Read its log, and \
+                restart it."
+            .to_owned();
+    }
+
+    format!(
+        "Find the member with `klamm groups members {}`. It may hang on one record, or have enable.auto.commit=false \
+         and never commit.",
+        argument(id, "GROUP")
+    )
+}
+
 fn crash_looping_group(check: &mut Check<'_>) {
     for (id, group) in groups(check) {
         let Some(trend) = &group.trend else {
@@ -198,11 +212,16 @@ fn crash_looping_group(check: &mut Check<'_>) {
             time(longest.duration)
         );
 
-        let change = format!(
-            "Read the consumer's log, and the records from this offset on. Fix the consumer, or stop it and skip the \
-             record with `klamm groups reset {}`.",
-            argument(id, "GROUP")
-        );
+        let change = match longest.committed {
+            Some(_) => format!(
+                "Read the consumer's log, and the records from this offset on. Fix the consumer, or stop it and skip \
+                 the record with `klamm groups reset {}`.",
+                argument(id, "GROUP")
+            ),
+            None => "Read the consumer's log. If it does not crash, it is a repeated job that never commits: let it \
+                     commit, or use assign() instead of subscribe()."
+                .to_owned(),
+        };
         check.report(Warning, Subject::Group(id.clone()), evidence, change);
     }
 }
@@ -238,11 +257,7 @@ fn stalled_group(check: &mut Check<'_>) {
             names(stalled.iter().map(|one| &one.partition)),
             time(longest.duration)
         );
-        let change = format!(
-            "Find the member with `klamm groups members {}`. It may hang on one record, or have \
-             enable.auto.commit=false and never commit.",
-            argument(id, "GROUP")
-        );
+        let change = remedy_for_standstill(id, group);
         check.report(severity, Subject::Group(id.clone()), evidence, change);
     }
 }

@@ -4,7 +4,7 @@ use super::{tests::healthy, *};
 use crate::{
     Activity, Connector, DENIED, NO_EVIDENCE, Progress, Quorum, Recent, Status, Transaction, Verdict,
 };
-use klamm_evidence::{Bucket, Demotion, DiskCondition, DiskTrouble, Evidence};
+use klamm_evidence::{Bucket, Demotion, DiskCondition, DiskTrouble, Evidence, Standstill, Trend};
 use std::sync::Arc;
 
 fn turn_into_sink(state: &mut State) {
@@ -180,12 +180,18 @@ fn what_cannot_be_seen_is_unknown() {
     assert!(!advice.health.checks.iter().any(|check| check.verdict.is_obstacle()));
 
     type Change = fn(&mut State);
-    let blind: [(Change, &str); 5] = [
+    let failed_sink: Change = |state| {
+        set_progress(state, Progress { end: 900, lag: 900, ..Progress::default() });
+        turn_into_sink(state);
+        state.groups.get_mut("connect-c").unwrap().members.clear();
+    };
+    let blind: [(Change, &str); 6] = [
         (|state| state.groups_missing = Some("timeout".into()), "groups"),
         (|state| state.transactions_missing = Some("timeout".into()), "transactions"),
         (|state| evidence(state, 1).bucket = None, "backup"),
         (|state| state.connect.hidden = Some("refused".into()), "connectors"),
         (turn_into_sink, "tables"),
+        (failed_sink, "tables"),
     ];
     for (change, name) in blind {
         let [_, Advice { health, .. }] = judge(|state, _| change(state));
@@ -361,5 +367,18 @@ fn a_view_that_looks_often_compares_with_a_state_that_is_old_enough() {
     for second in (0..20).chain([500]) {
         let advice = recent.advise(&Arc::new(healthy(second)));
         assert_eq!(advice.passed.contains(&"growing-lag"), (6..20).contains(&second), "{second}");
+    }
+}
+
+#[test]
+fn a_job_that_never_commits_is_not_told_to_skip_a_record() {
+    for committed in [Some(7), None] {
+        let [advice, _] = judge(|state, _| {
+            let crash_loops = vec![Standstill { committed, records: 5, joins: 9, ..Standstill::default() }];
+            state.groups.get_mut("g").unwrap().trend = Some(Trend { crash_loops, ..Trend::default() });
+        });
+
+        let finding = advice.findings.iter().find(|one| one.rule == "crash-looping-group").unwrap();
+        assert_eq!(finding.change.contains("groups reset"), committed.is_some(), "{}", finding.change);
     }
 }

@@ -3,7 +3,9 @@
 use super::{
     Check, Rule,
     connectors::sink_of,
-    groups::{WAIT_OF_WARNING, fault, groups, names, note_doubt, trends, trends_over_time},
+    groups::{
+        WAIT_OF_WARNING, fault, groups, names, note_doubt, remedy_for_standstill, trends, trends_over_time,
+    },
 };
 use crate::{
     Activity, Alert, Component, Connect, INTERVAL_MIN, LAG_MIN, PartitionName, Progress,
@@ -180,11 +182,7 @@ fn uncommitted_group(check: &mut Check<'_>) {
         };
 
         fault(check, severity, id, "has never committed, while records arrive");
-        let change = format!(
-            "Find the member with `klamm groups members {}`. It may hang on its first record, or have \
-             enable.auto.commit=false and never commit.",
-            argument(id, "GROUP")
-        );
+        let change = remedy_for_standstill(id, group);
         check.report(severity, Subject::Group(id.clone()), evidence, change);
     }
 }
