@@ -4,7 +4,8 @@
 //!    topic, and no commit changes one.
 //! 2. Members give up their partitions, and with them their positions in memory. These may belong to another topic that
 //!    had the name meanwhile, and most clients do not notice that.
-//! 3. The saved offsets are appended.
+//! 3. The saved offsets are appended. Step 2 also takes positions that were never committed, and a member would then
+//!    reset to the end. So a group that reads the topic gets the log start where it has no offset.
 //!
 //! The broker repeats its request until both steps are committed, and only then has the controller end the hold. So
 //! the request never overwrites a later commit, and a new coordinator can begin again.
@@ -21,8 +22,12 @@ use crate::{
     offsets::{OffsetChange, is_of_topic},
 };
 use klamm_protocol::ErrorCode;
-use klamm_types::{Mono, Now, Offset, Str, Uuid};
-use std::{collections::BTreeMap, time::Duration};
+use klamm_types::{Mono, Now, Offset, Str, Uuid, Wall};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::Duration,
+};
 
 /// Members that have not given up their partitions by then are fenced.
 const REVOKE_MAX: Duration = Duration::from_secs(20);
@@ -41,7 +46,10 @@ const EAGER_ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "RoundRobin
 pub struct SavedOffsets {
     topic: Str,
     id: Uuid,
-    groups: BTreeMap<Str, Vec<(i32, CommittedOffset)>>,
+    groups: BTreeMap<Str, BTreeMap<i32, CommittedOffset>>,
+    /// The groups whose members read the topic in the restore point.
+    readers: BTreeSet<Str>,
+    log_starts: Vec<Offset>,
 }
 
 /// The groups that are not done yet.
@@ -58,24 +66,30 @@ pub(crate) enum Release {
 
 impl GroupCoordinator {
     /// For a coordinator that has loaded the log of a restore point: the offsets of the topic `former`, as those of the
-    /// topic `id`. None is beyond its partition's end in `ends`, where it would skip the next records.
+    /// topic `id`. None is beyond its partition's end in `logs`, where it would skip the next records.
     #[must_use]
-    pub fn saved_offsets(&self, topic: &Str, former: Uuid, id: Uuid, ends: &[Offset]) -> SavedOffsets {
-        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    pub fn saved_offsets(&self, topic: &Str, former: Uuid, id: Uuid, logs: &[Range<Offset>]) -> SavedOffsets {
+        let mut groups: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        let mut readers = BTreeSet::new();
         for group in self.groups() {
-            for (partition, end) in (0..).zip(ends) {
+            let is_reader = group.is_known_to_read(topic);
+            readers.extend(is_reader.then(|| group.id().clone()));
+
+            for (partition, log) in (0..).zip(logs) {
                 let found = group.offsets.get(topic, partition).filter(|saved| is_of_topic(saved, former));
                 let Some(saved) = found else { continue };
 
                 let mut offset = CommittedOffset { topic_id: id, expires_at: None, ..saved.clone() };
-                if offset.offset > *end {
-                    offset.offset = *end;
+                if offset.offset > log.end || (is_reader && offset.offset < log.start) {
+                    offset.offset = offset.offset.max(log.start).min(log.end);
                     offset.leader_epoch = -1;
                 }
-                groups.entry(group.id().clone()).or_default().push((partition, offset));
+                groups.entry(group.id().clone()).or_default().insert(partition, offset);
             }
         }
-        SavedOffsets { topic: topic.clone(), id, groups }
+
+        let log_starts = logs.iter().map(|log| log.start).collect();
+        SavedOffsets { topic: topic.clone(), id, groups, readers, log_starts }
     }
 
     pub(crate) fn restore_offsets(
@@ -85,7 +99,7 @@ impl GroupCoordinator {
         out: &mut Vec<Effect>,
     ) -> Vec<Str> {
         // An empty group expires soon after the offsets of its last topic are gone.
-        saved.groups.keys().for_each(|id| self.create(now, id));
+        saved.groups.keys().chain(&saved.readers).for_each(|id| self.create(now, id));
 
         let mut unrestored = Vec::new();
         self.for_all(now, out, |group, turn| {
@@ -95,8 +109,12 @@ impl GroupCoordinator {
                 return;
             }
 
-            let is_released = group.release(turn, saved);
-            let has_offsets = group.append_saved(turn, saved);
+            let was_reader = saved.readers.contains(group.id());
+            let is_new_reader = !was_reader && group.is_known_to_read(&saved.topic);
+            let has_offsets = group.append_saved(turn, saved, was_reader || is_new_reader);
+
+            // Only its members tell that a new reader needs offsets, so they are not fenced before it has them.
+            let is_released = (has_offsets || !is_new_reader) && group.release(turn, saved);
             if !is_released || !has_offsets {
                 unrestored.push(group.id().clone());
             }
@@ -106,6 +124,13 @@ impl GroupCoordinator {
 }
 
 impl Group {
+    /// A classic group whose subscription is unknown counts as subscribed to all topics, which is no proof.
+    fn is_known_to_read(&self, topic: &str) -> bool {
+        self.kind.member_count() > 0
+            && self.kind.is_subscribed_to(topic)
+            && self.kind.classic().is_none_or(|group| group.subscribed.is_some())
+    }
+
     /// Returns true once the log shows that no member has a position from before the restore.
     fn release(&mut self, turn: &mut Turn<'_>, saved: &SavedOffsets) -> bool {
         let now = turn.now.mono;
@@ -177,23 +202,42 @@ impl Group {
     }
 
     /// Returns true if all saved offsets are committed.
-    fn append_saved(&mut self, turn: &mut Turn<'_>, saved: &SavedOffsets) -> bool {
-        let offsets = saved.groups.get(self.id()).filter(|_| !matches!(self.kind, Kind::Share(_)));
-        let Some(offsets) = offsets else { return true };
+    fn append_saved(&mut self, turn: &mut Turn<'_>, saved: &SavedOffsets, is_reader: bool) -> bool {
+        let mut offsets = saved.groups.get(self.id()).cloned().unwrap_or_default();
+        if is_reader {
+            for (partition, start) in (0..).zip(&saved.log_starts) {
+                offsets.entry(partition).or_insert_with(|| plain_offset(saved.id, *start));
+            }
+        }
+
+        if offsets.is_empty() || matches!(self.kind, Kind::Share(_)) {
+            return true;
+        }
         if self.is_being_deleted || self.offsets.is_changing(&saved.topic) {
             return false;
         }
 
         let mut changes = Vec::new();
         for (partition, offset) in offsets {
-            if self.offsets.get(&saved.topic, *partition).is_none_or(|present| present.topic_id != saved.id) {
-                let offset = Some(CommittedOffset { committed_at: turn.now.wall, ..offset.clone() });
-                changes.push(OffsetChange { topic: saved.topic.clone(), partition: *partition, offset });
+            if self.offsets.get(&saved.topic, partition).is_none_or(|present| present.topic_id != saved.id) {
+                let offset = Some(CommittedOffset { committed_at: turn.now.wall, ..offset });
+                changes.push(OffsetChange { topic: saved.topic.clone(), partition, offset });
             }
         }
 
         changes.chunks(OFFSETS_PER_BATCH).for_each(|batch| self.change_offsets(turn, batch.to_vec(), None));
         changes.is_empty()
+    }
+}
+
+fn plain_offset(topic_id: Uuid, offset: Offset) -> CommittedOffset {
+    CommittedOffset {
+        offset,
+        leader_epoch: -1,
+        metadata: Str::default(),
+        committed_at: Wall(0),
+        expires_at: None,
+        topic_id,
     }
 }
 

@@ -13,7 +13,7 @@ use klamm_share::{CoordinatorConfig, Progress, ShareCoordinator, ShareKey};
 use klamm_tiering::SavedLogs;
 use klamm_types::{LeaderEpoch, Offset, PartitionIndex, Str, TopicIdPartition};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 use tokio::sync::{OnceCell, Semaphore};
 
 /// The number of saved logs of groups that are in memory at once.
@@ -32,7 +32,7 @@ pub(super) struct SavedGroups {
 pub(super) struct SavedTopic<'a> {
     broker: &'a Broker,
     pub topic: Arc<Topic>,
-    ends: Vec<Offset>,
+    bounds: Vec<Range<Offset>>,
     logs: OnceCell<SavedLogs>,
     /// By partition of `__share_group_state`.
     share_states: tokio::sync::Mutex<BTreeMap<PartitionIndex, BTreeMap<ShareKey, Progress>>>,
@@ -43,10 +43,12 @@ pub(super) struct SavedTopic<'a> {
 impl<'a> SavedTopic<'a> {
     pub fn new(broker: &'a Broker, image: &Image, topic: Arc<Topic>) -> Self {
         let settings = image.config(&Resource::topic(topic.name.clone()));
-        let end = |index| RestoredPartition::of(settings, index).map_or(Offset(0), |one| one.tail_end);
+        let bounds = |index| {
+            RestoredPartition::of(settings, index).map_or(Offset(0)..Offset(0), |one| one.start..one.tail_end)
+        };
         Self {
             broker,
-            ends: topic.indexed().map(|(index, _)| end(index)).collect(),
+            bounds: topic.indexed().map(|(index, _)| bounds(index)).collect(),
             topic,
             logs: OnceCell::new(),
             share_states: Default::default(),
@@ -74,7 +76,8 @@ impl<'a> SavedTopic<'a> {
             }
         }
 
-        let offsets = coordinator.saved_offsets(&self.topic.name, logs.former.0, self.topic.id.0, &self.ends);
+        let offsets =
+            coordinator.saved_offsets(&self.topic.name, logs.former.0, self.topic.id.0, &self.bounds);
         SavedGroups { offsets: Arc::new(offsets), shares }
     }
 
@@ -96,7 +99,7 @@ impl<'a> SavedTopic<'a> {
         }
 
         let mut progress = states[&partition].get(&key)?.clone();
-        progress.cut(*self.ends.get(usize::try_from(index).ok()?)?);
+        progress.cut(self.bounds.get(usize::try_from(index).ok()?)?.end);
         Some(progress)
     }
 

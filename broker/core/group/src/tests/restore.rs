@@ -11,7 +11,7 @@ use klamm_protocol::{
     offset_fetch_response::OffsetFetchResponseGroup,
 };
 use klamm_types::{Bytes, Offset, Str, Uuid};
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 struct Undelete {
     rig: Rig,
@@ -20,22 +20,28 @@ struct Undelete {
 }
 
 impl Undelete {
+    fn new() -> Self {
+        Self { rig: Rig::new(GroupConfig::default()), member: Default::default(), saved: None }
+    }
+
     fn begin(assignor: &str, end: i64) -> Self {
-        let mut this =
-            Self { rig: Rig::new(GroupConfig::default()), member: Default::default(), saved: None };
+        let mut this = Self::new();
         this.join(assignor);
         this.commit(4);
+        this.replace(Offset(0)..Offset(end));
+        this
+    }
 
-        let former = this.topic_id();
-        this.rig.change_cluster(|cluster| {
+    fn replace(&mut self, log: Range<Offset>) {
+        let former = self.topic_id();
+        self.rig.change_cluster(|cluster| {
             cluster.set("t", 0);
             cluster.set("t", 1);
             cluster.is_restoring = true;
         });
-        let saved = this.rig.coordinator.saved_offsets(&"t".into(), former, this.topic_id(), &[Offset(end)]);
-        this.saved = Some(Arc::new(saved));
-        this.rig.handle(Event::Notice(Notice::TopicsDeleted(vec!["t".into()])));
-        this
+        let saved = self.rig.coordinator.saved_offsets(&"t".into(), former, self.topic_id(), &[log]);
+        self.saved = Some(Arc::new(saved));
+        self.rig.handle(Event::Notice(Notice::TopicsDeleted(vec!["t".into()])));
     }
 
     fn topic_id(&self) -> Uuid {
@@ -169,4 +175,31 @@ fn a_reset_by_an_administrator_waits() {
     undelete.member =
         JoinGroupResponse { generation_id: -1, member_id: Str::default(), ..Default::default() };
     assert_eq!(undelete.commit(0), ErrorCode::CoordinatorLoadInProgress);
+}
+
+#[test]
+fn a_reader_without_a_valid_commit_gets_the_log_start() {
+    for (joins_before, commit) in [(true, None), (true, Some(1)), (false, None)] {
+        let mut undelete = Undelete::new();
+        if joins_before {
+            undelete.join("cooperative-sticky");
+            undelete.rig.fail_over();
+        }
+        if let Some(offset) = commit {
+            undelete.commit(offset);
+        }
+
+        undelete.replace(Offset(2)..Offset(10));
+        if joins_before {
+            // The session expires, so only the restore point tells of the member.
+            undelete.rig.wait(301_000);
+        } else {
+            undelete.join("cooperative-sticky");
+            assert!(!undelete.is_done());
+        }
+
+        assert!(!undelete.is_done());
+        undelete.rig.wait(10_000);
+        assert_eq!(undelete.finish(), Some(2), "{joins_before} {commit:?}");
+    }
 }
