@@ -142,7 +142,7 @@ pub(crate) async fn choose_for_topic(
     name: &str,
     time: Option<Wall>,
     deleted: Option<&DeletedTopic>,
-    deleted_at: Option<Wall>,
+    has_offsets: bool,
 ) -> Result<Choice> {
     let no_point = || BucketError::Refused("the bucket has no restore point".to_owned());
     let last = ownership::check(broker, store).await?.last.ok_or_else(no_point)?;
@@ -151,12 +151,13 @@ pub(crate) async fn choose_for_topic(
     let (loaded, ran_until) = match deleted.filter(|_| time.is_none()) {
         Some(deleted) => {
             let loaded = last_point_of(broker, store, &last, deleted).await?;
-
-            // Earlier versions have not recorded the time of a deletion, but the topic has outlived this entry.
-            let entry = history::entry_if_present(store, deleted.entry).await?;
-            let until = deleted_at.or(entry.map(|entry| entry.written));
-            let until =
-                until.filter(|until| is_stale(loaded.reference, *until, broker.bucket().usual_age_max()));
+            let until = if let Some(deletion) = deleted.deletion {
+                (!deletion.is_backed_up).then_some(deletion.time)
+            } else {
+                // Earlier versions have recorded nothing about a deletion, but the topic has outlived this entry.
+                let until = history::entry_if_present(store, deleted.entry).await?.map(|entry| entry.written);
+                until.filter(|until| is_stale(loaded.reference, *until, broker.bucket().usual_age_max()))
+            };
             (loaded, until)
         }
         None => {
@@ -183,6 +184,9 @@ pub(crate) async fn choose_for_topic(
     if !losses.is_empty() {
         let exact = loaded.exact_time(store, &last, scope).await?;
         losses.extend(exact.map(|time| format!("--time {} gives the whole topic as it was then", iso(time))));
+    }
+    if has_offsets {
+        losses.extend(losses::late_offsets(&loaded));
     }
     Ok(Choice { point, losses })
 }

@@ -7,23 +7,24 @@ use klamm_metadata::{
     decide::{broker_without_undelete, set_closed},
 };
 use klamm_types::{LeaderEpoch, Str, TopicId};
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// Opens the topics that still exist when it is dropped: after a refusal, or because the client has left.
 pub(crate) struct ClosedTopics {
     broker: Arc<Broker>,
     ids: Vec<TopicId>,
-    pub are_backed_up: bool,
+    /// The topics whose acknowledged records are all in a restore point.
+    pub backed_up: BTreeSet<TopicId>,
 }
 
 impl ClosedTopics {
-    /// Waits for the restore point during half of the request's timeout at most.
+    /// Waits for the restore point during half of the request's timeout, within fixed limits.
     pub async fn back_up(
         broker: &Arc<Broker>,
         names: &[Str],
         timeout_ms: i32,
     ) -> Result<Self, NotController> {
-        let mut closed = Self { broker: Arc::clone(broker), ids: Vec::new(), are_backed_up: false };
+        let mut closed = Self { broker: Arc::clone(broker), ids: Vec::new(), backed_up: BTreeSet::new() };
         if names.is_empty() || !broker.bucket.has_backup() {
             return Ok(closed);
         }
@@ -35,7 +36,7 @@ impl ClosedTopics {
         }
 
         let patience = Duration::from_millis(u64::try_from(timeout_ms / 2).unwrap_or(0));
-        closed.are_backed_up = klamm_tiering::back_up_before_deletion(&**broker, names, patience).await;
+        closed.backed_up = klamm_tiering::back_up_before_deletion(&**broker, names, patience).await;
         Ok(closed)
     }
 }

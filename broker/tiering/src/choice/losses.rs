@@ -3,6 +3,7 @@
 use super::{LoadedPoint, Scope, iso};
 use crate::{restore::ids, utc};
 use klamm_archive::{Delay, LatePartition, Mark};
+use klamm_metadata::decide::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use klamm_types::Wall;
 
 /// An error has to fit into a response and a condition.
@@ -20,6 +21,22 @@ pub(crate) fn late_partitions(loaded: &LoadedPoint, scope: Scope) -> Vec<String>
         }
     }
     sentences
+}
+
+/// `None` if the point has all that the coordinators of groups had stored.
+pub(super) fn late_offsets(loaded: &LoadedPoint) -> Option<String> {
+    let logs = loaded
+        .backup
+        .topics
+        .iter()
+        .filter(|topic| [CONSUMER_OFFSETS, SHARE_GROUP_STATE].contains(&topic.name.as_str()));
+    let late: Vec<_> = logs.flat_map(|topic| late_partitions(loaded, Scope(Some(topic.id)))).collect();
+
+    Some(format!(
+        "groups may get older offsets or none, because {}; `klamm backup describe --time {}` lists all late partitions",
+        late.first()?,
+        iso(loaded.reference.time)
+    ))
 }
 
 fn effect(late: &LatePartition, mark: Option<&Mark>) -> String {

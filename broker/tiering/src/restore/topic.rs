@@ -20,7 +20,7 @@ use klamm_metadata::{
 use klamm_protocol::ErrorCode;
 use klamm_settings::Values;
 use klamm_types::{LeaderEpoch, Str, TopicId, Wall};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 #[derive(Clone, Debug, Default)]
 pub struct TopicRequest {
@@ -114,11 +114,21 @@ impl TopicRestore {
         let name = &request.former;
         let no_bucket = || BucketError::Refused("the cluster has no bucket".to_owned());
         let store = broker.bucket().own.as_ref().ok_or_else(no_bucket)?;
-        let deleted_at = deleted.as_ref().and_then(|topic| Some(topic.deletion?.time));
-        let Choice { point, losses } =
-            choose_for_topic(broker, store, name, request.time, deleted.as_ref(), deleted_at).await?;
-
         let image = broker.image();
+
+        // Offsets in a copy would show as the lag of groups that never read it.
+        let mut has_offsets = request.name == *name && !request.skips_offsets;
+        let mut warnings = Vec::new();
+        if let Some(id) = broker_without_undelete(&image).filter(|_| has_offsets) {
+            has_offsets = false;
+            warnings.push(format!(
+                "broker {id} has an earlier version or no bucket, and cannot restore group offsets"
+            ));
+        }
+
+        let Choice { point, losses } =
+            choose_for_topic(broker, store, name, request.time, deleted.as_ref(), has_offsets).await?;
+
         let source = Source::new(Arc::clone(store), Some(point));
         let backup = source.backup().await?;
         let Some(topic) = backup.topics.iter().find(|topic| topic.name == *name).cloned() else {
@@ -133,15 +143,6 @@ impl TopicRestore {
         let now = broker.world().clock.now().wall;
         let settings = with_fork(&settings, &broker.cluster_id(), topic.id, &partitions, now);
 
-        // Offsets in a copy would show as the lag of groups that never read it.
-        let mut has_offsets = request.name == *name && !request.skips_offsets;
-        let mut warnings = Vec::new();
-        if let Some(id) = broker_without_undelete(&image).filter(|_| has_offsets) {
-            has_offsets = false;
-            warnings.push(format!(
-                "broker {id} has an earlier version or no bucket, and cannot restore group offsets"
-            ));
-        }
         if has_offsets {
             check_coordinator_logs(broker, &source, &backup).await?;
         }
@@ -169,6 +170,7 @@ impl TopicRestore {
         &self,
         image: &Image,
         id: TopicId,
+        backed_up: &BTreeSet<TopicId>,
         now: Wall,
     ) -> std::result::Result<Vec<Record>, Refused> {
         let name = &self.request.name;
@@ -191,7 +193,7 @@ impl TopicRestore {
         let mut partitions = self.partitions.clone();
         if let Some(replaced) = replaced {
             records.push(delete_topic(image, None, replaced.id)?.1);
-            records.extend(DeletedTopic::note(image, replaced, now, true));
+            records.extend(DeletedTopic::note(image, replaced, now, true, backed_up.contains(&replaced.id)));
             apply(&mut next, &records)?;
 
             // Clients ignore metadata with a lower leader epoch than they have seen.

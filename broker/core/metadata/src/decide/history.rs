@@ -123,6 +123,8 @@ pub struct Deletion {
     pub time: Wall,
     pub partitions: u32,
     pub is_replaced: bool,
+    /// A restore point has each record that the topic had acknowledged.
+    pub is_backed_up: bool,
 }
 
 impl Deletion {
@@ -137,6 +139,7 @@ impl Deletion {
             time: Wall(field(fields)?),
             partitions: field(fields)?,
             is_replaced: field(fields)?,
+            is_backed_up: field(fields)?,
         })
     }
 }
@@ -164,7 +167,13 @@ impl DeletedTopic {
 
     /// The records that go with the deletion of a topic. There are none if the cluster has no bucket.
     #[must_use]
-    pub fn note(image: &Image, topic: &Topic, now: Wall, is_replaced: bool) -> Vec<Record> {
+    pub fn note(
+        image: &Image,
+        topic: &Topic,
+        now: Wall,
+        is_replaced: bool,
+        is_backed_up: bool,
+    ) -> Vec<Record> {
         let mut features = image.brokers().flat_map(|broker| &broker.features);
         if BucketClaim::of(image).is_none() || features.all(|one| one.name != BUCKET_FEATURE) {
             return Vec::new();
@@ -172,7 +181,9 @@ impl DeletedTopic {
 
         let entry = History::of(image).unwrap_or_default().number;
         let proof = format!("{entry},{}", topic.name).into();
-        let details = format!("{},{},{},{is_replaced}", image.offset(), now.0, topic.partitions.len()).into();
+        let details =
+            format!("{},{},{},{is_replaced},{is_backed_up}", image.offset(), now.0, topic.partitions.len())
+                .into();
         Self::records(topic.id, Some(&proof), Some(&details))
     }
 

@@ -7,7 +7,7 @@ use crate::{
 use klamm_broker_controller::{Decision, NotController};
 use klamm_metadata::{
     Image, Record,
-    decide::{Refused, apply, check_deletion_is_enabled, check_not_schemas, delete_topic},
+    decide::{DeletedTopic, Refused, apply, check_deletion_is_enabled, check_not_schemas, delete_topic},
 };
 use klamm_protocol::{
     DeleteTopicsRequest, DeleteTopicsResponse, ErrorCode, delete_topics_request::DeleteTopicState,
@@ -36,7 +36,8 @@ pub async fn decide(
     }
 
     let names = deletable_names(&call, &topics);
-    let _closed = ClosedTopics::back_up(&call.broker, &names, request.timeout_ms).await?;
+    let closed = ClosedTopics::back_up(&call.broker, &names, request.timeout_ms).await?;
+    let backed_up = closed.backed_up.clone();
 
     let allowed = Arc::clone(&call);
     let controller = call.controller();
@@ -50,7 +51,7 @@ pub async fn decide(
         });
         let count = |partitions| allowed.count_changed_partitions(partitions, REFUSED_FROM);
         let now = allowed.broker.node.world.clock.now().wall;
-        let (records, mut answer) = delete(image, &topics, now, &count);
+        let (records, mut answer) = delete(image, &topics, &backed_up, now, &count);
         answer.extend(refused);
         Decision { records, answer }
     });
@@ -110,6 +111,7 @@ fn requested_topics(request: &DeleteTopicsRequest) -> Vec<DeleteTopicState> {
 fn delete(
     image: &Image,
     topics: &[DeleteTopicState],
+    backed_up: &BTreeSet<TopicId>,
     now: Wall,
     count: &dyn Fn(usize) -> Result<(), Refused>,
 ) -> (Vec<Record>, Vec<DeletableTopicResult>) {
@@ -136,7 +138,7 @@ fn delete(
         results.push(match deleted {
             Ok((found, record)) => {
                 records.push(record);
-                records.extend(klamm_metadata::decide::DeletedTopic::note(image, &found, now, false));
+                records.extend(DeletedTopic::note(image, &found, now, false, backed_up.contains(&found.id)));
                 DeletableTopicResult {
                     name: Some(found.name.clone()),
                     topic_id: found.id.0,
@@ -198,7 +200,7 @@ mod tests {
         let by_name = |name: &str| DeleteTopicState { name: Some(name.into()), ..Default::default() };
         let by_id = |id: u8| DeleteTopicState { name: None, topic_id: Uuid([id; 16]) };
         let check = |topics: &[DeleteTopicState], expected: &[(Option<&str>, ErrorCode)], deleted: usize| {
-            let (records, results) = delete(&image, topics, Wall(0), &|_| Ok(()));
+            let (records, results) = delete(&image, topics, &BTreeSet::new(), Wall(0), &|_| Ok(()));
             let codes: Vec<_> = results.iter().map(|one| (one.name.as_deref(), one.error_code)).collect();
             let expected: Vec<_> = expected.iter().map(|(name, code)| (*name, code.code())).collect();
             assert_eq!((codes, records.len()), (expected, deleted), "{topics:?}");

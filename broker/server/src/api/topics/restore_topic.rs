@@ -92,7 +92,8 @@ pub(super) async fn restore(
     let validate_only = request.validate_only;
     let replaced = replaced.filter(|_| !validate_only);
     let closed = ClosedTopics::back_up(&call.broker, replaced.as_slice(), request.timeout_ms).await?;
-    if let Some(name) = replaced.filter(|_| !closed.are_backed_up) {
+    let backed_up = closed.backed_up.clone();
+    if let Some(name) = replaced.filter(|_| backed_up.is_empty()) {
         let loss = format!("the backup lacks the last records of the live topic {name}, which is replaced");
         if let Err(refused) = found.accept(vec![loss]) {
             return Ok(Err(refused));
@@ -103,7 +104,7 @@ pub(super) async fn restore(
     let id = TopicId(random_id(world));
     let now = world.clock.now().wall;
     let result = describe(&found, topic.name.detached(), id);
-    let decide = move |image: &Image| match found.records(image, id, now) {
+    let decide = move |image: &Image| match found.records(image, id, &backed_up, now) {
         Ok(records) if !validate_only => Decision { records, answer: Ok(result) },
         checked => Decision { records: Vec::new(), answer: checked.map(|_| result) },
     };
