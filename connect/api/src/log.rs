@@ -12,7 +12,7 @@ const UNRECORDED_RESTORE_EPOCHS: i32 = 500;
 pub struct LogId {
     pub cluster: String,
     pub topic: String,
-    /// The time of the topic's last restore in milliseconds since 1970, or 0 without one.
+    /// The time of the topic's last restore or recreation in milliseconds since 1970, or 0 without one.
     pub generation: Option<i64>,
 }
 
@@ -77,7 +77,7 @@ impl Log {
     pub fn is_restored(&self) -> bool {
         self.id
             .generation
-            .map_or(self.leader_epoch >= UNRECORDED_RESTORE_EPOCHS, |generation| generation != 0)
+            .map_or(self.leader_epoch >= UNRECORDED_RESTORE_EPOCHS, |_| !self.ancestors.is_empty())
     }
 }
 

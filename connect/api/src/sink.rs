@@ -35,8 +35,9 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// Returns `topic`, or `topic@GENERATION` for a record that was written after a restore. A sink that identifies
-    /// rows by topic, partition and offset needs it, because a lost record may have had the same offset.
+    /// Returns `topic`, or `topic@GENERATION` for a record that was written after a restore or a recreation. A sink
+    /// that identifies rows by topic, partition and offset needs it, because a lost record may have had the same
+    /// offset.
     #[must_use]
     pub fn qualify(&self, topic: &str) -> String {
         match self.generation {

@@ -13,7 +13,7 @@
 //! If the log has lost records that the bucket has, the plan ends at the fork. New objects that begin at the lost
 //! offsets get the number of the fork in their names, so that they replace nothing.
 
-use klamm_connect_api::{Bookmark, LogId};
+use klamm_connect_api::{Bookmark, Log, LogId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +38,18 @@ pub struct History {
     forks: u32,
     /// No object from before the last fork begins at this offset or later.
     lost_end: i64,
+    /// Oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    ancestors: Vec<Ancestor>,
+}
+
+/// A log from which that of the plan was restored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Ancestor {
+    topic_id: String,
+    generation: Option<i64>,
+    /// The end of their common records.
+    end: i64,
 }
 
 impl History {
@@ -61,10 +73,43 @@ impl Plan {
     }
 
     /// Makes it a plan of the present log.
-    pub fn follow(&mut self, log: &LogId) {
-        self.topic_id.clone_from(&log.topic);
-        self.history.cluster_id.clone_from(&log.cluster);
-        self.history.generation = log.generation;
+    pub fn follow(&mut self, log: &Log) {
+        self.topic_id.clone_from(&log.id.topic);
+        self.history.cluster_id.clone_from(&log.id.cluster);
+        self.history.generation = log.id.generation;
+
+        let ancestor = |(id, end): &(LogId, i64)| Ancestor {
+            topic_id: id.topic.clone(),
+            generation: id.generation,
+            end: *end,
+        };
+        self.history.ancestors = log.ancestors.iter().map(ancestor).collect();
+    }
+
+    /// Forks the plan of a topic that a restore of another one has replaced. Returns false if `log` is no such restore.
+    /// Only a later generation takes a plan over, so two clusters cannot take it in turns.
+    pub fn move_to_restored(&mut self, log: &Log) -> bool {
+        let end = self.common_end(log).filter(|_| log.id.generation > self.history.generation);
+        let Some(end) = end else { return false };
+
+        self.fork_at(end.min(self.end));
+        self.follow(log);
+        self.history.leader_epoch = None;
+        true
+    }
+
+    fn common_end(&self, log: &Log) -> Option<i64> {
+        let History { ancestors, generation, .. } = &self.history;
+        let pairs = ancestors.iter().zip(&log.ancestors);
+        let common =
+            pairs.take_while(|(own, (id, _))| own.topic_id == id.topic && own.generation == id.generation);
+        if let Some((own, (_, end))) = common.last() {
+            return Some(own.end.min(*end));
+        }
+
+        // A recreated topic gets a plan only where the deleted one had none, so the bucket has nothing of that one.
+        let created = ancestors.first().map_or(*generation, |first| first.generation);
+        (created > log.ancestors.first()?.0.generation).then_some(0)
     }
 
     /// `None` before the first plan.

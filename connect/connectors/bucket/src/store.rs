@@ -42,12 +42,13 @@ impl Store {
             other => other.map_err(|error| store.failure(error))?,
         };
         let place = format!("{}/{}", store.objects.url(), store.plan_key);
-        let plan: Plan = serde_json::from_slice(&object.bytes)
+        let mut plan: Plan = serde_json::from_slice(&object.bytes)
             .map_err(|error| Error::Fatal(format!("{place} is damaged: {error}")))?;
-        if log.relation_of(&plan.log(), None) == Relation::OtherTopic {
-            return Err(Error::Fatal(format!(
-                "the bucket has objects of an earlier topic with this name, which new ones would replace. Choose \
-                 another topics.dir, or move them away and delete {place}."
+        if log.relation_of(&plan.log(), None) == Relation::OtherTopic && !plan.move_to_restored(log) {
+            return Err(Error::Restart(format!(
+                "the bucket has objects of an earlier topic with this name, which new ones would replace. The sink \
+                 continues if you undelete that topic with `klamm topics restore --replace`. To export the new topic \
+                 instead, choose another topics.dir, or move the objects away and delete {place}."
             )));
         }
         store.when = When::Unchanged(object.version);

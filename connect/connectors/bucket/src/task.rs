@@ -125,7 +125,7 @@ impl SinkTask for BucketTask {
             let key = format!("{}_klamm/{}/{topic}+{number}.plan", self.config.root, self.connector);
             let (store, mut plan) = Store::open(self.objects.clone(), key, log).await?;
             ends.extend(plan.bookmark().map(|end| (partition.clone(), Stored::End(end))));
-            plan.follow(&log.id);
+            plan.follow(log);
 
             let keys = plan
                 .files

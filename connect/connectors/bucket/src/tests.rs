@@ -278,7 +278,32 @@ async fn a_topic_that_was_created_again_replaces_nothing() {
     let bucket = Arc::default();
     task(&bucket, &[]).await.put(&[event(0, "a")]).await.unwrap();
     let refused = unopened(&bucket, &[]).open(&logs("other")).await;
-    assert!(matches!(refused, Err(Error::Fatal(cause)) if cause.contains("earlier topic")));
+    assert!(matches!(refused, Err(Error::Restart(cause)) if cause.contains("earlier topic")));
+}
+
+#[tokio::test]
+async fn a_restore_forks_the_plan_of_the_topic_that_it_replaces() {
+    let log = |generation: i64, end: Option<i64>| -> Logs {
+        let original = LogId::clone(&logs("id")[&partition()].id);
+        let id = LogId { topic: generation.to_string(), generation: Some(generation), ..original.clone() };
+        let ancestors = Vec::from_iter(end.map(|end| (original, end)));
+        [(partition(), Log { id: id.into(), ancestors, leader_epoch: 0 })].into()
+    };
+
+    // The replaced topic is a restore to a later time, one to an earlier time, or a recreated topic.
+    for (first, second, new_objects) in [(Some(2), 1, 2), (Some(1), 2, 2), (None, 2, 3)] {
+        let bucket = Arc::default();
+        for (logs, value) in [(log(7, first), "old"), (log(8, Some(second)), "new")] {
+            let mut task = unopened(&bucket, &[]);
+            task.open(&logs).await.unwrap();
+            task.put(&[0, 1, 2].map(|offset| event(offset, value))).await.unwrap();
+        }
+
+        let files = bucket.files();
+        let count = |value| files.iter().filter(|file| file.1.contains(value)).count();
+        assert_eq!((count("old"), count("new")), (3, new_objects));
+        assert!(unopened(&bucket, &[]).open(&log(7, first)).await.is_err());
+    }
 }
 
 #[tokio::test]

@@ -58,7 +58,8 @@ impl Topic {
                 topic: fork.parent_topic.to_string(),
                 generation: Some(generation),
             };
-            ancestors.push((parent, end));
+            // The generation of a recreated topic has no parent.
+            ancestors.extend((!fork.parent_topic.0.is_zero()).then_some((parent, end)));
             generation = fork.generation;
         }
         Log { id: self.log.clone(), ancestors, leader_epoch: self.leaders[partition as usize].epoch }

@@ -1,10 +1,10 @@
 //! The facts that a restore records: the lineage of each topic, what was requested, and what was lost.
 
-use super::{RestoreStage, RestoredPartition, minimum::set};
+use super::{DeletedTopic, RestoreStage, RestoredPartition, SCHEMAS, minimum::set};
 use crate::{Image, Record, Resource};
 use klamm_settings::Values;
 use klamm_types::{Fork, LeaderEpoch, Lineage, Offset, Str, TopicId, TopicIdPartition, Wall, invariant};
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 // All versions hide and keep the settings below `klamm.restored.`.
 const BEGAN: &str = "klamm.restored.began";
@@ -43,6 +43,31 @@ pub fn with_fork(
     expected.forks.push(fork);
     invariant("a_restore_only_extends_the_lineage", lineage(&settings) == expected);
     settings
+}
+
+/// Adds a generation without a parent to each new topic that takes the name of a restorable one. Its records would
+/// otherwise replace that topic's rows in sinks, and an undelete does not bring those back.
+#[must_use]
+pub fn with_generations(image: &Image, created: Vec<Record>, now: Wall) -> Vec<Record> {
+    // The registry takes each generation of its topic for a restore.
+    let deleted: BTreeSet<_> =
+        DeletedTopic::all(image).map(|topic| topic.name).filter(|name| name != SCHEMAS).collect();
+    let settings = Fork { generation: now.0, ..Fork::default() }.encode();
+
+    let mut records = Vec::new();
+    for record in created {
+        let recreated = match &record {
+            Record::Topic(topic) => deleted.get(&topic.name),
+            _ => None,
+        };
+        records.push(record);
+
+        if let Some(topic) = recreated.cloned().map(Resource::topic) {
+            records
+                .extend(settings.iter().map(|(name, value)| set(&topic, name, Some(&value.as_str().into()))));
+        }
+    }
+    records
 }
 
 /// `klamm.restore.url` and `klamm.restore.time`. Each is empty if it is not set.

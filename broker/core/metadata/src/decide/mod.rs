@@ -66,7 +66,7 @@ pub use hand_over::{LedPartition, hand_overs};
 pub use history::{DeletedTopic, Deletion, History, LATE_PARTITIONS_LEVEL, Seal};
 pub use hold::Hold;
 pub use klamm_protocol::Refused;
-pub use lineage::{RestoreLoss, RestoreRequest, lineage, with_fork};
+pub use lineage::{RestoreLoss, RestoreRequest, lineage, with_fork, with_generations};
 pub use local_retention::RetentionDefaults;
 pub use migration::{finish_migration, mark_trial, migration_stage, serves_transactions};
 pub use minimum::agree_on_minimum;

@@ -4,7 +4,10 @@ use crate::api::{call::Call, limits::repeated};
 use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image, Record,
-    decide::{Load, NewTopic, Refused, TopicDefaults, apply, check_case, check_new_topics, create_topic},
+    decide::{
+        Load, NewTopic, Refused, TopicDefaults, apply, check_case, check_new_topics, create_topic,
+        with_generations,
+    },
 };
 use klamm_protocol::{
     CreateTopicsRequest, CreateTopicsResponse, ErrorCode,
@@ -49,6 +52,7 @@ pub async fn decide(
         }
         let ignores_case = caller.broker.shards.dirs().ignore_case();
         let (records, answer) = create(image, layers, &new_topics, ids, ignores_case, &count);
+        let records = with_generations(image, records, node.world.clock.now().wall);
         Decision { records: if validate_only { Vec::new() } else { records }, answer: Ok(answer) }
     });
     let mut topics = decided.await?.unwrap_or_else(|error| error_response(&request, &error).topics);
