@@ -224,6 +224,7 @@ pub fn report(broker: &dyn Host) -> Option<BucketReport> {
         error = Some("the restore waits: this cluster still needs klamm.restore.url".to_owned());
     }
 
+    let restore = super::restore::report(broker, &image);
     let history = History::of(&image);
     let points = history.filter(|one| one.latest.0 > 0).map(|one| (one.earliest, one.latest));
     let is_inherited = history.is_none_or(|history| history.is_inherited);
@@ -251,8 +252,8 @@ pub fn report(broker: &dyn Host) -> Option<BucketReport> {
             && broker.settings().read(keys::KLAMM_BACKUP_HISTORY_MS).is_none(),
         bytes: state.bytes,
         error,
-        is_restoring,
-        restore: super::restore::report(broker, &image),
+        is_restoring: is_restoring || restore.uncopied.is_some(),
+        restore,
         accepted_loss: Origin::accepted_loss(&image).map(ToString::to_string),
         restored_time: Origin::restored_point(&image)
             .and_then(|text| PointRef::of_text(text))

@@ -10,10 +10,12 @@ use super::{
 use crate::{
     error::{BucketError, Result, if_present},
     heads, history,
+    source::Source,
+    until_error, utc,
 };
 use futures::{StreamExt, stream::FuturesOrdered};
 use klamm_archive::{
-    BadObject, Change, Entry, Footer, Head, Identity, Journal, MetadataObject, Page, Point, names,
+    BadObject, Change, Entry, Footer, Head, Identity, Journal, MetadataObject, Page, Point, PointRef, names,
 };
 use klamm_records::Batches;
 use klamm_types::{Bytes, Offset, TopicIdPartition};
@@ -45,8 +47,10 @@ pub struct Verified {
 #[derive(Default)]
 struct Links {
     listed: Arc<Inventory>,
-    /// The samples of all restore points.
-    samples: BTreeSet<u64>,
+    /// All restore points, by their samples.
+    samples: BTreeMap<u64, PointRef>,
+    /// The last sample in which a partition borrows its records from this log start on.
+    loans: BTreeMap<(TopicIdPartition, Offset), u64>,
     /// The targets that were not listed, or were gone at their turn.
     absent: BTreeMap<String, u64>,
     /// The offsets that restore points need of a generation of a head.
@@ -72,7 +76,8 @@ impl Inspector {
                 .insert(format!("{} is missing, so only a partial restore is possible", names::HISTORY));
         }
 
-        let broken = self.broken(&links).await?;
+        let mut broken = self.broken(&links).await?;
+        broken.extend(self.broken_loans(&links).await?);
         let kept = self.last_entry().await?.expiry.kept;
         verified
             .problems
@@ -183,6 +188,38 @@ impl Inspector {
         }
         Ok(broken)
     }
+
+    /// Looks for the records that were not copied yet at the time of a point, as a restore does.
+    async fn broken_loans(&self, links: &Links) -> Result<Vec<(String, u64)>> {
+        let mut borrowers: BTreeMap<u64, Vec<TopicIdPartition>> = BTreeMap::new();
+        for ((id, _), sample) in &links.loans {
+            borrowers.entry(*sample).or_default().push(*id);
+        }
+
+        let mut broken = Vec::new();
+        for (sample, ids) in borrowers {
+            let Some(&point) = links.samples.get(&sample) else { continue };
+            let source = &Source::new(Arc::clone(&self.store), Some(point));
+
+            let mut checks = Vec::new();
+            for id in ids {
+                checks.push(async move { source.head(id).await.map(drop) });
+            }
+
+            match until_error(checks).await.1 {
+                Ok(()) => {}
+                Err(error @ BucketError::Unavailable(_)) => return Err(error),
+                Err(error) => {
+                    let time = utc(point.time);
+                    broken.push((
+                        format!("the restore point of {time} needs records that were never copied: {error}"),
+                        sample,
+                    ));
+                }
+            }
+        }
+        Ok(broken)
+    }
 }
 
 impl Links {
@@ -203,7 +240,7 @@ impl Links {
             "metadata" => drop(MetadataObject::decode(bytes)?),
             "entry" => {
                 if let Some(point) = Entry::decode(bytes)?.point {
-                    self.samples.insert(point.sampled);
+                    self.samples.insert(point.sampled, point);
                     self.need(point.name.key("point"), point.sampled);
                 }
             }
@@ -227,6 +264,10 @@ impl Links {
     fn add_point(&mut self, key: &str, point: &Point) {
         let Some(entry) = self.listed.get(key).and_then(|item| item.needed_by()) else { return };
         self.need(point.metadata.key("metadata"), entry);
+        for (id, mark) in point.marks.iter().filter(|(id, _)| point.loans.contains_key(id)) {
+            let known = self.loans.entry((*id, mark.start)).or_default();
+            *known = entry.max(*known);
+        }
         for journal in &point.journals {
             self.need(journal.key.to_string(), entry);
         }

@@ -2,7 +2,9 @@
 
 use crate::{
     Host,
-    error::{BucketError, Result},
+    choice::LoadedPoint,
+    error::{BucketError, Result, if_readable},
+    history,
     status::Task,
     store::Store,
     until_error,
@@ -11,7 +13,7 @@ use klamm_archive::names;
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image, Resource,
-    decide::{GroupRestore, Origin, RestoreStage, RestoredPartition},
+    decide::{DeletedTopic, GroupRestore, Origin, RestoreStage, RestoredPartition},
 };
 use klamm_types::{TopicId, TopicIdPartition};
 use std::collections::BTreeSet;
@@ -66,14 +68,46 @@ async fn end_restores(
         // A leader stores a loss before its head becomes complete, so this listing has all.
         record_losses(broker, store).await?;
 
-        let done = |_: &Image| Decision { records: vec![RestoreStage::Done.record()], answer: () };
+        let uncopied = last_uncopied(store, image).await?;
+        let mut records = Vec::from_iter(uncopied.as_ref().map(DeletedTopic::note_uncopied));
+        records.push(RestoreStage::Done.record());
+
+        let done = move |_: &Image| Decision { records, answer: () };
         broker.controller().decide(done).await.map_err(|_| BucketError::Outdated)?;
-        tracing::info!(
-            target: "klamm_server::bucket::restore",
-            "the restore is complete: the folder `cluster` of its source is no longer needed"
-        );
+        if uncopied.is_none() {
+            tracing::info!(
+                target: "klamm_server::bucket::restore",
+                "the restore is complete: the folder `cluster` of its source is no longer needed"
+            );
+        }
     }
     Ok(())
+}
+
+/// The newest deleted topic whose last restore point refers to the source. Older ones leave the history before it.
+async fn last_uncopied(store: &Store, image: &Image) -> Result<Option<DeletedTopic>> {
+    let deleted = DeletedTopic::newest_first(image);
+    if deleted.is_empty() {
+        return Ok(None);
+    }
+    let Some(last) = history::last_entry(store).await? else { return Ok(None) };
+
+    for topic in deleted {
+        // A point that was sampled after the same entry as the deletion may be before it or after it.
+        for before in [topic.entry + 1, topic.entry] {
+            let point = history::last_point_with(store, &last, &move |point| point.sampled < before).await?;
+            let Some(point) = point else { break };
+            let Some(loaded) = if_readable(LoadedPoint::read(store, point).await)? else { continue };
+
+            if loaded.point.loans.iter().any(|(id, loan)| id.topic == topic.id && loan.is_of_parent(*id)) {
+                return Ok(Some(topic));
+            }
+            if loaded.backup.topics.iter().any(|one| one.id == topic.id) {
+                break;
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Moves the losses that leaders have stored in the bucket to the metadata, from which each node reports them.

@@ -5,7 +5,7 @@ use klamm_archive::{CopyRate, Head, uncopied_bytes};
 use klamm_evidence::{CopyProgress, Restore};
 use klamm_metadata::{
     Image, Resource,
-    decide::{Origin, RestoreLoss, RestoreRequest, RestoredPartition},
+    decide::{DeletedTopic, Origin, RestoreLoss, RestoreRequest, RestoredPartition},
 };
 use klamm_settings::keys;
 use klamm_types::{Mono, Offset, Str, TopicIdPartition};
@@ -78,8 +78,14 @@ pub(crate) fn report(broker: &dyn Host, image: &Image) -> Restore {
         began_millis: RestoreRequest::began(image).map(|time| time.0),
         ignored: source.and_then(|_| request(broker).why_ignored(image)),
         loss: source.and_then(|_| describe_loss(image)),
+        uncopied: source.and_then(|_| describe_uncopied(image)),
         copy: copy_progress(broker, image),
     }
+}
+
+fn describe_uncopied(image: &Image) -> Option<String> {
+    let name = DeletedTopic::uncopied(image)?.name;
+    Some(format!("the backup still needs the source, because {name} was deleted before it was copied"))
 }
 
 fn describe_loss(image: &Image) -> Option<String> {

@@ -22,6 +22,7 @@ pub async fn run(cluster: &Cluster, format: Format) -> anyhow::Result<()> {
     let error = buckets.iter().find_map(|bucket| bucket.error.as_deref());
     let ignored = buckets.iter().find_map(|bucket| bucket.restore.ignored.as_deref());
     let loss = buckets.iter().find_map(|bucket| bucket.restore.loss.as_deref());
+    let uncopied = buckets.iter().find_map(|bucket| bucket.restore.uncopied.as_deref());
 
     if format == Format::Json {
         output::json(&json!({
@@ -31,6 +32,7 @@ pub async fn run(cluster: &Cluster, format: Format) -> anyhow::Result<()> {
             "error": error,
             "ignored": ignored,
             "loss": loss,
+            "uncopied": uncopied,
         }))?;
     } else {
         output::line(if copy.total_bytes == 0 {
@@ -41,7 +43,7 @@ pub async fn run(cluster: &Cluster, format: Format) -> anyhow::Result<()> {
         error.map_or(Ok(()), |error| output::line(escape(error)))?;
     }
 
-    match (ignored, loss) {
+    match (ignored, loss.or(uncopied)) {
         (Some(reason), _) => {
             bail!("nothing was restored, because {}; restore into empty volumes", escape(reason))
         }

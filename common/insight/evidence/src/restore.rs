@@ -11,6 +11,8 @@ pub struct Restore {
     pub ignored: Option<String>,
     /// Names the records that the source had deleted before they were copied.
     pub loss: Option<String>,
+    /// Names a deleted topic whose records are only in the source.
+    pub uncopied: Option<String>,
     /// Of the partitions that this broker leads. All 0 without a running restore.
     pub copy: CopyProgress,
 }

@@ -10,6 +10,7 @@ use std::{collections::BTreeSet, ops::Range};
 const BEGAN: &str = "klamm.restored.began";
 const URL: &str = "klamm.restored.url";
 const TIME: &str = "klamm.restored.time";
+const UNCOPIED: &str = "klamm.restored.uncopied";
 const LOST_PREFIX: &str = "klamm.restored.lost.";
 
 /// `settings` are those of the topic.
@@ -141,5 +142,19 @@ impl RestoreLoss {
                 Some(format!("offsets {offsets} of {}-{partition}", topic.name))
             })
         })
+    }
+}
+
+impl DeletedTopic {
+    /// The last topic that was deleted before the restore of the cluster had copied it, while it can be undeleted.
+    #[must_use]
+    pub fn uncopied(image: &Image) -> Option<Self> {
+        let id = TopicId(image.config(&Resource::all_brokers()).get(UNCOPIED)?.parse().ok()?);
+        Self::all(image).find(|topic| topic.id == id)
+    }
+
+    #[must_use]
+    pub fn note_uncopied(&self) -> Record {
+        set(&Resource::all_brokers(), UNCOPIED, Some(&self.id.0.to_string().into()))
     }
 }

@@ -9,7 +9,7 @@ pub(super) const INCOMPLETE: Rule = Rule {
     title: "The cluster lacks records of its restore",
     effect: "Consumers do not get all records of the restore point that was asked for.",
     reports: "A [restore](../guides/backup.md#restore-a-cluster) that was ignored, or whose source deleted records \
-              before they were copied. Klamm only.",
+              before they were copied, or is still needed for a deleted topic. Klamm only.",
     cause: Some(Component::Backup.rank(119)),
     alerts: &[Alert {
         name: "RestoreIncomplete",
@@ -41,6 +41,11 @@ fn problem(restore: &Restore) -> Option<(String, &'static str)> {
             format!("nothing was restored, because {reason}"),
             "Restore into a cluster with empty volumes.",
         ));
+    }
+
+    if let (Some(problem), None) = (&restore.uncopied, &restore.loss) {
+        let remedy = "Keep the source until `klamm topics --deleted` no longer lists the topic.";
+        return Some((problem.clone(), remedy));
     }
 
     let remedy = "Restore again from a copy of the source that has them, and hold its restore point first.";
