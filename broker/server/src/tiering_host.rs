@@ -1,6 +1,6 @@
 //! The access of `broker/tiering` to this broker, and the status of its bucket.
 
-use crate::{partition_txn::aborted_of, state::Broker, transaction};
+use crate::{background::write_checkpoint, partition_txn::aborted_of, state::Broker, transaction};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use klamm_broker_controller::Controller;
 use klamm_metadata::Image;
@@ -10,6 +10,7 @@ use klamm_protocol::{
     describe_configs_request::DescribeConfigsResource, describe_configs_response::DescribeConfigsResult,
 };
 use klamm_settings::Settings;
+use klamm_storage::{Checkpoint, Device};
 use klamm_tiering::{Bucket, BucketReport, Host};
 use klamm_transaction::State;
 use klamm_types::{BrokerId, Bytes, Mono, PartitionIndex, Str};
@@ -67,6 +68,14 @@ impl Host for Broker {
 
     fn shards(&self) -> &Shards {
         &self.shards
+    }
+
+    fn checkpoint_log_starts<'a>(&'a self, device: &'a Arc<Device>) -> BoxFuture<'a, Result<(), ErrorCode>> {
+        Box::pin(async move {
+            write_checkpoint(self, device, Checkpoint::LogStarts)
+                .await
+                .map_err(|_| ErrorCode::KafkaStorageError)
+        })
     }
 
     fn aborted_of<'a>(

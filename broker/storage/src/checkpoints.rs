@@ -48,7 +48,8 @@ pub(crate) struct Checkpoints {
     files: [CheckpointFile; 3],
     /// Logs set their offsets in it themselves.
     first_dirty: CheckpointFile,
-    /// Number of truncations so far. Deleted and recreated logs count too.
+    /// Number of truncations so far. Deleted and recreated logs count too, and so does the start of each checkpoint,
+    /// which orders those that run side by side.
     truncations: AtomicU64,
 }
 
@@ -127,7 +128,7 @@ impl Device {
     /// afterwards, because truncations since the start limit the collected offsets.
     #[must_use]
     pub fn start_checkpoint(&self) -> CheckpointStart {
-        CheckpointStart(self.checkpoints.truncations.load(Ordering::Relaxed))
+        CheckpointStart(self.checkpoints.next_truncation())
     }
 
     /// Replaces a checkpoint file durably. Blocks: run it through `World::blocking`.
@@ -138,14 +139,14 @@ impl Device {
         mut offsets: BTreeMap<TopicPartition, Offset>,
     ) -> Result<(), StorageError> {
         let mut contents = self.checkpoints.files[which as usize].contents();
-        if since.0 < contents.since {
-            return Ok(()); // the file has offsets that were collected later
+        // Offsets that were collected later stay, but they may not be in the file yet.
+        if since.0 >= contents.since {
+            contents.truncations.retain(|_, (number, _)| *number > since.0);
+            for (name, (_, limit)) in &contents.truncations {
+                offsets.entry(name.clone()).and_modify(|offset| *offset = (*offset).min(*limit));
+            }
+            (contents.offsets, contents.since) = (offsets, since.0);
         }
-        contents.truncations.retain(|_, (number, _)| *number > since.0);
-        for (name, (_, limit)) in &contents.truncations {
-            offsets.entry(name.clone()).and_modify(|offset| *offset = (*offset).min(*limit));
-        }
-        (contents.offsets, contents.since) = (offsets, since.0);
         drop(contents);
         self.write_file(&self.checkpoints.files[which as usize], which.file_name())?;
 

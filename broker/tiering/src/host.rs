@@ -6,6 +6,7 @@ use klamm_metadata::Image;
 use klamm_partition::{AbortedRange, LocalPartition, ReadResult, Shards};
 use klamm_protocol::ErrorCode;
 use klamm_settings::Settings;
+use klamm_storage::Device;
 use klamm_types::{BrokerId, Bytes, Mono, PartitionIndex, Str};
 use klamm_world::{BoxFuture, World};
 use std::sync::Arc;
@@ -43,6 +44,9 @@ pub trait Host: Send + Sync {
 
     /// The log threads.
     fn shards(&self) -> &Shards;
+
+    /// Makes the log starts in a log directory survive a crash.
+    fn checkpoint_log_starts<'a>(&'a self, device: &'a Arc<Device>) -> BoxFuture<'a, Result<(), ErrorCode>>;
 
     /// The aborted transactions of a read. `None` if the log was truncated after the read.
     fn aborted_of<'a>(

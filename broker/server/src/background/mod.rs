@@ -252,7 +252,7 @@ async fn checkpoint_device(broker: &Broker, device: &Arc<Device>, which: Checkpo
     }
 }
 
-async fn write_checkpoint(
+pub(crate) async fn write_checkpoint(
     broker: &Broker,
     device: &Arc<Device>,
     which: Checkpoint,

@@ -168,7 +168,13 @@ impl Step<'_> {
         self.change(head, Vec::new()).await
     }
 
+    /// The head follows the log start. After a crash, clients must not be told of a start that the head has passed.
     async fn raise_log_start(&mut self, start: Offset) -> Result<()> {
-        Ok(local_log::on_leader(self.broker, self.log, move |leader| leader.expire_before(start)).await??)
+        let raised = local_log::on_leader(self.broker, self.log, move |leader| {
+            leader.expire_before(start).map(|()| leader.log().device().clone())
+        });
+        let device = raised.await??;
+
+        Ok(self.broker.checkpoint_log_starts(&device).await?)
     }
 }

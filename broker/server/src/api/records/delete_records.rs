@@ -1,16 +1,23 @@
 //! DeleteRecords (KIP-107): moves the start of logs, and waits until all live replicas have deleted the records.
 
-use crate::{api::call::Call, state::RequiredRole};
+use crate::{api::call::Call, background::write_checkpoint, state::RequiredRole};
 use klamm_partition::{DeletionProgress, Interest, LocalPartition, PartitionKey, Reader, Shard, Watch};
 use klamm_protocol::{
     DeleteRecordsRequest, DeleteRecordsResponse, ErrorCode,
     delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult},
 };
 use klamm_security::acl::Operation;
-use klamm_types::{Offset, PartitionIndex, TopicId, TopicIdPartition};
-use std::{sync::Arc, time::Duration};
+use klamm_storage::{Checkpoint, Device};
+use klamm_types::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicIdPartition};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// A request with a shorter timeout still waits this long for the disk.
+const CHECKPOINT_WAIT_MIN: Duration = Duration::from_secs(5);
 
 type Outcome = Result<DeletionProgress, ErrorCode>;
+
+/// The outcome on this broker, with the log directory.
+type LocalOutcome = Result<(DeletionProgress, Arc<Device>), ErrorCode>;
 
 /// The offset before which to delete, and the interest that is notified of progress.
 type Deletion = (Offset, Arc<Interest>);
@@ -57,7 +64,8 @@ async fn delete_everywhere(
     timeout: Duration,
 ) -> Vec<Outcome> {
     let (broker, deadline) = (&call.broker, call.arrived.plus(timeout));
-    let mut outcomes = broker.shards.run_on_partitions(items.clone(), delete).await;
+    let deleted = broker.shards.run_on_partitions(items.clone(), delete).await;
+    let mut outcomes = checkpoint(call, deleted, timeout).await;
     loop {
         let waiting: Vec<_> = (0..items.len())
             .filter(|slot| outcomes[*slot].is_ok_and(|progress| progress.is_pending()))
@@ -79,8 +87,33 @@ async fn delete_everywhere(
     }
 }
 
-fn delete(shard: &mut Shard, partition: TopicIdPartition, (before, interest): Deletion) -> Outcome {
-    shard.delete_records(partition, before, &interest)
+/// Writes the log starts of each affected directory once. Without that, a crash would bring the records back.
+async fn checkpoint(call: &Call, deleted: Vec<LocalOutcome>, timeout: Duration) -> Vec<Outcome> {
+    let broker = &call.broker;
+    let deadline = call.arrived.plus(timeout.max(CHECKPOINT_WAIT_MIN));
+    let devices: BTreeMap<_, _> =
+        deleted.iter().flatten().map(|(_, device)| (device.path().to_owned(), Arc::clone(device))).collect();
+
+    let mut writes = Vec::new();
+    for (path, device) in devices {
+        writes.push(async move {
+            let write = write_checkpoint(broker, &device, Checkpoint::LogStarts);
+            let result = match broker.node.world.deadline(deadline, write).await {
+                Ok(written) => written.map_err(|_| ErrorCode::KafkaStorageError),
+                Err(_) => Err(ErrorCode::RequestTimedOut),
+            };
+            (path, result)
+        });
+    }
+
+    let written = BTreeMap::from_iter(futures::future::join_all(writes).await);
+    let confirm = |(progress, device): (_, Arc<Device>)| written[device.path()].map(|()| progress);
+    deleted.into_iter().map(|outcome| outcome.and_then(confirm)).collect()
+}
+
+fn delete(shard: &mut Shard, partition: TopicIdPartition, (before, interest): Deletion) -> LocalOutcome {
+    let progress = shard.delete_records(partition, before, &interest)?;
+    Ok((progress, Arc::clone(shard.leader(partition, LeaderEpoch::NONE)?.log().device())))
 }
 
 fn progress(shard: &mut Shard, partition: TopicIdPartition, (before, interest): Deletion) -> Outcome {
