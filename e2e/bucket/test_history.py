@@ -434,3 +434,13 @@ def test_retention_spares_what_was_just_restored(tmp_path):
     restored.produce("new", old)
     eventually("retention has run", lambda: not values(restored, "new"))
     assert values(restored, "events") == values(restored, "windows") == VALUES
+
+
+def test_deleted_records_stay_deleted_after_a_crash(tmp_path):
+    cluster = cluster_with(tmp_path).start()
+    cluster.create_topic("events")
+    cluster.produce("events", VALUES)
+
+    trim(cluster, "events", 40)
+    cluster.kill()
+    assert values(cluster.start(), "events") == VALUES[40:]

@@ -124,6 +124,30 @@ def test_a_restore_that_outlives_its_point_names_its_loss(tmp_path, seaweed):
         assert status(restored.start())["loss"] is None
 
 
+@pytest.mark.long
+def test_a_topic_that_is_deleted_during_the_copy_keeps_the_source_in_use(tmp_path, seaweed):
+    url = seaweed.create_bucket("uncopied")
+    stop(filled(tmp_path, f"{url}/first", env=seaweed.variables))
+
+    with without_oldest_records(seaweed, threading.Event()) as proxy:
+        options = {"env": seaweed.variables | {"AWS_ENDPOINT_URL": proxy.url}, "settings": KEEPS_HISTORY}
+        second = cluster_with(tmp_path / "second", f"{url}/second", f"{url}/first", **options).start()
+        wait_for_backup(second)
+        klamm("topics", "delete", "events", "-b", second.bootstrap)
+
+        assert "events was deleted" in eventually("the status names it", lambda: status(second)["uncopied"])
+        assert metric(second.http[0], "klamm_restoring") == 1
+        expect_alerts(second.http, "KlammRestoreIncomplete")
+
+        verify = ["backup", "verify", f"{url}/second"]
+        klamm(*verify, env=os.environ | seaweed.variables)
+        seaweed.client().delete_object(Bucket="uncopied", Key="first/cluster/identity")
+        assert "never copied" in klamm(*verify, env=os.environ | seaweed.variables, check=False).stdout
+
+        stop(configure(second, {"klamm.backup.history.ms": 0}))
+        wait_until_restored(second.start())
+
+
 def register(cluster, kind):
     code, body = http("POST", f"{cluster.registry}/subjects/{kind}/versions", {"schema": f'"{kind}"'})
     assert code == 200, body

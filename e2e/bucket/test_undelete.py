@@ -4,6 +4,7 @@ import json
 import re
 from urllib.parse import urlencode
 
+import mock_s3
 import pytest
 from buckets import KEEPS_HISTORY, cluster_with, commit, committed, values, wait_for_backup, wait_for_error
 from confluent_kafka import OFFSET_INVALID
@@ -60,6 +61,46 @@ def test_a_recreated_topic_is_replaced_and_stays_restorable(shop):
     topics(shop, "restore", "payments", "--replace", "--id", replaced)
     assert values(shop, "payments") == [b"meanwhile"]
     assert committed(shop, "billing", "payments") == [1]
+
+
+def test_a_deletion_records_whether_it_got_its_restore_point(tmp_path):
+    with mock_s3.MockS3(latency=0.02) as store:
+        cluster = cluster_with(tmp_path, store.url, env=store.env, settings=KEEPS_HISTORY).start()
+        admin = cluster.admin()
+        for name in ("hasty", "outage"):
+            cluster.create_topic(name)
+        wait_for_backup(cluster)
+
+        for name in ("hasty", "outage"):
+            if name == "outage":
+                store.intercept = lambda _: mock_s3.refusal(503, "SlowDown")
+            cluster.produce(name, VALUES)
+            admin.delete_topics([name], operation_timeout=0.001)[name].result()
+
+        store.intercept = lambda _: None
+        wait_for_backup(cluster)
+        topics(cluster, "restore", "hasty")
+        assert values(cluster, "hasty") == VALUES
+        assert "--accept-loss" in refusal(cluster, "topics", "restore", "outage")
+
+
+@pytest.mark.long
+def test_late_group_offsets_need_consent(tmp_path):
+    settings = KEEPS_HISTORY | {"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 3}
+    cluster = cluster_with(tmp_path, tmp_path / "lake", size=3, settings=settings).start()
+    cluster.create_topic("payments")
+    cluster.produce("payments", VALUES)
+    commit(cluster, "billing", "payments", [4])
+    wait_for_backup(cluster)
+
+    cluster.nodes.pop().kill()
+    describe = ["backup", "describe", tmp_path / "lake"]
+    eventually("offsets are late", lambda: "__consumer_offsets-" in klamm(*describe).stdout)
+    topics(cluster, "delete", "payments")
+    assert "older offsets" in refusal(cluster, "topics", "restore", "payments")
+
+    topics(cluster, "restore", "payments", "--no-offsets")
+    assert values(cluster, "payments") == VALUES
 
 
 def test_a_copy_has_no_offsets_and_is_not_compacted(shop):

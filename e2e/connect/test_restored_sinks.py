@@ -127,3 +127,27 @@ def test_a_row_for_each_key_gets_its_restored_value(tmp_path):
     cluster.produce("users", [{"key": "c", "value": '{"n": 3}'}])
     location = table_readers.wait_for(worker, table, rows=3)["location"]
     assert table_readers.columns(table_readers.duckdb_delta(location), "n") == [(1,), (2,), (3,)]
+
+
+@pytest.mark.long
+def test_a_recreated_topic_replaces_no_row_and_no_object(tmp_path, postgres):
+    cluster = with_backup(tmp_path)
+    cluster.create_topic("lines")
+    produce(cluster, KEPT)
+
+    settings = {"topics": "lines", "pk_mode": "kafka", "insert_mode": "upsert", "table_name_format": "recreated"}
+    rows = test_jdbc.sink(postgres, **settings) | KEYS
+    worker = Worker(tmp_path / "worker", cluster, [rows, bucket_sink(tmp_path)]).start()
+    eventually("all is committed", lambda: committed(cluster, rows["name"]) == committed(cluster, "bucket") == 10)
+
+    klamm("topics", "delete", "lines", "-b", cluster.bootstrap)
+    cluster.create_topic("lines")
+    produce(cluster, [50, 51])
+    eventually("the new topic is committed", lambda: committed(cluster, rows["name"]) == 2)
+    eventually("the status has the remedy", lambda: "undelete" in str(worker.tasks("bucket")))
+
+    klamm("topics", "restore", "lines", "--replace", "-b", cluster.bootstrap)
+    produce(cluster, NEW)
+    eventually("all is committed", lambda: committed(cluster, rows["name"]) == committed(cluster, "bucket") == 30)
+    assert [n for (n,) in postgres.query("select n from recreated order by n")] == [*KEPT, 50, 51, *NEW]
+    assert sorted(json.loads(line)["payload"]["n"] for line in in_bucket(tmp_path)) == [*KEPT, *NEW]

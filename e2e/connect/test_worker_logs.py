@@ -6,7 +6,7 @@ import signal
 import pytest
 from confluent_kafka import TopicPartition
 from harness import Cluster, Worker, eventually
-from test_worker import STRINGS, await_states, read, sink
+from test_worker import STRINGS, read, sink
 
 KINDS = ["klamm", pytest.param("kafka", marks=pytest.mark.long)]
 
@@ -58,7 +58,7 @@ def test_a_new_topic_is_read_from_its_start(tmp_path, kind):
     worker.signal(signal.SIGCONT)
 
     eventually("all arrive", lambda: read(tmp_path / "out.txt") == values("old", 50) + values("new", 80))
-    assert "earlier topic" in await_states(worker, "bucket", "RUNNING", "FAILED")["tasks"][0]["trace"]
+    eventually("the status has the cause", lambda: "earlier topic" in str(worker.tasks("bucket")))
     assert in_bucket(tmp_path) == sorted(values("old", 50))
 
 

@@ -159,7 +159,9 @@ impl Health for BrokerHealth {
         let Some(broker) = self.0.broker() else { return Ok(None) };
         let Some(report) = broker.bucket_report() else { return Ok(Some("there is no bucket".to_owned())) };
         let text = match report.backup_age {
-            _ if report.is_restoring => "the restore goes on".to_owned(),
+            _ if report.is_restoring => {
+                report.restore.uncopied.unwrap_or_else(|| "the restore goes on".to_owned())
+            }
             Some(age) => format!("the backup is {:.1} s old", age.as_secs_f64()),
             None => "the bucket works".to_owned(),
         };

@@ -25,29 +25,28 @@ pub(super) const INCOMPLETE: Rule = Rule {
 fn incomplete(check: &mut Check<'_>) {
     let evidence = check.evidence();
     let mut buckets = evidence.iter().filter_map(|(_, evidence)| evidence.bucket.as_ref());
-    let Some((problem, remedy)) = buckets.find_map(|bucket| problem(&bucket.restore)) else { return };
+    let Some((problem, change)) = buckets.find_map(|bucket| problem(&bucket.restore)) else { return };
 
-    let change = format!(
-        "{remedy} To accept the cluster as it is, remove spec.restoreFrom or klamm.restore.url once nothing is left \
-         to copy."
-    );
     check.report(Warning, Subject::Cluster, format!("{}.", capital(&problem)), change);
     check.fail(Warning, problem);
 }
 
-fn problem(restore: &Restore) -> Option<(String, &'static str)> {
+fn problem(restore: &Restore) -> Option<(String, String)> {
+    let accept = "To accept the cluster as it is, remove spec.restoreFrom or klamm.restore.url once nothing is left \
+                  to copy.";
     if let Some(reason) = &restore.ignored {
         return Some((
             format!("nothing was restored, because {reason}"),
-            "Restore into a cluster with empty volumes.",
+            format!("Restore into a cluster with empty volumes. {accept}"),
         ));
     }
 
     if let (Some(problem), None) = (&restore.uncopied, &restore.loss) {
-        let remedy = "Keep the source until `klamm topics --deleted` no longer lists the topic.";
-        return Some((problem.clone(), remedy));
+        let remedy = "Keep the source until `klamm topics --deleted` no longer lists the topic. A shorter \
+                      klamm.backup.history.ms gives it up earlier.";
+        return Some((problem.clone(), remedy.to_owned()));
     }
 
     let remedy = "Restore again from a copy of the source that has them, and hold its restore point first.";
-    Some((restore.loss.clone()?, remedy))
+    Some((restore.loss.clone()?, format!("{remedy} {accept}")))
 }
