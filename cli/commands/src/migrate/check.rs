@@ -90,7 +90,7 @@ fn print_text(observed: &Observed, findings: &Findings, remaining: &[BrokerId]) 
         }
         let mut named: Vec<_> = places.iter().take(PLACES_MAX).cloned().collect();
         named.extend((places.len() > PLACES_MAX).then(|| format!("{} more", places.len() - PLACES_MAX)));
-        output::line(output::escape(&format!("- {text} ({})", named.join(", "))))?;
+        output::line(format_args!("- {text} ({})", named.join(", ")))?;
     }
 
     output::line("")?;
