@@ -31,7 +31,8 @@ pub fn groups(catalogue: &Catalogue, metrics: &[Metric]) -> Result<String> {
 
 /// A notification cannot follow a relative link, so it names the page.
 fn without_links(markdown: &str) -> String {
-    markdown.replace("](../", " (docs/").replace(".md#", ".md, section ").replace('[', "")
+    let with_paths = markdown.replace("](../", " (docs/").replace("](", " (docs/reference/");
+    with_paths.replace(".md#", ".md, section ").replace('[', "")
 }
 
 /// Describes a condition by its first metric. Fails if it names one that does not exist.
