@@ -238,6 +238,7 @@ fn bucket(report: Bucket) -> ObservedBucket {
             began_millis: report.began_millis,
             ignored: report.ignored,
             loss: report.loss,
+            uncopied: None,
             copy: CopyProgress {
                 total_bytes: report.total_bytes,
                 remaining_bytes: report.remaining_bytes,
