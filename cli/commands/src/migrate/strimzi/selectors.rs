@@ -5,6 +5,7 @@ use super::field::{Field, Weight};
 use serde_json::{Value, json};
 
 const NAME: &str = "app.kubernetes.io/name";
+const CLUSTER: &str = "klamm.dev/cluster";
 const COMPONENT: &str = "app.kubernetes.io/component";
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 
@@ -65,12 +66,14 @@ fn rename_in_selector(selector: &mut Value) {
     }
 }
 
-/// Connect workers and the console have the same name label as the brokers, and must still fit beside them.
+/// Connect workers and the console have the name and cluster labels of the brokers, and must still fit beside them.
 fn leave_out_workers(selector: &mut Value) {
     let mut expressions = selector["matchExpressions"].as_array().cloned().unwrap_or_default();
     let by_name = json!({ "key": NAME, "operator": "In", "values": ["klamm"] });
+    let is_by_cluster = selector["matchLabels"][CLUSTER].is_string()
+        || expressions.iter().any(|one| one["key"] == CLUSTER && one["operator"] == "In");
 
-    if selector["matchLabels"][NAME] == "klamm" || expressions.contains(&by_name) {
+    if is_by_cluster || selector["matchLabels"][NAME] == "klamm" || expressions.contains(&by_name) {
         expressions.push(json!({ "key": COMPONENT, "operator": "In", "values": ["broker", "controller"] }));
         selector["matchExpressions"] = expressions.into();
     }
@@ -78,9 +81,9 @@ fn leave_out_workers(selector: &mut Value) {
 
 fn own_label<'a>(key: &str, value: &'a Value) -> Option<(&'static str, &'a str)> {
     Some(match (key, value.as_str()?) {
-        ("strimzi.io/cluster", cluster) => ("klamm.dev/cluster", cluster),
-        ("strimzi.io/name", name) => ("klamm.dev/cluster", name.strip_suffix("-kafka")?),
-        ("app.kubernetes.io/part-of", name) => ("klamm.dev/cluster", name.strip_prefix("strimzi-")?),
+        ("strimzi.io/cluster", cluster) => (CLUSTER, cluster),
+        ("strimzi.io/name", name) => (CLUSTER, name.strip_suffix("-kafka")?),
+        ("app.kubernetes.io/part-of", name) => (CLUSTER, name.strip_prefix("strimzi-")?),
         ("strimzi.io/pool-name", pool) => ("klamm.dev/pool", pool),
         ("strimzi.io/broker-role", "true") => (COMPONENT, "broker"),
         ("strimzi.io/broker-role", "false") => (COMPONENT, "controller"),

@@ -37,7 +37,8 @@ fn check(translation: &Translation, rows: &[(&str, &str, &str)]) {
 fn a_cluster_keeps_its_shape_and_its_guards() {
     let affinity =
         "/pools/0/template/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution/0";
-    let selector = "{matchExpressions: [{key: klamm.dev/cluster, operator: In, values: [shop]}]}";
+    let selector = "{matchExpressions: [{key: klamm.dev/cluster, operator: In, values: [shop]}, \
+                    {key: app.kubernetes.io/component, operator: In, values: [broker, controller]}]}";
     let private = "{lb.example.com/private: 'yes'}";
     let rows = [
         ("/authorization", "{enabled: true, superUsers: ['User:CN=root']}"),
