@@ -54,6 +54,14 @@ impl TopicRequest {
         }
     }
 
+    /// Turns a request that was carried out before into the undelete of its result.
+    fn without_repetition(&self, image: &Image) -> Self {
+        match self.token.as_ref().and_then(|token| DeletedTopic::restored_with(image, &self.former, token)) {
+            Some(result) => Self { deleted: Some(result.id), time: None, ..self.clone() },
+            None => self.clone(),
+        }
+    }
+
     fn present_token<'a>(&self, image: &'a Image) -> Option<&'a Str> {
         image.config(&Resource::topic(self.name.clone())).get(RESTORE_TOKEN)
     }
@@ -75,6 +83,7 @@ impl TopicRestore {
     /// # Errors
     /// `INVALID_REQUEST` if the history does not have the topic, `KAFKA_STORAGE_ERROR` if the bucket fails.
     pub async fn find(broker: &dyn Host, request: &TopicRequest) -> std::result::Result<Self, Refused> {
+        let request = &request.without_repetition(&broker.image());
         let is_replacing = request.replaces.is_some() && request.name == request.former;
         let deleted = match request.time {
             Some(_) => None,

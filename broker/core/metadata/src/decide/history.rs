@@ -184,12 +184,38 @@ impl DeletedTopic {
         let details =
             format!("{},{},{},{is_replaced},{is_backed_up}", image.offset(), now.0, topic.partitions.len())
                 .into();
-        Self::records(topic.id, Some(&proof), Some(&details))
+        let token = image.config(&Resource::topic(topic.name.clone())).get(super::RESTORE_TOKEN);
+
+        let mut records = Self::records(topic.id, Some(&proof), Some(&details));
+        records.extend(
+            token.map(|token| set(&Resource::all_brokers(), &Self::token_setting(topic.id), Some(token))),
+        );
+        records
+    }
+
+    /// Returns the topic that the restore with `token` has created, if it was deleted and no other restore with a token
+    /// has followed. Repeating that restore would lose all that was produced since.
+    #[must_use]
+    pub fn restored_with(image: &Image, name: &Str, token: &Str) -> Option<Self> {
+        if image.config(&Resource::topic(name.clone())).get(super::RESTORE_TOKEN).is_some() {
+            return None;
+        }
+
+        let token_of = |id| image.config(&Resource::all_brokers()).get(Self::token_setting(id).as_str());
+        let last =
+            Self::newest_first(image).into_iter().find(|one| one.name == *name && token_of(one.id).is_some());
+        last.filter(|one| token_of(one.id) == Some(token))
+    }
+
+    fn token_setting(id: TopicId) -> String {
+        format!("{DELETED_PREFIX}{}.token", id.0)
     }
 
     #[must_use]
     pub fn forget(&self) -> Vec<Record> {
-        Self::records(self.id, None, None)
+        let mut records = Self::records(self.id, None, None);
+        records.push(set(&Resource::all_brokers(), &Self::token_setting(self.id), None));
+        records
     }
 
     fn records(id: TopicId, proof: Option<&Str>, details: Option<&Str>) -> Vec<Record> {
