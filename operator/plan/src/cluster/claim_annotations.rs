@@ -10,8 +10,8 @@ pub(super) fn steps(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Step
     for (pool, id) in cluster.brokers() {
         for (volume, claim) in observed.claims_of(pool, id) {
             let mut changes = changes(&pool.storage.annotations, claim);
-            if claim.annotations.get(restore::SOURCE_ANNOTATION) != source.as_ref() {
-                changes.insert(restore::SOURCE_ANNOTATION.to_owned(), source.clone());
+            if claim.annotations.get(restore::SOURCE_ANNOTATION) != Some(&source) {
+                changes.insert(restore::SOURCE_ANNOTATION.to_owned(), Some(source.clone()));
             }
 
             if !changes.is_empty() && !claim.terminating && !claim.retired {

@@ -2,17 +2,19 @@
 //!
 //! The claims record the source of their Cluster. So a Cluster that is applied again continues with its own volumes,
 //! and any other restore is refused before a pod starts on them. The brokers report what that check cannot see, such
-//! as a volume from a snapshot.
+//! as a volume from a snapshot, or a claim that an earlier operator has left without the record.
 
 use super::{
     Observed, ValidatedCluster, Wait, backup,
     bucket::{RESTORE, restore_millis},
     problem::answers,
+    status::was_ready,
 };
 use crate::{Reason, Refusal};
 use klamm_operator_api::ClusterSpec;
+use std::borrow::Cow;
 
-/// Annotation of volume claims: the URL and the time of `spec.restoreFrom`.
+/// Annotation of volume claims: the URL and the time of `spec.restoreFrom`, or `none`.
 pub(super) const SOURCE_ANNOTATION: &str = "klamm.dev/restore-from";
 
 fn source(spec: &ClusterSpec) -> Option<String> {
@@ -21,16 +23,16 @@ fn source(spec: &ClusterSpec) -> Option<String> {
 }
 
 /// Returns the value of [`SOURCE_ANNOTATION`].
-pub(super) fn annotation(cluster: &ValidatedCluster, observed: &Observed) -> Option<String> {
-    source(&cluster.accepted.spec).filter(|_| !is_ignored(observed))
+pub(super) fn annotation(cluster: &ValidatedCluster, observed: &Observed) -> String {
+    source(&cluster.accepted.spec).filter(|_| !is_ignored(observed)).unwrap_or_else(|| "none".to_owned())
 }
 
 /// Refuses a new Cluster that would start on the volumes of an earlier one instead of its backup.
 pub(super) fn check_kept_claims(cluster: &ValidatedCluster, observed: &Observed) -> Option<Refusal> {
     let source = source(&cluster.accepted.spec)?;
     let kept = &observed.kept_claims;
-    if kept.is_empty() || kept.iter().any(|one| one.claim.annotations.get(SOURCE_ANNOTATION) == Some(&source))
-    {
+    let recorded = Vec::from_iter(kept.iter().filter_map(|one| one.claim.annotations.get(SOURCE_ANNOTATION)));
+    if recorded.is_empty() || recorded.contains(&&source) {
         return None;
     }
 
@@ -38,9 +40,8 @@ pub(super) fn check_kept_claims(cluster: &ValidatedCluster, observed: &Observed)
         kept.iter().filter_map(|one| Some(cluster.names.claim(one.volume.as_ref()?, &one.pool, one.broker)));
     let message = format!(
         "spec.restoreFrom: a restore needs empty volumes, but these claims have the data of an earlier Cluster: {}. \
-         To restore, give the Cluster another name, or delete the claims with their records. To continue with their \
-         data, remove spec.restoreFrom; if they come from this same restore, annotate them with \
-         {SOURCE_ANNOTATION}={source} instead",
+         To continue with their data, remove spec.restoreFrom. To restore, give the Cluster another name, or delete \
+         the claims with their records",
         Vec::from_iter(claims).join(", ")
     );
     Some(Refusal::new(Reason::NotRestored, message))
@@ -83,4 +84,19 @@ pub(super) fn event(observed: &Observed) -> Option<Wait> {
     let condition = backup::condition(&observed.cluster, backup::RESTORING);
     let failure = condition.filter(|one| one.is_true && one.reason != Reason::SourceInUse.as_str());
     Some(Wait::Restore { error: failure.map(|one| one.message) })
+}
+
+/// Returns the state by which pods are restarted. Dedicated controllers are ready before they have imported the backup,
+/// and brokers only afterwards, so a controller with a wrong source must not wait for them. Until the first broker is
+/// ready, there is no client and no partition to protect, and the controllers count as starting too.
+pub(super) fn view_for_rollout<'a>(cluster: &ValidatedCluster, observed: &'a Observed) -> Cow<'a, Observed> {
+    let is_ready = |id| observed.pods.get(&id).is_some_and(|pod| pod.ready);
+    let has_ready_broker = cluster.brokers().any(|(pool, id)| pool.roles.broker && is_ready(id));
+    if cluster.accepted.spec.restore_from.is_none() || was_ready(observed) || has_ready_broker {
+        return Cow::Borrowed(observed);
+    }
+
+    let mut view = Observed { partitions: None, ..observed.clone() };
+    view.pods.values_mut().for_each(|pod| pod.ready = false);
+    Cow::Owned(view)
 }

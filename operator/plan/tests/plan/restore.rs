@@ -53,6 +53,18 @@ fn kept_claims_are_only_used_by_the_restore_that_has_filled_them() {
 }
 
 #[test]
+fn claims_of_an_earlier_operator_are_left_to_the_brokers() {
+    let spec = spec(Shape::SEPARATE, &json!({"url": "s3://acme/old"}));
+    let mut fake = FakeCluster::new(THREE);
+    fake.observed.kept_claims = ready(spec.clone()).all_claims();
+    fake.observed.kept_claims.iter_mut().for_each(|one| one.claim.annotations.clear());
+
+    fake.change_spec(spec);
+    fake.settle();
+    assert_done(&fake);
+}
+
+#[test]
 fn a_restore_that_the_brokers_ignore_is_not_reported_as_done() {
     let mut fake = ready(spec(Shape::SIMPLE, &json!({"url": "s3://acme/old"})));
     fake.broker(BrokerId(0)).is_restore_ignored = true;

@@ -202,7 +202,8 @@ fn annotations_reach_existing_claims_without_a_restart() {
     let before = pod_uids(&fake);
     fake.claims(BrokerId(2)).for_each(|claim| claim.annotations.extend([("own".into(), "x".into())]));
 
-    let mut check = |annotations: Value, expected: Value| {
+    let mut check = |annotations: Value, mut expected: Value| {
+        expected["klamm.dev/restore-from"] = json!("none");
         change(&mut fake, annotated(annotations));
         assert_done(&fake);
         assert_eq!(pod_uids(&fake), before);

@@ -7,8 +7,8 @@ use super::{is_part_of_outage, is_ready, ticket};
 use crate::{
     Kind,
     cluster::{
-        Observed, ObservedPod, Operation, Plan, RestartTicket, Step, ValidatedCluster, removal, safe,
-        status::was_ready,
+        Observed, ObservedPod, Operation, Plan, RestartTicket, Step, ValidatedCluster, removal, restore,
+        safe, status::was_ready,
     },
 };
 use klamm_operator_api::RolloutStrategy;
@@ -47,6 +47,7 @@ pub fn check_invariants(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), Invariant> {
+    let observed = &*restore::view_for_rollout(cluster, observed);
     let require = |holds: bool, invariant| if holds { Ok(()) } else { Err(invariant) };
     let deletions = deletions(observed, plan).ok_or(Invariant::Successor)?;
     let requested = requested_ticket(plan);

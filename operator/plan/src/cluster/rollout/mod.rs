@@ -17,7 +17,7 @@ pub(super) use ticket::returning_broker;
 use super::{
     Observed, Operation, Step, ValidatedCluster, Wait, drain, impact,
     problem::{age_millis, answers},
-    removal, retirement,
+    removal, restore, retirement,
 };
 use klamm_operator_api::RolloutStatus;
 use klamm_types::BrokerId;
@@ -65,6 +65,7 @@ pub fn is_rolling(cluster: &ValidatedCluster, observed: &Observed) -> bool {
 }
 
 pub(super) fn next(cluster: &ValidatedCluster, observed: &Observed, hold: Option<Hold>) -> Rollout {
+    let observed = &*restore::view_for_rollout(cluster, observed);
     let outdated = outdated_pods(cluster, observed);
     let state = State::of(cluster, observed, &outdated, hold);
     let current = match &state {

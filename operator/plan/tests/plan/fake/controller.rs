@@ -63,13 +63,14 @@ impl FakeCluster {
         let live: Vec<_> = self.members.voters.iter().filter(|one| one.behind_millis == 0).collect();
         let active = live.first().filter(|_| live.len() * 2 > all).map(|one| one.broker);
         let is_importing = self.import_backup(active.is_some());
-        let leader = active.filter(|_| !is_importing); // only a node that serves reports it
+        let waiting = Vec::from_iter(directories.keys().filter(|id| is_importing && self.is_broker(**id)));
+        let leader = active.filter(|id| !waiting.contains(&id)); // only a node that serves reports it
         self.observed.quorum_members = leader.map(|_| self.members.clone());
         for (id, broker) in &mut self.observed.brokers {
             let Ok(broker) = broker else { continue };
             let image = self.observed.pods.get(id).map(|pod| pod.image.clone()).unwrap_or_default();
             broker.version = image.rsplit(':').next().unwrap_or_default().into();
-            broker.serving = broker.cluster_id.is_some() && leader.is_some();
+            broker.serving = broker.cluster_id.is_some() && leader.is_some() && !waiting.contains(&id);
             broker.is_active_controller = active == Some(*id);
             broker.quorum_leader = leader.filter(|_| broker.serving);
             broker.metadata = self.metadata.clone().filter(|_| broker.cluster_id.is_some());

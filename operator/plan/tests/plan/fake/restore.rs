@@ -4,7 +4,7 @@ use super::FakeCluster;
 use klamm_plan::cluster::ObservedBucket;
 
 impl FakeCluster {
-    /// Returns true while no node serves, because the active controller needs a broker and the backup.
+    /// Returns true while no broker serves, because the active controller needs a broker and the backup.
     pub(super) fn import_backup(&mut self, has_controller: bool) -> bool {
         let sources =
             Vec::from_iter(self.started_with.values().filter_map(|file| file.get("klamm.restore.url")));
