@@ -157,12 +157,17 @@ def test_a_topic_resource_restores_once(tmp_path):
         run("produce", "payments", stdin="first")
         run("topics", "delete", "payments")
         apply()
-        assert "restoreFrom.replace" in apply(check=False, restoreFrom={}).stderr
-
         [deleted] = json.loads(run("topics", "--deleted", "-o", "json"))
+        assert deleted["id"] in apply(check=False, restoreFrom={"replace": True}).stderr
+
         for value in ("second", "third"):
             apply(restoreFrom={"topicId": deleted["id"], "replace": True})
             run("produce", "payments", stdin=value)
+        assert run("consume", "payments", "--to-end").split() == ["first", "second", "third"]
+
+        # The field has stayed in the file, and must not bring back the first deleted topic again.
+        run("topics", "delete", "payments")
+        apply(restoreFrom={"topicId": deleted["id"], "replace": True})
         assert run("consume", "payments", "--to-end").split() == ["first", "second", "third"]
     finally:
         klamm("down", "--data", "data", cwd=tmp_path, check=False)

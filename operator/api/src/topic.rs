@@ -100,7 +100,7 @@ pub struct TopicRestoreSource {
     #[schemars(length(max = 64))]
     pub topic_id: Option<String>,
     /// Replaces a topic that has the name, such as one that a producer has recreated. That one stays restorable.
-    /// Default: false.
+    /// It needs `topicId` or `time`. Default: false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replace: Option<bool>,
     /// Restores the topic even if the backup is known to lack records. Default: false.

@@ -88,6 +88,13 @@ impl Tenancy {
         self.grant(namespace).is_ok_and(|grant| grant.covers(name))
     }
 
+    /// The backup does not record whose a topic was, so a prefix gives no right to the past of its names.
+    #[must_use]
+    pub fn permits_restore(&self, topic: &Topic) -> bool {
+        self.grant(tenant_of(&topic.metadata, &topic.spec.cluster_ref))
+            .is_ok_and(|grant| grant.prefix.is_none())
+    }
+
     /// # Errors
     /// Returns the reason why the Topic may not use the Cluster.
     pub fn admit_topic(&self, topic: &Topic) -> Result<(), Refusal> {

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_client::ClientError;
 use klamm_operator_api::{Topic, TopicStatus};
 use klamm_plan::topic::{
-    ClusterState, Observed, ObservedRestore, ObservedTopic, Owner, Replicas, Restore, Step, kafka_name, plan,
+    ClusterState, Observed, ObservedTopic, Owner, Replicas, Restore, Step, kafka_name, plan,
 };
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, ConfigResource, ConfigSource, NewTopic, RestoreRequest};
@@ -27,6 +27,7 @@ pub fn check(topic: &Topic) -> anyhow::Result<()> {
         owner: None,
         older: None,
         younger: None,
+        may_restore: true,
         actual: None,
         racks: BTreeMap::new(),
         leaving: [].into(),
@@ -98,10 +99,10 @@ async fn observe(
         Some(found) => Some(observe_topic(client, found, brokers.len()).await?),
     };
     if let Some(actual) = actual.as_mut().filter(|_| topic.spec.restore_from.is_some()) {
-        let mut restored = client.topic_restores().await?.unwrap_or_default().restored.into_iter();
-        let found = restored.find(|one| one.id == actual.id);
-        // The step itself waits for the offsets.
-        actual.restore = found.map(|one| ObservedRestore { token: one.token, ..ObservedRestore::default() });
+        actual.add_restores(name, &client.topic_restores().await?.unwrap_or_default());
+        if let Some(restore) = &mut actual.restore {
+            restore.waits_for = None; // the step itself waits for the offsets
+        }
     }
 
     Ok(Observed {
@@ -111,6 +112,7 @@ async fn observe(
         owner: owner.clone(),
         older: None,
         younger: None,
+        may_restore: true,
         actual,
         racks,
         leaving: [].into(),
@@ -146,7 +148,7 @@ async fn observe_topic(
     let own = entries.into_iter().filter(|entry| entry.source == ConfigSource::Topic);
     let config = own.filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))).collect();
 
-    Ok(ObservedTopic { id: topic.id.to_string(), partitions, config, restore: None })
+    Ok(ObservedTopic { id: topic.id.to_string(), partitions, config, ..ObservedTopic::default() })
 }
 
 async fn execute(client: &Cluster, name: &Str, step: Step) -> anyhow::Result<()> {
@@ -240,6 +242,7 @@ mod tests {
                 owner: owner.clone(),
                 older: None,
                 younger: None,
+                may_restore: true,
                 actual: actual.clone(),
                 racks: [(BrokerId(0), None)].into(),
                 leaving: [].into(),

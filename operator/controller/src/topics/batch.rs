@@ -138,13 +138,13 @@ impl<'a> Batch<'a> {
     async fn observe(&self, kafka: &impl Kafka, topics: &BTreeSet<TopicName>) -> Result<View, Error> {
         let mut view = View { owners: Owners::read(self.context, self.cluster), ..View::default() };
         let (mut query, mut is_finalizing) = (Query::new(), false);
-        let mut has_restore = false;
+        let mut with_restore = BTreeSet::new();
         for name in topics {
             let (claimants, owner) = (self.claimants(name), view.owners.get(name));
             for cached in &claimants {
                 let object = cached.decode();
                 is_finalizing |= cached.is_terminating && topic::has_finalizer(&object);
-                has_restore |= object.spec.restore_from.is_some();
+                with_restore.extend(object.spec.restore_from.is_some().then_some(name));
                 if !cached.is_terminating {
                     query
                         .entry(name.clone())
@@ -159,9 +159,12 @@ impl<'a> Batch<'a> {
         if matches!(self.state, ClusterState::Available { .. }) && !query.is_empty() {
             view.kafka = kafka.read(&query).await?;
         }
-        if has_restore && !view.kafka.topics.is_empty() {
-            let mut restores = kafka.restores().await?;
-            view.kafka.topics.values_mut().for_each(|topic| topic.restore = restores.remove(&topic.id));
+        if !with_restore.is_empty() && !view.kafka.topics.is_empty() {
+            let restores = kafka.restores().await?;
+            for (name, topic) in view.kafka.topics.iter_mut().filter(|(name, _)| with_restore.contains(name))
+            {
+                topic.add_restores(name, &restores);
+            }
         }
         Ok(view)
     }
@@ -184,6 +187,7 @@ impl<'a> Batch<'a> {
                     actual: view.kafka.topics.get(&name).cloned(),
                     racks: view.kafka.racks.clone(),
                     leaving: leaving.clone(),
+                    may_restore: self.tenancy.permits_restore(object),
                 };
                 self.plan_object(cached, &observed, &mut changes);
             }

@@ -7,6 +7,7 @@ mod schemas_topic;
 mod status;
 
 pub use crate::deletion::{DELETE_AFTER_SECONDS, OrphanStep};
+pub use klamm_evidence::{RestorableTopic, TopicRestores};
 pub use owner::{Deletion, Owner, other_claimants};
 pub use replicas::Replicas;
 pub use restore::{ObservedRestore, Restore, preview_restore};
@@ -49,6 +50,8 @@ pub struct Observed {
     pub leaving: BTreeSet<BrokerId>,
     /// Error with which Kafka refused the previous step.
     pub failed: Option<String>,
+    /// The result of [`tenancy::Tenancy::permits_restore`].
+    pub may_restore: bool,
 }
 
 /// State of a Topic's Cluster.
@@ -75,6 +78,8 @@ pub struct ObservedTopic {
     pub config: BTreeMap<String, String>,
     /// Only read for a Topic with `spec.restoreFrom`.
     pub restore: Option<ObservedRestore>,
+    /// The deleted topics of this name in the backup, most recent first. Only read with `restore`.
+    pub predecessors: Vec<RestorableTopic>,
 }
 
 impl ObservedTopic {

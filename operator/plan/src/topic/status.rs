@@ -85,12 +85,11 @@ pub(super) fn settled(
         true => ConditionState::yes(Reason::FoundExisting, "The topic existed before this Topic object"),
         false => ConditionState::no(Reason::MadeHere, "This Topic object created the topic"),
     };
-    let loss = actual.restore.as_ref().and_then(|restore| restore.loss.as_ref());
-    let loss = loss.map(|loss| format!(". It was restored with a loss: {loss}")).unwrap_or_default();
+    let remark = super::restore::remark(&observed.topic, actual).unwrap_or_default();
     let ready = match actual.leaderless_count() {
         0 => ConditionState::yes(
             Reason::Ready,
-            format!("The topic exists and every partition has a leader{loss}"),
+            format!("The topic exists and every partition has a leader{remark}"),
         ),
         count => {
             ConditionState::no(Reason::PartitionsOffline, format!("Partitions without a leader: {count}"))

@@ -28,12 +28,18 @@ pub fn observed(spec: Value, actual: Option<ObservedTopic>) -> Observed {
         racks: [(BrokerId(0), None)].into(),
         leaving: [].into(),
         failed: None,
+        may_restore: true,
     }
 }
 
 pub fn topic(partitions: i32, config: &[(&str, &str)]) -> ObservedTopic {
     let config = config.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    ObservedTopic { id: "id".into(), partitions: on((0..partitions).map(|_| vec![0])), config, restore: None }
+    ObservedTopic {
+        id: "id".into(),
+        partitions: on((0..partitions).map(|_| vec![0])),
+        config,
+        ..Default::default()
+    }
 }
 
 /// Returns partitions with these replicas.
@@ -57,7 +63,8 @@ fn carry_out(observed: &mut Observed, plan: &Plan) {
         Some(Step::RemoveFinalizer) => observed.topic.metadata.finalizers = None,
         Some(Step::Create { partitions, replicas, config }) => {
             let partitions = placed(observed, partitions, replicas);
-            observed.actual = Some(ObservedTopic { id: "id".into(), partitions, config, restore: None });
+            observed.actual =
+                Some(ObservedTopic { id: "id".into(), partitions, config, ..Default::default() });
         }
         Some(Step::Restore(restore)) => {
             let restore = Some(ObservedRestore { token: restore.token, ..ObservedRestore::default() });

@@ -8,7 +8,7 @@ use crate::{context::Context, error::Error, observe};
 use klamm_client::ClientError;
 use klamm_plan::{
     cluster::Names,
-    topic::{ObservedRestore, ObservedTopic, Step},
+    topic::{ObservedTopic, Step, TopicRestores},
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, Str};
@@ -38,8 +38,7 @@ pub(crate) trait Kafka: Sync {
 
     fn read(&self, query: &Query) -> impl Future<Output = Result<Snapshot, Error>> + Send;
 
-    /// Returns the restored topics by their ids.
-    fn restores(&self) -> impl Future<Output = Result<BTreeMap<String, ObservedRestore>, Error>> + Send;
+    fn restores(&self) -> impl Future<Output = Result<TopicRestores, Error>> + Send;
 
     fn change(
         &self,
@@ -70,14 +69,9 @@ impl Kafka for Brokers<'_> {
         Ok(read::topics(&*admin.client().await, query).await?)
     }
 
-    async fn restores(&self) -> Result<BTreeMap<String, ObservedRestore>, Error> {
+    async fn restores(&self) -> Result<TopicRestores, Error> {
         let admin = observe::admin(self.context, self.names).await?;
-        let restored = admin.client().await.topic_restores().await?.unwrap_or_default().restored.into_iter();
-        Ok(restored
-            .map(|one| {
-                (one.id, ObservedRestore { token: one.token, waits_for: one.waits_for, loss: one.loss })
-            })
-            .collect())
+        Ok(admin.client().await.topic_restores().await?.unwrap_or_default())
     }
 
     async fn change(&self, steps: &BTreeMap<TopicName, Step>) -> Result<TopicErrors, Error> {

@@ -66,7 +66,7 @@ impl Kafka for Mutex<FakeKafka> {
         if kafka.is_down { Err(error(ErrorCode::RequestTimedOut).into()) } else { Ok(kafka.offset) }
     }
 
-    async fn restores(&self) -> Result<BTreeMap<String, klamm_plan::topic::ObservedRestore>, Error> {
+    async fn restores(&self) -> Result<klamm_plan::topic::TopicRestores, Error> {
         unreachable!("no Topic of these tests has restoreFrom")
     }
 
@@ -92,7 +92,7 @@ impl Kafka for Mutex<FakeKafka> {
                         [(PartitionIndex(0), Replicas { all: vec![BrokerId(0)], ..Replicas::default() })]
                             .into();
                     let id = format!("{name}/{}", kafka.offset);
-                    kafka.topics.insert(name, ObservedTopic { id, partitions, config, restore: None });
+                    kafka.topics.insert(name, ObservedTopic { id, partitions, config, ..Default::default() });
                 }
                 Step::Configure { set, reset } => {
                     let config = &mut kafka.topics.get_mut(&name).unwrap().config;
