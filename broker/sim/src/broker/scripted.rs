@@ -253,8 +253,13 @@ where
     F: Future<Output = Result<(), Violation>> + Send + 'static,
 {
     for seed in seeds.clone() {
-        assert_eq!(run_once(seed, script, false).result, Ok(()), "seed {seed}");
+        if let Err(violation) = run_once(seed, script, false).result {
+            let mut lines = run_once(seed, script, true).lines;
+            lines.retain(|line| line.contains(" log ") || line.contains(" note "));
+            panic!("{}\nseed {seed}: {violation}", lines.join("\n"));
+        }
     }
+
     let is_found =
         |seed| crate::run_mutant(seed, script, mutant).is_err_and(|violation| violation.0 != "panic");
     assert!(seeds.any(is_found), "{mutant:?} is not found");

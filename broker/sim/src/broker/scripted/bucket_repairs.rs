@@ -66,7 +66,8 @@ async fn only_disk_is_lost(simulation: Simulation) -> Result<(), Violation> {
     buckets.own().fail_for(4 * ROUNDS);
     node.destroy();
     node.host.restart();
-    simulation.sleep(3 * ROUNDS + Duration::from_millis(simulation.random().within(0..10_000))).await;
+    let millis = simulation.random().within(0..10_000);
+    simulation.sleep(3 * ROUNDS + Duration::from_millis(millis)).await;
     node.host.kill();
     node.host.restart();
     simulation.sleep(4 * ROUNDS).await;
