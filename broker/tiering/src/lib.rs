@@ -141,6 +141,12 @@ impl Bucket {
         }
     }
 
+    /// Returns true if the cluster has a bucket of its own, with or without a backup.
+    #[must_use]
+    pub fn is_configured(&self) -> bool {
+        self.own.is_some()
+    }
+
     #[must_use]
     pub fn has_backup(&self) -> bool {
         self.limits.has_backup

@@ -17,7 +17,6 @@ use klamm_metadata::{
 };
 use klamm_net::ShutdownSignal;
 use klamm_protocol::{ErrorCode, Refused};
-use klamm_settings::keys;
 use klamm_share::{Operation, Progress};
 use klamm_share_runtime::ask_until;
 use klamm_tiering::{BucketError, report_group_restore};
@@ -53,8 +52,7 @@ enum RestoreError {
 type Done = Mutex<BTreeMap<PartitionIndex, LeaderEpoch>>;
 
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
-    let settings = &broker.node.settings;
-    if settings.is_broker() && settings.read(keys::KLAMM_BUCKET_URL).is_some() {
+    if broker.node.settings.is_broker() && broker.bucket.is_configured() {
         broker.spawn_until("undelete", shutdown, run);
     }
 }
