@@ -9,7 +9,7 @@ use crate::{
     store::Store,
     until_error,
 };
-use klamm_archive::{Entry, Expiry, names};
+use klamm_archive::{Entry, Expiry, PointRef, names};
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image,
@@ -50,6 +50,17 @@ fn is_in_use(image: &Image) -> bool {
     Origin::own_restores(image).next().is_some() && !mutants::ForgetLoans.active()
 }
 
+/// A topic that was deleted during its restore never gets its own copy. So the point from which it borrows expires only
+/// together with the last point that has the topic.
+fn breaks_loan(image: &Image, expiry: Expiry) -> bool {
+    let is_broken = |topic: DeletedTopic| {
+        let source = topic.source_point.as_deref().and_then(PointRef::of_text);
+        source.is_some_and(|source| source.sampled < expiry.kept && expiry.kept <= topic.entry)
+    };
+
+    DeletedTopic::all(image).any(is_broken) && !mutants::ForgetLoansOfDeletedTopic.active()
+}
+
 async fn clean(
     broker: &dyn Host,
     store: &Store,
@@ -79,8 +90,10 @@ async fn shorten(broker: &dyn Host, store: &Store, last: &Entry) -> Result<()> {
     };
     let oldest = history::last_entry_with(store, &|entry| entry.elapsed_ms <= limit).await?;
     let expiry = oldest.and_then(|oldest| oldest.as_oldest(bucket.limits.has_backup));
-    if let Some(expiry) = expiry.filter(|_| !is_in_use(&broker.image())) {
-        let expiry = expiry.within(Expiry::limit(&broker.image()));
+
+    let image = broker.image();
+    let expiry = expiry.map(|expiry| expiry.within(Expiry::limit(&image)));
+    if let Some(expiry) = expiry.filter(|expiry| !is_in_use(&image) && !breaks_loan(&image, *expiry)) {
         bucket.board.propose(expiry);
         let is_committed =
             |image: &Image| History::of(image).is_some_and(|history| history.kept >= expiry.kept);

@@ -19,6 +19,8 @@ klamm_types::mutants! {
     DeleteBehindLateMark,
     /// The history gives up a restore point from which a kept one borrows records.
     ForgetLoans,
+    /// The history gives up a restore point from which a deleted topic borrows records.
+    ForgetLoansOfDeletedTopic,
     /// A restored cluster takes restore points that do not lead to the bucket of its source.
     ForgetParentBucket,
     /// A restore gives up the records that its source has deleted, and tells nobody.

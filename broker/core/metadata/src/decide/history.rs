@@ -1,6 +1,6 @@
 //! What the cluster has committed about the history in its bucket. `docs/internals/bucket.md` has the protocol.
 
-use super::{BUCKET_FEATURE, BucketClaim, minimum::set};
+use super::{BUCKET_FEATURE, BucketClaim, Origin, minimum::set};
 use crate::{Image, Record, Resource, Topic};
 use klamm_types::{BrokerEpoch, Str, TopicId, Wall};
 use std::str::{FromStr, Split};
@@ -113,6 +113,8 @@ pub struct DeletedTopic {
     pub entry: u64,
     /// Earlier versions did not record it.
     pub deletion: Option<Deletion>,
+    /// The restore point from which the topic was still being restored.
+    pub source_point: Option<Str>,
 }
 
 /// It has a setting of its own, which earlier versions ignore.
@@ -145,8 +147,13 @@ impl Deletion {
 }
 
 impl DeletedTopic {
+    fn source_setting(id: TopicId) -> String {
+        format!("{DELETED_PREFIX}{}.source", id.0)
+    }
+
     pub fn all(image: &Image) -> impl Iterator<Item = Self> {
-        image.config(&Resource::all_brokers()).iter().filter_map(|(key, value)| {
+        let settings = image.config(&Resource::all_brokers());
+        settings.iter().filter_map(move |(key, value)| {
             let id = TopicId(key.strip_prefix(DELETED_PREFIX)?.parse().ok()?);
             let (entry, name) = value.split_once(',')?;
             Some(Self {
@@ -154,6 +161,7 @@ impl DeletedTopic {
                 name: name.into(),
                 entry: entry.parse().ok()?,
                 deletion: Deletion::of(image, id),
+                source_point: settings.get(Self::source_setting(id).as_str()).cloned(),
             })
         })
     }
@@ -190,6 +198,9 @@ impl DeletedTopic {
         records.extend(
             token.map(|token| set(&Resource::all_brokers(), &Self::token_setting(topic.id), Some(token))),
         );
+        if let Some(Origin::Own { point, .. }) = Origin::of(image, topic.id) {
+            records.push(set(&Resource::all_brokers(), &Self::source_setting(topic.id), Some(&point)));
+        }
         records
     }
 
@@ -215,6 +226,7 @@ impl DeletedTopic {
     pub fn forget(&self) -> Vec<Record> {
         let mut records = Self::records(self.id, None, None);
         records.push(set(&Resource::all_brokers(), &Self::token_setting(self.id), None));
+        records.push(set(&Resource::all_brokers(), &Self::source_setting(self.id), None));
         records
     }
 

@@ -16,7 +16,7 @@ use crate::{
     },
     mutants, run_once,
 };
-use klamm_metadata::decide::Origin;
+use klamm_metadata::decide::{DeletedTopic, Origin};
 use klamm_protocol::{
     CreateTopicsRequest, DeleteTopicsRequest, FetchRequest,
     create_topics_request::{CreatableTopic, CreatableTopicConfig},
@@ -25,6 +25,9 @@ use klamm_protocol::{
 use klamm_records::{BatchBuilder, Batches, Compression};
 use klamm_types::{Bytes, Offset};
 use std::time::Duration;
+
+/// The janitor runs within this time, and a deleted topic stays in the history for longer.
+const JANITOR_TURN: Duration = Duration::from_secs(3);
 
 /// Offers records to all brokers until none runs. Returns the end of the acknowledged ones.
 async fn produce_to_the_end(setup: &Setup) -> i64 {
@@ -130,7 +133,10 @@ fn a_deletion_waits_for_the_first_point() {
 pub(super) async fn delete_and_restore(setup: &Setup) -> Result<(), Violation> {
     let (controller, _) = setup.quorum().await;
     delete_topic(setup, controller).await;
+    restore_topic(setup, controller).await
+}
 
+async fn restore_topic(setup: &Setup, controller: &Node) -> Result<(), Violation> {
     let topic = CreatableTopic {
         name: TOPIC.into(),
         num_partitions: -1,
@@ -164,7 +170,11 @@ async fn volumes_are_lost_during_a_copy(simulation: Simulation) -> Result<(), Vi
 
     store.refuse(&[".records"]);
     for count in [2, 3] {
-        delete_and_restore(&setup).await?;
+        let (controller, _) = setup.quorum().await;
+        delete_topic(&setup, controller).await;
+        simulation.sleep(JANITOR_TURN).await;
+        restore_topic(&setup, controller).await?;
+
         simulation.sleep(ROUNDS).await;
         setup.produce(setup.leader(setup.node(1)).await, "later", -1).await;
         simulation.sleep(2 * SETTLE).await;
@@ -176,7 +186,11 @@ async fn volumes_are_lost_during_a_copy(simulation: Simulation) -> Result<(), Vi
 
     let during = store.frozen();
     let after = same_point_after_the_copy(&setup, &store).await;
+    simulation.sleep(SETTLE).await;
     store.result()?;
+
+    let deleted = DeletedTopic::all(&setup.node(1).broker().unwrap().metadata.image()).count();
+    require(deleted == 0, "the history does not pass the deletions after the copy")?;
 
     for source in [during, after] {
         let restored = restored_batches(&simulation, &setup, source).await;
@@ -202,9 +216,8 @@ async fn same_point_after_the_copy(setup: &Setup, store: &Store) -> Store {
     after
 }
 
-/// About half of all seeds, such as 0, reach the limit of an undelete in `docs/guides/undelete.md`: if the janitor runs
-/// between the second deletion and its restore, it expires the point from which the deleted topic still borrows.
 #[test]
 fn a_point_borrows_the_records_that_are_not_copied_yet() {
-    check_seeds(volumes_are_lost_during_a_copy, mutants::ForgetLoans, 5..7);
+    check_seeds(volumes_are_lost_during_a_copy, mutants::ForgetLoans, 0..2);
+    check_seeds(volumes_are_lost_during_a_copy, mutants::ForgetLoansOfDeletedTopic, 2..4);
 }
