@@ -10,7 +10,8 @@ pub(super) fn steps(cluster: &ValidatedCluster, observed: &Observed) -> Vec<Step
     for (pool, id) in cluster.brokers() {
         for (volume, claim) in observed.claims_of(pool, id) {
             let mut changes = changes(&pool.storage.annotations, claim);
-            if claim.annotations.get(restore::SOURCE_ANNOTATION) != Some(&source) {
+            let is_formatted = claim.cluster_id.is_some();
+            if is_formatted && claim.annotations.get(restore::SOURCE_ANNOTATION) != Some(&source) {
                 changes.insert(restore::SOURCE_ANNOTATION.to_owned(), Some(source.clone()));
             }
 
