@@ -38,7 +38,7 @@ pub(super) async fn start(simulation: &Simulation) -> (Setup, Store) {
 
 /// Cuts `old` off, and lets its successor take the head. If that adds a record, `old` also stops because it lacks the
 /// newest entries of the history. Without one, only the later claim stops it.
-async fn depose(simulation: &Simulation, setup: &Setup, old: &Node) {
+async fn depose(simulation: &Simulation, setup: &Setup, old: &Node, adds_record: bool) {
     let others = setup.others(old);
     for other in &others {
         simulation.cut(&old.host, &other.host);
@@ -47,20 +47,20 @@ async fn depose(simulation: &Simulation, setup: &Setup, old: &Node) {
 
     // `old` must go on before 30 s without an entry have it look into the bucket
     simulation.sleep(ROUNDS).await;
-    if simulation.random().once_in(3) {
+    if adds_record {
         setup.produce(setup.leader(others[0]).await, "second", -1).await;
     }
     simulation.sleep(ROUNDS).await;
 }
 
 /// A leader pauses before it has uploaded its record, and goes on after its successor has.
-async fn deposed_leader_uploads(simulation: Simulation) -> Result<(), Violation> {
+async fn deposed_leader_uploads(simulation: Simulation, adds_record: bool) -> Result<(), Violation> {
     let (setup, store) = start(&simulation).await;
     let old = setup.create_topic("delete").await;
     store.fail_for(Duration::from_secs(2));
     setup.produce(old, "first", -1).await;
     old.host.pause();
-    depose(&simulation, &setup, old).await;
+    depose(&simulation, &setup, old, adds_record).await;
     old.host.resume();
     simulation.sleep(2 * ROUNDS).await;
     store.result()
@@ -68,7 +68,12 @@ async fn deposed_leader_uploads(simulation: Simulation) -> Result<(), Violation>
 
 #[test]
 fn a_deposed_leader_does_not_take_the_head_back() {
-    check(deposed_leader_uploads, mutants::IgnoreLaterClaim);
+    check_seeds(|simulation| deposed_leader_uploads(simulation, false), mutants::IgnoreLaterClaim, 0..4);
+
+    for seed in 4..6 {
+        let report = crate::run_once(seed, |simulation| deposed_leader_uploads(simulation, true), false);
+        assert_eq!(report.result, Ok(()), "seed {seed}");
+    }
 }
 
 async fn bucket_is_full(simulation: Simulation) -> Result<(), Violation> {
