@@ -112,7 +112,7 @@ spec:
                   replace:
                     description: |-
                       Replaces a topic that has the name, such as one that a producer has recreated. That one stays restorable.
-                      Default: false.
+                      It needs `topicId` or `time`. Default: false.
                     nullable: true
                     type: boolean
                   time:

@@ -92,7 +92,10 @@ spec:
                       nullable: true
                       type: string
                     host:
-                      description: "IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses."
+                      description: |-
+                        IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses.
+                        Users of the console have the console's address, and external clients keep theirs only with
+                        `externalTrafficPolicy: Local`.
                       maxLength: 64
                       minLength: 1
                       nullable: true

@@ -4272,7 +4272,7 @@ spec:
                   replace:
                     description: |-
                       Replaces a topic that has the name, such as one that a producer has recreated. That one stays restorable.
-                      Default: false.
+                      It needs `topicId` or `time`. Default: false.
                     nullable: true
                     type: boolean
                   time:
@@ -4677,7 +4677,10 @@ spec:
                       nullable: true
                       type: string
                     host:
-                      description: "IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses."
+                      description: |-
+                        IP address of the client, or a network in CIDR notation such as `10.0.0.0/8`. Default: `*`, all addresses.
+                        Users of the console have the console's address, and external clients keep theirs only with
+                        `externalTrafficPolicy: Local`.
                       maxLength: 64
                       minLength: 1
                       nullable: true

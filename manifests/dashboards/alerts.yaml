@@ -262,7 +262,7 @@ groups:
     annotations:
       summary: "The operator cannot do its work"
       description: "1 if the condition Stalled of a Cluster is true. The value is {{ $value | humanize }}."
-      runbook: "A Cluster needs your help. Its condition `Stalled` names the cause and the fix](conditions.md, section changes-that-make-no-progress)."
+      runbook: "A Cluster needs your help. Its condition `Stalled` names the cause and the fix (docs/reference/conditions.md, section changes-that-make-no-progress)."
   - alert: KlammCommittedRecordsCut
     expr: "rate(klamm_log_cut_committed_records_total[1h]) > 0"
     for: 1m
