@@ -359,6 +359,12 @@ fn a_group_without_consumers_is_named_and_is_no_fault() {
     };
     let advice = check(pause, &format!("{HEALTHY} Connector c is paused, and records wait for it."));
     assert_eq!(advice.findings[0].change, "Resume the connector c.");
+
+    let [advice, _] = judge(|state, _| {
+        pause(state);
+        state.connect.connectors.clear();
+    });
+    assert!(advice.findings[0].change.starts_with("Check the connector c"), "{:?}", advice.findings);
 }
 
 #[test]

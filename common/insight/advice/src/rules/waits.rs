@@ -219,7 +219,12 @@ fn abandoned_group(check: &mut Check<'_>) {
 fn why_empty(connect: &Connect, id: &str) -> (String, String) {
     let Some((name, sink)) = sink_of(id).and_then(|name| connect.connectors.get_key_value(name)) else {
         let delete = format!("klamm groups delete {}", argument(id, "GROUP"));
-        let change = format!("Start its consumers. If it is not used any more: `{delete}`.");
+        let change = match sink_of(id).filter(|_| !connect.has_worker) {
+            Some(name) => {
+                format!("Check the connector {name}, with --connect. Only if it was deleted: `{delete}`.")
+            }
+            None => format!("Start its consumers. If it is not used any more: `{delete}`."),
+        };
         return (format!("Group {id} has no consumers"), change);
     };
 
