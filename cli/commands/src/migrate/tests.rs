@@ -80,7 +80,7 @@ fn check(change: impl FnOnce(&mut Observed), effect: Effect, part: &str) {
 fn obstacles_stop_the_exchange() {
     check(|one| one.active_controller = None, Effect::Stops, "ZooKeeper");
     check(|one| one.features.set(&METADATA_VERSION.into(), 14), Effect::Stops, "kafka-features upgrade");
-    check(|one| one.features.set(&"share.version".into(), 2), Effect::Stops, "share.version 2");
+    check(|one| one.features.set(&"share.version".into(), 3), Effect::Stops, "share.version 3");
     check(|one| broker(one).program = Some(Program::Kafka(20)), Effect::Stops, "Kafka 3.8 is too old");
     check(|one| one.topic_settings.clear(), Effect::Stops, "DescribeConfigs");
     check(
