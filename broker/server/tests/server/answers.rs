@@ -242,7 +242,7 @@ async fn both_batches_of_a_repeated_partition_are_appended() {
 
 #[test]
 fn versions_that_kafka_lacks_are_not_offered() {
-    for (key, newest) in [(ApiKey::ApiVersions, 4), (ApiKey::DeleteGroups, 2)] {
+    for (key, newest) in [(ApiKey::ApiVersions, 5), (ApiKey::DeleteGroups, 3)] {
         assert!(klamm_server::api::SERVED.contains(&(key, 0..=newest)), "{key:?}");
     }
 }
