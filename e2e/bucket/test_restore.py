@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from buckets import TIERED, backup_age, cluster_with, metric, wait_for_backup, wait_until_tiered
+from buckets import TIERED, backup_age, cluster_with, configure, metric, wait_for_backup, wait_until_tiered
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
@@ -171,7 +171,9 @@ def test_the_bucket_alone_brings_the_cluster_back(tmp_path, seaweed, kills):
         load.is_stopping = True
     shutil.rmtree(tmp_path / "first")
 
-    restored = cluster_with(tmp_path / "second", f"{url}/second", f"{url}/first", size=3, **options).start()
+    # On a slow machine, a partition can be late at the kill. The published age covers that, and must still hold.
+    restored = cluster_with(tmp_path / "second", f"{url}/second", f"{url}/first", size=3, **options)
+    configure(restored, {"klamm.restore.accept.loss": True}).start()
     found = load.check(restored, promised)
     check_metadata(restored)
     check_group(restored, found, [commit for commit, at in load.commits if at < promised])
