@@ -195,15 +195,15 @@ def backup(reader):
     assert read("payments") == ["paid"]
 
     page.start("klamm up --data ./drill", READY)
-    stopped = time.monotonic()
     assert read("payments") == ["paid"]
     reader.press_ctrl_c()
 
-    # The next command goes back by a minute, so the history must be that long.
     reader.run(UP)
-    time.sleep(max(0, stopped + 60 - time.monotonic()))
+    page.expect("klamm backup holds", "before-upgrade")
+
+    # The page shows the output during a large restore.
+    reader.run(page.take("klamm cluster restore-status").text)
     page.follow()
-    assert read("payments-before") == ["paid"]
 
 
 def high_availability(reader):

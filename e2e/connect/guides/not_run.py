@@ -10,6 +10,7 @@ KAFKA = "needs a running cluster of Apache Kafka: e2e/exchange and e2e/clients h
 
 PAGES = {
     "docs/guides/autoscaling.md": KUBERNETES,
+    "docs/guides/bucket-protection.md": "needs a versioned bucket with objects of the printed time",
     "docs/guides/configure.md": "e2e/suites/src/clients/up/documented_broker.rs runs it",
     "docs/guides/connect.md": KUBERNETES,
     "docs/guides/containers.md": DOCKER,
@@ -22,6 +23,7 @@ PAGES = {
     "docs/guides/sink-bigquery.md": "needs Google's service: test_bigquery_sink.py runs it with an emulator's address",
     "docs/guides/systemd.md": "needs three machines that systemd has booted",
     "docs/guides/tenants.md": KUBERNETES,
+    "docs/guides/undelete.md": "has example ids and times: e2e/bucket/test_undelete_clients.py follows its steps",
     "docs/guides/users.md": KUBERNETES,
     "docs/start/migrate-by-mirror.md": KAFKA,
     "docs/start/migrate.md": KAFKA,
