@@ -7,6 +7,7 @@ mod error;
 mod log;
 pub mod panics;
 mod plugin;
+mod remarks;
 mod sink;
 mod source;
 
@@ -16,5 +17,6 @@ pub use converter::{Converter, Surroundings, TopicSchemas, is_foreign};
 pub use error::{Error, Result, with_causes};
 pub use log::{Log, LogId, Logs, Relation};
 pub use plugin::{About, Context, Direction, Plugin, Reply, Task};
+pub use remarks::{Misfit, Notice, Remarked, Remarks};
 pub use sink::{COMMIT_MARK, INSTANCE_MARK, Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
 pub use source::{Position, SourceOffsets, SourceRecord, SourceTask};

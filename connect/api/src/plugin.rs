@@ -1,6 +1,6 @@
 //! A class of connectors.
 
-use crate::{Result, SinkTask, SourceOffsets, SourceTask, TopicSchemas};
+use crate::{Remarks, Result, SinkTask, SourceOffsets, SourceTask, TopicSchemas};
 use async_trait::async_trait;
 use klamm_connect_core::{Key, Problem, Properties, Settings};
 use klamm_sdk::Cluster;
@@ -45,6 +45,8 @@ pub struct Context {
     pub schemas: Arc<dyn TopicSchemas>,
     /// A sink may set it in [`Plugin::start`]. The metadata of its commits then begins with this word and a space.
     pub commit_note: Arc<OnceLock<&'static str>>,
+    /// Only those of a task are shown.
+    pub remarks: Remarks,
 }
 
 pub enum Task {

@@ -9,7 +9,7 @@ use crate::{
     store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
     task::{Clients, ConverterSchemas, KafkaClients},
 };
-use klamm_connect_api::{Context, Direction, Error, Plugin, Result};
+use klamm_connect_api::{Context, Direction, Error, Plugin, Remarks, Result};
 use klamm_connect_core::{Problem, Properties, Settings, common, misspelled_class, nearest, resolve_class};
 use klamm_connect_state::{Configs, Statuses};
 use klamm_sdk::Cluster;
@@ -144,6 +144,7 @@ impl Worker {
             stored_task,
             schemas,
             commit_note: Arc::default(),
+            remarks: Remarks::default(),
         };
         Ok(Resolved { plugin, settings, context })
     }
