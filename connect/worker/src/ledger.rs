@@ -82,6 +82,7 @@ impl Ledger {
             rejection: (rejected > 0).then(|| self.shown_rejection()),
             expired: expiry.map_or(0, |expiry| expiry.offsets),
             gap: expiry.map(|expiry| expiry.last_gap.clone()),
+            ..Losses::default()
         })
     }
 
