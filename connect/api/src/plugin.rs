@@ -1,6 +1,6 @@
 //! A class of connectors.
 
-use crate::{Remarks, Result, SinkTask, SourceOffsets, SourceTask, TopicSchemas};
+use crate::{MemoryBudget, Remarks, Result, SinkTask, SourceOffsets, SourceTask, TopicSchemas};
 use async_trait::async_trait;
 use klamm_connect_core::{Key, Problem, Properties, Settings};
 use klamm_sdk::Cluster;
@@ -39,6 +39,7 @@ pub struct Context {
     pub connector: String,
     /// The worker's cluster, with the connector's login.
     pub cluster: Cluster,
+    pub memory: MemoryBudget,
     pub offsets: Arc<dyn SourceOffsets>,
     /// The last stored settings of its first task when this job began. In a group another worker can have defined them.
     pub stored_task: Option<Arc<Properties>>,

@@ -9,7 +9,7 @@ use crate::{
     store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
     task::{Clients, ConverterSchemas, KafkaClients},
 };
-use klamm_connect_api::{Context, Direction, Error, Plugin, Remarks, Result};
+use klamm_connect_api::{Context, Direction, Error, MemoryBudget, Plugin, Remarks, Result};
 use klamm_connect_core::{Problem, Properties, Settings, common, misspelled_class, nearest, resolve_class};
 use klamm_connect_state::{Configs, Statuses};
 use klamm_sdk::Cluster;
@@ -69,6 +69,7 @@ pub struct Worker {
     pub offsets: Arc<OffsetStore>,
     pub reports: watch::Sender<Reports>,
     pub metrics: Metrics,
+    pub memory: MemoryBudget,
     pub loggers: Loggers,
     pub health: watch::Sender<Health>,
     /// A request holds it from its look at `configs` to its write.
@@ -109,6 +110,7 @@ impl Worker {
             cluster_id: OnceLock::new(),
             reports: watch::Sender::default(),
             metrics: Metrics::default(),
+            memory: MemoryBudget::new(settings.memory_bytes()),
             health: watch::Sender::new(Health::Starting),
             editing: Mutex::default(),
             id,
@@ -140,6 +142,7 @@ impl Worker {
         let context = Context {
             connector: connector.to_owned(),
             cluster: self.connect(&settings, client, user)?,
+            memory: self.memory.clone(),
             offsets,
             stored_task,
             schemas,

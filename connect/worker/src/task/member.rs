@@ -12,8 +12,8 @@ use crate::{
     worker::{Resolved, Worker},
 };
 use klamm_connect_api::{
-    Bookmark, COMMIT_MARK, Error, INSTANCE_MARK, LogId, Offsets, Result, TopicPartition, async_trait,
-    is_foreign,
+    Bookmark, COMMIT_MARK, Error, INSTANCE_MARK, LogId, MemoryShare, Offsets, Result, TopicPartition,
+    async_trait, is_foreign,
 };
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, Commit, GroupMember, PartitionKey, Reader, ReaderSettings};
@@ -36,6 +36,7 @@ pub struct Member {
     earlier_instance: Option<Str>,
     is_joining: bool,
     reader: Reader,
+    memory: MemoryShare,
     note: Option<&'static str>,
 }
 
@@ -109,6 +110,7 @@ impl Member {
             earlier_instance: Some(instance.into()),
             is_joining: false,
             reader: Reader::new(&context.cluster, reading),
+            memory: context.memory.fetches.join(),
             note: context.commit_note.get().copied(),
             settings,
             member,
@@ -240,6 +242,7 @@ impl Input for Member {
         if self.reader.is_finished() {
             sleep(ReaderSettings::default().wait).await;
         }
+        self.reader.limit_memory(self.memory.guaranteed());
         let Some(fetched) = self.reader.next().await.map_err(error)? else { return Ok(None) };
 
         let headers = fetched.batches().iter().map(|batch| batch.header());
