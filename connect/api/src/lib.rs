@@ -19,6 +19,6 @@ pub use error::{Error, Result, with_causes};
 pub use log::{Log, LogId, Logs, Relation};
 pub use memory::{MemoryBudget, MemoryPool, MemoryShare, Reservation};
 pub use plugin::{About, Context, Direction, Plugin, Reply, Task};
-pub use remarks::{Misfit, Notice, Remarked, Remarks};
+pub use remarks::{Misfit, Notice, Remarked, Remarks, tally};
 pub use sink::{COMMIT_MARK, INSTANCE_MARK, Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
 pub use source::{Position, SourceOffsets, SourceRecord, SourceTask};

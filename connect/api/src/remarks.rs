@@ -45,16 +45,9 @@ pub struct Remarks(Arc<Mutex<Remarked>>);
 impl Remarks {
     /// `field` begins with the table or topic, as in `orders.price`.
     pub fn count_misfits(&self, misfit: Misfit, field: &str, values: u64) {
-        if values == 0 {
-            return;
+        if values > 0 {
+            tally(&mut self.lock().misfits, misfit, field, values);
         }
-
-        let misfits = &mut self.lock().misfits;
-        let mut key = (misfit, field.to_owned());
-        if misfits.len() >= FIELDS_MAX && !misfits.contains_key(&key) {
-            key.1 = OTHER_FIELDS.to_owned();
-        }
-        *misfits.entry(key).or_default() += values;
     }
 
     /// The notice fails a health check until it is withdrawn. It replaces an earlier one with the same `subject`,
@@ -81,4 +74,13 @@ impl Remarks {
     fn lock(&self) -> MutexGuard<'_, Remarked> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Adds to counts by cause and field, and keeps their number small enough for labels of metrics.
+pub fn tally<C: Ord>(counts: &mut BTreeMap<(C, String), u64>, cause: C, field: &str, count: u64) {
+    let mut key = (cause, field.to_owned());
+    if counts.len() >= FIELDS_MAX && !counts.contains_key(&key) {
+        OTHER_FIELDS.clone_into(&mut key.1);
+    }
+    *counts.entry(key).or_default() += count;
 }
