@@ -109,8 +109,8 @@ impl RegistryConverter {
 
         let subject = self.subject(topic, schema)?;
         let absent = || {
-            DataError(format!(
-                "the subject {subject} does not have the schema, and {} is false",
+            Error::Fatal(format!(
+                "the subject {subject} does not have the schema, and {} is false; register it, and restart the task",
                 REGISTERS.name
             ))
         };
@@ -122,13 +122,16 @@ impl RegistryConverter {
         let candidates = self.candidates(schema)?;
         match self.find(&subject, &candidates).await.map_err(classify)? {
             Some(choice) => Ok(choice),
-            None if self.selection.source == Source::LookUp => Err(absent().into()),
+            None if self.selection.source == Source::LookUp => Err(absent()),
             None if self.is_ambiguous_key(schema) => Err(Error::Fatal(
                 "a key that is one decimal has two encodings in Avro; set key.converter.klamm.mapping=java, \
                  or legacy if Klamm has written such keys before"
                     .to_owned(),
             )),
-            None => self.register(&subject, &candidates).await.map_err(classify),
+            None => {
+                let registered = self.register(&subject, &candidates).await;
+                registered.map_err(|error| classify(error).during(format_args!("subject {subject}")))
+            }
         }
     }
 
@@ -253,7 +256,11 @@ impl Converter for RegistryConverter {
         let stays_legacy =
             may_be_legacy && !options.is_java() && (self.part == Part::Key || self.format == Format::Json);
 
-        let codec = self.client.codec("", self.part, SchemaId::Id(id)).await?;
+        let codec = match self.client.codec("", self.part, SchemaId::Id(id)).await {
+            // The settings or the registry have chosen this id, and not the record.
+            Err(Error::Data(DataError(cause))) => return Err(Error::Fatal(cause)),
+            found => found?,
+        };
         if codec.has_rules && !options.is_legacy() {
             return Err(Error::Fatal(format!("the schema {id} has rules, which only Java's worker applies")));
         }
@@ -274,7 +281,8 @@ impl Converter for RegistryConverter {
         surroundings: Surroundings<'_>,
     ) -> Result<Data> {
         let Some(bytes) = bytes else { return Ok(Data::default()) };
-        self.client.read(topic, self.part, surroundings, bytes).await
+        let has_subject = matches!(self.selection.strategy, Strategy::Topic);
+        self.client.read(topic, self.part, has_subject, surroundings, bytes).await
     }
 
     async fn registered(&mut self, topic: &str) -> Result<Vec<SchemaRef>> {
