@@ -1,6 +1,7 @@
 //! The traits of connectors and converters of the native worker. The worker knows them only through these,
 //! and they know the worker only through [`Context`].
 
+mod aborts;
 mod bookmark;
 mod converter;
 mod error;
@@ -12,6 +13,7 @@ mod remarks;
 mod sink;
 mod source;
 
+pub use aborts::AbortWatch;
 pub use async_trait::async_trait;
 pub use bookmark::{Bookmark, Gap, Start, Starts, Stored};
 pub use converter::{Converter, Surroundings, TopicSchemas, is_foreign};

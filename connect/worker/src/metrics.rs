@@ -1,6 +1,9 @@
 //! The metrics of this worker's tasks, under the names that Kafka's have behind Prometheus' JMX exporter.
 
-use crate::{ledger::{Ledger, Totals}, worker::{Health, Worker}};
+use crate::{
+    ledger::{Ledger, Totals},
+    worker::{Health, Worker},
+};
 use klamm_advice::{Activity, Advice, Connect, Connector, Losses};
 use klamm_connect_api::Direction;
 use klamm_connect_core::common;

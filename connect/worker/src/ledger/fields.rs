@@ -10,14 +10,16 @@ pub fn field_of(cause: &str) -> String {
     let levels = cause.split_inclusive(": ").map(|part| part.strip_prefix("field ")?.strip_suffix(": "));
     let path: Vec<_> = levels.skip_while(Option::is_none).map_while(|name| name).collect();
 
-    let mut field = if path.is_empty() { mention(cause).unwrap_or_default().to_owned() } else { path.join(".") };
+    let mut field =
+        if path.is_empty() { mention(cause).unwrap_or_default().to_owned() } else { path.join(".") };
     field.truncate(field.floor_char_boundary(NAME_BYTES_MAX));
     field
 }
 
 /// A later one can be part of a quoted value.
 fn mention(cause: &str) -> Option<&str> {
-    let found = MENTIONS.iter().filter_map(|(before, after)| Some((cause.find(before)? + before.len(), *after)));
+    let found =
+        MENTIONS.iter().filter_map(|(before, after)| Some((cause.find(before)? + before.len(), *after)));
     let (start, after) = found.min()?;
 
     Some(cause[start..].split_once(after)?.0)

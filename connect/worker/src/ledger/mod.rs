@@ -10,7 +10,12 @@ use klamm_advice::{Losses, Misfits, Notice, Rejections};
 use klamm_connect_api::{Remarked, Remarks, TopicPartition, tally};
 use klamm_connect_core::Settings;
 use klamm_security::redaction::Secrets;
-use std::{collections::{BTreeMap, VecDeque}, ops::Range, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Range,
+    sync::Arc,
+    time::Duration,
+};
 use tokio::time::Instant;
 
 const PERIOD: Duration = Duration::from_secs(60);
@@ -92,8 +97,7 @@ impl Ledger {
             *self.totals.expired.entry(topic.clone()).or_default() += offsets;
 
             self.expiry = Some(Expiry {
-                offsets: self.recent_expiry().map_or(0, |earlier| earlier.offsets)
-                    + offsets,
+                offsets: self.recent_expiry().map_or(0, |earlier| earlier.offsets) + offsets,
                 last_gap: format!("offsets {} to {} of {topic}-{index}", gap.start, gap.end - 1),
                 at: Instant::now(),
             });

@@ -165,9 +165,9 @@ impl Source<'_> {
                 Fault { stage: Stage::Produce, class: "the producer".to_owned(), error }
             }
             Outcome::Filtered => {
-self.run.ledger.lock().count_filtered();
-return Ok(None);
-}
+                self.run.ledger.lock().count_filtered();
+                return Ok(None);
+            }
             Outcome::Bad(fault) => fault,
         };
         self.bad_records
