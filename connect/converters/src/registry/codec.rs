@@ -100,14 +100,19 @@ impl Codec {
         }
     }
 
-    pub fn write(&self, data: &Data, options: Options, out: &mut Vec<u8>) -> Result<()> {
+    pub fn write(&self, data: &Data, options: Options, out: &mut Vec<u8>) -> Result<protobuf::Nulls> {
         let start = out.len();
+        let mut nulls = Vec::new();
         match (&self.types, self.schema.as_ref().map(Schema::reader)) {
             (Types::Avro(root), _) => root.write_record(&data.value, options, out)?,
-            (_, Some(Reader::Protobuf(messages))) => out.extend(protobuf::write(messages, data, options)?),
+            (_, Some(Reader::Protobuf(messages))) => {
+                out.extend(protobuf::write(messages, data, options, &mut nulls)?)
+            }
             _ => json::write::value(data.schema.as_deref(), &data.value, json_schema::dialect(options), out)?,
         }
-        self.check(&out[start..], options)
+
+        self.check(&out[start..], options)?;
+        Ok(nulls)
     }
 
     fn check(&self, payload: &[u8], options: Options) -> Result<()> {

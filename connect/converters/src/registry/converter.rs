@@ -14,7 +14,7 @@ use crate::options::{Mapping, Options};
 use crate::{avro, bad, json_schema, protobuf};
 use async_trait::async_trait;
 use bytes::Bytes;
-use klamm_connect_api::{Converter, Error, Result, Surroundings};
+use klamm_connect_api::{Converter, Error, Misfit, Remarks, Result, Surroundings};
 use klamm_connect_core::{Data, DataError, Logical, Problem, SchemaRef, Settings};
 use klamm_registry_client::{Definition, LATEST};
 use klamm_registry_formats::framing::{self, Part, SchemaId};
@@ -23,6 +23,12 @@ use std::{collections::HashMap, time::Instant};
 
 /// The choices are forgotten when there are so many.
 const CHOICES_MAX: usize = 1000;
+
+const NULL_AS_ZERO: Misfit = Misfit {
+    cause: "null-as-zero",
+    remedy: "Protobuf readers get 0 or an empty value instead of null. Set \
+             value.converter.optional.for.nullables=true to keep null, or to false to accept this.",
+};
 
 pub struct RegistryConverter {
     format: Format,
@@ -33,6 +39,8 @@ pub struct RegistryConverter {
     choices: HashMap<String, Vec<(Option<SchemaRef>, Choice)>>,
     choice_count: usize,
     emptied: Instant,
+    reports_nulls: bool,
+    remarks: Remarks,
 }
 
 #[derive(Clone, Copy)]
@@ -70,6 +78,8 @@ impl RegistryConverter {
             choices: HashMap::new(),
             choice_count: 0,
             emptied: Instant::now(),
+            reports_nulls: !settings::has_chosen_nulls(settings),
+            remarks: Remarks::default(),
         })
     }
 
@@ -245,6 +255,10 @@ impl RegistryConverter {
 
 #[async_trait]
 impl Converter for RegistryConverter {
+    fn report_to(&mut self, remarks: &Remarks) {
+        self.remarks = remarks.clone();
+    }
+
     async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>> {
         if data.value.is_null() {
             return Ok(None);
@@ -266,7 +280,11 @@ impl Converter for RegistryConverter {
         }
 
         let mut out = framing::write(id, &[]);
-        codec.write(data, if stays_legacy { options.legacy() } else { options }, &mut out)?;
+        let nulls = codec.write(data, if stays_legacy { options.legacy() } else { options }, &mut out)?;
+
+        for field in nulls.iter().filter(|_| self.reports_nulls) {
+            self.remarks.count_misfits(NULL_AS_ZERO, &format!("{topic}.{}", field.name()), 1);
+        }
         Ok(Some(out.into()))
     }
 

@@ -228,6 +228,11 @@ pub fn java_only(settings: &Settings) -> Vec<Problem> {
     problems
 }
 
+/// True if the user has decided how Protobuf writes null, in either way.
+pub fn has_chosen_nulls(settings: &Settings) -> bool {
+    [MARKS_OPTIONAL, WRAPS_OPTIONAL].iter().any(|key| settings.given(key).is_some())
+}
+
 pub fn options(settings: &Settings) -> Options {
     let mut style = Style::of(settings);
     style.defaults &= !settings.flag(&KEEPS_NULL);

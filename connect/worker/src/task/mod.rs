@@ -42,7 +42,9 @@ pub async fn run(run: &Run) -> Result<()> {
 
     let about = resolved.plugin.about();
     run.worker.metrics.of(&run.job).lock().direction = Some(about.direction);
-    let pipeline = Pipeline::new(&run.worker.settings.values, &resolved.settings, about.takes_bytes)?;
+    let mut pipeline = Pipeline::new(&run.worker.settings.values, &resolved.settings, about.takes_bytes)?;
+    pipeline.report_to(&resolved.context.remarks);
+
     let start =
         async { retry!(run, CONNECTOR, resolved.plugin.start(&resolved.settings, &resolved.context)) };
     let Some(task) = run.stop.run_until_cancelled(start).await.transpose()? else { return Ok(()) };

@@ -9,7 +9,7 @@ use crate::{
     retry::{Policy, retry},
 };
 use bytes::Bytes;
-use klamm_connect_api::{Converter, Error, Result, Surroundings, TopicSchemas, async_trait};
+use klamm_connect_api::{Converter, Error, Remarks, Result, Surroundings, TopicSchemas, async_trait};
 use klamm_connect_converters::{HeaderConverter, converter};
 use klamm_connect_core::{Header, Problem, Record, SchemaRef, Settings};
 use klamm_connect_transforms::Chain;
@@ -126,6 +126,11 @@ impl Pipeline {
                 .flatten()
                 .collect()),
         }
+    }
+
+    /// Keys are left out, because each remedy would change their bytes.
+    pub fn report_to(&mut self, remarks: &Remarks) {
+        self.value.0.report_to(remarks);
     }
 
     fn transform(&mut self, record: Record, offset: Option<i64>) -> Outcome<Record> {
