@@ -158,6 +158,26 @@ mod tests {
     }
 
     #[test]
+    fn fields_without_a_type_can_be_json_text() {
+        let text = r##"{"type":"object","properties":{
+            "any":{"type":["string","number"]},"free":{"type":"object"},"id":{"type":"integer"},
+            "next":{"$ref":"#"}}}"##;
+        let payload = br#"{"any":"a","free":{"z":1.10,"a":[null]},"id":1,"next":{"id":2,"next":{"id":3}}}"#;
+        assert_eq!(codec(Format::Json, text).read(payload, Options::default()).unwrap().schema, None);
+
+        let options = Options { keeps_untyped_as_json: true, ..Options::default() };
+        let parsed = Schema::parse(Format::Json, text, &[]).unwrap();
+        let mut codec = Codec::new(&Definition::default(), Ok(parsed), options).unwrap();
+        let row = codec.read(payload, options).unwrap().value;
+
+        let json = |text: &str| Value::String(text.to_owned());
+        assert_eq!(row.field("id"), Some(&Value::Int64(1)));
+        assert_eq!(row.field("any"), Some(&json(r#""a""#)));
+        assert_eq!(row.field("free"), Some(&json(r#"{"z":1.10,"a":[null]}"#)));
+        assert_eq!(row.field("next").unwrap().field("next"), Some(&json(r#"{"id":3}"#)));
+    }
+
+    #[test]
     fn message_indexes_count_what_the_text_writes_out() {
         let entry = "repeated AEntry a = 1; message AEntry { option map_entry = true; bool key = 1; bool value = 2; }";
         for (map, field) in [("map<bool, bool> a = 1;", "paid_out"), (entry, "paid_in")] {

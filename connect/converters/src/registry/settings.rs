@@ -103,6 +103,12 @@ const OPEN_OBJECTS: Key = Key::new(
     "true",
     "JSON Schema: objects may have more members.",
 );
+const UNTYPED_AS_JSON: Key = Key::new(
+    "klamm.untyped.as.json",
+    Type::Boolean,
+    "false",
+    "JSON Schema: a field without a fixed type, such as a free-form object, is read as JSON text.",
+);
 
 pub const KEYS: &[Key] = &[
     URL,
@@ -129,6 +135,7 @@ pub const KEYS: &[Key] = &[
     FLATTENS,
     ONEOF_INDEX,
     OPEN_OBJECTS,
+    UNTYPED_AS_JSON,
     MAPPING,
     json::DECIMALS,
     json::DEFAULTS,
@@ -253,6 +260,7 @@ pub fn options(settings: &Settings) -> Options {
         flattens_oneofs: settings.flag(&FLATTENS),
         omits_oneof_index: !settings.flag(&ONEOF_INDEX),
         closes_objects: !settings.flag(&OPEN_OBJECTS),
+        keeps_untyped_as_json: settings.flag(&UNTYPED_AS_JSON),
     };
     match settings.choice(&MAPPING) {
         "java" => Options { mapping: Mapping::Java, ..options },
