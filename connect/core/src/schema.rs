@@ -1,6 +1,6 @@
 //! Connect's schemas.
 
-use crate::Value;
+use crate::{Value, logical::Meaning};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -16,6 +16,8 @@ pub struct Schema {
     pub doc: Option<String>,
     pub default: Option<Value>,
     pub parameters: IndexMap<String, String>,
+    /// A logical type of Avro that Connect lacks. No converter prints it.
+    pub hint: Option<Meaning>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -62,7 +64,16 @@ impl Schema {
     #[must_use]
     pub fn of(kind: Kind) -> Self {
         let parameters = IndexMap::new();
-        Self { kind, optional: false, name: None, version: None, doc: None, default: None, parameters }
+        Self {
+            kind,
+            optional: false,
+            name: None,
+            version: None,
+            doc: None,
+            default: None,
+            hint: None,
+            parameters,
+        }
     }
 
     #[must_use]

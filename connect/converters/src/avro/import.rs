@@ -2,7 +2,10 @@
 
 use super::{ENTRY, ENUM, NAMESPACE, Node, UNION, Wire};
 use crate::{DEPTH_MAX, TYPES_MAX, annotate, bad, json::read, options::Options};
-use klamm_connect_core::{DataError, Field, Kind, Logical, Schema, Value, java};
+use klamm_connect_core::{
+    DataError, Field, Kind, Logical, Schema, Value, java,
+    logical::{Meaning, Unit},
+};
 use klamm_registry_formats::avro::{self, Model, Primitive, Type, TypeId};
 use klamm_registry_formats::json::Json;
 use std::{collections::BTreeMap, sync::Arc};
@@ -160,11 +163,24 @@ fn annotated(plain: Schema, one: &Type) -> Schema {
         (Some("timestamp-millis"), Kind::Int64) => Schema::of_logical(Logical::Timestamp),
         (Some("int8"), Kind::Int32) => Schema::of(Kind::Int8),
         (Some("int16"), Kind::Int32) => Schema::of(Kind::Int16),
+        (Some(name), Kind::Int64) => Schema { hint: hint(name), ..plain },
         _ => plain,
     };
     let entry = one.text("connect.internal.type").filter(|word| *word == "MapEntry").map(|_| ENTRY);
     schema.name = entry.or(one.text("connect.name")).map(str::to_owned).or(schema.name);
     annotate(schema, |name| one.property(name))
+}
+
+fn hint(logical_type: &str) -> Option<Meaning> {
+    Some(match logical_type {
+        "time-micros" => Meaning::Time(Unit::Micros),
+        "timestamp-micros" => Meaning::Instant(Unit::Micros),
+        "timestamp-nanos" => Meaning::Instant(Unit::Nanos),
+        "local-timestamp-millis" => Meaning::LocalTimestamp(Unit::Millis),
+        "local-timestamp-micros" => Meaning::LocalTimestamp(Unit::Micros),
+        "local-timestamp-nanos" => Meaning::LocalTimestamp(Unit::Nanos),
+        _ => return None,
+    })
 }
 
 fn default(schema: &Schema, json: &Json, options: Options) -> Option<Value> {

@@ -178,6 +178,17 @@ mod tests {
     }
 
     #[test]
+    fn a_timestamp_gets_the_unit_of_the_registered_schema() {
+        let mut codec = codec(Format::Avro, r#"["null",{"type":"long","logicalType":"timestamp-micros"}]"#);
+        for (value, micros) in [(Value::Timestamp(-7), -7000), (Value::Int64(7), 7)] {
+            let mut written = Vec::new();
+            codec.write(&Data::schemaless(value), Options::default(), &mut written).unwrap();
+
+            assert_eq!(codec.read(&written, Options::default()).unwrap().value, Value::Int64(micros));
+        }
+    }
+
+    #[test]
     fn message_indexes_count_what_the_text_writes_out() {
         let entry = "repeated AEntry a = 1; message AEntry { option map_entry = true; bool key = 1; bool value = 2; }";
         for (map, field) in [("map<bool, bool> a = 1;", "paid_out"), (entry, "paid_in")] {

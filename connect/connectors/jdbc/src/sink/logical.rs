@@ -45,7 +45,7 @@ pub fn convert(
 ) -> Result<Option<Value>, DataError> {
     match (&schema.kind, value) {
         (Kind::Array(schema), Value::Array(items))
-            if column.kind == SqlType::Array && Meaning::of_plain(schema).is_some() =>
+            if column.kind == SqlType::Array && Meaning::with_hint(schema).is_some() =>
         {
             let column = column.item();
             let items = items
@@ -53,7 +53,7 @@ pub fn convert(
                 .map(|item| Ok(convert(times, schema, item, &column)?.unwrap_or_else(|| item.clone())));
             Ok(Some(Value::Array(items.collect::<Result<_, DataError>>()?)))
         }
-        _ => match Meaning::of_plain(schema).filter(|meaning| fits(*meaning, column)) {
+        _ => match Meaning::with_hint(schema).filter(|meaning| fits(*meaning, column)) {
             Some(meaning) => convert_scalar(times, meaning, value, column.kind),
             None => Ok(None),
         },
