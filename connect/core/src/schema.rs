@@ -16,6 +16,8 @@ pub struct Schema {
     pub doc: Option<String>,
     pub default: Option<Value>,
     pub parameters: IndexMap<String, String>,
+    /// The former names of the field that has this schema. Only sinks read them, and no converter writes them.
+    pub aliases: Vec<String>,
     /// A logical type of Avro that Connect lacks. No converter prints it.
     pub hint: Option<Meaning>,
 }
@@ -117,6 +119,11 @@ impl Schema {
             (Kind::Int64, TIMESTAMP) => Some(Logical::Timestamp),
             _ => None,
         }
+    }
+
+    #[must_use]
+    pub fn precision(&self) -> Option<i32> {
+        self.parameters.get(Self::PRECISION)?.parse().ok()
     }
 
     /// Empty unless it is a struct.

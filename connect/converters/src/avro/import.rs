@@ -122,6 +122,10 @@ impl Importer<'_> {
                 node.schema =
                     Schema { default: node.default.clone(), ..Schema::clone(&node.schema) }.shared();
             }
+            if !field.aliases.is_empty() {
+                node.schema =
+                    Schema { aliases: field.aliases.clone(), ..Schema::clone(&node.schema) }.shared();
+            }
             fields.push(Field { name: field.name.clone(), schema: node.schema.clone() });
             nodes.push(node);
         }
