@@ -75,6 +75,7 @@ impl Schema {
             default: None,
             hint: None,
             parameters,
+            aliases: Vec::new(),
         }
     }
 
