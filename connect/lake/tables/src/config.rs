@@ -14,6 +14,7 @@ use crate::{
     storage::{Grant, Own, Storage},
     store::Store,
     table::Table,
+    upkeep::Upkeep,
     writer::{Opener, refuse_main_table},
 };
 use async_trait::async_trait;
@@ -23,7 +24,6 @@ use klamm_world::Objects;
 use std::{path::Path, sync::Arc, time::Duration};
 
 const DAY_MS: i64 = 86_400_000;
-const LONGEST_SWEEP_INTERVAL_MS: i64 = 600_000;
 
 const TOPICS: Key = Key::optional("topics", Type::List, "");
 pub const BUCKET: Key = Key::optional(
@@ -80,6 +80,12 @@ const DELETION_VECTORS: Key = Key::new(
     "false",
     "Delta marks replaced rows instead of copying their files. Older readers then refuse the table.",
 );
+const POSITION_DELETES: Key = Key::new(
+    "table.position.deletes",
+    Type::Boolean,
+    "true",
+    "With `false`, Iceberg uses copy-on-write, for readers that do not support position deletes.",
+);
 const COMMIT_INTERVAL: Key = Key::new(
     "table.commit.interval.ms",
     Type::Long(0, DAY_MS),
@@ -91,6 +97,12 @@ const RETENTION: Key = Key::new(
     Type::Long(0, 365 * DAY_MS),
     "3600000",
     "How long a replaced version can be read.",
+);
+const ERASURE: Key = Key::new(
+    "table.erasure.ms",
+    Type::Long(0, i64::MAX),
+    "604800000",
+    "The longest time that a deleted or replaced row stays in a current data file.",
 );
 const MAINTENANCE: Key = Key::new(
     "table.maintenance.enable",
@@ -132,8 +144,10 @@ const TABLE_KEYS: &[Key] = &[
     TAKEOVER,
     REPLAY,
     DELETION_VECTORS,
+    POSITION_DELETES,
     COMMIT_INTERVAL,
     RETENTION,
+    ERASURE,
     MAINTENANCE,
     REGISTRY,
     MAPPING,
@@ -166,6 +180,8 @@ pub struct Config {
     pub takeover: Option<String>,
     pub replay: i64,
     pub deletion_vectors: bool,
+    pub position_deletes: bool,
+    pub erasure_ms: i64,
     pub commit_interval: Duration,
     /// `None` without maintenance.
     pub retention_ms: Option<i64>,
@@ -205,6 +221,11 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
             dialect != Dialect::Delta && settings.flag(&DELETION_VECTORS),
             DELETION_VECTORS,
             "is only for Delta",
+        ),
+        (
+            dialect != Dialect::Iceberg && !settings.flag(&POSITION_DELETES),
+            POSITION_DELETES,
+            "is only for Iceberg",
         ),
         (given(settings, &NAME).is_some_and(|name| !is_name(&name)), NAME, name_rule),
         (!is_name(settings.text(&NAMESPACE)), NAMESPACE, name_rule),
@@ -267,6 +288,8 @@ impl Config {
             takeover: given(settings, &TAKEOVER),
             replay: settings.number(&REPLAY),
             deletion_vectors: settings.flag(&DELETION_VECTORS),
+            position_deletes: settings.flag(&POSITION_DELETES),
+            erasure_ms: settings.number(&ERASURE),
             commit_interval: settings.millis(&COMMIT_INTERVAL),
             retention_ms: settings.flag(&MAINTENANCE).then(|| settings.number(&RETENTION)),
         })
@@ -324,7 +347,7 @@ impl Config {
         }
         let Some(loaded) = loaded else { return Ok(None) };
         let store = catalog.store(&loaded).await?;
-        Ok(Some(Box::new(Iceberg::new(catalog, loaded, store, self.retention_ms)?)))
+        Ok(Some(Box::new(Iceberg::new(catalog, loaded, store, self.retention_ms, self.position_deletes)?)))
     }
 
     /// Two formats in one folder would delete each other's files.
@@ -349,9 +372,7 @@ impl Config {
         }
         let absent = || Failure::Restart(format!("the table {name} does not exist after its creation"));
         let format = self.format(name, true).await?.ok_or_else(absent)?;
-        let sweep_interval_ms =
-            self.retention_ms.map(|retention| LONGEST_SWEEP_INTERVAL_MS.min(retention / 2));
-        Table::open(format, terms, sweep_interval_ms).await
+        Table::open(format, terms, Upkeep::new(self.retention_ms, self.erasure_ms)).await
     }
 }
 

@@ -156,7 +156,7 @@ impl Restore {
         let state = source.state();
         let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&state.schema)?);
         let deleted = state.deleted.get(&file.name);
-        let mut input = Input::open(source.store(), &file.key, file.bytes, |_| true).await?;
+        let mut input = Input::for_rewrite(source, file).await?;
 
         let mut copies = Vec::new();
         let mut buffer = Vec::new();

@@ -14,8 +14,8 @@ use crate::{
     writer::{Opener, Writer},
 };
 use klamm_connect_api::{
-    Bookmark, Context, Error, Log as PresentLog, LogId, Logs, Offsets, Origin, Rejected, Relation, Result,
-    SinkRecord, SinkTask, Starts, Stored, TopicPartition, async_trait,
+    Bookmark, Context, Error, Log as PresentLog, LogId, Logs, Offsets, Origin, Rejected, Relation, Remarks,
+    Result, SinkRecord, SinkTask, Starts, Stored, TopicPartition, async_trait,
 };
 use klamm_connect_commits::{Admission, Applicant, Descent, Owner, Progress};
 use klamm_connect_core::{Data, DataError, Header, Record, Settings, Value};
@@ -43,6 +43,7 @@ pub struct TableTask {
     /// The worker's positions. They also pass the markers of transactions, and filtered records.
     consumed: Offsets,
     has_news: bool,
+    remarks: Remarks,
 }
 
 fn bytes(data: &Data) -> Option<&[u8]> {
@@ -77,6 +78,7 @@ impl TableTask {
             taken: 0,
             consumed: Offsets::new(),
             has_news: false,
+            remarks: context.remarks.clone(),
         })
     }
 
@@ -310,6 +312,17 @@ impl TableTask {
         Ok(())
     }
 
+    /// Lets a table without new records erase rows and expire snapshots. That takes no table from its owner.
+    async fn maintain_idle_table(&mut self) -> Result<()> {
+        let Some(writer) = &mut self.writer else { return Ok(()) };
+        if self.waiting_since.is_some() || self.admission != Admission::Owner {
+            return Ok(());
+        }
+
+        writer.table.remark_upkeep(&self.remarks);
+        if writer.table.needs_upkeep().await? { self.commit().await } else { Ok(()) }
+    }
+
     async fn commit(&mut self) -> Result<()> {
         if !self.writer()?.tombstones.is_empty()
             && let Err(cause) = self.trim_tombstones().await
@@ -334,6 +347,9 @@ impl TableTask {
             return Err(failure.into());
         }
         self.admission = Admission::Owner;
+        if let Some(writer) = &self.writer {
+            writer.table.remark_upkeep(&self.remarks);
+        }
 
         for notice in self.writer()?.progress.notices().iter().filter(|notice| !before.contains(notice)) {
             tracing::warn!(table = self.config.name, "{notice}");
@@ -407,6 +423,9 @@ impl SinkTask for TableTask {
         }
         if self.waiting_since.is_some_and(|since| since.elapsed() >= self.config.commit_interval) {
             self.commit().await?;
+        }
+        if records.is_empty() {
+            self.maintain_idle_table().await?;
         }
         self.taken = 0;
         Ok(Vec::new())

@@ -245,7 +245,7 @@ pub async fn read_stored(table: &mut Table, sealed: &Sealed, keys: &[Digest]) ->
     let mut batches = Vec::new();
     for file in &table.state().files {
         let Some(wanted) = found.get(&file.name) else { continue };
-        let mut input = Input::open(table.format.store(), &file.key, file.bytes, |_| true).await?;
+        let mut input = Input::for_rewrite(&*table.format, file).await?;
         let mut places = 0..;
 
         while wanted.last() >= Some(&places.start)

@@ -1,12 +1,14 @@
 //! The interface of a table format.
 
 pub mod delta;
+mod demands;
 pub mod hudi;
 pub mod iceberg;
 
-use crate::{error::Result, partitions::Term, rows::Dialect, store::Store, sweep::Mark};
+use crate::{error::Result, foreign::Projection, partitions::Term, rows::Dialect, store::Store, sweep::Mark};
 use ::iceberg::spec::{DataFile, PartitionField, PartitionSpec, SchemaRef, Struct};
 use async_trait::async_trait;
+use demands::Demands;
 use klamm_connect_commits::Progress;
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -62,6 +64,7 @@ pub struct State {
     pub is_rewritable: bool,
     /// The table forbids to change or delete rows.
     pub is_append_only: bool,
+    pub demands: Demands,
 }
 
 pub struct Change {
@@ -102,6 +105,28 @@ pub trait Format: Send + Sync {
 
     /// Deletes expired versions, and returns the keys of the files that the others need.
     async fn expire(&mut self) -> Result<HashSet<String>>;
+
+    /// A sweep has recorded the files of all present versions, which may therefore expire.
+    fn allow_expiry(&mut self) {}
+
+    /// True if removed files are past their retention, and only wait for further commits.
+    fn holds_expired_rows(&self) -> bool {
+        false
+    }
+
+    /// True if another engine's file in this place goes with the last version that has it.
+    fn may_own(&self, _key: &str) -> bool {
+        false
+    }
+
+    /// True if readers of this table cannot use the file until it is rewritten.
+    fn misleads_readers(&self, _file: &File) -> bool {
+        false
+    }
+
+    fn projection(&self, _file: &File) -> Result<Projection> {
+        Ok(Projection::default())
+    }
 
     /// False if the table forbids to delete files.
     fn collects_garbage(&self) -> bool {
@@ -160,6 +185,7 @@ impl State {
             deleted: Positions::new(),
             is_rewritable: true,
             is_append_only: false,
+            demands: Demands::default(),
             sort_sources: HashSet::new(),
         })
     }

@@ -33,6 +33,8 @@ fn config(memory: &Arc<Memory>, format: &str, mode: &str) -> Arc<Config> {
         ("table.mode", mode),
         ("table.partition.by", "region"),
         ("table.snapshot.retention.ms", "0"),
+        // The store dates all objects to 1970.
+        ("table.erasure.ms", "9223372036854775807"),
     ]);
     Arc::new(Config::at(&settings, Home::Bucket(memory.clone())).unwrap())
 }

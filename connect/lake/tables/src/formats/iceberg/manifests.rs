@@ -110,6 +110,10 @@ pub async fn needed(store: &Store, metadata: &TableMetadata) -> Result<HashSet<S
             }
         }
     }
+
+    let statistics = metadata.statistics_iter().map(|file| &file.statistics_path);
+    let of_partitions = metadata.partition_statistics_iter().map(|file| &file.statistics_path);
+    needed.extend(statistics.chain(of_partitions).filter_map(|url| store.key(url).ok()));
     Ok(needed)
 }
 
@@ -247,9 +251,13 @@ impl Manifests {
         let mut list = Vec::new();
         for manifest in self.current.iter().filter(|manifest| !entries(manifest).is_empty()) {
             let loses_file = entries(manifest).iter().any(|(_, file)| removed.contains(file.name.as_str()));
+            let kind = (manifest.content == ManifestContentType::Deletes, manifest.partition_spec_id);
             if loses_file || (merges && is_small(&manifest)) {
-                let kind = (manifest.content == ManifestContentType::Deletes, manifest.partition_spec_id);
                 drafts.entry(kind).or_default().sources.push(manifest);
+            } else if manifest.content == ManifestContentType::Data && manifest.has_deleted_files() {
+                // The entries of deleted files have bounds, which can be values of erased rows.
+                let draft = Draft { added: Vec::new(), sources: vec![manifest] };
+                list.push(write_manifest(store, metadata, snapshot_id, kind, draft, &removed).await?);
             } else {
                 list.push(manifest.clone());
             }
