@@ -80,6 +80,24 @@ impl Registered {
         found.ok_or_else(|| DataError(format!("the registry has no schema {id}")).into())
     }
 
+    /// Returns the schema with this id if the subject has it. For a user without access, the subject has none.
+    pub async fn version_of(
+        &mut self,
+        subject: &str,
+        id: i32,
+    ) -> Result<Option<klamm_registry_formats::Schema>> {
+        let definition = match self.registry.by_id(id, Some(subject)).await {
+            Ok(Some(definition)) => definition,
+            Ok(None) | Err(client::Error::Refused { status: 403, .. }) => return Ok(None),
+            Err(error) => return Err(classify(error)),
+        };
+
+        match self.registry.parse(subject, &definition).await.map_err(classify) {
+            Err(Error::Data(_)) => Ok(None),
+            parsed => parsed.map(Some),
+        }
+    }
+
     /// `has_subject` says that the schemas of a topic are in the subject with its name.
     pub(super) async fn read(
         &mut self,

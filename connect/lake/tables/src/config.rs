@@ -19,6 +19,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use klamm_bucket::Options;
+use klamm_connect_api::MemoryBudget;
 use klamm_connect_core::{Key, Problem, Settings, Type};
 use klamm_world::Objects;
 use std::{path::Path, sync::Arc, time::Duration};
@@ -166,6 +167,7 @@ pub struct Config {
     pub namespace: String,
     pub dialect: Dialect,
     pub home: Home,
+    pub memory: MemoryBudget,
     /// Opens the files that a table in a bucket has outside of its folder.
     storage: Option<Arc<Storage>>,
     /// The URL of the source of a restore, and the folder with its keys.
@@ -276,6 +278,7 @@ impl Config {
             namespace: settings.text(&NAMESPACE).to_owned(),
             dialect,
             home,
+            memory: MemoryBudget::default(),
             storage: None,
             source: given(settings, &SOURCE).map(|url| (url, given(settings, &SOURCE_CREDENTIALS))),
             may_be_moved: false,
@@ -372,7 +375,7 @@ impl Config {
         }
         let absent = || Failure::Restart(format!("the table {name} does not exist after its creation"));
         let format = self.format(name, true).await?.ok_or_else(absent)?;
-        Table::open(format, terms, Upkeep::new(self.retention_ms, self.erasure_ms)).await
+        Table::open(format, self.memory.clone(), terms, Upkeep::new(self.retention_ms, self.erasure_ms)).await
     }
 }
 

@@ -19,6 +19,7 @@ use crate::{
 use arrow_array::{BooleanArray, RecordBatch};
 use arrow_select::filter::filter_record_batch;
 use iceberg::spec::{DataContentType, PartitionSpec, SchemaRef};
+use klamm_connect_api::MemoryBudget;
 use klamm_connect_commits::{Progress, Verdict};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -32,6 +33,7 @@ const HUDI_SMALL_BYTES: u64 = 8 << 20;
 
 pub struct Table {
     pub format: Box<dyn Format>,
+    pub memory: MemoryBudget,
     pub keys: Keys,
     pub records: Records,
     pub sweep: Sweep,
@@ -54,6 +56,12 @@ pub fn random() -> u32 {
     uuid::Uuid::new_v4().as_fields().0
 }
 
+/// Estimates the memory for writing a file: the encoders, a row group of a source, the file, and a copy of it.
+fn writing_bytes(sources: &[Arc<File>], rows: Option<&RecordBatch>) -> usize {
+    let copied: usize = sources.iter().map(|file| file.bytes as usize).sum();
+    (4 << 20) + 3 * copied + rows.map_or(0, RecordBatch::get_array_memory_size)
+}
+
 /// The task starts again until the pause is over, and holds no rows meanwhile.
 fn refuse_pause(format: &dyn Format) -> Result<()> {
     let Some(pause) = format.state().demands.commits_pause() else { return Ok(()) };
@@ -64,13 +72,19 @@ fn refuse_pause(format: &dyn Format) -> Result<()> {
 }
 
 impl Table {
-    pub async fn open(mut format: Box<dyn Format>, terms: Vec<Term>, upkeep: Upkeep) -> Result<Self> {
+    pub async fn open(
+        mut format: Box<dyn Format>,
+        memory: MemoryBudget,
+        terms: Vec<Term>,
+        upkeep: Upkeep,
+    ) -> Result<Self> {
         format.refresh().await?;
         refuse_pause(&*format)?;
         format.settle().await?;
         Ok(Self {
             format,
-            keys: Keys::default(),
+            keys: Keys::new(memory.clone()),
+            memory,
             records: Records::default(),
             sweep: Sweep::default(),
             terms,
@@ -271,10 +285,7 @@ impl Table {
         replaced: &[Digest],
         change: &mut Change,
     ) -> Result<()> {
-        if !replaced.is_empty() {
-            self.keys.follow(self.format.store(), self.format.state()).await?;
-        }
-        change.deleted = self.keys.find(replaced, self.state());
+        change.deleted = self.keys.find_deleted(replaced, &*self.format).await?;
         let deletes_positions = self.format.deletes_positions();
         for file in &self.state().files {
             let must_copy = !deletes_positions && change.deleted.contains_key(&file.name);
@@ -303,6 +314,7 @@ impl Table {
         let matching = if is_iceberg { Matching::Ids(work.retyped) } else { Matching::Names };
         let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(work.schema)?);
         let fill = |batch| if is_iceberg { Ok(batch) } else { partitions::fill(batch, partition) };
+        let _memory = self.memory.reserve(writing_bytes(sources, rows.as_ref())).await;
         let mut output = Output::new(work.schema).await?;
         let mut files = Vec::new();
         for source in sources {

@@ -14,20 +14,21 @@ use crate::{
     writer::{Opener, Writer},
 };
 use klamm_connect_api::{
-    Bookmark, Context, Error, Log as PresentLog, LogId, Logs, Offsets, Origin, Rejected, Relation, Remarks,
-    Result, SinkRecord, SinkTask, Starts, Stored, TopicPartition, async_trait,
+    Bookmark, Context, Error, Log as PresentLog, LogId, Logs, MemoryShare, Offsets, Origin, Rejected,
+    Relation, Remarks, Result, SinkRecord, SinkTask, Starts, Stored, TopicPartition, async_trait,
 };
 use klamm_connect_commits::{Admission, Applicant, Descent, Owner, Progress};
 use klamm_connect_core::{Data, DataError, Header, Record, Settings, Value};
 use klamm_registry_formats::framing::Part;
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
-/// More rows are committed before their interval ends.
+/// More rows are committed before their interval ends, however much memory the worker has.
 const BUFFER_BYTES: usize = 32 << 20;
 const RECORDS_PER_MEASUREMENT: usize = 64;
 
 pub struct TableTask {
     config: Arc<Config>,
+    buffer: MemoryShare,
     source: Source,
     values: Values,
     restore: Restore,
@@ -61,11 +62,14 @@ fn log_of(progress: &Progress) -> LogId {
 }
 
 impl TableTask {
-    pub fn new(config: Config, settings: &Settings, context: &Context) -> Result<Self> {
+    pub fn new(mut config: Config, settings: &Settings, context: &Context) -> Result<Self> {
         let refused = |problems: Vec<_>| {
             Error::Fatal(problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
         };
+        config.memory = context.memory.clone();
+
         Ok(Self {
+            buffer: context.memory.buffers.join(),
             source: Source { cluster: context.cluster.clone(), name: config.topic.as_str().into() },
             config: Arc::new(config),
             values: Values::new(settings).map_err(refused)?,
@@ -111,9 +115,11 @@ impl TableTask {
 
         let decoded = self.values.decode(&record.topic, Part::Value, &record.value, &envelope.headers).await;
         let mut content = decoded.as_ref().map(|typed| Content::of(typed.as_ref(), bytes(&record.value)));
+        let decoded_key;
         let change;
         if let (Ok(value), true) = (content, self.writer()?.changes.is_some()) {
-            let typed = self.values.decode(&record.topic, Part::Key, &record.key, &envelope.headers).await;
+            decoded_key = self.values.decode(&record.topic, Part::Key, &record.key, &envelope.headers).await;
+            let typed = decoded_key.as_ref().map_err(Error::clone);
             change = typed.and_then(|typed| Ok(Change::read(Content::of(typed.as_ref(), key), value)?));
             content = change.as_ref().map(Content::Change);
         }
@@ -127,6 +133,11 @@ impl TableTask {
             match need {
                 Need::Commit => self.commit().await?,
                 Need::LargeColumns => self.writer()?.find_large_columns().await?,
+                Need::Aliases => self.writer()?.follow_keys().await?,
+                Need::KeySchema(id) => {
+                    let schema = self.values.key_schema(&record.topic, id).await?;
+                    self.writer()?.key_schemas.insert(id, schema);
+                }
             }
         }
         self.waiting_since.get_or_insert_with(Instant::now);
@@ -266,6 +277,7 @@ impl TableTask {
         } else if writer.progress.upserts != upserts {
             tracing::warn!(topic = self.config.topic, "the table keeps the mode with which it began");
         }
+        writer.remark_on_keys(&self.config.name, &self.remarks);
         Ok(writer)
     }
 
@@ -323,6 +335,20 @@ impl TableTask {
         if writer.table.needs_upkeep().await? { self.commit().await } else { Ok(()) }
     }
 
+    /// Commits early if the rows exceed the task's share of the worker's memory.
+    async fn limit_memory(&mut self) -> Result<()> {
+        let Some(writer) = &mut self.writer else { return Ok(()) };
+        writer.settle_indexes()?;
+
+        // Columns grow by doubling, and a commit copies them.
+        let bytes = writer.bytes();
+        self.buffer.set_used(2 * bytes);
+        if self.waiting_since.is_some() && bytes >= BUFFER_BYTES.min(self.buffer.allowed() / 2) {
+            self.commit().await?;
+        }
+        Ok(())
+    }
+
     async fn commit(&mut self) -> Result<()> {
         if !self.writer()?.tombstones.is_empty()
             && let Err(cause) = self.trim_tombstones().await
@@ -347,10 +373,12 @@ impl TableTask {
             return Err(failure.into());
         }
         self.admission = Admission::Owner;
-        if let Some(writer) = &self.writer {
-            writer.table.remark_upkeep(&self.remarks);
-        }
+        self.buffer.set_used(0);
 
+        if let Some(writer) = &mut self.writer {
+            writer.table.remark_upkeep(&self.remarks);
+            writer.remark_on_keys(&self.config.name, &self.remarks);
+        }
         for notice in self.writer()?.progress.notices().iter().filter(|notice| !before.contains(notice)) {
             tracing::warn!(table = self.config.name, "{notice}");
         }
@@ -415,12 +443,13 @@ impl SinkTask for TableTask {
             self.replay().await?;
         }
         while let Some(record) = records.get(self.taken) {
-            if self.taken.is_multiple_of(RECORDS_PER_MEASUREMENT) && self.writer()?.bytes() >= BUFFER_BYTES {
-                self.commit().await?;
+            if self.taken.is_multiple_of(RECORDS_PER_MEASUREMENT) {
+                self.limit_memory().await?;
             }
             self.take(record).await?;
             self.taken += 1;
         }
+        self.limit_memory().await?;
         if self.waiting_since.is_some_and(|since| since.elapsed() >= self.config.commit_interval) {
             self.commit().await?;
         }

@@ -69,7 +69,8 @@ impl Table {
     /// The size at which a merge ends a file.
     pub fn file_bytes(&self) -> u64 {
         let demanded = self.state().demands.file_bytes();
-        demanded.map_or(FILE_BYTES, |bytes| bytes.clamp(SMALLEST_FILE_BYTES, LARGEST_FILE_BYTES))
+        let largest = (self.memory.work_bytes() as u64 / 2).clamp(FILE_BYTES, LARGEST_FILE_BYTES);
+        demanded.map_or(FILE_BYTES, |bytes| bytes.clamp(SMALLEST_FILE_BYTES, largest))
     }
 
     fn is_maintained(&self) -> bool {

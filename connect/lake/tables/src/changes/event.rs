@@ -6,6 +6,7 @@ use crate::{
 };
 use klamm_connect_columns::{Datum, Shape};
 use klamm_connect_core::DataError;
+use std::borrow::Cow;
 
 /// Stands for a large value that an update has not changed. PostgreSQL does not log such a value again.
 const PLACEHOLDER: &str = "__debezium_unavailable_value";
@@ -41,7 +42,10 @@ pub enum Event<'a> {
         is_new: bool,
         unchanged: Vec<String>,
     },
-    Delete(Position),
+    Delete {
+        position: Position,
+        before: Datum<'a>,
+    },
     Tombstone,
     Truncate(Position),
 }
@@ -51,10 +55,12 @@ pub struct Change<'a> {
     /// The key as JSON. Its bytes in the topic also have its schema, which changes when an `int` becomes a `bigint`.
     pub key: Option<Vec<u8>>,
     pub event: Event<'a>,
+    typed_key: Option<&'a Datum<'a>>,
 }
 
 impl<'a> Change<'a> {
-    pub fn read(key: Content<'_>, value: Content<'a>) -> Result<Self, DataError> {
+    pub fn read(key: Content<'a>, value: Content<'a>) -> Result<Self, DataError> {
+        let typed_key = if let Content::Typed(key) = key { Some(&key.value) } else { None };
         let key = match key {
             Content::Json(bytes) => Some(bytes.to_vec()),
             Content::Typed(key) => Some(key.value.to_string().into_bytes()),
@@ -65,7 +71,36 @@ impl<'a> Change<'a> {
             Content::Typed(value) => read_event(&value.value, &value.shape)?,
             _ => Event::Tombstone,
         };
-        Ok(Self { key, event })
+        Ok(Self { key, event, typed_key })
+    }
+
+    pub fn position(&self) -> Position {
+        match self.event {
+            Event::Write { position, .. } | Event::Delete { position, .. } | Event::Truncate(position) => {
+                position
+            }
+            Event::Tombstone => Position::default(),
+        }
+    }
+
+    /// Returns the key with the types of its schema, if it has one.
+    pub fn key_fields(&self) -> Cow<'_, Datum<'_>> {
+        match self.typed_key {
+            Some(key) => Cow::Borrowed(key),
+            None => Cow::Owned(self.key.as_deref().and_then(|key| parse_json(key).ok()).unwrap_or_default()),
+        }
+    }
+
+    pub fn written_row(&self) -> Option<&Datum<'a>> {
+        if let Event::Write { row, .. } = &self.event { Some(&row.value) } else { None }
+    }
+
+    /// It names all columns of the source table. In a deletion, only those of the key must have their values.
+    pub fn row(&self) -> Option<&Datum<'a>> {
+        match &self.event {
+            Event::Delete { before: row @ Datum::Object(_), .. } => Some(row),
+            _ => self.written_row(),
+        }
     }
 
     pub fn is_truncate(&self) -> bool {
@@ -85,7 +120,7 @@ fn read_event<'a>(event: &Datum<'a>, shape: &Shape) -> Result<Event<'a>, DataErr
     let position = Position { time_ms: source.long("ts_ms").unwrap_or(0), lsn: lsn.unwrap_or(0) };
 
     match (operation, event.get("after")) {
-        ("d", _) => Ok(Event::Delete(position)),
+        ("d", _) => Ok(Event::Delete { position, before: event.get("before").cloned().unwrap_or_default() }),
         ("t", _) => Ok(Event::Truncate(position)),
         ("r" | "c" | "u", Some(Datum::Object(members))) => {
             let mut members = members.clone();

@@ -57,6 +57,8 @@ pub struct Unchanged {
     left: BTreeMap<Position, Donor>,
     /// Those of earlier commits.
     kept: BTreeMap<Position, RecordBatch>,
+    /// The number of values that no row had, by their field.
+    pub lost: BTreeMap<String, u64>,
 }
 
 /// All rows from which a commit takes values, with the columns of that commit.
@@ -162,7 +164,7 @@ impl Unchanged {
         Err(Missing::Lost)
     }
 
-    fn complete(&self, donors: &Donors, wanted: &[bool]) -> Result<RecordBatch> {
+    fn complete(&mut self, donors: &Donors, wanted: &[bool]) -> Result<RecordBatch> {
         let (schema, mut columns, rows) = donors.batches[0].clone().into_parts();
         let rest_at = schema.index_of(REST)?;
         let mut rests: Vec<_> =
@@ -178,7 +180,10 @@ impl Unchanged {
                     Ok(place) => place,
                     Err(missing) => {
                         let note = match missing {
-                            Missing::Lost => Datum::Boolean(true),
+                            Missing::Lost => {
+                                *self.lost.entry(field.clone()).or_default() += 1;
+                                Datum::Boolean(true)
+                            }
                             Missing::Unread(position) => heirs::note(position),
                         };
                         insert(&mut rest, &[UNAVAILABLE, field], note);
@@ -238,8 +243,8 @@ impl Unchanged {
 
 /// Reads the rows that these keys have in the table, with the columns of the commit.
 pub async fn read_stored(table: &mut Table, sealed: &Sealed, keys: &[Digest]) -> Result<Vec<RecordBatch>> {
-    table.keys.follow(table.format.store(), table.format.state()).await?;
-    let found = table.keys.find(keys, table.state());
+    table.keys.follow(&*table.format).await?;
+    let found = table.keys.find(keys, table.state())?;
     let schema = sealed.batch.schema();
 
     let mut batches = Vec::new();
@@ -284,7 +289,7 @@ fn remove_notes(rest: &mut Datum<'_>, fields: &[String]) {
 }
 
 /// The name of the column that has a field in the row with this rest.
-fn column_of<'a>(field: &'a str, rest: &'a Datum<'_>) -> &'a str {
+pub fn column_of<'a>(field: &'a str, rest: &'a Datum<'_>) -> &'a str {
     let mut names = rest.get(NAMES).into_iter().flat_map(Datum::members);
     names
         .find(|(_, original)| matches!(original, Datum::Text(name) if name == field))

@@ -83,6 +83,10 @@ pub enum Need {
     Commit,
     /// The record has a fraction for a stored column of whole numbers, so [`Rows::mark_large`] must come first.
     LargeColumns,
+    /// The primary key has other columns, by which the stored rows must be indexed.
+    Aliases,
+    /// Keys have several schema ids, and the schema of this one is not known yet.
+    KeySchema(i32),
 }
 
 pub struct Rows {

@@ -5,6 +5,7 @@ mod columns;
 mod faults;
 mod fixtures;
 mod history;
+mod keys;
 mod limits;
 mod memory;
 mod order;

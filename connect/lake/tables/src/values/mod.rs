@@ -1,6 +1,6 @@
 //! Finds out what the key or value of a record is, and reads it with the types of its schema.
 
-mod avro;
+pub mod avro;
 mod decimal;
 mod json;
 mod protobuf;
@@ -81,6 +81,14 @@ impl Values {
         match registry.find(&mut self.schemas, topic, part, framed.id, Prepared::new).await? {
             Ok(prepared) => Ok(Some(prepared.read(framed, bytes, self.writer)?)),
             Err(error) => Err(DataError(format!("the schema {} is not valid: {error}", framed.id)).into()),
+        }
+    }
+
+    /// Returns the schema if it is a version of the topic's key subject.
+    pub async fn key_schema(&mut self, topic: &str, id: i32) -> Result<Option<formats::Schema>> {
+        match &mut self.registry {
+            Some(registry) if id > 0 => registry.version_of(&Part::Key.subject(topic), id).await,
+            _ => Ok(None),
         }
     }
 
