@@ -177,7 +177,7 @@ impl Restore {
             let rows = self.are_lost(&batch)?.into_iter().zip(positions.by_ref());
             let kept: BooleanArray = rows
                 .map(|(is_lost, at)| {
-                    Some((is_lost || self.is_whole) && deleted.is_none_or(|gone| !gone.contains(&at)))
+                    Some((is_lost || self.is_whole) && deleted.is_none_or(|gone| !gone.contains(at)))
                 })
                 .collect();
             buffer.extend(Some(filter_record_batch(&batch, &kept)?).filter(|rows| rows.num_rows() > 0));

@@ -328,7 +328,7 @@ impl Table {
                     output = Output::new(work.schema).await?;
                 }
 
-                let stays = |position| Some(!gone.iter().flatten().any(|gone| gone.contains(&position)));
+                let stays = |position| Some(!gone.iter().flatten().any(|gone| gone.contains(position)));
                 let kept: BooleanArray = positions.by_ref().take(batch.num_rows()).map(stays).collect();
                 output.write(&fill(matching.conform(filter_record_batch(&batch, &kept)?, &arrow)?)?).await?;
             }

@@ -95,7 +95,7 @@ impl Changes {
 
             while let Some(batch) = input.next().await? {
                 for heir in heirs::find(&batch)? {
-                    if deleted.is_none_or(|gone| !gone.contains(&((first + heir.row) as u64))) {
+                    if deleted.is_none_or(|gone| !gone.contains((first + heir.row) as u64)) {
                         changes.heirs.insert(&heir);
                     }
                 }

@@ -253,11 +253,11 @@ pub async fn read_stored(table: &mut Table, sealed: &Sealed, keys: &[Digest]) ->
         let mut input = Input::for_rewrite(&*table.format, file).await?;
         let mut places = 0..;
 
-        while wanted.last() >= Some(&places.start)
+        while wanted.max() >= Some(places.start)
             && let Some(batch) = input.next().await?
         {
             let chosen: BooleanArray =
-                places.by_ref().take(batch.num_rows()).map(|at| Some(wanted.contains(&at))).collect();
+                places.by_ref().take(batch.num_rows()).map(|at| Some(wanted.contains(at))).collect();
             if chosen.true_count() == 0 {
                 continue;
             }

@@ -10,8 +10,9 @@ use ::iceberg::spec::{DataFile, PartitionField, PartitionSpec, SchemaRef, Struct
 use async_trait::async_trait;
 use demands::Demands;
 use klamm_connect_commits::Progress;
+use roaring::RoaringTreemap;
 use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
+    collections::{BTreeMap, HashSet},
     sync::Arc,
 };
 
@@ -44,7 +45,7 @@ pub struct NewFile {
 }
 
 /// The positions of rows, by the name of their file.
-pub type Positions = BTreeMap<String, BTreeSet<u64>>;
+pub type Positions = BTreeMap<String, RoaringTreemap>;
 
 /// The current version of a table.
 pub struct State {
@@ -191,7 +192,7 @@ impl State {
     }
 
     pub fn deleted_rows(&self, file: &File) -> u64 {
-        self.deleted.get(&file.name).map_or(0, |positions| positions.len() as u64)
+        self.deleted.get(&file.name).map_or(0, RoaringTreemap::len)
     }
 
     /// The rows of a table of bad records that no replay has resolved.

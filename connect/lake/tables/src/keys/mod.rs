@@ -68,14 +68,14 @@ struct IndexedFile {
 
 impl IndexedFile {
     fn is_live(&self, row: u32, state: &State) -> bool {
-        state.deleted.get(&self.file.name).is_none_or(|deleted| !deleted.contains(&u64::from(row)))
+        state.deleted.get(&self.file.name).is_none_or(|deleted| !deleted.contains(u64::from(row)))
     }
 
     fn count_live(&self, rows: Option<&RoaringBitmap>, state: &State) -> u64 {
         let Some(rows) = rows.filter(|rows| !rows.is_empty()) else { return 0 };
-        let deleted = state.deleted.get(&self.file.name).into_iter().flatten();
+        let deleted = state.deleted.get(&self.file.name).and_then(|deleted| deleted.bitmaps().next());
 
-        rows.len() - deleted.filter(|row| rows.contains(**row as u32)).count() as u64
+        rows.len() - deleted.map_or(0, |(_, deleted)| rows.intersection_len(deleted))
     }
 }
 

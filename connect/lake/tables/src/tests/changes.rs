@@ -56,7 +56,7 @@ async fn bodies(writer: &Writer) -> Value {
         text.finish().unwrap();
 
         for (at, row) in (0..).zip(serde_json::from_slice::<Vec<Value>>(&text.into_inner()).unwrap()) {
-            if state.deleted.get(&file.name).is_none_or(|gone| !gone.contains(&at)) {
+            if state.deleted.get(&file.name).is_none_or(|gone| !gone.contains(at)) {
                 let body = ["the body", "the_body", "_kafka_rest"].iter().find_map(|name| row.get(name));
                 assert_eq!(std::mem::replace(&mut found[row["id"].to_string()], json!(body)), Value::Null);
             }

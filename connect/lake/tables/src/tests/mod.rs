@@ -100,7 +100,7 @@ async fn stored_offsets(config: &Config, name: &str) -> Vec<i64> {
             all.extend(batch.column(0).as_primitive::<Int64Type>().values());
         }
         let deleted = table.state().deleted.get(&file.name).cloned().unwrap_or_default();
-        offsets.extend((0..).zip(all).filter(|(position, _)| !deleted.contains(position)).map(|row| row.1));
+        offsets.extend((0..).zip(all).filter(|(position, _)| !deleted.contains(*position)).map(|row| row.1));
     }
     assert_eq!(table.state().rows(), offsets.len() as u64);
     offsets.sort_unstable();

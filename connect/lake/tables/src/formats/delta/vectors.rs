@@ -113,7 +113,7 @@ impl Vectors {
                 Some(rows) => rows,
                 None => vector.read(store).await?.ok_or_else(damaged)?,
             };
-            positions.insert(path.clone(), rows.iter().collect());
+            positions.insert(path.clone(), rows.clone());
             self.0.insert(vector.clone(), rows);
         }
         Ok(positions)

@@ -83,7 +83,7 @@ async fn write_deletes(
     let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&schema)?);
     let mut output = Output::new(&schema).await?;
     for (name, rows) in positions {
-        for rows in rows.iter().map(|row| *row as i64).collect::<Vec<_>>().chunks(8192) {
+        for rows in rows.iter().map(|row| row as i64).collect::<Vec<_>>().chunks(8192) {
             let names = Arc::new(StringArray::from_iter_values(std::iter::repeat_n(name, rows.len())));
             output
                 .write(&RecordBatch::try_new(
@@ -150,7 +150,7 @@ impl Manifests {
             self.entries.insert(manifest.manifest_path.clone(), entries);
         }
         for (name, rows) in self.deletes.values().flat_map(|(_, positions)| positions) {
-            state.deleted.entry(name.clone()).or_default().extend(rows);
+            *state.deleted.entry(name.clone()).or_default() |= rows;
         }
         Ok(())
     }
@@ -202,7 +202,7 @@ impl Manifests {
         let mut add = |positions: &Positions| {
             for (name, rows) in positions {
                 if let Some(partition) = live.get(name) {
-                    fresh.entry(partition).or_default().entry(name.clone()).or_default().extend(rows);
+                    *fresh.entry(partition).or_default().entry(name.clone()).or_default() |= rows;
                 }
             }
         };
