@@ -2,6 +2,7 @@
 
 mod changes;
 mod columns;
+mod engines;
 mod faults;
 mod fixtures;
 mod history;
