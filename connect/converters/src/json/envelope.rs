@@ -44,7 +44,6 @@ pub fn read(json: &Json, dialect: Dialect) -> Result<SchemaRef, DataError> {
         version: json.get("version").and_then(Json::as_integer),
         doc: json.text("doc").map(str::to_owned),
         parameters: parameters.map_or_else(|| bad("the parameters of a schema are not strings"), Ok)?,
-        aliases: Vec::new(),
         ..Schema::of(kind)
     };
     if let Some(default) = json.get("default") {

@@ -184,9 +184,12 @@ impl History {
         void.map(|entry| &entry.identity)
     }
 
-    /// The names of the fields in the newest key.
+    /// The names of the fields in the newest key. Several topics have no common one.
     pub fn key(&self) -> impl Iterator<Item = &String> {
-        self.key.iter().filter_map(|at| Some(&self.entries.get(*at)?.identity.name))
+        self.key
+            .iter()
+            .filter(|_| !self.has_topics)
+            .filter_map(|at| Some(&self.entries.get(*at)?.identity.name))
     }
 
     #[must_use]

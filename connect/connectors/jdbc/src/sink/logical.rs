@@ -60,6 +60,17 @@ pub fn convert(
     }
 }
 
+/// Converts a value of a field's former type as the source has converted its rows.
+pub fn widen(schema: &Schema, value: &Value, column: &Column) -> Option<Value> {
+    match (value, column.kind) {
+        (Value::Float32(number), SqlType::Float64) => Some(Value::Float64((*number).into())),
+        (Value::Int32(days), SqlType::Text) if Meaning::of_plain(schema) == Some(Meaning::Date) => {
+            Some(Value::String(time::format_date((*days).into(), Calendar::Gregorian)))
+        }
+        _ => None,
+    }
+}
+
 fn fits(meaning: Meaning, column: &Column) -> bool {
     let kind = column.kind;
     match meaning {
@@ -84,7 +95,7 @@ fn fits(meaning: Meaning, column: &Column) -> bool {
     }
 }
 
-fn convert_scalar(
+pub fn convert_scalar(
     times: &Times,
     meaning: Meaning,
     value: &Value,

@@ -3,15 +3,21 @@
 mod cell;
 mod definition;
 mod doubt;
+mod evolve;
+mod fit;
 mod group;
+mod histories;
 mod keys;
 mod layout;
 mod logical;
 mod members;
 mod names;
 mod plan;
+mod planner;
 mod statement;
+mod table;
 mod task;
+mod transaction;
 
 use crate::database::{Address, Database, Failure, MAPPING, PARAMETERS, TIME_ZONE, java_only, list_names};
 use crate::predecessor;
@@ -90,7 +96,7 @@ impl Plugin for Sink {
             );
             settings.0.insert(MAPPING.name.to_owned(), Style::Legacy.name().to_owned());
         }
-        Ok(Task::Sink(Box::new(task::Task::new(settings, address, doubt))))
+        Ok(Task::Sink(Box::new(task::Task::new(settings, address, doubt, context))))
     }
 }
 
