@@ -102,6 +102,11 @@ fn push_scalar(column: &mut Column<Field>, value: &Datum<'_>) -> Result<(), Data
         (Some(Fit::Exact), ..)
         | (Some(Fit::Near), Cells::Fraction(..), Datum::Long(_))
         | (Some(Fit::Near), Cells::Bytes(..), Datum::Text(_)) => Ok(()),
+        (None, Cells::Decimal(..), Datum::Decimal(_)) => Err(DataError(format!(
+            "the value does not fit the type {}. The transform Cast with spec={}:string keeps all digits.",
+            column.notes.data_type(),
+            column.name
+        ))),
         _ => Err(DataError(format!("the value does not fit the type {}", column.notes.data_type()))),
     }
 }

@@ -3,6 +3,7 @@
 use crate::{
     catalog::settings::{self as catalog, has_catalog},
     error::{Failure, Result},
+    evolution::Evolution,
     formats::{
         Format,
         delta::Delta,
@@ -10,7 +11,7 @@ use crate::{
         iceberg::{Catalog, Folder, Iceberg, Rest, RestSettings},
     },
     partitions::{self, Term},
-    rows::Dialect,
+    rows::{self, ColumnRules, Dialect},
     storage::{Grant, Own, Storage},
     store::Store,
     table::Table,
@@ -20,7 +21,7 @@ use crate::{
 use async_trait::async_trait;
 use klamm_bucket::Options;
 use klamm_connect_api::MemoryBudget;
-use klamm_connect_core::{Key, Problem, Settings, Type};
+use klamm_connect_core::{Key, Problem, Settings, Type, evolution::REVIEWED};
 use klamm_world::Objects;
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -142,6 +143,9 @@ const TABLE_KEYS: &[Key] = &[
     NAMESPACE,
     PARTITION_BY,
     MODE,
+    rows::TYPES,
+    rows::RENAMES,
+    REVIEWED,
     TAKEOVER,
     REPLAY,
     DELETION_VECTORS,
@@ -175,6 +179,7 @@ pub struct Config {
     /// The tables may have been written at another URL.
     may_be_moved: bool,
     pub terms: Vec<Term>,
+    pub evolution: Evolution,
     /// The records are Debezium's change events.
     pub has_changes: bool,
     /// `None` follows the topic.
@@ -235,6 +240,7 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
     let broken =
         rules.into_iter().filter(|rule| rule.0).map(|(_, key, message)| Problem::error(key.name, message));
     let broken = broken.chain(RestSettings::new(settings, Options::default()).err());
+    let broken = broken.chain(ColumnRules::new(settings).err());
     let terms = partitions::parse(settings.text(&PARTITION_BY), dialect);
     broken.chain(terms.err().map(|invalid| Problem::error(PARTITION_BY.name, invalid.to_string()))).collect()
 }
@@ -283,6 +289,7 @@ impl Config {
             source: given(settings, &SOURCE).map(|url| (url, given(settings, &SOURCE_CREDENTIALS))),
             may_be_moved: false,
             terms: terms.map_err(|invalid| Problem::error(PARTITION_BY.name, invalid.to_string()))?,
+            evolution: Evolution { rules: Arc::new(ColumnRules::new(settings)?), ..Evolution::default() },
             has_changes: settings.choice(&MODE) == "changes",
             upserts: match settings.choice(&MODE) {
                 "auto" if dialect != Dialect::Hudi => None,
@@ -375,7 +382,15 @@ impl Config {
         }
         let absent = || Failure::Restart(format!("the table {name} does not exist after its creation"));
         let format = self.format(name, true).await?.ok_or_else(absent)?;
-        Table::open(format, self.memory.clone(), terms, Upkeep::new(self.retention_ms, self.erasure_ms)).await
+        let upkeep = Upkeep::new(self.retention_ms, self.erasure_ms);
+        let mut table = Table::open(format, self.memory.clone(), terms, upkeep).await?;
+
+        if name == self.name {
+            let newest_ms = if table.state().files.is_empty() { i64::MIN } else { crate::now_ms() };
+            table.evolution = Evolution { table: name.to_owned(), newest_ms, ..self.evolution.clone() };
+            table.keys.forms.renames = self.evolution.rules.renames.clone();
+        }
+        Ok(table)
     }
 }
 

@@ -35,7 +35,7 @@ use parquet::{
     },
 };
 use serde_json::Value;
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{ops::Range, sync::Arc};
 
 const ROW_GROUP_BYTES: usize = 8 << 20;
 const BATCH_BYTES: i64 = 4 << 20;
@@ -220,13 +220,12 @@ impl Input {
 }
 
 /// The way to find the columns of an older file.
-pub enum Matching<'a> {
+pub enum Matching {
     Names,
-    /// With the former ids of columns that have a new one.
-    Ids(&'a BTreeMap<i32, i32>),
+    Ids,
 }
 
-impl Matching<'_> {
+impl Matching {
     /// Gives the rows the columns and types of `schema`.
     pub fn conform(&self, batch: RecordBatch, schema: &arrow_schema::SchemaRef) -> Result<RecordBatch> {
         let (_, columns, _) = self.fields(&batch.into(), schema.fields())?.into_parts();
@@ -236,7 +235,7 @@ impl Matching<'_> {
     fn matches(&self, old: &Field, new: &Field) -> bool {
         let id = |field: &Field| field.metadata().get(PARQUET_FIELD_ID_META_KEY)?.parse::<i32>().ok();
         match (self, id(old), id(new)) {
-            (Self::Ids(former), Some(old), Some(new)) => old == new || former.get(&new) == Some(&old),
+            (Self::Ids, Some(old), Some(new)) => old == new,
             // Spark finds the columns of Delta's files in any case.
             (Self::Names, ..) => old
                 .name()
@@ -249,29 +248,29 @@ impl Matching<'_> {
 
     fn fields(&self, old: &StructArray, fields: &Fields) -> Result<StructArray> {
         let column = |new: &Arc<Field>| match old.fields().iter().position(|old| self.matches(old, new)) {
-            Some(index) => self.array(old.column(index), new.data_type()),
+            Some(index) => self.conform_array(old.column(index), new.data_type()),
             None => Ok(new_null_array(new.data_type(), old.len())),
         };
         let columns = fields.iter().map(column).collect::<Result<_>>()?;
         Ok(StructArray::try_new(fields.clone(), columns, old.nulls().cloned())?)
     }
 
-    fn array(&self, old: &ArrayRef, kind: &DataType) -> Result<ArrayRef> {
+    pub fn conform_array(&self, old: &ArrayRef, kind: &DataType) -> Result<ArrayRef> {
         let nulls = old.nulls().cloned();
         Ok(match kind {
             DataType::Struct(fields) if let Some(old) = old.as_struct_opt() => {
                 Arc::new(self.fields(old, fields)?)
             }
             DataType::List(field) if let Some(old) = old.as_list_opt::<i32>() => {
-                let elements = self.array(old.values(), field.data_type())?;
+                let elements = self.conform_array(old.values(), field.data_type())?;
                 Arc::new(ListArray::try_new(field.clone(), old.offsets().clone(), elements, nulls)?)
             }
             DataType::Map(field, is_sorted)
                 if let (Some(old), DataType::Struct(halves)) = (old.as_map_opt(), field.data_type()) =>
             {
                 // Writers differ in the names of a map's key and value.
-                let keys = self.array(old.keys(), halves[0].data_type())?;
-                let values = self.array(old.values(), halves[1].data_type())?;
+                let keys = self.conform_array(old.keys(), halves[0].data_type())?;
+                let values = self.conform_array(old.values(), halves[1].data_type())?;
                 let entries = StructArray::try_new(halves.clone(), vec![keys, values], None)?;
                 Arc::new(MapArray::try_new(field.clone(), old.offsets().clone(), entries, nulls, *is_sorted)?)
             }

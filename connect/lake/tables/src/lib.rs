@@ -5,6 +5,7 @@ mod catalog;
 mod changes;
 mod config;
 mod error;
+mod evolution;
 mod files;
 mod foreign;
 mod formats;

@@ -13,10 +13,10 @@
 use crate::{
     config::Config,
     error::{Failure, Result},
-    files::{Input, Matching},
+    evolution::conform,
+    files::Input,
     formats::{File, Format, NewFile, State},
-    partitions,
-    rows::{Dialect, OFFSET, PARTITION, SOURCE_LSN},
+    rows::{OFFSET, PARTITION, SOURCE_LSN},
     table::{Table, random},
     writer::Opener,
 };
@@ -147,7 +147,9 @@ impl Restore {
             }
             added.extend_from_slice(&self.copies[&key]);
         }
-        table.begin_with(state.schema.clone(), added, progress.successor(random())).await?;
+        table
+            .begin_with(state.schema.clone(), state.memo.clone(), added, progress.successor(random()))
+            .await?;
         self.copies.clear();
         Ok(())
     }
@@ -170,10 +172,7 @@ impl Restore {
             }
             let Some(batch) = next else { return Ok(copies) };
 
-            let batch = match source.dialect() {
-                Dialect::Iceberg => Matching::Ids(&BTreeMap::new()).conform(batch, &arrow)?,
-                _ => partitions::fill(Matching::Names.conform(batch, &arrow)?, &file.partition)?,
-            };
+            let batch = conform(source.dialect(), batch, &file.partition, &arrow)?;
             let rows = self.are_lost(&batch)?.into_iter().zip(positions.by_ref());
             let kept: BooleanArray = rows
                 .map(|(is_lost, at)| {

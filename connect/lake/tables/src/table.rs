@@ -7,12 +7,13 @@
 
 use crate::{
     error::{Failure, Result},
-    files::{Input, Matching, Output},
+    evolution::Evolution,
+    files::{Input, Output},
     formats::{Change, File, Format, NewFile, Partition, Positions, State},
     keys::{Digest, Keys},
     partitions::{self, Term},
     records::Records,
-    rows::{Dialect, Rows, Sealed},
+    rows::{Dialect, Migration, Rows, Sealed},
     sweep::Sweep,
     upkeep::Upkeep,
 };
@@ -21,12 +22,12 @@ use arrow_select::filter::filter_record_batch;
 use iceberg::spec::{DataContentType, PartitionSpec, SchemaRef};
 use klamm_connect_api::MemoryBudget;
 use klamm_connect_commits::{Progress, Verdict};
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 pub const ATTEMPTS: usize = 20;
 const FENCED: &str = "another worker has written the table, or it was rolled back";
 const ALTERED: &str = "another program has changed the columns of the table";
-/// A larger table is not written again for a column that gets fractions.
+/// A larger table of appends is not written again for a wider column.
 const RETYPED_BYTES: u64 = 1 << 30;
 /// Hudi adds rows to a smaller file, instead of merging files later.
 const HUDI_SMALL_BYTES: u64 = 8 << 20;
@@ -34,6 +35,7 @@ const HUDI_SMALL_BYTES: u64 = 8 << 20;
 pub struct Table {
     pub format: Box<dyn Format>,
     pub memory: MemoryBudget,
+    pub evolution: Evolution,
     pub keys: Keys,
     pub records: Records,
     pub sweep: Sweep,
@@ -49,7 +51,7 @@ pub struct Table {
 /// The content of a commit.
 pub struct Work<'a> {
     pub schema: &'a SchemaRef,
-    pub retyped: &'a BTreeMap<i32, i32>,
+    pub migration: Option<&'a Migration>,
 }
 
 pub fn random() -> u32 {
@@ -85,6 +87,7 @@ impl Table {
             format,
             keys: Keys::new(memory.clone()),
             memory,
+            evolution: Evolution::default(),
             records: Records::default(),
             sweep: Sweep::default(),
             terms,
@@ -103,12 +106,8 @@ impl Table {
     pub fn rows(&self) -> Result<Rows> {
         let (state, dialect) = (self.state(), self.format.dialect());
         let is_small = state.files.iter().map(|file| file.bytes).sum::<u64>() <= RETYPED_BYTES;
-        let mut rows = Rows::new(
-            &state.schema,
-            state.last_column_id,
-            dialect,
-            is_small && state.is_rewritable && !state.is_append_only,
-        )?;
+        let mut rows =
+            Rows::new(&state.schema, state.last_column_id, dialect, is_small && self.is_rewritable())?;
         for term in &self.terms {
             rows.partition_by(term, &state.schema);
             if dialect != Dialect::Iceberg && term.derived_type().is_some() {
@@ -122,6 +121,8 @@ impl Table {
                 rows.reserve(&field.name, None);
             }
         }
+
+        self.recall_columns(&mut rows)?;
         Ok(rows)
     }
 
@@ -136,8 +137,8 @@ impl Table {
     /// Adds the rows, and deletes those that `replaced` keys have. `progress` succeeds that of [`Table::state`].
     pub async fn commit(&mut self, rows: Sealed, replaced: &[Digest], progress: Progress) -> Result<()> {
         klamm_types::invariant("a commit continues its table", progress.continues(&self.state().progress));
-        let Sealed { schema, batch, retyped } = rows;
-        let work = Work { schema: &schema, retyped: &retyped };
+        let Sealed { schema, batch, memo, misfits, migration } = rows;
+        let work = Work { schema: &schema, migration: migration.as_ref() };
         let spec = self.spec(&schema)?;
         let (mut added, mut absorbed) = (Vec::new(), Vec::new());
         let parts = if batch.num_rows() > 0 { partitions::split(batch, &schema, &spec)? } else { Vec::new() };
@@ -152,6 +153,7 @@ impl Table {
         let mut change = Change {
             progress,
             schema: schema.clone(),
+            memo: Some(serde_json::to_string(&memo)?),
             spec,
             added,
             removed: absorbed,
@@ -178,12 +180,14 @@ impl Table {
             self.replace_rows(&work, replaced, &mut change).await?;
             self.format.offer(&change).await?;
         }
+
+        self.evolution.count(&misfits);
         self.clean_up(survey).await
     }
 
     /// Writes rows with the columns of another table, for [`Table::begin_with`].
     pub async fn write_copy(&self, schema: &SchemaRef, batch: RecordBatch) -> Result<Vec<NewFile>> {
-        let work = Work { schema, retyped: &BTreeMap::new() };
+        let work = Work { schema, migration: None };
         let mut files = Vec::new();
         for (partition, rows) in partitions::split(batch, schema, &self.format.spec(&self.terms, schema)?)? {
             files.extend(self.write(&work, &partition, &[], &Positions::new(), Some(rows)).await?);
@@ -195,6 +199,7 @@ impl Table {
     pub async fn begin_with(
         &mut self,
         schema: SchemaRef,
+        memo: Option<String>,
         added: Vec<NewFile>,
         progress: Progress,
     ) -> Result<()> {
@@ -202,6 +207,7 @@ impl Table {
         let change = Change {
             progress,
             schema,
+            memo,
             spec,
             added,
             removed: Vec::new(),
@@ -289,7 +295,7 @@ impl Table {
         let deletes_positions = self.format.deletes_positions();
         for file in &self.state().files {
             let must_copy = !deletes_positions && change.deleted.contains_key(&file.name);
-            if (must_copy || !work.retyped.is_empty())
+            if (must_copy || work.migration.is_some())
                 && !change.removed.iter().any(|gone| gone.name == file.name)
             {
                 let sources = std::slice::from_ref(file);
@@ -311,7 +317,6 @@ impl Table {
         rows: Option<RecordBatch>,
     ) -> Result<Vec<NewFile>> {
         let is_iceberg = self.format.dialect() == Dialect::Iceberg;
-        let matching = if is_iceberg { Matching::Ids(work.retyped) } else { Matching::Names };
         let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(work.schema)?);
         let fill = |batch| if is_iceberg { Ok(batch) } else { partitions::fill(batch, partition) };
         let _memory = self.memory.reserve(writing_bytes(sources, rows.as_ref())).await;
@@ -330,7 +335,9 @@ impl Table {
 
                 let stays = |position| Some(!gone.iter().flatten().any(|gone| gone.contains(position)));
                 let kept: BooleanArray = positions.by_ref().take(batch.num_rows()).map(stays).collect();
-                output.write(&fill(matching.conform(filter_record_batch(&batch, &kept)?, &arrow)?)?).await?;
+                let batch =
+                    self.conform(filter_record_batch(&batch, &kept)?, partition, &arrow, work.migration)?;
+                output.write(&batch).await?;
             }
         }
         if let Some(rows) = rows {

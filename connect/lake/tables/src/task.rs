@@ -67,6 +67,7 @@ impl TableTask {
             Error::Fatal(problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
         };
         config.memory = context.memory.clone();
+        config.evolution.remarks = context.remarks.clone();
 
         Ok(Self {
             buffer: context.memory.buffers.join(),
@@ -113,7 +114,11 @@ impl TableTask {
             record.headers.iter().map(|header| (header.name.as_str(), bytes(&header.data))).collect();
         let envelope = Envelope { partition, offset, timestamp_ms: record.timestamp, key, headers };
 
-        let decoded = self.values.decode(&record.topic, Part::Value, &record.value, &envelope.headers).await;
+        let mut decoded =
+            self.values.decode(&record.topic, Part::Value, &record.value, &envelope.headers).await;
+        if let (Ok(Some(row)), Some(key), None) = (&mut decoded, key, &self.writer()?.changes) {
+            self.values.add_key_fields(&record.topic, key, row).await?;
+        }
         let mut content = decoded.as_ref().map(|typed| Content::of(typed.as_ref(), bytes(&record.value)));
         let decoded_key;
         let change;
@@ -332,7 +337,11 @@ impl TableTask {
         }
 
         writer.table.remark_upkeep(&self.remarks);
-        if writer.table.needs_upkeep().await? { self.commit().await } else { Ok(()) }
+        if writer.alters_columns() || writer.table.needs_upkeep().await? {
+            self.commit().await
+        } else {
+            Ok(())
+        }
     }
 
     /// Commits early if the rows exceed the task's share of the worker's memory.

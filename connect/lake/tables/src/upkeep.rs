@@ -230,7 +230,7 @@ impl Table {
     /// Rewrites small and overdue files in a commit of its own, which readers of changes skip.
     pub async fn merge(&mut self) -> Result<()> {
         let schema = self.state().schema.clone();
-        let work = Work { schema: &schema, retyped: &BTreeMap::new() };
+        let work = Work { schema: &schema, migration: None };
 
         let mut added = Vec::new();
         let mut removed = Vec::new();
@@ -250,8 +250,16 @@ impl Table {
 
         let progress = self.state().progress.successor(random());
         let spec = self.spec(&schema)?;
-        let change =
-            Change { progress, schema, spec, added, removed, deleted: Positions::new(), is_merge: true };
+        let change = Change {
+            progress,
+            schema,
+            memo: None,
+            spec,
+            added,
+            removed,
+            deleted: Positions::new(),
+            is_merge: true,
+        };
 
         // Another program may have deleted rows of these files, so the merge yields to each of its commits.
         let base = self.base();

@@ -108,6 +108,11 @@ impl Writer {
         self.tombstones.settle()
     }
 
+    /// True if the settings change a column, which needs a commit even without rows.
+    pub fn alters_columns(&self) -> bool {
+        self.rows.is_altered()
+    }
+
     pub fn bytes(&self) -> usize {
         self.rows.bytes()
             + self.rejected.bytes()
@@ -174,8 +179,7 @@ impl Writer {
             output.store(store, key, &Partition::default(), DataContentType::Data).await?;
         }
         let empty = self.table.rows()?;
-        let mut sealed = std::mem::replace(&mut self.rows, empty).seal()?;
-        sealed.retyped.extend(self.table.format.former_ids()?);
+        let mut sealed = self.table.seal(std::mem::replace(&mut self.rows, empty))?;
         let latest = std::mem::take(&mut self.latest);
         let mut replaced: Vec<Digest> = latest.keys().copied().collect();
         if let Some(changes) = &mut self.changes {
@@ -233,8 +237,8 @@ impl Writer {
             if self.table.state().progress.commit != own {
                 return Err(Failure::Restart("another worker has written the table".to_owned()));
             }
-            let Sealed { schema, retyped, .. } = with_all_columns(errors.rows()?)?.seal()?;
-            let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&schema)?);
+            let sealed = with_all_columns(errors.rows()?)?.seal()?;
+            let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&sealed.schema)?);
             let mut input = Input::open(self.table.format.store(), &key, size, |_| true).await?;
             let mut batches = Vec::new();
             while let Some(batch) = input.next().await? {
@@ -243,7 +247,7 @@ impl Writer {
             let batch = arrow_select::concat::concat_batches(&arrow, &batches)?;
             let batch = errors.records.without_known(&*errors.format, &batch).await?;
             let progress = Progress { rejected: commit, ..stored.successor(random()) };
-            errors.commit(Sealed { schema, batch, retyped }, &[], progress).await?;
+            errors.commit(Sealed { batch, ..sealed }, &[], progress).await?;
             errors.merge().await?;
         }
         self.table.format.store().delete(&key).await

@@ -5,17 +5,10 @@ use crate::{
     values::parse_json,
 };
 use klamm_connect_columns::{Datum, Shape};
-use klamm_connect_core::DataError;
+use klamm_connect_core::{DataError, evolution::UNAVAILABLE_TEXTS};
 use std::borrow::Cow;
 
-/// Stands for a large value that an update has not changed. PostgreSQL does not log such a value again.
-const PLACEHOLDER: &str = "__debezium_unavailable_value";
-/// The same in JSON without a schema for bytes, in an `hstore`, and in an array of UUIDs.
-const OTHER_PLACEHOLDERS: [&str; 3] = [
-    "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==",
-    r#"{"__debezium_unavailable_value":"__debezium_unavailable_value"}"#,
-    "b68a35a7-17ad-35b3-af2a-ae46edb4545a",
-];
+const PLACEHOLDER: &str = UNAVAILABLE_TEXTS[0];
 
 /// The place of a change in the history of its database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -146,7 +139,7 @@ fn read_event<'a>(event: &Datum<'a>, shape: &Shape) -> Result<Event<'a>, DataErr
 
 fn is_placeholder(value: &Datum<'_>) -> bool {
     match value {
-        Datum::Text(text) => text == PLACEHOLDER || OTHER_PLACEHOLDERS.contains(&&**text),
+        Datum::Text(text) => UNAVAILABLE_TEXTS.contains(&&**text),
         Datum::Bytes(bytes) => **bytes == *PLACEHOLDER.as_bytes(),
         Datum::Object(members) => members.len() == 1 && members[0].0 == PLACEHOLDER,
         Datum::List(items) if items.len() == 1 => is_placeholder(&items[0]),

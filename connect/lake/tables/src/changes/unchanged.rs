@@ -8,14 +8,14 @@ use crate::{
     error::{Failure, Result},
     files::{Input, Matching},
     keys::{Digest, digest},
-    partitions,
     records::KafkaColumns,
-    rows::{Dialect, NAMES, REST, Sealed, escape},
+    rows::{NAMES, REST, Sealed, escape},
     table::Table,
 };
 use arrow_array::{Array, BooleanArray, RecordBatch, StringArray, UInt64Array, cast::AsArray};
 use arrow_select::{filter::filter_record_batch, interleave::interleave, take::take_record_batch};
 use klamm_connect_columns::{Datum, json};
+use klamm_connect_core::evolution::Identity;
 use std::{
     collections::{BTreeMap, HashMap},
     mem::take,
@@ -66,6 +66,8 @@ struct Donors {
     batches: Vec<RecordBatch>,
     stored: HashMap<Digest, Place>,
     kept: BTreeMap<Position, Place>,
+    /// In the order of the batches' columns.
+    columns: Vec<Identity>,
 }
 
 impl Unchanged {
@@ -118,8 +120,13 @@ impl Unchanged {
 
     async fn read_donors(&self, table: &mut Table, sealed: &Sealed) -> Result<Donors> {
         let schema = sealed.batch.schema();
-        let mut donors =
-            Donors { batches: vec![sealed.batch.clone()], stored: HashMap::new(), kept: BTreeMap::new() };
+        let columns = sealed.memo.row.fields.iter().map(|known| known.identity.clone()).collect();
+        let mut donors = Donors {
+            columns,
+            batches: vec![sealed.batch.clone()],
+            stored: HashMap::new(),
+            kept: BTreeMap::new(),
+        };
         for (position, row) in &self.kept {
             // A row that does not fit the columns any longer counts as unknown.
             if let Ok(row) = Matching::Names.conform(row.clone(), &schema) {
@@ -199,7 +206,9 @@ impl Unchanged {
                         insert(&mut rest, path, value.clone());
                     }
                 }
-                if let Ok(at) = schema.index_of(name) {
+                let renamed =
+                    || donors.columns.iter().position(|one| one.aliases.iter().any(|alias| alias == name));
+                if let Some(at) = schema.index_of(name).ok().or_else(renamed) {
                     picks.entry(at).or_insert_with(|| (0..rows).map(|row| (0, row)).collect())[row] = place;
                 }
             }
@@ -263,10 +272,7 @@ pub async fn read_stored(table: &mut Table, sealed: &Sealed, keys: &[Digest]) ->
             }
 
             let batch = filter_record_batch(&batch, &chosen)?;
-            batches.push(match table.format.dialect() {
-                Dialect::Iceberg => Matching::Ids(&sealed.retyped).conform(batch, &schema)?,
-                _ => partitions::fill(Matching::Names.conform(batch, &schema)?, &file.partition)?,
-            });
+            batches.push(table.conform(batch, &file.partition, &schema, sealed.migration.as_ref())?);
         }
     }
     Ok(batches)

@@ -53,6 +53,8 @@ pub struct State {
     pub version: i64,
     pub progress: Progress,
     pub schema: SchemaRef,
+    /// The table property with a [`crate::rows::Memo`]. Hudi has none.
+    pub memo: Option<String>,
     pub last_column_id: i32,
     /// Only for Iceberg: those of all its specs. It refuses a schema that takes their names or drops their sources.
     pub partition_fields: Vec<PartitionField>,
@@ -71,6 +73,8 @@ pub struct State {
 pub struct Change {
     pub progress: Progress,
     pub schema: SchemaRef,
+    /// `None` keeps that of the table.
+    pub memo: Option<String>,
     pub spec: PartitionSpec,
     pub added: Vec<NewFile>,
     pub removed: Vec<Arc<File>>,
@@ -149,9 +153,9 @@ pub trait Format: Send + Sync {
         false
     }
 
-    /// For each column whose values the files have under an earlier id, its id and that one.
-    fn former_ids(&self) -> Result<Vec<(i32, i32)>> {
-        Ok(Vec::new())
+    /// The schema with which the files can be read.
+    fn schema_of_files(&self) -> Result<SchemaRef> {
+        Ok(self.state().schema.clone())
     }
 
     /// True for a copy whose metadata still names the files of the original.
@@ -181,6 +185,7 @@ impl State {
             progress: Progress::default(),
             last_column_id: schema.highest_field_id(),
             schema,
+            memo: None,
             partition_fields: Vec::new(),
             files: Vec::new(),
             deleted: Positions::new(),

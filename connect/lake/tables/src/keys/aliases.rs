@@ -6,22 +6,16 @@ use super::{Digest, Entry, FieldSet, Keys, Payload, alias, digest, reading_bytes
 use crate::{
     changes::{column_of, read_rest},
     error::Result,
-    files::{Input, Matching},
+    evolution::conform,
+    files::Input,
     formats::{Format, State},
-    partitions,
     records::KafkaColumns,
-    rows::{Dialect, REST, escape},
+    rows::{REST, cells, escape},
 };
-use arrow_array::{
-    Array, RecordBatch,
-    cast::AsArray,
-    types::{Date32Type, Time64MicrosecondType, TimestampMicrosecondType},
-};
-use arrow_cast::display::array_value_to_string;
-use arrow_schema::{DataType, TimeUnit};
+use arrow_array::{Array, RecordBatch};
 use klamm_connect_columns::{Datum, json};
 use roaring::RoaringBitmap;
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 impl Keys {
     /// Returns true if these fields are new. [`Keys::follow`] then adds their aliases.
@@ -75,17 +69,13 @@ impl Keys {
         }
 
         let file = indexed.file.clone();
-        let schema = Arc::new(iceberg::arrow::schema_to_arrow_schema(&format.state().schema)?);
-        let former_ids = BTreeMap::from_iter(format.former_ids()?);
+        let schema = Arc::new(iceberg::arrow::schema_to_arrow_schema(&*format.schema_of_files()?)?);
         let _memory = self.memory.reserve(reading_bytes(&file)).await;
         let mut input = Input::for_rewrite(format, &file).await?;
         let mut rows = 0..;
 
         while let Some(batch) = input.next().await? {
-            let batch = match format.dialect() {
-                Dialect::Iceberg => Matching::Ids(&former_ids).conform(batch, &schema)?,
-                _ => partitions::fill(Matching::Names.conform(batch, &schema)?, &file.partition)?,
-            };
+            let batch = conform(format.dialect(), batch, &file.partition, &schema)?;
             let columns = KafkaColumns::new(&batch)?;
 
             let mut entries = Vec::new();
@@ -128,22 +118,14 @@ impl Keys {
 
 /// Returns `None` for null, and for the types whose text may differ from that of the event.
 fn json_of_cell(column: &dyn Array, row: usize) -> Option<String> {
-    let value = match column.data_type() {
-        _ if column.is_null(row) => return None,
-        DataType::Boolean | DataType::Int32 | DataType::Int64 | DataType::Decimal128(..) => {
-            return array_value_to_string(column, row).ok();
-        }
-        DataType::Utf8 => Datum::Text(column.as_string::<i32>().value(row).into()),
-        DataType::Binary => Datum::Bytes(column.as_binary::<i32>().value(row).into()),
-        DataType::LargeBinary => Datum::Bytes(column.as_binary::<i64>().value(row).into()),
-        DataType::Date32 => Datum::Date(column.as_primitive::<Date32Type>().value(row).into()),
-        DataType::Time64(TimeUnit::Microsecond) => {
-            Datum::Time(1000 * i128::from(column.as_primitive::<Time64MicrosecondType>().value(row)))
-        }
-        DataType::Timestamp(TimeUnit::Microsecond, _) => {
-            Datum::Timestamp(1000 * i128::from(column.as_primitive::<TimestampMicrosecondType>().value(row)))
-        }
-        _ => return None,
-    };
-    Some(value.to_string())
+    match cells::read(column, row).ok()? {
+        Datum::Null
+        | Datum::Float(_)
+        | Datum::Double(_)
+        | Datum::List(_)
+        | Datum::Object(_)
+        | Datum::Map(_) => None,
+        _ if matches!(column.data_type(), arrow_schema::DataType::FixedSizeBinary(_)) => None,
+        value => Some(value.to_string()),
+    }
 }

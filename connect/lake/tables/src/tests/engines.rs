@@ -38,6 +38,7 @@ async fn rewrite_as(config: &Arc<Config>, key: &str) {
     let change = Change {
         progress: state.progress.clone(),
         schema: state.schema.clone(),
+        memo: None,
         spec: table.spec(&state.schema).unwrap(),
         added: vec![new.unwrap().unwrap()],
         removed: vec![file.clone()],

@@ -3,6 +3,7 @@
 pub mod avro;
 mod decimal;
 mod json;
+mod key;
 mod protobuf;
 
 use crate::{config::REGISTRY, rows::Typed};
@@ -31,6 +32,8 @@ pub struct Values {
     envelopes: Vec<(String, Shape)>,
     /// The last schema that came from a converter or a transformation.
     converted: Option<(SchemaRef, Shape)>,
+    /// By schema id. `None` stands for a key without fields.
+    keys: HashMap<i32, Option<key::KeyReader>>,
 }
 
 struct Prepared {
@@ -49,6 +52,7 @@ impl Values {
             schemas: Decoder::default(),
             envelopes: Vec::new(),
             converted: None,
+            keys: HashMap::new(),
         })
     }
 
@@ -200,14 +204,16 @@ fn may_be_envelope(bytes: &[u8]) -> bool {
 }
 
 /// Converters put the names of Connect's and Debezium's logical types into the schemas that they write.
-fn named(kind: Kind, name: Option<&str>, scale: Option<&str>) -> Shape {
+fn named<'a>(kind: Kind, name: Option<&str>, parameter: impl Fn(&str) -> Option<&'a str>) -> Shape {
     let mut schema = Schema { name: name.map(str::to_owned), ..Schema::of(kind) };
-    schema.parameters.extend(scale.map(|scale| ("scale".to_owned(), scale.to_owned())));
+    for name in ["scale", Schema::PRECISION] {
+        schema.parameters.extend(parameter(name).map(|value| (name.to_owned(), value.to_owned())));
+    }
     Shape::of(&schema)
 }
 
 fn structure(name: Option<&str>, slots: Vec<Slot>) -> Shape {
-    match named(Kind::Struct(Vec::new()), name, None) {
+    match named(Kind::Struct(Vec::new()), name, |_| None) {
         Shape::Struct(_) => Shape::Struct(slots.into()),
         logical => logical,
     }

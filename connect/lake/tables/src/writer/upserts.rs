@@ -19,6 +19,7 @@ use crate::{
 };
 use klamm_connect_columns::Datum;
 use klamm_connect_commits::Stamp;
+use klamm_connect_core::evolution::Role;
 
 /// The reason why a record has no row yet.
 pub enum Refusal {
@@ -49,6 +50,7 @@ impl Writer {
         let key = envelope.key.ok_or_else(keyless)?;
         let others = self.key_schemas.spell(&mut self.table.keys.forms, key).map_err(Unfit::Needs)?;
 
+        self.rows.set_role(Role::Latest);
         let row = match content {
             Content::Tombstone => None,
             _ => self.rows.push(envelope, content).map(|()| Some(self.rows.len() - 1))?,

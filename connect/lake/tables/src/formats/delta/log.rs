@@ -202,6 +202,7 @@ impl Log {
             last_column_id: schema.highest_field_id(),
             schema: Arc::new(schema),
             files: self.files.values().map(|(file, _)| file.clone()).collect(),
+            memo: self.property(crate::rows::MEMO_PROPERTY).map(str::to_owned),
             is_append_only: self.append_only_property().is_some(),
             demands: Demands::read("delta.targetFileSize", |name| self.property(name)),
             ..State::absent()?

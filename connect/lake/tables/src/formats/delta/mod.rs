@@ -12,7 +12,7 @@ use super::{Change, Format, NewFile, State};
 use crate::{
     error::{Failure, Result},
     partitions::Term,
-    rows::Dialect,
+    rows::{Dialect, MEMO_PROPERTY},
     store::Store,
     sweep::Mark,
 };
@@ -81,6 +81,9 @@ impl Delta {
         if !change.deleted.is_empty() && !self.log.writes_vectors() {
             actions.push(json!({"protocol": self.log.protocol_with_vectors()}));
             metadata["configuration"][properties::VECTORS] = "true".into();
+        }
+        if let Some(memo) = &change.memo {
+            metadata["configuration"][MEMO_PROPERTY] = memo.as_str().into();
         }
         if metadata != self.log.metadata {
             actions.push(json!({"metaData": metadata}));

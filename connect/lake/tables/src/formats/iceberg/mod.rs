@@ -13,14 +13,14 @@ use crate::{
     error::{Failure, Result},
     foreign::{IdentityPartition, Projection},
     partitions::{self, Term},
-    rows::Dialect,
+    rows::{Dialect, MEMO_PROPERTY},
     store::Store,
     sweep::Mark,
 };
 use async_trait::async_trait;
 use iceberg::spec::{
-    FormatVersion, MAIN_BRANCH, Operation, PartitionSpec, PrimitiveType, SchemaRef, Snapshot, Summary,
-    TableMetadata, TableMetadataBuilder, Transform,
+    FormatVersion, MAIN_BRANCH, Operation, PartitionSpec, SchemaRef, Snapshot, Summary, TableMetadata,
+    TableMetadataBuilder, Transform,
 };
 use manifests::Manifests;
 use std::{collections::HashSet, sync::Arc};
@@ -125,7 +125,10 @@ impl Iceberg {
             .with_summary(Summary { operation: operation(change), additional_properties: summary })
             .with_schema_id(evolved.current_schema_id())
             .build();
-        let properties = progress::properties(&self.loaded, &self.state.progress, progress)?;
+        let mut properties = progress::properties(&self.loaded, &self.state.progress, progress)?;
+        if let Some(memo) = change.memo.as_ref().filter(|_| change.memo != self.state.memo) {
+            properties.insert(MEMO_PROPERTY.to_owned(), memo.clone());
+        }
         Ok(builder.set_branch_snapshot(snapshot, MAIN_BRANCH)?.set_properties(properties)?)
     }
 }
@@ -201,6 +204,7 @@ impl Format for Iceberg {
                     .flat_map(|spec| spec.fields())
                     .cloned()
                     .collect(),
+                memo: metadata.properties().get(MEMO_PROPERTY).cloned(),
                 sort_sources: sort_fields.map(|field| field.source_id).collect(),
                 demands: Demands::read("write.target-file-size-bytes", |name| {
                     metadata.properties().get(name).map(String::as_str)
@@ -322,27 +326,14 @@ impl Format for Iceberg {
     }
 
     /// A rollback brings back the files of a snapshot, but not its schema. They may be older than a column's new type.
-    fn former_ids(&self) -> Result<Vec<(i32, i32)>> {
-        use PrimitiveType::{Decimal, Double, Int, Long};
+    fn schema_of_files(&self) -> Result<SchemaRef> {
         let metadata = &self.loaded.metadata;
         let is_rolled_back = progress::latest(metadata)?.commit != self.state.progress.commit;
-        let Some(snapshot) =
-            metadata.current_snapshot().filter(|_| is_rolled_back && self.state.is_rewritable)
-        else {
-            return Ok(Vec::new());
-        };
 
-        let earlier = snapshot.schema(metadata)?;
-        let current = metadata.current_schema();
-        let gone =
-            earlier.field_id_to_name_map().iter().filter(|(id, _)| current.field_by_id(**id).is_none());
-        let ids = gone.filter_map(|(id, name)| {
-            let old = earlier.field_by_id(*id)?;
-            let new = current.field_by_name(name)?;
-            let kinds = (old.field_type.as_primitive_type()?, new.field_type.as_primitive_type()?);
-            matches!(kinds, (Int | Long, Double | Decimal { .. })).then_some((new.id, old.id))
-        });
-        Ok(ids.collect())
+        match metadata.current_snapshot().filter(|_| is_rolled_back) {
+            Some(snapshot) => Ok(snapshot.schema(metadata)?),
+            None => Ok(self.state.schema.clone()),
+        }
     }
 
     fn is_moved(&self) -> bool {
