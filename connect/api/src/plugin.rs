@@ -1,6 +1,6 @@
 //! A class of connectors.
 
-use crate::{MemoryBudget, Remarks, Result, SinkTask, SourceOffsets, SourceTask, TopicSchemas};
+use crate::{MemoryBudget, Notes, Remarks, Result, SinkTask, SourceOffsets, SourceTask, TopicSchemas};
 use async_trait::async_trait;
 use klamm_connect_core::{Key, Problem, Properties, Settings};
 use klamm_sdk::Cluster;
@@ -41,6 +41,7 @@ pub struct Context {
     pub cluster: Cluster,
     pub memory: MemoryBudget,
     pub offsets: Arc<dyn SourceOffsets>,
+    pub notes: Notes,
     /// The last stored settings of its first task when this job began. In a group another worker can have defined them.
     pub stored_task: Option<Arc<Properties>>,
     pub schemas: Arc<dyn TopicSchemas>,

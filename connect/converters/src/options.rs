@@ -33,6 +33,8 @@ pub struct Options {
     pub flattens_oneofs: bool,
     pub omits_oneof_index: bool,
     pub closes_objects: bool,
+    /// Replaces a decimal's precision where Avro forbids it. It has no setting.
+    pub repairs_precision: bool,
 }
 
 impl Options {

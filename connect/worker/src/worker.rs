@@ -9,7 +9,7 @@ use crate::{
     store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
     task::{Clients, ConverterSchemas, KafkaClients},
 };
-use klamm_connect_api::{Context, Direction, Error, MemoryBudget, Plugin, Remarks, Result};
+use klamm_connect_api::{Context, Direction, Error, MemoryBudget, Notes, Plugin, Remarks, Result};
 use klamm_connect_core::{Problem, Properties, Settings, common, misspelled_class, nearest, resolve_class};
 use klamm_connect_state::{Configs, Statuses};
 use klamm_sdk::Cluster;
@@ -135,15 +135,17 @@ impl Worker {
         }
         let client =
             if plugin.about().direction == Direction::Sink { clients::CONSUMER } else { clients::PRODUCER };
-        let offsets =
-            Arc::new(ConnectorOffsets { store: self.offsets.clone(), connector: connector.to_owned() });
+        let offsets_of = |name: &str| {
+            Arc::new(ConnectorOffsets { store: self.offsets.clone(), connector: name.to_owned() })
+        };
         let stored_task = self.last_task(connector, config, &plugin);
         let schemas = Arc::new(ConverterSchemas::new(&self.settings.values, &settings));
         let context = Context {
             connector: connector.to_owned(),
             cluster: self.connect(&settings, client, user)?,
             memory: self.memory.clone(),
-            offsets,
+            offsets: offsets_of(connector),
+            notes: Notes::new(offsets_of(Notes::OWNER)),
             stored_task,
             schemas,
             commit_note: Arc::default(),

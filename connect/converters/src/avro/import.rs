@@ -1,6 +1,6 @@
 //! From the types of an Avro schema to its nodes.
 
-use super::{ENTRY, ENUM, NAMESPACE, Node, UNION, Wire};
+use super::{ANY_PRECISION, ENTRY, ENUM, NAMESPACE, Node, UNION, Wire};
 use crate::{DEPTH_MAX, TYPES_MAX, annotate, bad, json::read, options::Options};
 use klamm_connect_core::{
     DataError, Field, Kind, Logical, Schema, Value, java,
@@ -156,7 +156,7 @@ fn annotated(plain: Schema, one: &Type) -> Schema {
             let precision = one
                 .property("precision")
                 .and_then(Json::as_integer::<i32>)
-                .filter(|precision| *precision != 64);
+                .filter(|precision| ![64, ANY_PRECISION].contains(precision));
             schema
                 .parameters
                 .extend(precision.map(|digits| (Schema::PRECISION.to_owned(), digits.to_string())));

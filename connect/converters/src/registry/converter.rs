@@ -7,6 +7,8 @@
 //! 1. Of the texts that the subject has, the later version counts.
 //! 2. If it has neither, Confluent's is registered.
 //! 3. If the subject refuses that as incompatible, the legacy text is registered.
+//!
+//! Both give PostgreSQL's plain `numeric` a precision that Avro forbids. A valid text then precedes them (ADR 96).
 
 use super::settings::{self, REGISTERS, Selection, Source, Strategy};
 use super::{Registered, client::classify};
@@ -152,8 +154,21 @@ impl RegistryConverter {
                 .is_some_and(|one| !one.optional && matches!(one.logical(), Some(Logical::Decimal { .. })))
     }
 
-    /// Returns one or two, with Confluent's first.
     fn candidates(&self, schema: Option<&SchemaRef>) -> Result<Vec<Candidate>, DataError> {
+        let options = self.client.options;
+        let mut candidates = self.candidates_of_mappings(schema)?;
+
+        if (self.format, options.mapping) == (Format::Avro, Mapping::Auto)
+            && let Ok(parsed) = self.export(schema, Options { repairs_precision: true, ..options })
+            && parsed.text() != candidates[0].parsed.text()
+        {
+            candidates.insert(0, Candidate { parsed, may_be_legacy: candidates[0].may_be_legacy });
+        }
+        Ok(candidates)
+    }
+
+    /// Returns one or two, with Confluent's first.
+    fn candidates_of_mappings(&self, schema: Option<&SchemaRef>) -> Result<Vec<Candidate>, DataError> {
         let options = self.client.options;
         let own = self.export(schema, options).map(|parsed| Candidate { parsed, may_be_legacy: false });
         let legacy = match (options.mapping, self.part) {

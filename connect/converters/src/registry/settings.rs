@@ -9,7 +9,7 @@ use std::time::Duration;
 pub const MAPPING: Key = Key::optional(
     "klamm.mapping",
     Type::Choice(&["java", "legacy"]),
-    "Exactly Confluent's types and bytes, or those of Klamm at 309b13e5.",
+    "Exactly Confluent's types and bytes, or those of early versions of Klamm.",
 );
 pub const URL: Key = Key::required(
     "schema.registry.url",
@@ -261,6 +261,7 @@ pub fn options(settings: &Settings) -> Options {
         omits_oneof_index: !settings.flag(&ONEOF_INDEX),
         closes_objects: !settings.flag(&OPEN_OBJECTS),
         keeps_untyped_as_json: settings.flag(&UNTYPED_AS_JSON),
+        repairs_precision: false,
     };
     match settings.choice(&MAPPING) {
         "java" => Options { mapping: Mapping::Java, ..options },

@@ -121,7 +121,7 @@ pub const REGISTRY: Key = Key::optional(
 pub const MAPPING: Key = Key::optional(
     "klamm.mapping",
     Type::Choice(&["java", "legacy"]),
-    "Who wrote the records that are one Avro decimal: Confluent's serializers, or Klamm at 309b13e5.",
+    "Who wrote the records that are one Avro decimal: Confluent's serializers, or an early version of Klamm.",
 );
 
 /// Those of the table, and then those of its catalog.

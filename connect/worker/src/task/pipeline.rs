@@ -169,7 +169,9 @@ impl Pipeline {
         let (topic, partition) = &received.origin.partition;
         let raw = &received.record;
         let header = |name: &str| raw.headers.iter().rfind(|one| *one.key == *name.as_bytes())?.value.clone();
-        let surroundings = Surroundings { header: &header, is_foreign: received.is_foreign };
+        // In a new installation a producer id is no sign of an early worker.
+        let is_foreign = received.is_foreign || run.worker.offsets.is_new();
+        let surroundings = Surroundings { header: &header, is_foreign };
 
         let key = converted!(
             retry!(run, self.retries, self.key.0.decode_fetched(topic, raw.key.as_ref(), surroundings)),
