@@ -207,7 +207,7 @@ fn single(
         return Err(DataError("an array of BigQuery cannot have null".to_owned()));
     }
     if scalar::proto_type(&column.kind) != Type::Message {
-        let meaning = cell.schema.and_then(|schema| Meaning::of_plain(schema));
+        let meaning = cell.schema.and_then(|schema| Meaning::with_hint(schema));
         return evolution::refuse_rounding(column, cell.value, meaning)
             .and_then(|()| scalar::write(&column.kind, number, cell.value, meaning, out))
             .map_err(|error| evolution::with_remedy(error, column, cell.schema.map(AsRef::as_ref)));
