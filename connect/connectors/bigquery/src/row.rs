@@ -158,7 +158,7 @@ fn message(config: &Config, columns: &[Column], fields: &[(&str, Cell)]) -> Resu
                 continue;
             }
             let hint = "allowNewBigQueryFields=true adds those of a schema";
-            return Err(DataError(format!("{name}: the table has no such column ({hint})")));
+            return Err(DataError(format!("field {name}: the table has no such column ({hint})")));
         };
         if std::mem::replace(&mut is_set[position], true) {
             return Err(DataError(format!("two fields have the column {name}")));
@@ -169,7 +169,7 @@ fn message(config: &Config, columns: &[Column], fields: &[(&str, Cell)]) -> Resu
     let needs_value =
         |column: &Column| column.is_required() && !column.rest.contains_key("defaultValueExpression");
     match columns.iter().zip(is_set).find(|(column, is_set)| !is_set && needs_value(column)) {
-        Some((column, _)) => Err(DataError(format!("{}: the column requires a value", column.name))),
+        Some((column, _)) => Err(DataError(format!("field {}: the column requires a value", column.name))),
         None => Ok(out),
     }
 }
