@@ -155,7 +155,7 @@ def test_microseconds_reach_time_columns_and_a_rejection_names_its_field(tmp_pat
     cluster.create_topic("times")
     cluster.produce("times", avro_values(cluster, "times", fields, [row, row | {"seen": None}]))
 
-    connector = jdbc_sink(cluster, postgres, "times") | {"errors.tolerance": "all"}
+    connector = jdbc_sink(cluster, postgres, "times") | DEAD_LETTERS
     worker = Worker(tmp_path, cluster, [connector]).start()
     rejections = eventually("a record is rejected", lambda: losses(worker, "times").get("rejections"))
     assert rejections == [{"cause": "TASK_PUT", "field": "seen", "records": 1}]

@@ -153,7 +153,7 @@ mod tests {
         rows.push(&row("a", 1, Value::Null)).unwrap();
         let error = rows.push(&row("b", 1 << 40, Value::Null)).unwrap_err();
         assert_eq!(error.0, "field counts: field value: the value does not fit the type Int32");
-        assert_eq!(rows.push(&row("c", 3, map(vec![]))).unwrap_err().0, "inner: id: a value is required");
+        assert_eq!(rows.push(&row("c", 3, map(vec![]))).unwrap_err().0, "field inner: field id: a value is required");
         rows.push(&row("d", 4, map(vec![("id", Value::Int16(7))]))).unwrap();
 
         let batch = rows.finish().unwrap();
