@@ -5,7 +5,7 @@
 
 use crate::{
     error::{Failure, Result},
-    keys::{Digest, Entry, Payload, SpillMap},
+    keys::{Digest, Entry, Form, Payload, SpillMap},
     table::Table,
 };
 use bytes::{Buf, BufMut, Bytes};
@@ -15,6 +15,10 @@ use std::collections::{BTreeMap, HashMap};
 
 /// The digest, the partition and the timestamp, in big-endian.
 const ENTRY_BYTES: usize = 28;
+const DIGEST_BYTES: usize = 16;
+/// An entry that ends like this has, instead of a digest, a piece of the JSON with the forms of the keys. No row may be
+/// left to show them. Earlier versions take it for the tombstone of an unknown key in partition -1.
+const FORMS_MARK: [u8; ENTRY_BYTES - DIGEST_BYTES] = [u8::MAX; _];
 /// A file is in memory while it is written, so files are merged only up to this size.
 const MERGED_BYTES: usize = 4 << 20;
 
@@ -60,6 +64,25 @@ async fn read_file(table: &Table, commit: i64) -> Result<Option<Bytes>> {
     }
 }
 
+fn put_forms(body: &mut Vec<u8>, forms: &[Form]) -> Result<()> {
+    for piece in serde_json::to_vec(forms)?.chunks(DIGEST_BYTES) {
+        body.put_slice(piece);
+        body.put_bytes(b' ', DIGEST_BYTES - piece.len());
+        body.put_slice(&FORMS_MARK);
+    }
+    Ok(())
+}
+
+/// A merged file has one list from each write.
+fn read_forms(body: &[u8]) -> Result<Vec<Form>> {
+    let pieces: Vec<_> =
+        body.chunks_exact(ENTRY_BYTES).filter_map(|entry| entry.strip_suffix(&FORMS_MARK)).collect();
+    let lists: Result<Vec<Vec<Form>>, _> =
+        serde_json::Deserializer::from_slice(&pieces.concat()).into_iter().collect();
+
+    Ok(lists?.concat())
+}
+
 impl Tombstones {
     pub fn new(memory: &MemoryBudget) -> Self {
         Self {
@@ -72,12 +95,15 @@ impl Tombstones {
         }
     }
 
-    pub async fn read(table: &Table) -> Result<Self> {
+    pub async fn read(table: &mut Table) -> Result<Self> {
         let mut tombstones = Self::new(&table.memory);
 
-        for &commit in &table.state().progress.tombstones {
+        for commit in table.state().progress.tombstones.clone() {
             let _memory = table.memory.reserve(MERGED_BYTES).await;
             if let Some(body) = read_file(table, commit).await? {
+                for form in read_forms(&body)? {
+                    table.keys.forms.add(form);
+                }
                 let first_write = tombstones.index(&body)?;
                 tombstones.stored.push(StoredFile { commit, bytes: body.len(), first_write });
             }
@@ -91,7 +117,9 @@ impl Tombstones {
         let file = self.writes;
         self.writes += 1;
 
-        for (mut bytes, row) in body.chunks_exact(ENTRY_BYTES).zip(0..) {
+        for (mut bytes, row) in
+            body.chunks_exact(ENTRY_BYTES).filter(|entry| !entry.ends_with(&FORMS_MARK)).zip(0..)
+        {
             let key = [bytes.get_u64(), bytes.get_u64()];
             let stamp = Stamp { partition: bytes.get_i32(), time_ms: bytes.get_i64() };
             self.entries.extend([(key, Entry { file, row, payload: Payload::Version(stamp.into()) })])?;
@@ -159,6 +187,8 @@ impl Tombstones {
         if !body.is_empty() {
             let _memory = table.memory.reserve(2 * MERGED_BYTES).await;
             let mut first_write = self.index(&body)?;
+            put_forms(&mut body, &table.keys.forms.all)?;
+
             while self.stored.len() > self.waiting
                 && let Some(older) = self
                     .stored

@@ -74,7 +74,7 @@ impl Writer {
         let (rows, rejected) = (table.rows()?, no_rejected(&*table.format)?);
         let progress = table.state().progress.clone();
         let mut writer = Self {
-            tombstones: Tombstones::read(&table).await?,
+            tombstones: Tombstones::read(&mut table).await?,
             still_bad: None,
             rejections: Vec::new(),
             table,

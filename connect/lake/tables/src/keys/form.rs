@@ -6,6 +6,7 @@
 use super::{Digest, digest};
 use klamm_connect_columns::{Datum, json};
 use klamm_registry_formats::json::quote;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Random bytes can look like any number of schema ids.
@@ -17,11 +18,13 @@ pub type Renames = BTreeMap<String, String>;
 /// The current names of a key's fields, sorted.
 pub type FieldSet = Vec<String>;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Files of tombstones store it as JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Form {
     /// The JSON object of a change event.
     Fields {
         fields: Vec<(String, Kind)>,
+        #[serde(skip)]
         set: FieldSet,
     },
     /// It begins like a record with this schema id.
@@ -30,7 +33,7 @@ pub enum Form {
 }
 
 /// The schema that `JsonConverter` writes into each key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnvelopeSchema {
     /// The text before the payload.
     pub prefix: String,
@@ -52,7 +55,7 @@ fn describe_types(schema: &Datum<'_>) -> String {
     format!("{:?}({})", (field, name, scale, kind), fields.join(","))
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     Number { scale: usize },
     Date,
@@ -120,25 +123,21 @@ impl Forms {
     /// Returns the number of the form of a change event's key.
     pub fn of_event(&mut self, key: &[u8]) -> Option<usize> {
         let Datum::Object(members) = json::parse(key).ok()? else { return None };
-        let found = || members.iter().map(|(name, value)| (&**name, Kind::of(value)));
+        let known = self.all.iter().position(|form| {
+            let found = members.iter().map(|(name, value)| (&**name, Kind::of(value)));
+            form.fields().iter().map(|(name, kind)| (name.as_str(), *kind)).eq(found)
+        });
 
-        let known = self
-            .all
-            .iter()
-            .position(|form| form.fields().iter().map(|(name, kind)| (name.as_str(), *kind)).eq(found()));
         known.or_else(|| {
-            let fields = found().map(|(name, kind)| (name.to_owned(), kind)).collect();
-            let mut set: FieldSet = found().map(|(name, _)| self.current_name(name).to_owned()).collect();
-            set.sort();
-            self.add(Form::Fields { fields, set })
+            let fields = members.iter().map(|(name, value)| (name.to_string(), Kind::of(value))).collect();
+            self.add(Form::Fields { fields, set: FieldSet::new() })
         })
     }
 
     /// Returns `None` for a key that names no schema. Only its bytes identify it.
     pub fn of_record(&mut self, key: &[u8]) -> Option<usize> {
         if let [0, a, b, c, d, ..] = *key {
-            let form = Form::Registered(i32::from_be_bytes([a, b, c, d]));
-            return self.all.iter().position(|known| *known == form).or_else(|| self.add(form));
+            return self.add(Form::Registered(i32::from_be_bytes([a, b, c, d])));
         }
         if !key.starts_with(br#"{"schema":{"#) {
             return None;
@@ -158,7 +157,16 @@ impl Forms {
         })
     }
 
-    fn add(&mut self, form: Form) -> Option<usize> {
+    /// Returns the number of the form, which may be known already.
+    pub fn add(&mut self, mut form: Form) -> Option<usize> {
+        if let Form::Fields { fields, set } = &mut form {
+            *set = fields.iter().map(|(name, _)| self.current_name(name).to_owned()).collect();
+            set.sort();
+        }
+        if let Some(known) = self.all.iter().position(|known| *known == form) {
+            return Some(known);
+        }
+
         (self.all.len() < MOST_FORMS).then(|| {
             self.all.push(form);
             self.all.len() - 1

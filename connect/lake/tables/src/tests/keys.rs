@@ -120,6 +120,21 @@ async fn rows_follow_a_changed_primary_key_in_any_order_of_the_partitions() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_deletion_with_the_new_key_outlasts_a_restart() {
+    let config = config(&Arc::default(), "Delta", "changes");
+    let row = json!({"id": 1, "tenant": 1, "region": "n"});
+
+    for (partition, number, op, fields) in [(0, 1, "c", 1), (1, 3, "d", 2), (0, 2, "u", 1)] {
+        let mut writer = changes::open(&config).await;
+        apply(&mut writer, partition, &event(number, op, &["id", "tenant"][..fields], &row, false))
+            .await
+            .unwrap();
+        writer.commit().await.unwrap();
+    }
+    assert_eq!(stored_offsets(&config, "t").await, [0; 0]);
+}
+
 /// The table has the ids 1 and 2 from the events 1 and 2. Event 3 is `op`.
 async fn alter(op: &str, fields: &[&str], row: Value, rename: &str) -> Result<(Vec<i64>, String)> {
     let mut config = config(&Arc::default(), "Iceberg", "changes");
