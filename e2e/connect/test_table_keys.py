@@ -40,6 +40,29 @@ def test_a_primary_key_is_extended_and_then_renamed(tmp_path, cluster):
     wait_for_rows(worker, connector, ["no", "tenant", "paid"], [(0, 2, 1), (2, 1, 2), (3, 1, 0)])
 
 
+def test_a_column_with_a_default_joins_the_primary_key(tmp_path, cluster):
+    def event(partition, time, operation, **row):
+        fields = [{"field": name, "type": "int32"} | ({"default": 1} if name == "tenant" else {}) for name in row]
+        parts = [{"field": part, "type": "struct", "fields": fields, "optional": True} for part in ("before", "after")]
+        schema = {"type": "struct", "fields": [*parts, {"field": "op", "type": "string"}]}
+        record = change(operation, [name for name in row if name != "paid"], **row)
+        value = json.dumps({"schema": schema, "payload": json.loads(record["value"])})
+        return record | {"value": value, "partition": partition, "timestamp": time}
+
+    cluster.create_topic("orders", 2, {"retention.ms": "-1"})
+    cluster.produce("orders", [event(0, 1, "c", id=n, paid=0) for n in range(3)])
+    connector = sink("orders", tmp_path / "lake", table_mode="changes")
+    worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+    wait_for(worker, connector, rows=3)
+
+    cluster.produce("orders", [event(1, 3, op, id=n, tenant=1, paid=2) for n, op in enumerate("du")])
+    wait_for_rows(worker, connector, ["id", "tenant", "paid"], [(1, 1, 2), (2, 1, 0)])
+
+    # A lagging partition still has events from before the change.
+    cluster.produce("orders", [event(0, 2, "u", id=n, paid=1) for n in (1, 2)])
+    wait_for_rows(worker, connector, ["id", "tenant", "paid"], [(1, 1, 2), (2, 1, 1)])
+
+
 def test_only_versions_of_the_key_subject_are_the_same_key(tmp_path, cluster):
     def record(n, subject, kind):
         schema = json.dumps({"type": "record", "name": "Key", "doc": subject, "fields": [{"name": "id", "type": kind}]})

@@ -20,7 +20,7 @@ use crate::{
 use klamm_connect_api::Remarks;
 use klamm_connect_commits::{Candidate, FILE_BYTES};
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{HashMap, HashSet},
     sync::Arc,
 };
 

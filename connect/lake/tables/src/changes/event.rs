@@ -37,7 +37,7 @@ pub enum Event<'a> {
     },
     Delete {
         position: Position,
-        before: Datum<'a>,
+        before: Typed<'a>,
     },
     Tombstone,
     Truncate(Position),
@@ -89,10 +89,10 @@ impl<'a> Change<'a> {
     }
 
     /// It names all columns of the source table. In a deletion, only those of the key must have their values.
-    pub fn row(&self) -> Option<&Datum<'a>> {
+    pub fn row(&self) -> Option<&Typed<'a>> {
         match &self.event {
-            Event::Delete { before: row @ Datum::Object(_), .. } => Some(row),
-            _ => self.written_row(),
+            Event::Write { row, .. } | Event::Delete { before: row, .. } if !row.value.is_null() => Some(row),
+            _ => None,
         }
     }
 
@@ -113,7 +113,13 @@ fn read_event<'a>(event: &Datum<'a>, shape: &Shape) -> Result<Event<'a>, DataErr
     let position = Position { time_ms: source.long("ts_ms").unwrap_or(0), lsn: lsn.unwrap_or(0) };
 
     match (operation, event.get("after")) {
-        ("d", _) => Ok(Event::Delete { position, before: event.get("before").cloned().unwrap_or_default() }),
+        ("d", _) => {
+            let before = Typed {
+                shape: shape.field("before").cloned().unwrap_or(Shape::Any),
+                value: event.get("before").cloned().unwrap_or_default(),
+            };
+            Ok(Event::Delete { position, before })
+        }
         ("t", _) => Ok(Event::Truncate(position)),
         ("r" | "c" | "u", Some(Datum::Object(members))) => {
             let mut members = members.clone();

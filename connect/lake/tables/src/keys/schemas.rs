@@ -140,7 +140,14 @@ impl KeySchema {
         }
 
         let key = json::parse(text.as_bytes()).ok()?;
-        let member = |slot: &Slot| Some((slot.name.clone().into(), forms.value(&key, &slot.name)?.clone()));
+        let own = self.slots();
+        let member = |slot: &Slot| {
+            let is_renamed =
+                |other: &&Slot| other.identity.has_name(&slot.name) || slot.identity.has_name(&other.name);
+            let value =
+                forms.value(&key, &slot.name).or_else(|| key.get(&own.iter().find(is_renamed)?.name))?;
+            Some((slot.name.clone().into(), value.clone()))
+        };
         let projected = Datum::Object(slots.iter().filter_map(member).collect());
         to.schema.from_json(&projected.to_string(), None).ok()
     }

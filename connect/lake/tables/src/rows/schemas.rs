@@ -56,6 +56,14 @@ impl Rows {
         self.growth.is_altered
     }
 
+    /// Returns the values that rows get in the columns that were added after them.
+    pub fn initial_values(&self) -> Datum<'_> {
+        let members = self.root.children().iter().filter_map(|column| {
+            Some((column.name.as_str().into(), json::parse(column.notes.initial.as_ref()?.as_bytes()).ok()?))
+        });
+        Datum::Object(members.collect())
+    }
+
     pub fn history(&self) -> Option<&History> {
         self.history.as_ref()
     }
@@ -88,7 +96,7 @@ impl Rows {
 
         // The table skips most events that PostgreSQL repeats, so the others must not count as new.
         let at = match position {
-            Some([time_ms, lsn @ 1..]) => Moment { time_ms, sequence: lsn },
+            Some([time_ms, lsn @ (1..)]) => Moment { time_ms, sequence: lsn },
             _ => Moment { time_ms: envelope.timestamp_ms.unwrap_or(-1), sequence: envelope.offset },
         };
         let is_newest = at.time_ms > self.newest_ms;

@@ -174,6 +174,7 @@ fn key_schema(id: i32) -> Option<Schema> {
         2 => json!([{"name": "shard", "type": "int", "default": 7}, {"name": "id", "type": "long"}]),
         3 => json!([{"name": "id", "type": "long"}]),
         4 => json!([{"name": "name", "type": "int"}]),
+        7 => json!([{"name": "no", "type": "int", "aliases": ["id"]}]),
         _ => return None,
     };
     let text = json!({"type": "record", "name": "Key", "fields": fields}).to_string();
@@ -216,6 +217,7 @@ async fn an_upsert_replaces_the_row_of_another_version_of_its_key() {
     check_upserts(&[first(), avro(2, json!({"id": 1, "shard": 8}))], &[0, 1], false).await;
     check_upserts(&[first(), avro(3, json!({"id": i64::MAX}))], &[0, 1], false).await;
     check_upserts(&[first(), avro(4, json!({"name": 1}))], &[0, 1], true).await;
+    check_upserts(&[first(), avro(7, json!({"no": 1})), first()], &[2], false).await;
     check_upserts(&[5_i64 << 24, 6 << 24].map(|long| long.to_be_bytes().to_vec()), &[0, 1], false).await;
 
     let enveloped = |kind| format!(r#"{{"schema":{{"type":"{kind}"}},"payload":1}}"#).into_bytes();

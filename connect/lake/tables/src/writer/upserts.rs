@@ -15,7 +15,7 @@ use crate::{
     changes::{Change, Found},
     error::{Failure, Result},
     keys::{Digest, Version, alias, digest},
-    rows::{Content, Envelope, Need, Unfit},
+    rows::{Content, Envelope, Need, Typed, Unfit},
 };
 use klamm_connect_columns::Datum;
 use klamm_connect_commits::Stamp;
@@ -84,7 +84,7 @@ impl Writer {
             if self.last_stamp(key, || Ok(found.stored))?.is_some_and(|last| !stamp.replaces(last)) {
                 return Ok(());
             }
-            if let Some(form) = self.prepare_form(change, stamp)? {
+            if let Some(form) = self.prepare_form(envelope, change, stamp)? {
                 self.find_other_forms(change, form, stamp, &mut found)?;
             }
         }
@@ -124,7 +124,12 @@ impl Writer {
     }
 
     /// Returns the form of the event's key if the table has others too, once all rows have their aliases.
-    fn prepare_form(&mut self, change: &Change<'_>, stamp: Stamp) -> Result<Option<usize>, Refusal> {
+    fn prepare_form(
+        &mut self,
+        envelope: &Envelope<'_>,
+        change: &Change<'_>,
+        stamp: Stamp,
+    ) -> Result<Option<usize>, Refusal> {
         let keys = &mut self.table.keys;
         let Some(form) = change.row_key().and_then(|key| keys.forms.of_event(key)) else { return Ok(None) };
         let is_mixed = keys.forms.all.len() > 1;
@@ -140,6 +145,18 @@ impl Writer {
                 return Err(Unfit::Needs(Need::Aliases).into());
             }
             self.refuse_unknown_rename(change, form, stamp)?;
+
+            // A key column that was added with a default must be filled in the stored rows before it can find them.
+            // No key has this empty row, so the commit keeps only its columns.
+            if let Some(row) = change.row()
+                && self.table.keys.count_unmatched(form, self.table.state()) > 0
+            {
+                let columns = Typed { shape: row.shape.clone(), value: Datum::Object(Vec::new()) };
+                let position = change.position();
+                self.rows.push_change(envelope, &columns, [position.time_ms, position.lsn])?;
+                self.last_form = Some(form);
+                return Err(Unfit::Needs(Need::Commit).into());
+            }
         }
 
         self.last_form = Some(form);
@@ -155,8 +172,9 @@ impl Writer {
         };
         let [old, new] = [former, form].map(|form| keys.forms.all[form].set());
 
-        let gone =
-            old.iter().find(|field| change.row().is_some_and(|row| keys.forms.value(row, field).is_none()));
+        let gone = old
+            .iter()
+            .find(|field| change.row().is_some_and(|row| keys.forms.value(&row.value, field).is_none()));
         let added = new.iter().find(|field| !old.contains(field));
         let unmatched = keys.count_unmatched(form, state);
 
@@ -185,10 +203,14 @@ impl Writer {
         let fields = forms.all[form].set();
         let event = Version { position: change.position(), ..stamp.into() };
         let key = change.key_fields();
+        let initial = self.rows.initial_values();
+        let sources = match change.written_row() {
+            Some(row) => vec![&*key, row, &initial],
+            None => vec![&*key],
+        };
 
         let mut same_rows = Vec::new();
         for (_, other) in forms.others(form) {
-            let sources = [&*key, change.written_row().unwrap_or(&Datum::Null)];
             let Some(spelled) = forms.spell(other, &sources) else { continue };
             let spelled = digest(&[spelled.as_bytes()]);
 
