@@ -180,7 +180,8 @@ impl History {
 
     /// The fields whose values in a record of this moment belong to no column.
     pub fn void_fields(&self, at: Moment) -> impl Iterator<Item = &Identity> {
-        let void = self.entries.iter().filter(move |entry| self.is_outdated(at, entry.void_until));
+        let is_void = move |until| self.is_outdated(at, until) && !self.is_tied(at, until);
+        let void = self.entries.iter().filter(move |entry| is_void(entry.void_until));
         void.map(|entry| &entry.identity)
     }
 
@@ -333,7 +334,11 @@ impl Transition {
         match presence {
             Presence::Unseen => entry.identity.tag.clone_from(&field.identity.tag),
             Presence::Present if kind == field.kind => return false,
-            _ if arrival.role != Role::Replica => return false,
+            _ if arrival.role != Role::Replica => {
+                let is_wider = kind.zip(field.kind).is_some_and(|(old, new)| old.join(new) == Some(new));
+                entry.kind = if is_wider { field.kind } else { kind };
+                return false;
+            }
             _ if is_outdated => {
                 if is_tied && presence != Presence::Present {
                     entry.presence = Presence::Dropped { is_clean: false };

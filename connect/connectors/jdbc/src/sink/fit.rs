@@ -54,8 +54,10 @@ pub fn column_type(column: &Column, places: u32) -> Option<ColumnType> {
 /// The wider type that the column needs, within the limits of its database.
 pub fn widened(dialect: Dialect, column: ColumnType, field: ColumnType) -> Option<ColumnType> {
     let decimal = |scale| ColumnType::Decimal { whole: MYSQL_PRECISION - scale, scale };
+    let has_most_places = column.digits().is_some_and(|(_, scale)| scale >= MYSQL_SCALE);
 
     let wider = match (dialect, column.widened_for(field)?) {
+        (Dialect::MySql, ColumnType::Number) if has_most_places => return None,
         (Dialect::Postgres, ColumnType::Decimal { .. } | ColumnType::Integer { bits: 65.. }) => {
             ColumnType::Number
         }

@@ -9,7 +9,7 @@ use crate::{
     files::{Input, Matching},
     keys::{Digest, digest},
     records::KafkaColumns,
-    rows::{NAMES, REST, Sealed, escape},
+    rows::{NAMES, REST, Sealed, cells::insert, escape},
     table::Table,
 };
 use arrow_array::{Array, BooleanArray, RecordBatch, StringArray, UInt64Array, cast::AsArray};
@@ -309,19 +309,4 @@ pub fn read_rest(batch: &RecordBatch, at: usize, row: usize) -> Result<Datum<'_>
     }
     json::parse(rests.value(row).as_bytes())
         .map_err(|cause| Failure::Fatal(format!("a row's {REST} is no JSON: {cause}")))
-}
-
-fn insert<'a>(object: &mut Datum<'a>, path: &[&str], value: Datum<'a>) {
-    let [name, below @ ..] = path else {
-        *object = value;
-        return;
-    };
-
-    let mut inner = object.take(name).unwrap_or_default();
-    insert(&mut inner, below, value);
-
-    let mut members = if let Datum::Object(members) = take(object) { members } else { Vec::new() };
-    members.retain(|member| member.0 != *name);
-    members.push(((*name).to_owned().into(), inner));
-    *object = Datum::Object(members);
 }

@@ -43,8 +43,17 @@ impl Growth {
         Ok(())
     }
 
-    /// Delta and Hudi have a time of day as milliseconds, and a finer one as text.
-    pub fn follow_time(&mut self, column: &mut Column, types: [Option<ColumnType>; 2]) -> Result<(), Need> {
+    /// Makes the changes that only the former and the new type of a field show.
+    pub fn follow_change(&mut self, column: &mut Column, types: [Option<ColumnType>; 2]) -> Result<(), Need> {
+        if let [Some(former), Some(ColumnType::Text)] = types
+            && former != ColumnType::Text
+            && self.role == Role::Latest
+            && let Some(wider) = column.cells.primitive().and_then(|kind| kind.widened_for(Primitive::String))
+        {
+            self.retype(column, wider)?;
+        }
+
+        // Delta and Hudi have a time of day as milliseconds, and a finer one as text.
         if let [Some(ColumnType::Time { places: 3 }), Some(ColumnType::Time { places: 4.. })] = types
             && column.cells.primitive() == Some(Primitive::Long)
             && self.retype(column, Primitive::String)?

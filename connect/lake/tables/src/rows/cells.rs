@@ -88,3 +88,19 @@ pub fn overlay<'a>(cell: Datum<'a>, rest: Datum<'a>) -> Datum<'a> {
         (_, rest) => rest,
     }
 }
+
+/// Sets a member of a rest, at any depth.
+pub fn insert<'a>(object: &mut Datum<'a>, path: &[&str], value: Datum<'a>) {
+    let [name, below @ ..] = path else {
+        *object = value;
+        return;
+    };
+
+    let mut inner = object.take(name).unwrap_or_default();
+    insert(&mut inner, below, value);
+
+    let mut members = if let Datum::Object(members) = std::mem::take(object) { members } else { Vec::new() };
+    members.retain(|member| member.0 != *name);
+    members.push(((*name).to_owned().into(), inner));
+    *object = Datum::Object(members);
+}

@@ -183,21 +183,27 @@ fn convert_struct(
             .unzip();
 
         let path = format!("{prefix}{}", step.field.name);
-        arrays.push(match (cells.and_then(|cells| cells.as_struct_opt()), kind) {
+        let array: ArrayRef = match (cells.and_then(|cells| cells.as_struct_opt()), kind) {
             (Some(cells), DataType::Struct(fields)) if !step.below.is_empty() => {
                 Arc::new(convert_struct(growth, &step.below, cells, fields, &mut inner, &format!("{path}."))?)
             }
             _ => convert_values(growth, step, cells, &mut inner, path)?.into_array(kind)?,
-        });
+        };
 
-        for ((rest, name), inner) in
-            rests.iter_mut().zip(names).zip(inner).filter(|(_, inner)| !inner.is_null())
-        {
-            match rest {
-                Datum::Object(members) => members.push((name.into(), inner)),
-                _ => *rest = Datum::Object(vec![(name.into(), inner)]),
+        for (row, (name, inner)) in names.iter().zip(inner).enumerate() {
+            let spelled = name.strip_prefix('$').unwrap_or(name);
+            if array.is_valid(row) && step.known.identity.names().all(|own| own != spelled) {
+                cells::insert(
+                    &mut rests[row],
+                    &[NAMES, &step.field.name],
+                    Datum::Text(spelled.to_owned().into()),
+                );
+            }
+            if !inner.is_null() {
+                cells::insert(&mut rests[row], &[name], inner);
             }
         }
+        arrays.push(array);
     }
     Ok(StructArray::try_new(fields.clone(), arrays, stored.nulls().cloned())?)
 }

@@ -133,7 +133,7 @@ impl Rows {
 
             for DeclaredField { identity, kind, .. } in &fields {
                 if let Some(at) = column::find(&self.root, &identity.name) {
-                    self.growth.follow_time(
+                    self.growth.follow_change(
                         &mut self.root.children_mut()[at],
                         [before.kind(&identity.name), *kind],
                     )?;
