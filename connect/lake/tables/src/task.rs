@@ -10,7 +10,7 @@ use crate::{
     rows::{Content, Envelope, Need},
     table::{Table, random},
     topic::{Log, Pinned, Source},
-    values::Values,
+    values::{Values, restore_micros},
     writer::Writer,
 };
 use klamm_connect_api::{
@@ -116,6 +116,9 @@ impl TableTask {
 
         let mut decoded =
             self.values.decode(&record.topic, Part::Value, &record.value, &envelope.headers).await;
+        if let Ok(Some(row)) = &mut decoded {
+            restore_micros(&mut row.value, &envelope.headers);
+        }
         if let (Ok(Some(row)), Some(key), None) = (&mut decoded, key, &self.writer()?.changes) {
             self.values.add_key_fields(&record.topic, key, row).await?;
         }

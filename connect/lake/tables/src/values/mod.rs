@@ -4,7 +4,10 @@ pub mod avro;
 mod decimal;
 mod json;
 mod key;
+mod micros;
 mod protobuf;
+
+pub use micros::restore_micros;
 
 use crate::{config::REGISTRY, rows::Typed};
 use decimal::Writer;
