@@ -69,7 +69,8 @@ fn expand(model: &Model, one: &Type, budget: &mut Budget<TypeId>) -> Shape {
 
 fn slot(model: &Model, field: &avro::Field, budget: &mut Budget<TypeId>) -> Slot {
     let shape = shape_of(model, field.of, budget);
-    let is_optional = matches!(&model.get(field.of).kind, Kind::Union(all) if all.iter().any(|id| model.get(*id).is_null()));
+    let is_null = |id: &TypeId| model.get(*id).is_null();
+    let is_optional = matches!(&model.get(field.of).kind, Kind::Union(all) if all.iter().any(is_null));
 
     let default = field.default.as_ref().map(|default| match (default, &shape) {
         // Avro writes each byte as one character.
