@@ -176,7 +176,7 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// Converts a value of Debezium or Avro for a field that has its meaning. A `format` says how the user reads the plain one.
+    /// Converts a logical value for a field that has its meaning. A `format` says how the user reads the plain one.
     fn logical(self) -> Result<Option<Value>, DataError> {
         let Some(meaning) = self.schema.and_then(Meaning::with_hint) else { return Ok(None) };
 
