@@ -4,6 +4,7 @@ import base64
 import datetime
 import json
 import os
+import random
 from decimal import Decimal
 from pathlib import Path
 
@@ -104,6 +105,23 @@ def test_a_merge_keeps_the_times_of_spark(tmp_path, cluster):
     assert [name in live for name in files] == [False, False, True]
     found = columns(duckdb_delta(str(people.path), "id IN (1, 2)"), "id", "at", "log", "by")
     assert found == [(n, LAST, [{"at": time}], [("a", time)]) for n, time in [(1, FIRST), (2, LAST)]]
+
+
+def test_a_large_file_is_split_at_the_target_size(tmp_path, cluster):
+    people = People(tmp_path, cluster, "Delta", table_mode="upsert")
+    people.send({0: {"schema": struct(id={"type": "int64"}, photo={"type": "bytes"}), "payload": {"id": 0}}})
+    people.wait(1)
+    people.stop()
+
+    rows = [{"id": n, "photo": random.Random(n).randbytes(100_000), "_kafka_key": b"%d" % n} for n in range(1, 200)]
+    append_like_spark(people.path, pyarrow.Table.from_pylist(rows), {})
+    DeltaTable(people.path).alter.set_table_properties({"delta.targetFileSize": "1048576"})
+    people.send({0: None, 199: None})
+    people.worker.start()
+    people.wait(198)
+
+    assert len(DeltaTable(people.path).file_uris()) > 1
+    assert columns(duckdb_delta(str(people.path)), "id", "photo") == columns(rows[:-1], "id", "photo")
 
 
 def test_a_merge_keeps_the_columns_of_an_imported_file(tmp_path, cluster):
@@ -239,6 +257,7 @@ def test_a_pause_raises_an_alert_until_it_ends(tmp_path, cluster):
 
     people.iceberg().transaction().remove_properties("klamm.commits.paused-until").commit_transaction()
     people.wait(2)
+    people.wait_for_trace("klamm.maintenance.paused-until")
     expect_alerts([people.worker.url], "KlammTableNeedsAttention")
 
 
