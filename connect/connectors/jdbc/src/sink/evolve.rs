@@ -69,8 +69,9 @@ pub async fn widen_columns(
     named: &Named<'_>,
     history: &History,
 ) -> Result<(), Failure> {
-    for (name, part) in named.iter().filter(|(name, _)| history.is_retyped(name)) {
-        if let Some(column) = table.column(name).cloned()
+    for (name, part) in named {
+        if history.is_retyped(name)
+            && let Some(column) = table.column(name).cloned()
             && let Some((kind, field)) = table.type_of(&column).zip(fit::field_type(part))
             && let Some(wider) = fit::widened(table.dialect(), kind, field)
         {
