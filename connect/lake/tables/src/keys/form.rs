@@ -78,7 +78,7 @@ impl Kind {
         }
     }
 
-    /// Returns the JSON of the same value in this kind. Only a schema makes a text a time, so two texts are never equal.
+    /// Returns the JSON of the same value in this kind. Only a schema makes a text a time.
     fn convert(self, value: &Datum<'_>) -> Option<String> {
         let value = if let Datum::Logical { meant, .. } = value { meant } else { value };
         let written = value.to_string();
@@ -143,7 +143,10 @@ impl Forms {
             return None;
         }
 
-        let has_prefix = |form: &Form| matches!(form, Form::Enveloped(schema) if key.starts_with(schema.prefix.as_bytes()));
+        let has_prefix = |form: &Form| match form {
+            Form::Enveloped(schema) => key.starts_with(schema.prefix.as_bytes()),
+            _ => false,
+        };
         self.all.iter().position(has_prefix).or_else(|| {
             let envelope = json::parse(key).ok()?;
             let schema = envelope.get("schema")?;

@@ -143,7 +143,7 @@ impl KeySchema {
         let own = self.slots();
         let member = |slot: &Slot| {
             let is_renamed =
-                |other: &&Slot| other.identity.has_name(&slot.name) || slot.identity.has_name(&other.name);
+                |other: &&Slot| other.aliases.contains(&slot.name) || slot.aliases.contains(&other.name);
             let value =
                 forms.value(&key, &slot.name).or_else(|| key.get(&own.iter().find(is_renamed)?.name))?;
             Some((slot.name.clone().into(), value.clone()))
