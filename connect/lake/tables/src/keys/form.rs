@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// Random bytes can look like any number of schema ids.
 const MOST_FORMS: usize = 256;
-const MIDNIGHT: &str = "T00:00:00Z";
+const MIDNIGHT: &str = "T00:00:00.000Z";
 
 /// The current names of fields, by their former ones.
 pub type Renames = BTreeMap<String, String>;
@@ -257,6 +257,6 @@ mod tests {
         check(Datum::Timestamp(0), Kind::Date, Some(r#""1970-01-01""#));
         check(Datum::Timestamp(1000), Kind::Date, None);
         check(Datum::Date(0), Kind::Text, Some(&Datum::Timestamp(0).to_string()));
-        check(text("1970-01-01T00:00:00Z"), Kind::Date, None);
+        check(text("1970-01-01T00:00:00.000Z"), Kind::Date, None);
     }
 }
