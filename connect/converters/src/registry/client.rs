@@ -86,7 +86,18 @@ impl Registered {
         subject: &str,
         id: i32,
     ) -> Result<Option<klamm_registry_formats::Schema>> {
-        let definition = match self.registry.by_id(id, Some(subject)).await {
+        // A lookup by id also finds the schemas of other subjects.
+        let search = async {
+            for number in self.registry.versions(subject, true).await?.into_iter().rev() {
+                if let Some(version) =
+                    self.registry.version(subject, number).await?.filter(|one| one.id == id)
+                {
+                    return Ok(Some(version.definition));
+                }
+            }
+            Ok::<_, client::Error>(None)
+        };
+        let definition = match search.await {
             Ok(Some(definition)) => definition,
             Ok(None) | Err(client::Error::Refused { status: 403, .. }) => return Ok(None),
             Err(error) => return Err(classify(error)),

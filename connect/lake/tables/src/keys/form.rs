@@ -24,6 +24,8 @@ pub enum Form {
     /// The JSON object of a change event.
     Fields {
         fields: Vec<(String, Kind)>,
+        /// A space follows each colon and comma.
+        is_spaced: bool,
         #[serde(skip)]
         set: FieldSet,
     },
@@ -123,14 +125,17 @@ impl Forms {
     /// Returns the number of the form of a change event's key.
     pub fn of_event(&mut self, key: &[u8]) -> Option<usize> {
         let Datum::Object(members) = json::parse(key).ok()? else { return None };
+        let is_spaced = key.iter().skip_while(|byte| **byte != b':').nth(1) == Some(&b' ');
+
         let known = self.all.iter().position(|form| {
             let found = members.iter().map(|(name, value)| (&**name, Kind::of(value)));
             form.fields().iter().map(|(name, kind)| (name.as_str(), *kind)).eq(found)
+                && form.is_spaced() == is_spaced
         });
 
         known.or_else(|| {
             let fields = members.iter().map(|(name, value)| (name.to_string(), Kind::of(value))).collect();
-            self.add(Form::Fields { fields, set: FieldSet::new() })
+            self.add(Form::Fields { fields, is_spaced, set: FieldSet::new() })
         })
     }
 
@@ -162,7 +167,7 @@ impl Forms {
 
     /// Returns the number of the form, which may be known already.
     pub fn add(&mut self, mut form: Form) -> Option<usize> {
-        if let Form::Fields { fields, set } = &mut form {
+        if let Form::Fields { fields, set, .. } = &mut form {
             *set = fields.iter().map(|(name, _)| self.current_name(name).to_owned()).collect();
             set.sort();
         }
@@ -193,16 +198,21 @@ impl Forms {
 
     /// Returns the JSON of the key that a row has in `form`. The first of the `sources` that has a field gives it.
     pub fn spell(&self, form: &Form, sources: &[&Datum<'_>]) -> Option<String> {
+        let (colon, comma) = if form.is_spaced() { (": ", ", ") } else { (":", ",") };
         let members = form.fields().iter().map(|(name, kind)| {
             let value = sources.iter().find_map(|source| self.value(source, name))?;
-            Some(format!("{}:{}", quote(name), kind.convert(value)?))
+            Some(format!("{}{colon}{}", quote(name), kind.convert(value)?))
         });
 
-        Some(format!("{{{}}}", members.collect::<Option<Vec<_>>>()?.join(",")))
+        Some(format!("{{{}}}", members.collect::<Option<Vec<_>>>()?.join(comma)))
     }
 }
 
 impl Form {
+    fn is_spaced(&self) -> bool {
+        matches!(self, Self::Fields { is_spaced: true, .. })
+    }
+
     fn fields(&self) -> &[(String, Kind)] {
         if let Self::Fields { fields, .. } = self { fields } else { &[] }
     }
