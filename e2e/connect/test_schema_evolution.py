@@ -71,7 +71,9 @@ def test_added_dropped_and_widened_columns_end_equal(tmp_path, cluster, server, 
     wide = {"price": (decimal(12, 4), 0.0049), "amount": (decimal(65, 30), 123456789.5), "code": (TEXT, "A-17")}
     wide |= {"rate": ({"type": "double"}, 0.4), "seen": (temporal("MicroTimestamp"), 1), "flag": (INT, 9)}
     added = {"back": (TEXT | {"default": "it's \\ ü"}, None), "due": (temporal("Date", "int32") | {"default": 2}, 3)}
-    cluster.produce("easy", [event(1, **narrow, back=(INT, 3)), event(2, **wide), event(3, **wide, **added)])
+    cluster.produce("easy", [event(1, **narrow, back=(INT, 3))])
+    expect(worker, replicas, id=[1])
+    cluster.produce("easy", [event(2, **wide), event(3, **wide, **added)])
 
     for _ in range(2):
         expect(
