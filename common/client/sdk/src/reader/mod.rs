@@ -137,7 +137,7 @@ impl Reader {
         self.pinned.insert(topic, id);
     }
 
-    /// Makes the next fetches so small that the responses of all brokers fit into `bytes`. A larger batch still arrives.
+    /// Makes the next fetches so small that the responses of all brokers fit into `bytes`, unless a batch is larger.
     pub fn limit_memory(&mut self, bytes: usize) {
         self.memory_bytes = bytes;
     }
