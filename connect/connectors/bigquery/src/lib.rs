@@ -3,7 +3,6 @@
 
 mod columns;
 mod config;
-mod evolution;
 mod keys;
 mod login;
 mod messages;

@@ -4,7 +4,6 @@ mod client;
 mod codec;
 mod converter;
 pub mod settings;
-mod transport;
 
 pub use client::Registered;
 pub use converter::RegistryConverter;

@@ -9,7 +9,7 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
 
 pub struct OffsetStore {
@@ -17,8 +17,7 @@ pub struct OffsetStore {
     /// A standalone worker has it. Its lock is held from the copy of the table to the end of the write.
     file: Option<Mutex<PathBuf>>,
     /// The connectors that 309b13e5 has run natively. `klamm up` lists them beside the file (ADR 67).
-    pub(super) earlier: Vec<String>,
-    pub(super) is_new: OnceLock<bool>,
+    earlier: Vec<String>,
 }
 
 impl OffsetStore {
@@ -27,7 +26,7 @@ impl OffsetStore {
         let listed = file.and_then(|file| fs::read(format!("{file}.earlier")).ok()).unwrap_or_default();
         let earlier = serde_json::from_slice(&listed).unwrap_or_default();
 
-        Self { file: path.map(Mutex::new), table: Store::new(topic), earlier, is_new: OnceLock::new() }
+        Self { file: path.map(Mutex::new), table: Store::new(topic), earlier }
     }
 
     /// Stands in for the task that a group of 309b13e5 would have stored.

@@ -164,10 +164,7 @@ impl Source<'_> {
                 ));
                 Fault { stage: Stage::Produce, class: "the producer".to_owned(), error }
             }
-            Outcome::Filtered => {
-                self.run.ledger.lock().count_filtered();
-                return Ok(None);
-            }
+            Outcome::Filtered => return Ok(None),
             Outcome::Bad(fault) => fault,
         };
         self.bad_records

@@ -23,7 +23,7 @@ async fn work(memory: &Memory, config: &Arc<Config>, ignores_fence: bool) {
         match attempt().await {
             Ok(()) => return,
             Err(Failure::Restart(_)) => {}
-            Err(cause) => panic!("{cause}"),
+            Err(Failure::Fatal(cause) | Failure::Unexpected(cause)) => panic!("{cause}"),
         }
     }
     panic!("the worker makes no progress");

@@ -3,7 +3,7 @@
 use super::{checkpoint, schema, vectors::Vector};
 use crate::{
     error::{Failure, Result},
-    formats::{Demands, File, Partition, State},
+    formats::{File, Partition, State},
     store::Store,
 };
 use klamm_connect_commits::Progress;
@@ -41,8 +41,6 @@ pub struct Log {
 
 pub struct Tombstone {
     pub time_ms: i64,
-    /// The version that has removed the file, or a later checkpoint.
-    pub version: i64,
     pub action: String,
 }
 
@@ -164,7 +162,7 @@ impl Log {
                         }
                         let time_ms = body["deletionTimestamp"].as_i64().unwrap_or(i64::MAX);
                         self.tombstones
-                            .insert((path, vector), Tombstone { time_ms, version, action: body.to_string() });
+                            .insert((path, vector), Tombstone { time_ms, action: body.to_string() });
                     }
                     _ => {}
                 }
@@ -202,9 +200,7 @@ impl Log {
             last_column_id: schema.highest_field_id(),
             schema: Arc::new(schema),
             files: self.files.values().map(|(file, _)| file.clone()).collect(),
-            memo: self.property(crate::rows::MEMO_PROPERTY).map(str::to_owned),
-            is_append_only: self.append_only_property().is_some(),
-            demands: Demands::read("delta.targetFileSize", |name| self.property(name)),
+            is_append_only: self.is_append_only(),
             ..State::absent()?
         })
     }
