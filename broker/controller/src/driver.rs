@@ -94,7 +94,8 @@ impl Controller {
         endpoints: Vec<Endpoint>,
     ) -> Result<(Controller, Driver), ControllerError> {
         let (log, recovered) = crate::replacement::open_or_replace(&world, dir, settings, &peers).await?;
-        let (state, log_dir) = (recovered.state, dir.device().path().to_owned());
+        let state = recovered.state;
+        let log_dir = dir.device().path().to_owned();
         let me = ReplicaKey { id: settings.node_id(), directory: dir.meta().directory_id };
         let (sender, mailbox) = mpsc::unbounded_channel();
         let cluster_id = &dir.meta().cluster_id;

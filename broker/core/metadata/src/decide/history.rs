@@ -9,6 +9,12 @@ use std::str::{FromStr, Split};
 const HISTORY: &str = "klamm.bucket.history";
 const DELETED_PREFIX: &str = "klamm.bucket.deleted.";
 
+/// The endings of the settings about one deleted topic. Earlier versions know only the proof.
+const PROOF: &str = "";
+const DETAILS: &str = ".details";
+const TOKEN: &str = ".token";
+const SOURCE: &str = ".source";
+
 /// The level of [`BUCKET_FEATURE`] from which a broker takes part in restore points.
 const HISTORY_LEVEL: i16 = 2;
 
@@ -129,13 +135,21 @@ pub struct Deletion {
     pub is_backed_up: bool,
 }
 
-impl Deletion {
-    fn setting(id: TopicId) -> String {
-        format!("{DELETED_PREFIX}{}.details", id.0)
-    }
+fn deletion_setting(id: TopicId, ending: &str) -> String {
+    format!("{DELETED_PREFIX}{}{ending}", id.0)
+}
 
+fn read_deletion<'a>(image: &'a Image, id: TopicId, ending: &str) -> Option<&'a Str> {
+    image.config(&Resource::all_brokers()).get(deletion_setting(id, ending).as_str())
+}
+
+fn write_deletion(id: TopicId, ending: &str, value: Option<&Str>) -> Record {
+    set(&Resource::all_brokers(), &deletion_setting(id, ending), value)
+}
+
+impl Deletion {
     fn of(image: &Image, id: TopicId) -> Option<Self> {
-        let fields = &mut image.config(&Resource::all_brokers()).get(Self::setting(id).as_str())?.split(',');
+        let fields = &mut read_deletion(image, id, DETAILS)?.split(',');
         Some(Self {
             sequence: field(fields)?,
             time: Wall(field(fields)?),
@@ -147,10 +161,6 @@ impl Deletion {
 }
 
 impl DeletedTopic {
-    fn source_setting(id: TopicId) -> String {
-        format!("{DELETED_PREFIX}{}.source", id.0)
-    }
-
     pub fn all(image: &Image) -> impl Iterator<Item = Self> {
         let settings = image.config(&Resource::all_brokers());
         settings.iter().filter_map(move |(key, value)| {
@@ -161,7 +171,7 @@ impl DeletedTopic {
                 name: name.into(),
                 entry: entry.parse().ok()?,
                 deletion: Deletion::of(image, id),
-                source_point: settings.get(Self::source_setting(id).as_str()).cloned(),
+                source_point: read_deletion(image, id, SOURCE).cloned(),
             })
         })
     }
@@ -194,12 +204,11 @@ impl DeletedTopic {
                 .into();
         let token = image.config(&Resource::topic(topic.name.clone())).get(super::RESTORE_TOKEN);
 
-        let mut records = Self::records(topic.id, Some(&proof), Some(&details));
-        records.extend(
-            token.map(|token| set(&Resource::all_brokers(), &Self::token_setting(topic.id), Some(token))),
-        );
+        let write = |ending: &str, value: &Str| write_deletion(topic.id, ending, Some(value));
+        let mut records = vec![write(PROOF, &proof), write(DETAILS, &details)];
+        records.extend(token.map(|token| write(TOKEN, token)));
         if let Some(Origin::Own { point, .. }) = Origin::of(image, topic.id) {
-            records.push(set(&Resource::all_brokers(), &Self::source_setting(topic.id), Some(&point)));
+            records.push(write(SOURCE, &point));
         }
         records
     }
@@ -212,28 +221,14 @@ impl DeletedTopic {
             return None;
         }
 
-        let token_of = |id| image.config(&Resource::all_brokers()).get(Self::token_setting(id).as_str());
+        let token_of = |id| read_deletion(image, id, TOKEN);
         let last =
             Self::newest_first(image).into_iter().find(|one| one.name == *name && token_of(one.id).is_some());
         last.filter(|one| token_of(one.id) == Some(token))
     }
 
-    fn token_setting(id: TopicId) -> String {
-        format!("{DELETED_PREFIX}{}.token", id.0)
-    }
-
     #[must_use]
     pub fn forget(&self) -> Vec<Record> {
-        let mut records = Self::records(self.id, None, None);
-        records.push(set(&Resource::all_brokers(), &Self::token_setting(self.id), None));
-        records.push(set(&Resource::all_brokers(), &Self::source_setting(self.id), None));
-        records
-    }
-
-    fn records(id: TopicId, proof: Option<&Str>, details: Option<&Str>) -> Vec<Record> {
-        vec![
-            set(&Resource::all_brokers(), &format!("{DELETED_PREFIX}{}", id.0), proof),
-            set(&Resource::all_brokers(), &Deletion::setting(id), details),
-        ]
+        [PROOF, DETAILS, TOKEN, SOURCE].map(|ending| write_deletion(self.id, ending, None)).into()
     }
 }
