@@ -14,13 +14,6 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-/// File with the first offset of each log that compaction has not covered, as in Kafka.
-const FIRST_DIRTY_FILE: &str = "cleaner-offset-checkpoint";
-
-/// File with the former high watermark of each log that lacks committed records. The file of the high watermarks cannot
-/// keep it, because the correction for any log lowers the offsets of all.
-const LOST_ENDS_FILE: &str = "lost-end-offset-checkpoint";
-
 /// Types of offset checkpoint files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Checkpoint {
@@ -41,6 +34,28 @@ impl Checkpoint {
             Checkpoint::RecoveryPoints => "recovery-point-offset-checkpoint",
             Checkpoint::LogStarts => "log-start-offset-checkpoint",
             Checkpoint::HighWatermarks => "replication-offset-checkpoint",
+        }
+    }
+}
+
+/// All checkpoint files of a log directory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FileKind {
+    /// Offsets that the broker collects from all logs.
+    Collected(Checkpoint),
+    /// The first offset of each log that compaction has not covered, as in Kafka.
+    FirstDirty,
+    /// The former high watermark of each log that lacks committed records. The file of the high watermarks cannot keep
+    /// it, because the correction for any log lowers the offsets of all.
+    LostEnds,
+}
+
+impl FileKind {
+    const fn file_name(self) -> &'static str {
+        match self {
+            FileKind::Collected(which) => which.file_name(),
+            FileKind::FirstDirty => "cleaner-offset-checkpoint",
+            FileKind::LostEnds => "lost-end-offset-checkpoint",
         }
     }
 }
@@ -106,17 +121,24 @@ impl Checkpoints {
     /// logs than necessary.
     pub(crate) fn read(disk: &dyn Disk, path: &Path) -> io::Result<Self> {
         let checkpoints = Self::default();
-        let files = Checkpoint::ALL.into_iter().map(Checkpoint::file_name).zip(&checkpoints.files);
-        let others = [(FIRST_DIRTY_FILE, &checkpoints.first_dirty), (LOST_ENDS_FILE, &checkpoints.lost_ends)];
-        for (name, known) in files.chain(others) {
-            let file = path.join(name);
+        let collected = Checkpoint::ALL.into_iter().map(FileKind::Collected);
+        for kind in collected.chain([FileKind::FirstDirty, FileKind::LostEnds]) {
+            let file = path.join(kind.file_name());
             let Some(text) = files::read_text(disk, &file)? else { continue };
-            known.contents().offsets = parse_offsets(&text).unwrap_or_else(|error| {
+            checkpoints.file(kind).contents().offsets = parse_offsets(&text).unwrap_or_else(|error| {
                 tracing::warn!(file = %file.display(), %error, "ignored a malformed checkpoint");
                 BTreeMap::new()
             });
         }
         Ok(checkpoints)
+    }
+
+    fn file(&self, kind: FileKind) -> &CheckpointFile {
+        match kind {
+            FileKind::Collected(which) => &self.files[which as usize],
+            FileKind::FirstDirty => &self.first_dirty,
+            FileKind::LostEnds => &self.lost_ends,
+        }
     }
 
     pub(crate) fn get(&self, which: Checkpoint, name: &TopicPartition) -> Option<Offset> {
@@ -186,10 +208,10 @@ impl Device {
             (contents.offsets, contents.since) = (offsets, since.0);
         }
         drop(contents);
-        self.write_file(&self.checkpoints.files[which as usize], which.file_name())?;
+        self.write_file(FileKind::Collected(which))?;
 
         // a log that has left must not stay in the cleaner's file: Kafka's cleaner ends if two directories name it
-        self.correct(&self.checkpoints.first_dirty, FIRST_DIRTY_FILE)
+        self.correct(FileKind::FirstDirty)
     }
 
     /// Limits a checkpoint of a log that is truncated or recreated. Returns true if the file has an offset that is too
@@ -204,12 +226,12 @@ impl Device {
 
     /// Writes a checkpoint file if it has an offset that is too high. Blocks then.
     pub(crate) fn correct_checkpoint(&self, which: Checkpoint) -> Result<(), StorageError> {
-        self.correct(&self.checkpoints.files[which as usize], which.file_name())
+        self.correct(FileKind::Collected(which))
     }
 
-    fn correct(&self, file: &CheckpointFile, file_name: &str) -> Result<(), StorageError> {
-        let is_wrong = file.contents().is_wrong();
-        if is_wrong { self.write_file(file, file_name) } else { Ok(()) }
+    fn correct(&self, kind: FileKind) -> Result<(), StorageError> {
+        let is_wrong = self.checkpoints.file(kind).contents().is_wrong();
+        if is_wrong { self.write_file(kind) } else { Ok(()) }
     }
 
     /// First offset of a log that compaction has not covered.
@@ -224,18 +246,18 @@ impl Device {
 
     /// Limits the first dirty offset of a log that is truncated to `end`. Blocks if the file must be corrected.
     pub(crate) fn lower_first_dirty(&self, name: &TopicPartition, end: Offset) -> Result<(), StorageError> {
-        let file = &self.checkpoints.first_dirty;
-        file.contents().lower(name, end);
-        self.correct(file, FIRST_DIRTY_FILE)
+        self.checkpoints.first_dirty.contents().lower(name, end);
+        self.correct(FileKind::FirstDirty)
     }
 
     /// Writes the first dirty offsets of all logs durably. Blocks.
     pub(crate) fn write_first_dirty(&self) -> Result<(), StorageError> {
-        self.write_file(&self.checkpoints.first_dirty, FIRST_DIRTY_FILE)
+        self.write_file(FileKind::FirstDirty)
     }
 
-    fn write_file(&self, file: &CheckpointFile, file_name: &str) -> Result<(), StorageError> {
+    fn write_file(&self, kind: FileKind) -> Result<(), StorageError> {
         self.check()?;
+        let file = self.checkpoints.file(kind);
         let _writing = file.writing.lock();
         let (text, overstated) = {
             let contents = file.contents();
@@ -244,11 +266,11 @@ impl Device {
         };
 
         // A log sets its lost end before it lowers its high watermark, so this covers all that `text` has lowered.
-        if file_name == Checkpoint::HighWatermarks.file_name() && !mutants::ForgetLostEnd.active() {
-            self.correct(&self.checkpoints.lost_ends, LOST_ENDS_FILE)?;
+        if kind == FileKind::Collected(Checkpoint::HighWatermarks) && !mutants::ForgetLostEnd.active() {
+            self.correct(FileKind::LostEnds)?;
         }
 
-        let path = self.path().join(file_name);
+        let path = self.path().join(kind.file_name());
         let written = files::replace(self.disk().as_ref(), &path, text.as_bytes(), files::Sync::Now);
         written.map_err(|error| self.handle_error(&path, &error))?;
         file.contents().corrected = overstated;
