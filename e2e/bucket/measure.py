@@ -2,11 +2,13 @@
 
 import argparse
 import json
+import resource
 import shutil
 import statistics
 import subprocess
 import tempfile
 import time
+from collections import defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -21,6 +23,7 @@ from harness.servers import Seaweed
 
 VALUE = bytes(range(256)) * 4
 MIB = 1 << 20
+READ_ROUNDS = 3
 
 
 @contextmanager
@@ -53,8 +56,7 @@ def steady_load(cluster: Cluster, seconds: int, has_bucket: bool) -> tuple[float
     return statistics.quantiles(latencies, n=100)[98] * 1000, max(ages) if has_bucket else 0
 
 
-def cold_reads(cluster: Cluster, store: Seaweed, mib: int) -> dict[str, float]:
-    """Reads a partition with kcat, and its objects with as many parallel requests as a broker sends."""
+def fill_tiered_topic(cluster: Cluster, mib: int) -> None:
     create = ["--create", "--topic", "large", "--replica-assignment", "1", "--config=remote.storage.enable=true"]
     kafka_tool(
         "TopicCommand", cluster, *create, "--config=local.retention.bytes=1", f"--config=segment.bytes={64 * MIB}"
@@ -64,16 +66,41 @@ def cold_reads(cluster: Cluster, store: Seaweed, mib: int) -> dict[str, float]:
     wait_for_backup(cluster)
     wait_until_tiered(cluster, "large")
     eventually("the disk is at rest", lambda: len(list(cluster.folder.glob("node-1/data/large-0/*.log"))) <= 2)
+
+
+def timed_read(command: list[str], cluster: Cluster, store: Seaweed, mib: int) -> dict[str, float]:
+    """Client, broker and object storage share the cores, so the sum of their CPU times limits the speed."""
+
+    def cpu_seconds() -> dict[str, float]:
+        client = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        return {"client": client, "broker": cluster.nodes[0].cpu_seconds(), "store": store.cpu_seconds()}
+
+    before = cpu_seconds()
     began = time.monotonic()
+    subprocess.run(command, check=True)
+    speed = mib / (time.monotonic() - began)
+
+    costs = {f"{name}, CPU-s/GiB": (used - before[name]) * 1024 / mib for name, used in cpu_seconds().items()}
+    return {"MiB/s": speed} | costs
+
+
+def cold_reads(cluster: Cluster, store: Seaweed, mib: int) -> dict[str, float]:
+    """Reads a partition with kcat, and its objects with as many parallel requests as a broker sends."""
     kcat = ["kcat", "-C", "-b", cluster.bootstrap, "-t", "large", "-c", str(mib * 64), "-f", "", "-q"]
-    subprocess.run([*kcat, "-X", "queued.max.messages.kbytes=1000000"], check=True)
-    broker = mib / (time.monotonic() - began)
+    kcat += ["-X", "queued.max.messages.kbytes=1000000"]
+
     keys = [key for key in store.keys("aims", "large/cluster/topics/") if key.endswith(".records")]
-    links = [store.client().generate_presigned_url("get_object", {"Bucket": "aims", "Key": key}) for key in keys]
+    client = store.client()
     curl = ["curl", "--noproxy", "*", "-fZ", "--no-progress-meter", "--parallel-max", "16"]
-    began = time.monotonic()
-    subprocess.run([*curl, *(part for link in links for part in ("-o", "/dev/null", link))], check=True)
-    return {"cold read, MiB/s": broker, "the store, MiB/s": mib / (time.monotonic() - began)}
+    for key in keys:
+        curl += ["-o", "/dev/null", client.generate_presigned_url("get_object", {"Bucket": "aims", "Key": key})]
+
+    samples: dict[str, list[float]] = defaultdict(list)
+    for reader, command in [("cold read", kcat), ("the store", curl)] * READ_ROUNDS:
+        for unit, value in timed_read(command, cluster, store, mib).items():
+            samples[f"{reader}, {unit}"].append(value)
+
+    return {name: statistics.median(values) for name, values in samples.items()}
 
 
 def new_replica(cluster: Cluster) -> float:
@@ -115,7 +142,8 @@ def measure(folder: Path, seconds: int, mib: int) -> Iterator[dict[str, object]]
             p99, age = steady_load(cluster, seconds, bool(urls))
             yield {"bucket": bool(urls), "p99, ms": p99, "highest age, s": age}
     with running(folder / "large", store, bucket="s3://aims/large") as cluster:
-        yield {**cold_reads(cluster.start(), store, mib), "peak memory, MiB": cluster.nodes[0].resident_mib("VmHWM")}
+        fill_tiered_topic(cluster.start(), mib)
+        yield {**cold_reads(cluster, store, mib), "peak memory, MiB": cluster.nodes[0].resident_mib("VmHWM")}
         yield {"partition, MiB": mib, "new replica in sync, s": new_replica(cluster)}
     yield {"1,000 restored partitions read, s": restore(folder, store)}
 
