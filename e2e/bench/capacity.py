@@ -9,7 +9,7 @@ import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Iterable
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -95,14 +95,17 @@ class Benchmark:
                     return
 
     def run_row(self, servers: list[Brokers | Floor], row: Row) -> None:
-        for server in servers:
-            if isinstance(server, Brokers) and server.name == KAFKA:
-                self.warm(server, row)
+        kafka = next((server for server in servers if isinstance(server, Brokers) and server.name == KAFKA), None)
+        if kafka:
+            self.warm(kafka, row)
 
         for turn in range(self.options.rounds):
             # A run finds the memory as its predecessor has left it, so the order alternates.
             for server in reversed(servers) if turn % 2 else servers:
-                sample = self.measure(server, row, self.options.seconds)
+                # Kafka's JIT compilers go on after its load, on the core that the next server needs.
+                with kafka.paused() if kafka and server is not kafka else nullcontext():
+                    sample = self.measure(server, row, self.options.seconds)
+
                 self.samples[row].setdefault(server.name, []).append(sample)
                 print(f"{row.title}: {server.name}: {sample.rate:,.0f} batches/s", file=sys.stderr)
 
@@ -190,6 +193,7 @@ def parse_options() -> argparse.Namespace:
 
 
 def main() -> None:
+    began = time.monotonic()
     options = parse_options()
     programs = {} if options.only == "kafka" else {"Klamm": os.environ["KLAMM_BROKER"]}
     programs |= {program: os.path.abspath(program) for program in options.compare}
@@ -202,6 +206,7 @@ def main() -> None:
         finally:
             print(f"\n{len(CORES)} cores, TCP {congestion_control()}, {options.rounds} × {options.seconds} s\n")
             print_table(benchmark.samples)
+            print(f"\nThe run took {(time.monotonic() - began) / 60:.1f} minutes.")
 
     if benchmark.failures:
         sys.exit("\n".join(f"FAILED: {failure}" for failure in benchmark.failures))

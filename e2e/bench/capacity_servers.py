@@ -2,6 +2,7 @@
 
 import glob
 import os
+import signal
 import subprocess
 import uuid
 from collections.abc import Iterator
@@ -24,7 +25,8 @@ SETTINGS = [
     # The kernel sizes the buffers, as it does for the floor.
     "socket.send.buffer.bytes=-1",
     "socket.receive.buffer.bytes=-1",
-    "broker.session.timeout.ms=9000",
+    # Nobody is fenced because it was paused.
+    "broker.session.timeout.ms=600000",
 ]
 
 
@@ -88,6 +90,16 @@ class Brokers:
         finally:
             for node in self.nodes:
                 move(node.pid, self.cores_of(node))
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        for node in self.nodes:
+            node.send(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for node in self.nodes:
+                node.send(signal.SIGCONT)
 
     @contextmanager
     def topic(self, partitions: int) -> Iterator[Target]:
