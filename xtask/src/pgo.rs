@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
@@ -44,10 +45,10 @@ pub fn run(args: &Args) -> Result<()> {
     }
 
     let map = named.with_extension("map");
-    let built = build(&[
+    shell::run(&mut build_command(&[
         &format!("-Cprofile-use={}", named.display()),
         &format!("-Clink-arg=-Wl,-Map={}", map.display()),
-    ])?;
+    ]))?;
 
     let map = fs::read_to_string(&map).with_context(|| format!("cannot read {}", map.display()))?;
     let hot = hot_functions(&map);
@@ -55,7 +56,7 @@ pub fn run(args: &Args) -> Result<()> {
         format!("{} does not apply; it needs the same source, compiler and flags", profile.display())
     })?;
 
-    fs::copy(built, &broker)?;
+    fs::copy(built_program(), &broker)?;
     println!("{}: the profile applies, and {} functions are hot", broker.display(), hot.len());
 
     Ok(())
@@ -65,8 +66,13 @@ fn work() -> PathBuf {
     shell::target().join("pgo")
 }
 
-/// Both builds may differ only in rustc's flags. Cargo's own options, also LTO, are part of the functions' names.
-fn build(flags: &[&str]) -> Result<PathBuf> {
+fn built_program() -> PathBuf {
+    work().join(target_triple()).join("pgo").join(PACKAGE)
+}
+
+/// Both builds of a library may differ only in rustc's flags. Cargo's own options, also LTO, are part of the functions'
+/// names.
+fn build_command(flags: &[&str]) -> Command {
     let flags: Vec<&str> = programs::static_flags().split(' ').chain(flags.iter().copied()).collect();
 
     let mut cargo = shell::cargo();
@@ -76,9 +82,9 @@ fn build(flags: &[&str]) -> Result<PathBuf> {
     // tests, such as the Unicode classes of regular expressions.
     cargo.arg("--package=klamm");
     cargo.env("CARGO_TARGET_DIR", work()).env("CARGO_INCREMENTAL", "0");
-    shell::run(cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f")))?;
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
 
-    Ok(work().join(target_triple()).join("pgo").join(PACKAGE))
+    cargo
 }
 
 /// Runs an instrumented broker under load, and returns its profile.
@@ -90,14 +96,18 @@ fn train() -> Result<PathBuf> {
     shell::build(&["--bin", "launch-broker"])?;
 
     let counts = work().join("counts");
-    let instrumented = build(&[&format!("-Cprofile-generate={}", counts.display())])?;
+    let mut instrumented = build_command(&[&format!("-Cprofile-generate={}", counts.display())]);
+    // The libraries get their counters before LTO, so this build can do without its optimisation.
+    instrumented.arg(format!("--config=profile.pgo.package.{PACKAGE}.opt-level=0"));
+    shell::run(&mut instrumented)?;
+
     if counts.exists() {
         fs::remove_dir_all(&counts)?;
     }
 
     let mut training = shell::command(python.join("bin/python"));
     training.args(["-B", "e2e/bench/train.py"]).env_remove("LLVM_PROFILE_FILE");
-    training.env("KLAMM_BROKER", instrumented).env("LAUNCHER", shell::program("debug", "launch-broker"));
+    training.env("KLAMM_BROKER", built_program()).env("LAUNCHER", shell::program("debug", "launch-broker"));
     shell::run(&mut training)?;
 
     let profile = work().join("broker.profdata");
