@@ -6,6 +6,7 @@ use klamm_types::{FileSlice, Offset};
 use klamm_world::{Disk, File};
 use std::{
     collections::VecDeque,
+    convert::Infallible,
     io::{self, IoSlice},
     path::{Path, PathBuf},
     sync::Arc,
@@ -13,6 +14,9 @@ use std::{
 
 /// Maximum number of buffered entries: about a page of the file.
 const PENDING_MAX: usize = 512;
+
+/// A search ends with one read of this many entries, which then take 2 KiB of memory.
+const BLOCK_ENTRIES: u32 = 128;
 
 /// Disk and directory of a log.
 #[derive(Clone, Copy)]
@@ -45,7 +49,23 @@ pub(crate) struct IndexFile<E> {
     file_entries: u32,
     pending: Vec<E>,
     last: Option<E>,
+    /// The block of the last search. A consumer's next fetch starts where its last one has ended, so in this block.
+    /// Only a truncation changes entries that are in the file.
+    block: Option<Box<Block<E>>>,
     dirty: bool,
+}
+
+/// Consecutive entries of the file.
+struct Block<E> {
+    /// Number of the first entry.
+    start: u32,
+    entries: Vec<E>,
+}
+
+/// Like [`IndexFile::floor`], for entries in memory whose first has the number `start`.
+fn floor_in<E: Copy>(start: u32, entries: &[E], holds: impl Fn(E) -> bool) -> Option<(u32, E)> {
+    let Ok(found) = floor(entries.len() as u32, |at| Ok::<_, Infallible>(entries[at as usize]), holds);
+    found.map(|(at, entry)| (start + at, entry))
 }
 
 /// The entries of an index at one time, for another thread.
@@ -71,7 +91,16 @@ impl<E: IndexEntry> IndexFile<E> {
     /// Opens an index whose file has `length` bytes. Ignores an incomplete entry at its end.
     pub(crate) fn new(base: Offset, kind: FileKind, length: u64) -> Self {
         let file_entries = (length / E::BYTES as u64) as u32;
-        Self { base, kind, file: None, file_entries, pending: Vec::new(), last: None, dirty: false }
+        Self {
+            base,
+            kind,
+            file: None,
+            file_entries,
+            pending: Vec::new(),
+            last: None,
+            block: None,
+            dirty: false,
+        }
     }
 
     pub(crate) fn count(&self) -> u32 {
@@ -150,7 +179,41 @@ impl<E: IndexEntry> IndexFile<E> {
         {
             return Ok(Some((self.count() - 1, last)));
         }
-        floor(self.count(), |at| self.read(place, at), holds)
+
+        let buffered = floor_in(self.file_entries, &self.pending, &holds);
+        if buffered.is_some() || self.file_entries == 0 {
+            return Ok(buffered);
+        }
+
+        // If the block's last entry holds, so may later ones.
+        if let Some(block) = &self.block
+            && block.entries.last().is_some_and(|last| !holds(*last))
+            && let Some(found) = floor_in(block.start, &block.entries, &holds)
+        {
+            return Ok(Some(found));
+        }
+
+        let block = self.find_block(place, &holds)?;
+        let found = floor_in(block.start, &block.entries, holds);
+        self.block = Some(Box::new(block));
+
+        Ok(found)
+    }
+
+    /// Reads the last block whose first entry holds, or else the first block. The file must have entries.
+    fn find_block(&mut self, place: Place<'_>, holds: impl Fn(E) -> bool) -> io::Result<Block<E>> {
+        let later_blocks = (self.file_entries - 1) / BLOCK_ENTRIES;
+        let start_of_later = |number: u32| (number + 1) * BLOCK_ENTRIES;
+        let later = floor(later_blocks, |number| self.read(place, start_of_later(number)), holds)?;
+        let start = later.map_or(0, |(number, _)| start_of_later(number));
+
+        let file = Arc::clone(self.file(place)?).handle();
+        let position = u64::from(start) * E::BYTES as u64;
+        let length = BLOCK_ENTRIES.min(self.file_entries - start) * E::BYTES as u32;
+        let bytes = crate::read_slice(&FileSlice { file, position, length })?;
+
+        let entries = bytes.chunks_exact(E::BYTES).map(|entry| E::decode(entry, self.base)).collect();
+        Ok(Block { start, entries })
     }
 
     /// Returns the entry after the result of [`IndexFile::floor`].
@@ -207,6 +270,7 @@ impl<E: IndexEntry> IndexFile<E> {
             return Ok(());
         }
         self.last = None;
+        self.block = None;
         self.pending.truncate(count.saturating_sub(self.file_entries) as usize);
         self.file_entries = self.file_entries.min(count);
         let length = u64::from(self.file_entries) * E::BYTES as u64;
@@ -219,8 +283,10 @@ impl<E: IndexEntry> IndexFile<E> {
         std::mem::take(&mut self.dirty).then(|| self.file.clone()).flatten()
     }
 
-    /// Closes the file if there is nothing to write or sync.
+    /// Frees the block, and closes the file if there is nothing to write or sync.
     pub(crate) fn close_idle(&mut self) {
+        self.block = None;
+
         if !self.dirty && self.pending.is_empty() {
             self.file = None;
         }

@@ -6,6 +6,7 @@ mod compaction;
 mod damage;
 mod faults;
 mod follower;
+mod index;
 mod model;
 mod offload;
 mod page_cache;
