@@ -119,6 +119,7 @@ class Reader:
 
     def __init__(self, more):
         self.begin, self.records = now(), []
+        self.is_rejoining = False
         self.consumer = Consumer(BASE | {"check.crcs": True, "error_cb": fatal} | more)
 
     def flush(self):
@@ -127,6 +128,7 @@ class Reader:
         self.begin, self.records = now(), []
 
     def assigned(self, consumer, partitions):
+        self.is_rejoining = False
         self.flush()
         # The committed offsets of a group are not known yet.
         print_operation(now(), "assign", partitions=[[one.partition, one.offset if one.offset >= 0 else None] for one in partitions])
@@ -175,12 +177,14 @@ def group():
     calls = {"on_assign": reader.assigned, "on_revoke": reader.revoked, "on_lost": reader.revoked}
     reader.consumer.subscribe([TOPIC], **calls)
     interval, since = float(NUMBER), time.monotonic()
-    while not stop.is_set():
+    # librdkafka postpones a subscription until the revocation has ended, and aborts if it is closed before that.
+    while not stop.is_set() or reader.is_rejoining:
         reader.read()
-        if interval and time.monotonic() - since > interval:
+        if interval and not stop.is_set() and time.monotonic() - since > interval:
             reader.consumer.unsubscribe()
             reader.flush()
             reader.consumer.subscribe([TOPIC], **calls)
+            reader.is_rejoining = True
             since = time.monotonic()
     reader.flush()
     reader.consumer.close()
