@@ -195,7 +195,10 @@ impl<E: IndexEntry> IndexFile<E> {
 
         let block = self.find_block(place, &holds)?;
         let found = floor_in(block.start, &block.entries, holds);
-        self.block = Some(Box::new(block));
+
+        // The entries of a damaged block could seem to cover the offsets of intact ones.
+        let is_in_order = block.entries.is_sorted_by_key(|entry| entry.offset());
+        self.block = is_in_order.then(|| Box::new(block));
 
         Ok(found)
     }

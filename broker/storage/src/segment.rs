@@ -257,7 +257,29 @@ impl Segment {
     /// Returns the batch that contains `offset`, or the next one if there is a gap. Returns `None` after the last
     /// batch.
     pub(crate) fn find(&mut self, place: Place<'_>, offset: Offset) -> io::Result<Option<SegmentBatch>> {
-        let (from, size) = (self.near(place, offset)?, self.size);
+        // The index has no checksum. An entry that leads past `offset` is wrong and would hide records, so the search
+        // goes on with an earlier one. The scrubber repairs the file.
+        let mut highest = offset;
+
+        loop {
+            let Some((_, entry)) = self.index.floor(place, |entry| entry.offset <= highest)? else {
+                return self.find_from(place, 0, offset);
+            };
+
+            let from = u64::from(entry.position);
+            let found = self.find_from(place, from, offset)?;
+            let starts_after =
+                |batch: &SegmentBatch| batch.position == from && batch.header.base_offset > offset;
+            if from < self.size && !found.as_ref().is_some_and(starts_after) {
+                return Ok(found);
+            }
+
+            highest = entry.offset.plus(-1);
+        }
+    }
+
+    fn find_from(&mut self, place: Place<'_>, from: u64, offset: Offset) -> io::Result<Option<SegmentBatch>> {
+        let size = self.size;
         let mut scan = Scan::new(self.file(place)?.as_ref(), from, size, NEAR_BYTES);
         loop {
             match scan.step()? {

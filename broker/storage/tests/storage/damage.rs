@@ -141,6 +141,28 @@ fn wrong_indexes_are_written_again() {
 }
 
 #[test]
+fn a_wrong_index_entry_hides_no_records() {
+    let folder = Folder::new();
+    let mut log = filled(&open(&folder), 0);
+    let index_bytes = std::fs::read(file(&log, "index")).unwrap().len();
+
+    for bit in 0..8 * index_bytes {
+        flip(&log, "index", bit / 8, 1 << (bit % 8));
+        log.close_idle_files();
+
+        // An error is allowed: the entry may point into a batch.
+        for number in 0..BATCHES {
+            let offset = Offset(2 * number);
+            if let Ok(read) = log.read(offset, Limit::End, 1, true) {
+                assert_eq!(read.first.map(|first| first.base_offset), Some(offset), "bit {bit}");
+            }
+        }
+
+        flip(&log, "index", bit / 8, 1 << (bit % 8));
+    }
+}
+
+#[test]
 fn a_wrong_base_offset_hides_no_records() {
     let folder = Folder::new();
     let mut log = filled(&open(&folder), 0);

@@ -4,6 +4,7 @@ use crate::common::{faults::*, memory::MemoryDisk, *};
 use klamm_storage::{Limit, Log, LogConfig, LogDir};
 use klamm_types::{Offset, Wall};
 use klamm_world::Disk;
+use std::io::IoSlice;
 use std::path::Path;
 use std::sync::{Arc, atomic::Ordering};
 
@@ -90,4 +91,17 @@ fn entries_from_before_a_truncation_are_forgotten() {
     fill(&mut log, 1200, 10);
 
     assert_found(&mut log, 70);
+}
+
+#[test]
+fn a_damaged_block_does_not_affect_searches_in_others() {
+    let (_dir, mut log, _) = open();
+    fill(&mut log, 1200, 10);
+
+    // An entry in the middle of the third block gets the offset 0, and a position within the first batch.
+    let index = log.device().disk().open(&log.directory().join("00000000000000000000.index")).unwrap();
+    index.write_at(&[IoSlice::new(&1u64.to_be_bytes())], 320 * 8).unwrap();
+
+    assert_found(&mut log, 370);
+    assert_found(&mut log, 5);
 }
