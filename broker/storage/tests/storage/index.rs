@@ -13,12 +13,12 @@ fn open() -> (LogDir, Log, Arc<Faults>) {
     let folder = Path::new("/data");
     let faults = Arc::new(Faults::default());
     let disk = FaultyDisk { inner: Arc::new(MemoryDisk::default()), faults: faults.clone() };
-    disk.create_directory(folder).unwrap();
+    disk.create_directory(folder).expect("created");
     format(&disk, folder);
 
-    let dir = LogDir::open(Arc::new(disk), folder).unwrap();
+    let dir = LogDir::open(Arc::new(disk), folder).expect("formatted");
     let config = LogConfig { index_interval_bytes: 1, ..LogConfig::default() };
-    let log = dir.create_log(&name(0), topic(), Arc::new(config), now(0)).unwrap();
+    let log = dir.create_log(&name(0), topic(), Arc::new(config), now(0)).expect("created");
 
     (dir, log, faults)
 }
@@ -26,16 +26,16 @@ fn open() -> (LogDir, Log, Arc<Faults>) {
 /// Appends batches of one record, whose millisecond is its offset.
 fn fill(log: &mut Log, end: i64, bytes: usize) {
     for offset in log.end().0..end {
-        append(log, batch(1, bytes, offset)).unwrap();
+        append(log, batch(1, bytes, offset)).expect("appended");
     }
 }
 
 fn assert_found(log: &mut Log, offset: i64) {
-    let read = log.read(Offset(offset), Limit::End, 1, true).unwrap();
-    assert_eq!(read.first.unwrap().base_offset, Offset(offset));
+    let read = log.read(Offset(offset), Limit::End, 1, true).expect("readable");
+    assert_eq!(read.first.expect("found").base_offset, Offset(offset));
 
-    let by_time = log.offset_for_timestamp(Wall(T0 + offset)).unwrap();
-    assert_eq!(by_time.unwrap().offset, Offset(offset));
+    let by_time = log.offset_for_timestamp(Wall(T0 + offset)).expect("readable");
+    assert_eq!(by_time.expect("found").offset, Offset(offset));
 }
 
 #[test]
