@@ -66,6 +66,15 @@ impl<'a> Scan<'a> {
         Ok(Step::Batch(SegmentBatch { header, position }))
     }
 
+    /// Like [`Scan::step`], but damage is an error, because records may be behind it.
+    pub(crate) fn next_batch(&mut self) -> io::Result<Option<SegmentBatch>> {
+        match self.step()? {
+            Step::Batch(found) => Ok(Some(found)),
+            Step::End => Ok(None),
+            Step::Damaged(error) => Err(io::Error::new(io::ErrorKind::InvalidData, error)),
+        }
+    }
+
     /// Returns all bytes of a batch.
     pub fn bytes(&mut self, found: &SegmentBatch) -> io::Result<&[u8]> {
         self.bytes_at(found.position, found.header.size_bytes as usize)

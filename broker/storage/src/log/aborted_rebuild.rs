@@ -2,11 +2,7 @@
 //! after the other from the log's first, because an entry depends on the transactions that began before its segment.
 
 use super::{Log, place};
-use crate::{
-    StorageError,
-    aborted_file::AbortedFile,
-    scan::{Scan, Step},
-};
+use crate::{StorageError, aborted_file::AbortedFile, scan::Scan};
 use klamm_log::{AbortedRange, Marker, ProducerState};
 use klamm_records::crc_of;
 use klamm_types::{FileSlice, Now, Offset};
@@ -102,12 +98,7 @@ impl AbortedRebuild {
 
     fn read(&mut self, slice: &FileSlice) -> io::Result<Vec<AbortedRange>> {
         let (mut scan, mut entries) = (Scan::of(slice), Vec::new());
-        loop {
-            let found = match scan.step()? {
-                Step::Batch(found) => found,
-                Step::End => return Ok(entries),
-                Step::Damaged(error) => return Err(io::Error::new(io::ErrorKind::InvalidData, error)),
-            };
+        while let Some(found) = scan.next_batch()? {
             let (header, bytes) = (found.header, scan.bytes(&found)?);
             if header.base_offset < self.next || crc_of(bytes) != header.crc {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "a batch is damaged"));
@@ -118,5 +109,6 @@ impl AbortedRebuild {
                 entries.extend(ended.and_then(|ended| ended.aborted));
             }
         }
+        Ok(entries)
     }
 }

@@ -31,18 +31,14 @@ impl Log {
             let size = segment.size;
             let file = segment.file(place)?;
             let mut scan = Scan::new(file.as_ref(), start.position, size, NEAR_BYTES);
-            loop {
-                match scan.step()? {
-                    Step::Batch(found) if found.header.base_offset >= limit => return Ok(last),
-                    Step::Batch(found) => {
-                        last = offset.max(found.header.base_offset);
-                        if !is_empty(&found.header) {
-                            return Ok(last);
-                        }
-                    }
-                    Step::End => break,
-                    // records may be behind it, so it must not be skipped
-                    Step::Damaged(error) => return Err(io::Error::new(io::ErrorKind::InvalidData, error)),
+            while let Some(found) = scan.next_batch()? {
+                if found.header.base_offset >= limit {
+                    return Ok(last);
+                }
+
+                last = offset.max(found.header.base_offset);
+                if !is_empty(&found.header) {
+                    return Ok(last);
                 }
             }
         }

@@ -3,7 +3,7 @@
 use super::{Log, place};
 use crate::{
     StorageError,
-    scan::{FAR_BYTES, Scan, SegmentBatch, Step},
+    scan::{FAR_BYTES, Scan, SegmentBatch},
 };
 use klamm_records::{Batch, DecodeLimits, Decoder, TimestampType};
 use klamm_types::{Bytes, LeaderEpoch, Offset, Wall};
@@ -46,7 +46,7 @@ impl Log {
             let Some(first) = segment.find(place, start)? else { continue };
             let size = segment.size;
             let mut scan = Scan::new(segment.file(place)?.as_ref(), first.position, size, FAR_BYTES);
-            while let Step::Batch(found) = scan.step()? {
+            while let Some(found) = scan.next_batch()? {
                 let is_whole = found.header.base_offset >= start;
                 max = max.max(if found.header.record_count == 0 {
                     None
@@ -67,13 +67,11 @@ impl Log {
             if segment.largest_of_records(place)?.is_none_or(|largest| largest < timestamp) {
                 continue;
             }
-            // no record up to the offset of this entry has the requested timestamp
-            let floor = segment.times.floor(place, |entry| entry.timestamp < timestamp)?;
-            let from = floor.map_or(start, |(_, entry)| entry.offset.max(start));
+            let from = segment.offset_before(place, timestamp)?.max(start);
             let Some(first) = segment.find(place, from)? else { continue };
             let size = segment.size;
             let mut scan = Scan::new(segment.file(place)?.as_ref(), first.position, size, FAR_BYTES);
-            while let Step::Batch(found) = scan.step()? {
+            while let Some(found) = scan.next_batch()? {
                 if found.header.max_timestamp < timestamp || found.header.record_count == 0 {
                     continue;
                 }

@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::common::{Folder, T0, append, append_in, batch, flush, format, name, now, real_disk, topic};
-use klamm_storage::{CleanupPolicy, Limit, Log, LogConfig, LogDir, RepairStep, read_slice};
-use klamm_types::{Bytes, Offset};
+use crate::common::{Folder, T0, append, append_in, batch, flush, format, name, now, real_disk, stop, topic};
+use klamm_storage::{CleanupPolicy, Limit, Log, LogConfig, LogDir, RepairStep, StorageError, read_slice};
+use klamm_types::{Bytes, Offset, Wall};
 use std::{path::PathBuf, sync::Arc};
 
 const BATCHES: i64 = 8;
@@ -150,15 +150,84 @@ fn a_wrong_index_entry_hides_no_records() {
         flip(&log, "index", bit / 8, 1 << (bit % 8));
         log.close_idle_files();
 
-        // An error is allowed: the entry may point into a batch.
         for number in 0..BATCHES {
             let offset = Offset(2 * number);
-            if let Ok(read) = log.read(offset, Limit::End, 1, true) {
-                assert_eq!(read.first.map(|first| first.base_offset), Some(offset), "bit {bit}");
-            }
+            let read = log.read(offset, Limit::End, 1, true).unwrap();
+            assert_eq!(read.first.map(|first| first.base_offset), Some(offset), "bit {bit}");
         }
 
         flip(&log, "index", bit / 8, 1 << (bit % 8));
+    }
+}
+
+#[test]
+fn a_wrong_time_index_entry_hides_no_records() {
+    let folder = Folder::new();
+    let mut log = filled(&open(&folder), 0);
+    let index_bytes = std::fs::read(file(&log, "timeindex")).unwrap().len();
+
+    for bit in 0..8 * index_bytes {
+        flip(&log, "timeindex", bit / 8, 1 << (bit % 8));
+        log.close_idle_files();
+
+        // The second record of each batch is the first one with its timestamp.
+        for number in 0..BATCHES {
+            let found = log.offset_for_timestamp(Wall(T0 + number + 1)).unwrap().unwrap();
+            assert_eq!(found.offset, Offset(2 * number + 1), "bit {bit}");
+        }
+
+        flip(&log, "timeindex", bit / 8, 1 << (bit % 8));
+    }
+}
+
+#[test]
+fn a_search_by_timestamp_does_not_pass_a_damaged_batch() {
+    let folder = Folder::new();
+    let mut log = filled(&open(&folder), 0);
+    let batch_bytes = std::fs::read(file(&log, "log")).unwrap().len() / BATCHES as usize;
+    let magic_byte = 16;
+
+    flip(&log, "log", batch_bytes + magic_byte, 0x40);
+
+    let found = log.offset_for_timestamp(Wall(T0 + 3));
+    assert!(matches!(found, Err(StorageError::Damaged { .. })), "{found:?}");
+}
+
+#[test]
+fn retention_does_not_trust_a_wrong_time_index() {
+    let damages: [fn(&mut Vec<u8>); 3] = [|bytes| bytes[2] = 0, |bytes| bytes.fill(0), Vec::clear];
+
+    for (number, damage) in damages.iter().enumerate() {
+        let folder = Folder::new();
+        let dir = open(&folder);
+        let config =
+            Arc::new(LogConfig { index_interval_bytes: 1, retention_ms: 1000, ..LogConfig::default() });
+        let mut log = dir.create_log(&name(0), topic(), Arc::clone(&config), now(0)).unwrap();
+
+        // The newest record is not at the end of its segment.
+        for millisecond in [0, 5000, 1, 2] {
+            append(&mut log, batch(1, 4, millisecond)).unwrap();
+        }
+        log.roll(now(0)).unwrap();
+        append(&mut log, batch(1, 4, 5000)).unwrap();
+        stop(&mut log).unwrap();
+
+        let path = file(&log, "timeindex");
+        drop((dir, log));
+
+        let mut bytes = std::fs::read(&path).unwrap();
+        damage(&mut bytes);
+        std::fs::write(&path, bytes).unwrap();
+
+        let dir = LogDir::open(real_disk(), &folder.0).unwrap();
+        let mut log = dir.open_log(&name(0), config, now(5000)).unwrap();
+        log.set_high_watermark(log.end());
+
+        log.retain(now(6000)).unwrap().run();
+        assert_eq!(log.start(), Offset(0), "damage {number}");
+
+        log.retain(now(6001)).unwrap().run();
+        assert_eq!(log.start(), Offset(5), "damage {number}");
     }
 }
 

@@ -8,7 +8,7 @@
 use super::super::Log;
 use crate::{
     Device, Removal, StorageError,
-    scan::{FAR_BYTES, Scan, Step},
+    scan::{FAR_BYTES, Scan},
     segment::Segment,
 };
 use klamm_log::{FileKind, file_name, parse_file_name};
@@ -102,11 +102,8 @@ fn end_of(disk: &dyn Disk, path: &Path) -> io::Result<Offset> {
     let file = disk.open(path)?;
     let mut scan = Scan::new(file.as_ref(), 0, file.length()?, FAR_BYTES);
     let mut end = Offset(0);
-    loop {
-        match scan.step()? {
-            Step::Batch(found) => end = found.header.next_offset(),
-            Step::End => return Ok(end),
-            Step::Damaged(error) => return Err(io::Error::new(io::ErrorKind::InvalidData, error)),
-        }
+    while let Some(found) = scan.next_batch()? {
+        end = found.header.next_offset();
     }
+    Ok(end)
 }

@@ -1,14 +1,16 @@
 //! A segment: a `.log` file with batches, and its two sparse indexes. Files are opened on demand.
 
+mod search;
+
 use crate::{
     aborted_file::AbortedFile,
     index_file::{IndexFile, Place},
-    scan::{NEAR_BYTES, Scan, SegmentBatch, Step},
+    scan::{FAR_BYTES, NEAR_BYTES, Scan, SegmentBatch, Step},
     write_back::WriteBackQueue,
 };
 use klamm_log::{FileKind, OffsetEntry, TimeEntry};
 use klamm_records::{BatchHeader, NO_TIMESTAMP};
-use klamm_types::{FileSlice, Offset, Wall};
+use klamm_types::{Offset, Wall};
 use klamm_world::File;
 use std::{
     io::{self, IoSlice},
@@ -176,7 +178,8 @@ impl Segment {
         if self.largest.is_some() || self.size == 0 {
             return Ok(());
         }
-        let mut largest = match self.times.last(place)? {
+        let last = self.times.last(place)?;
+        let indexed = match last {
             Some(entry) => Largest { entry, has_records: true },
             None => Largest {
                 entry: TimeEntry { timestamp: NO_TIMESTAMP, offset: self.base },
@@ -184,14 +187,40 @@ impl Segment {
             },
         };
         let from = self.index.last(place)?.map_or(0, |entry| u64::from(entry.position));
+        let mut largest = self.largest_from(place, from, NEAR_BYTES, indexed)?;
+
+        // Retention deletes by this timestamp, so the batches that were not read need a proof. An entry without one
+        // still counts, because the damage may be in its batch.
+        let is_proven = from == 0
+            || match last {
+                Some(entry) => self.confirms(place, entry)?,
+                None => largest.entry.timestamp == NO_TIMESTAMP,
+            };
+        if !is_proven {
+            largest = self.largest_from(place, 0, FAR_BYTES, indexed)?.max(largest);
+        }
+
+        self.since_index_bytes = self.size.saturating_sub(from);
+        self.largest = Some(largest);
+        Ok(())
+    }
+
+    /// Raises `largest` by the batches from `position` to the end or the first damage.
+    fn largest_from(
+        &mut self,
+        place: Place<'_>,
+        position: u64,
+        window_bytes: usize,
+        mut largest: Largest,
+    ) -> io::Result<Largest> {
         let size = self.size;
-        let mut scan = Scan::new(self.file(place)?.as_ref(), from, size, NEAR_BYTES);
+        let mut scan = Scan::new(self.file(place)?.as_ref(), position, size, window_bytes);
+
         while let Step::Batch(found) = scan.step()? {
             largest = largest.max(Largest::of(&found.header));
         }
-        self.since_index_bytes = size - from;
-        self.largest = Some(largest);
-        Ok(())
+
+        Ok(largest)
     }
 
     /// Completes the indexes before the recovery point moves. Later entries must not refer to batches below it.
@@ -254,116 +283,10 @@ impl Segment {
         Ok(self.first_timestamp.filter(|timestamp| *timestamp > NO_TIMESTAMP))
     }
 
-    /// Returns the batch that contains `offset`, or the next one if there is a gap. Returns `None` after the last
-    /// batch.
-    pub(crate) fn find(&mut self, place: Place<'_>, offset: Offset) -> io::Result<Option<SegmentBatch>> {
-        // The index has no checksum. An entry that leads past `offset` is wrong and would hide records, so the search
-        // goes on with an earlier one. The scrubber repairs the file.
-        let mut highest = offset;
-
-        loop {
-            let Some((_, entry)) = self.index.floor(place, |entry| entry.offset <= highest)? else {
-                return self.find_from(place, 0, offset);
-            };
-
-            let from = u64::from(entry.position);
-            let found = self.find_from(place, from, offset)?;
-            let starts_after =
-                |batch: &SegmentBatch| batch.position == from && batch.header.base_offset > offset;
-            if from < self.size && !found.as_ref().is_some_and(starts_after) {
-                return Ok(found);
-            }
-
-            highest = entry.offset.plus(-1);
-        }
-    }
-
-    fn find_from(&mut self, place: Place<'_>, from: u64, offset: Offset) -> io::Result<Option<SegmentBatch>> {
-        let size = self.size;
-        let mut scan = Scan::new(self.file(place)?.as_ref(), from, size, NEAR_BYTES);
-        loop {
-            match scan.step()? {
-                Step::Batch(found) if found.header.last_offset() >= offset => return Ok(Some(found)),
-                Step::Batch(_) => {}
-                Step::End => return Ok(None),
-                Step::Damaged(error) => return Err(io::Error::new(io::ErrorKind::InvalidData, error)),
-            }
-        }
-    }
-
-    /// Returns the first range that a read of `bytes` at `offset` needs and that is not in the page cache.
-    pub(crate) fn uncached_range(
-        &mut self,
-        place: Place<'_>,
-        offset: Offset,
-        bytes: u32,
-    ) -> io::Result<Option<FileSlice>> {
-        if let Some(index) = self.index.uncached_range(place)? {
-            return Ok(Some(index));
-        }
-        let position = self.near(place, offset)?;
-        let left = self.size.saturating_sub(position);
-        let file = Arc::clone(self.file(place)?).handle();
-        let is_cold = !file.is_cached(position, left.min(NEAR_BYTES as u64));
-        let length = left.min(u64::from(bytes).max(NEAR_BYTES as u64)) as u32;
-        Ok(is_cold.then_some(FileSlice { file, position, length }))
-    }
-
-    /// Returns the position where a search for the batch that contains `offset` starts.
-    fn near(&mut self, place: Place<'_>, offset: Offset) -> io::Result<u64> {
-        let from = self.index.floor(place, |entry| entry.offset <= offset)?;
-        Ok(from.map_or(0, |(_, entry)| u64::from(entry.position)))
-    }
-
-    /// Like [`Segment::near`], but one entry earlier, so that a scan also passes the batch before the one at that position.
-    pub(crate) fn before(&mut self, place: Place<'_>, offset: Offset) -> io::Result<u64> {
-        match self.index.floor(place, |entry| entry.offset <= offset)? {
-            Some((_, entry)) => self.near(place, entry.offset.plus(-1)),
-            None => Ok(0),
-        }
-    }
-
-    /// Returns the start of the last indexed batch that begins at or before `position`.
-    pub(crate) fn indexed_start(&mut self, place: Place<'_>, position: u64) -> io::Result<Option<u64>> {
-        let found = self.index.floor(place, |entry| u64::from(entry.position) <= position)?;
-        Ok(found.map(|(_, entry)| u64::from(entry.position)))
-    }
-
-    /// Returns an offset that no batch before `position` reaches, or `None` if the index has none.
-    pub(crate) fn offset_beyond(&mut self, place: Place<'_>, position: u64) -> io::Result<Option<Offset>> {
-        let Some(entry) = self.index.first_after(place, |entry| u64::from(entry.position) < position)? else {
-            return Ok(None);
-        };
-        // the index has no checksum, and a low offset would hide aborted transactions
-        let at = u64::from(entry.position);
-        let header = if at >= position { self.header_at(place, at)? } else { None };
-        Ok(header.filter(|header| header.last_offset() == entry.offset).map(|_| entry.offset))
-    }
-
     /// Size of the largest index.
     pub(crate) fn index_bytes(&self) -> u32 {
         let aborted = self.aborted.as_ref().map_or(0, |file| file.size_bytes());
         self.index.size_bytes().max(self.times.size_bytes()).max(aborted)
-    }
-
-    /// Returns the offset and the position after the last batch that ends before `offset`. Damage counts as no batch.
-    pub(crate) fn end_before(&mut self, place: Place<'_>, offset: Offset) -> io::Result<(Offset, u64)> {
-        let (from, size, base) = (self.before(place, offset)?, self.size, self.base);
-        let file = self.file(place)?;
-        // the second scan is for an index entry that leads to no batch
-        for from in [from, 0] {
-            let (mut scan, mut end) = (Scan::new(file.as_ref(), from, size, NEAR_BYTES), None);
-            while let Step::Batch(SegmentBatch { header, position }) = scan.step()?
-                && header.base_offset >= end.map_or(base, |(next, _)| next)
-                && header.last_offset() < offset
-            {
-                end = Some((header.next_offset(), position + u64::from(header.size_bytes)));
-            }
-            if let Some(end) = end {
-                return Ok(end);
-            }
-        }
-        Ok((base, 0))
     }
 
     /// Removes everything after the result of [`Segment::end_before`], including index entries. Blocks.
@@ -412,14 +335,6 @@ impl Segment {
             self.times.truncate(place, self.times.count() - 1)?;
         }
         Ok(())
-    }
-
-    fn header_at(&mut self, place: Place<'_>, position: u64) -> io::Result<Option<BatchHeader>> {
-        let size = self.size;
-        match Scan::new(self.file(place)?.as_ref(), position, size, NEAR_BYTES).step()? {
-            Step::Batch(found) => Ok(Some(found.header)),
-            Step::End | Step::Damaged(_) => Ok(None),
-        }
     }
 
     /// Sets the state that recovery starts with, before it adds the following batches.
