@@ -20,9 +20,9 @@ use crate::{
 };
 use klamm_log::{
     AbortedSeal, BadCheckpoint, FileKind, LeaderEpochCache, LogConfig, Marker, ProducerState, SmallLog,
-    TimeEntry, is_snapshot_of_kafka, is_temporary_file, parse_file_name,
+    is_snapshot_of_kafka, is_temporary_file, parse_file_name,
 };
-use klamm_records::{BatchHeader, NO_TIMESTAMP};
+use klamm_records::BatchHeader;
 use klamm_types::{LeaderEpoch, Now, Offset, TopicId, TopicPartition, Wall};
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
@@ -366,12 +366,7 @@ impl Log {
         let interval = self.config.index_interval_bytes;
         let segment = &mut self.segments[at];
         let length = segment.size;
-        segment.truncate_indexes(place, from)?;
-        segment.drop_doubtful_entries(place)?;
-        let position = segment.index.last(place)?.map_or(0, |entry| u64::from(entry.position));
-        let none = TimeEntry { timestamp: NO_TIMESTAMP, offset: segment.base };
-        let largest = segment.times.last(place)?.unwrap_or(none);
-        segment.rewind(position, 0, largest);
+        let position = segment.rewind(place, from)?;
         let file = segment.file(place)?.clone();
         let mut scan = Scan::new(file.as_ref(), position, length, FAR_BYTES);
         let mut next = segment.base;

@@ -1,11 +1,12 @@
 //! A segment: a `.log` file with batches, and its two sparse indexes. Files are opened on demand.
 
+mod recovery;
 mod search;
 
 use crate::{
     aborted_file::AbortedFile,
     index_file::{IndexFile, Place},
-    scan::{FAR_BYTES, NEAR_BYTES, Scan, SegmentBatch, Step},
+    scan::{FAR_BYTES, NEAR_BYTES, Scan, Step},
     write_back::WriteBackQueue,
 };
 use klamm_log::{FileKind, OffsetEntry, TimeEntry};
@@ -46,10 +47,6 @@ impl Largest {
         let order = |one: &Self| (one.has_records, one.entry.timestamp);
         if order(&later) > order(&self) { later } else { self }
     }
-}
-
-fn is_of(entry: TimeEntry, found: &SegmentBatch) -> bool {
-    entry.offset == found.header.last_offset() && entry.timestamp == found.header.max_timestamp
 }
 
 pub(crate) struct Segment {
@@ -178,31 +175,47 @@ impl Segment {
         if self.largest.is_some() || self.size == 0 {
             return Ok(());
         }
-        let last = self.times.last(place)?;
-        let indexed = match last {
-            Some(entry) => Largest { entry, has_records: true },
-            None => Largest {
-                entry: TimeEntry { timestamp: NO_TIMESTAMP, offset: self.base },
-                has_records: false,
-            },
-        };
-        let from = self.index.last(place)?.map_or(0, |entry| u64::from(entry.position));
-        let mut largest = self.largest_from(place, from, NEAR_BYTES, indexed)?;
 
-        // Retention deletes by this timestamp, so the batches that were not read need a proof. An entry without one
-        // still counts, because the damage may be in its batch.
-        let is_proven = from == 0
-            || match last {
-                Some(entry) => self.confirms(place, entry)?,
-                None => largest.entry.timestamp == NO_TIMESTAMP,
-            };
-        if !is_proven {
-            largest = self.largest_from(place, 0, FAR_BYTES, indexed)?.max(largest);
+        let from = self.last_indexed_position(place)?;
+        let mut largest = self.indexed_largest(place)?;
+
+        // Retention deletes by this timestamp. A doubtful entry still counts, because the damage may be in its batch.
+        if !self.time_index_covers(place, from)? {
+            largest = self.largest_from(place, 0, FAR_BYTES, largest)?;
         }
 
+        self.largest = Some(self.largest_from(place, from, NEAR_BYTES, largest)?);
         self.since_index_bytes = self.size.saturating_sub(from);
-        self.largest = Some(largest);
         Ok(())
+    }
+
+    fn last_indexed_position(&mut self, place: Place<'_>) -> io::Result<u64> {
+        Ok(self.index.last(place)?.map_or(0, |entry| u64::from(entry.position)))
+    }
+
+    /// The greatest timestamp according to the time index.
+    fn indexed_largest(&mut self, place: Place<'_>) -> io::Result<Largest> {
+        let last = self.times.last(place)?;
+        let entry = last.unwrap_or(TimeEntry { timestamp: NO_TIMESTAMP, offset: self.base });
+
+        Ok(Largest { entry, has_records: last.is_some() })
+    }
+
+    /// Returns false if the time index cannot stand for the batches before the indexed `position`: its last entry is
+    /// wrong, or older than the batch there. Both indexes get their entries together, so later ones are then missing.
+    fn time_index_covers(&mut self, place: Place<'_>, position: u64) -> io::Result<bool> {
+        if position == 0 {
+            return Ok(true);
+        }
+
+        let indexed = self.indexed_largest(place)?;
+        let is_newer =
+            |header: BatchHeader| header.record_count > 0 && header.max_timestamp > indexed.entry.timestamp;
+        if self.header_at(place, position)?.is_none_or(is_newer) {
+            return Ok(false);
+        }
+
+        Ok(!indexed.has_records || self.confirms(place, indexed.entry)?)
     }
 
     /// Raises `largest` by the batches from `position` to the end or the first damage.
@@ -307,41 +320,6 @@ impl Segment {
         self.largest = None;
         self.first_timestamp = None;
         Ok(())
-    }
-
-    /// Removes the last index entries until they match existing batches. A power loss may have left parts of entries
-    /// after the recovery point, which can look like valid lower entries.
-    pub(crate) fn drop_doubtful_entries(&mut self, place: Place<'_>) -> io::Result<()> {
-        while let Some((last, before)) = self.index.last_two(place)? {
-            let grows = before.is_none_or(|b| b.offset < last.offset && b.position < last.position);
-            if grows
-                && self
-                    .header_at(place, u64::from(last.position))?
-                    .is_some_and(|h| h.last_offset() == last.offset)
-            {
-                break;
-            }
-            self.index.truncate(place, self.index.count() - 1)?;
-        }
-        while let Some((last, before)) = self.times.last_two(place)? {
-            let grows = before.is_none_or(|b| b.offset < last.offset && b.timestamp < last.timestamp);
-            if grows
-                && self
-                    .find(place, last.offset)
-                    .is_ok_and(|found| found.is_some_and(|found| is_of(last, &found)))
-            {
-                break;
-            }
-            self.times.truncate(place, self.times.count() - 1)?;
-        }
-        Ok(())
-    }
-
-    /// Sets the state that recovery starts with, before it adds the following batches.
-    pub(crate) fn rewind(&mut self, size: u64, since_index_bytes: u64, largest: TimeEntry) {
-        self.size = size;
-        self.since_index_bytes = since_index_bytes;
-        self.largest = Some(Largest { entry: largest, has_records: largest.timestamp > NO_TIMESTAMP });
     }
 
     /// Returns the `.log` file if it must be synced, and marks it as clean.

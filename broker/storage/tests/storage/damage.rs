@@ -2,7 +2,10 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::common::{Folder, T0, append, append_in, batch, flush, format, name, now, real_disk, stop, topic};
+use crate::common::{
+    Folder, T0, append, append_in, batch, flush, format, name, now, real_disk, stop, topic,
+    write_recovery_point,
+};
 use klamm_storage::{CleanupPolicy, Limit, Log, LogConfig, LogDir, RepairStep, StorageError, read_slice};
 use klamm_types::{Bytes, Offset, Wall};
 use std::{path::PathBuf, sync::Arc};
@@ -193,42 +196,65 @@ fn a_search_by_timestamp_does_not_pass_a_damaged_batch() {
     assert!(matches!(found, Err(StorageError::Damaged { .. })), "{found:?}");
 }
 
-#[test]
-fn retention_does_not_trust_a_wrong_time_index() {
-    let damages: [fn(&mut Vec<u8>); 3] = [|bytes| bytes[2] = 0, |bytes| bytes.fill(0), Vec::clear];
-
-    for (number, damage) in damages.iter().enumerate() {
+/// Damages a file of a segment whose newest record is not at its end. Retention must go by that record.
+fn check_retention(extension: &str, damage: fn(&mut Vec<u8>)) {
+    for is_clean_stop in [true, false] {
         let folder = Folder::new();
         let dir = open(&folder);
         let config =
             Arc::new(LogConfig { index_interval_bytes: 1, retention_ms: 1000, ..LogConfig::default() });
         let mut log = dir.create_log(&name(0), topic(), Arc::clone(&config), now(0)).unwrap();
 
-        // The newest record is not at the end of its segment.
-        for millisecond in [0, 5000, 1, 2] {
+        for millisecond in [0, 1, 5000, 2, 3] {
             append(&mut log, batch(1, 4, millisecond)).unwrap();
         }
-        log.roll(now(0)).unwrap();
-        append(&mut log, batch(1, 4, 5000)).unwrap();
-        stop(&mut log).unwrap();
+        flush(&mut log);
+        write_recovery_point(&log).unwrap();
+        if is_clean_stop {
+            stop(&mut log).unwrap();
+        }
 
-        let path = file(&log, "timeindex");
+        let path = file(&log, extension);
         drop((dir, log));
 
         let mut bytes = std::fs::read(&path).unwrap();
         damage(&mut bytes);
         std::fs::write(&path, bytes).unwrap();
 
-        let dir = LogDir::open(real_disk(), &folder.0).unwrap();
-        let mut log = dir.open_log(&name(0), config, now(5000)).unwrap();
-        log.set_high_watermark(log.end());
+        for (millisecond, start) in [(6000, 0), (6000, 0), (6001, 5)] {
+            let dir = LogDir::open(real_disk(), &folder.0).unwrap();
+            let mut log = dir.open_log(&name(0), Arc::clone(&config), now(5000)).unwrap();
+            log.set_high_watermark(log.end());
 
-        log.retain(now(6000)).unwrap().run();
-        assert_eq!(log.start(), Offset(0), "damage {number}");
-
-        log.retain(now(6001)).unwrap().run();
-        assert_eq!(log.start(), Offset(5), "damage {number}");
+            log.retain(now(millisecond)).unwrap().run();
+            assert_eq!(log.start(), Offset(start), "clean stop: {is_clean_stop}");
+        }
     }
+}
+
+#[test]
+fn retention_does_not_trust_a_wrong_time_index() {
+    check_retention("timeindex", |bytes| bytes[14] = 0);
+    check_retention("timeindex", |bytes| bytes[20] = 1);
+    check_retention("timeindex", |bytes| bytes.fill(0));
+}
+
+#[test]
+fn retention_does_not_trust_a_shortened_time_index() {
+    check_retention("timeindex", |bytes| bytes.truncate(12));
+    check_retention("timeindex", Vec::clear);
+}
+
+#[test]
+fn retention_keeps_the_indexed_timestamp_of_a_damaged_batch() {
+    fn newest_batch(bytes: &mut [u8]) -> &mut [u8] {
+        let position = bytes.len() / 5 * 2;
+        &mut bytes[position..]
+    }
+
+    // The magic byte, and a byte of the greatest timestamp.
+    check_retention("log", |bytes| newest_batch(bytes)[16] = 0);
+    check_retention("log", |bytes| newest_batch(bytes)[37] = 0);
 }
 
 #[test]
