@@ -18,13 +18,18 @@ impl Segment {
     /// Goes back to the last indexed batch before the recovery point, and returns its position. The recovery adds the
     /// batches from there on.
     pub(crate) fn rewind(&mut self, place: Place<'_>, recovery_point: Offset) -> io::Result<u64> {
+        let first_removed = self.times.first_after(place, |entry| entry.offset < recovery_point)?;
         self.truncate_indexes(place, recovery_point)?;
 
         let time_entries = self.times.count();
         self.drop_doubtful_entries(place)?;
 
+        // A wrong offset can make an entry seem to be after the recovery point.
+        let is_rightly_removed = first_removed.map_or(Ok(true), |entry| self.confirms(place, entry))?;
+        let has_lost_entries = !is_rightly_removed || self.times.count() < time_entries;
+
         let position = self.last_indexed_position(place)?;
-        let is_covered = self.times.count() == time_entries && self.time_index_covers(place, position)?;
+        let is_covered = !has_lost_entries && self.time_index_covers(place, position)?;
         let indexed = self.indexed_largest(place)?;
 
         self.size = position;

@@ -197,7 +197,7 @@ fn a_search_by_timestamp_does_not_pass_a_damaged_batch() {
 }
 
 /// Damages a file of a segment whose newest record is not at its end. Retention must go by that record.
-fn check_retention(extension: &str, damage: fn(&mut Vec<u8>)) {
+fn check_retention(last_millisecond: i64, extension: &str, damage: fn(&mut Vec<u8>)) {
     for is_clean_stop in [true, false] {
         let folder = Folder::new();
         let dir = open(&folder);
@@ -205,7 +205,7 @@ fn check_retention(extension: &str, damage: fn(&mut Vec<u8>)) {
             Arc::new(LogConfig { index_interval_bytes: 1, retention_ms: 1000, ..LogConfig::default() });
         let mut log = dir.create_log(&name(0), topic(), Arc::clone(&config), now(0)).unwrap();
 
-        for millisecond in [0, 1, 5000, 2, 3] {
+        for millisecond in [0, 1, 5000, 2, last_millisecond] {
             append(&mut log, batch(1, 4, millisecond)).unwrap();
         }
         flush(&mut log);
@@ -234,15 +234,15 @@ fn check_retention(extension: &str, damage: fn(&mut Vec<u8>)) {
 
 #[test]
 fn retention_does_not_trust_a_wrong_time_index() {
-    check_retention("timeindex", |bytes| bytes[14] = 0);
-    check_retention("timeindex", |bytes| bytes[20] = 1);
-    check_retention("timeindex", |bytes| bytes.fill(0));
+    check_retention(0, "timeindex", |bytes| bytes[14] = 0);
+    check_retention(0, "timeindex", |bytes| bytes[20] = 1);
+    check_retention(0, "timeindex", |bytes| bytes.fill(0));
 }
 
 #[test]
 fn retention_does_not_trust_a_shortened_time_index() {
-    check_retention("timeindex", |bytes| bytes.truncate(12));
-    check_retention("timeindex", Vec::clear);
+    check_retention(3, "timeindex", |bytes| bytes.truncate(12));
+    check_retention(0, "timeindex", Vec::clear);
 }
 
 #[test]
@@ -252,9 +252,10 @@ fn retention_keeps_the_indexed_timestamp_of_a_damaged_batch() {
         &mut bytes[position..]
     }
 
-    // The magic byte, and a byte of the greatest timestamp.
-    check_retention("log", |bytes| newest_batch(bytes)[16] = 0);
-    check_retention("log", |bytes| newest_batch(bytes)[37] = 0);
+    // The base offset, the magic byte, and the greatest timestamp.
+    check_retention(0, "log", |bytes| newest_batch(bytes)[6] = 4);
+    check_retention(0, "log", |bytes| newest_batch(bytes)[16] = 0);
+    check_retention(0, "log", |bytes| newest_batch(bytes)[37] = 0);
 }
 
 #[test]
