@@ -19,8 +19,13 @@ RUN = ["klamm", "run", "--", "sh", "-c", TEST]
 PORTS = ["--port=0", "--registry-port=0", "--console-port=0", "--connect-port=0"]
 
 
+def reset_hangup():
+    """Under `nohup`, a child inherits that SIGHUP is ignored."""
+    signal.signal(signal.SIGHUP, signal.SIG_DFL)
+
+
 def ready(command, stdin=PIPE):
-    process = Popen(command, stdin=stdin, stdout=PIPE, start_new_session=True)
+    process = Popen(command, stdin=stdin, stdout=PIPE, start_new_session=True, preexec_fn=reset_hangup)
     return process, json.loads(process.stdout.readline())
 
 
