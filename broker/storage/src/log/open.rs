@@ -254,7 +254,7 @@ impl Log {
         if index_is_suspect(active, place)? {
             return Ok(None);
         }
-        let from = active.index.last(place)?.map_or(0, |entry| u64::from(entry.position));
+        let from = active.last_indexed_position(place)?;
         let (mut end, size) = (active.base, active.size);
         let mut scan = Scan::new(active.file(place)?.as_ref(), from, size, NEAR_BYTES);
         loop {

@@ -189,7 +189,7 @@ impl Segment {
         Ok(())
     }
 
-    fn last_indexed_position(&mut self, place: Place<'_>) -> io::Result<u64> {
+    pub(crate) fn last_indexed_position(&mut self, place: Place<'_>) -> io::Result<u64> {
         Ok(self.index.last(place)?.map_or(0, |entry| u64::from(entry.position)))
     }
 

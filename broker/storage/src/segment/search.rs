@@ -93,7 +93,8 @@ impl Segment {
         Ok(from.map_or(0, |(_, entry)| u64::from(entry.position)))
     }
 
-    /// Like [`Segment::near`], but one entry earlier, so that a scan also passes the batch before the one at that position.
+    /// Like [`Segment::near`], but one entry earlier, so that a scan also passes the batch before the one at that
+    /// position.
     pub(crate) fn before(&mut self, place: Place<'_>, offset: Offset) -> io::Result<u64> {
         match self.index.floor(place, |entry| entry.offset <= offset)? {
             Some((_, entry)) => self.near(place, entry.offset.plus(-1)),
@@ -120,11 +121,16 @@ impl Segment {
 
     /// Returns the offset and the position after the last batch that ends before `offset`. Damage counts as no batch.
     pub(crate) fn end_before(&mut self, place: Place<'_>, offset: Offset) -> io::Result<(Offset, u64)> {
-        let (from, size, base) = (self.before(place, offset)?, self.size, self.base);
+        let from = self.before(place, offset)?;
+        let size = self.size;
+        let base = self.base;
         let file = self.file(place)?;
+
         // the second scan is for an index entry that leads to no batch
         for from in [from, 0] {
-            let (mut scan, mut end) = (Scan::new(file.as_ref(), from, size, NEAR_BYTES), None);
+            let mut scan = Scan::new(file.as_ref(), from, size, NEAR_BYTES);
+            let mut end = None;
+
             while let Step::Batch(SegmentBatch { header, position }) = scan.step()?
                 && header.base_offset >= end.map_or(base, |(next, _)| next)
                 && header.last_offset() < offset
