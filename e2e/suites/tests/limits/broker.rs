@@ -2,7 +2,8 @@
 
 use klamm_launcher::{Kind, Member, Node, Signal, Topology, unused_address};
 use klamm_protocol::{
-    ApiKey, CreateTopicsRequest, Request, Response, create_topics_request::CreatableTopic, decode_response,
+    ApiKey, CreateTopicsRequest, MetadataRequest, Request, Response, create_topics_request::CreatableTopic,
+    decode_response,
 };
 use klamm_tools::shell;
 use klamm_types::{Bytes, Uuid};
@@ -59,9 +60,19 @@ impl Broker {
         assert!(status.success(), "{status}:\n{}", self.log());
     }
 
+    /// Returns when the broker leads all partitions again. It listens before that if their election takes several
+    /// steps (ADR 107).
     pub fn restart(&mut self) {
         self.stop();
         self.launch();
+
+        let mut socket = Socket::connect(&self.clients);
+        let began = Instant::now();
+
+        while !socket.leads_all_partitions() {
+            assert!(began.elapsed() < SOON, "a partition has no leader:\n{}", self.log());
+            std::thread::sleep(Duration::from_millis(10));
+        }
     }
 
     pub fn log(&self) -> String {
@@ -129,6 +140,12 @@ impl Socket {
         let frame =
             self.exchange(<R::Response as Response>::KEY, version, &body).expect("the broker responds");
         decode_response(frame, version).expect("the response is valid").1
+    }
+
+    fn leads_all_partitions(&mut self) -> bool {
+        let metadata = self.call(12, &MetadataRequest { topics: None, ..Default::default() });
+
+        metadata.topics.iter().flat_map(|topic| &topic.partitions).all(|partition| partition.leader_id == ID)
     }
 
     /// Returns the id of the new topic.

@@ -70,11 +70,8 @@ fn finish(mut broker: Broker, limit: usize) {
 }
 
 /// Each partition is in one of two topics, because a request creates at most 10,000.
-fn check_partitions(limit: usize, partitions: i32, durability: &str) {
-    let name = format!("partitions-{partitions}{durability}");
-    let durability =
-        if durability.is_empty() { String::new() } else { format!("klamm.durability={durability}") };
-    let mut broker = Broker::start(&name, &format!("-n {limit}"), &format!("{SETTINGS}\n{durability}"));
+fn check_partitions(name: &str, limit: usize, partitions: i32, setting: &str) {
+    let mut broker = Broker::start(name, &format!("-n {limit}"), &format!("{SETTINGS}\n{setting}"));
     let (mut socket, each) = (Socket::connect(&broker.clients), partitions / 2);
     for name in ["a", "b"] {
         socket.create(topic(name, each));
@@ -108,8 +105,9 @@ fn check_segments(limit: usize, segments: i64) {
 
 #[test]
 fn partitions_share_the_open_files() {
-    check_partitions(128, 300, "");
-    check_partitions(128, 300, "fsync");
+    check_partitions("partitions", 128, 300, "");
+    check_partitions("partitions-fsync", 128, 300, "klamm.durability=fsync");
+    check_partitions("partitions-in-steps", 128, 300, "klamm.controller.step.partitions=1");
 }
 
 #[test]
@@ -124,5 +122,5 @@ fn long_test_of_five_thousand_segments_with_1024_files() {
 
 #[test]
 fn long_test_of_twenty_thousand_partitions_with_1024_files() {
-    check_partitions(1024, 20_000, "");
+    check_partitions("partitions-20000", 1024, 20_000, "");
 }
