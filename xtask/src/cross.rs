@@ -84,7 +84,10 @@ fn cargo(command: &str, target: &str) -> Result<Command> {
 
     let installed = PathBuf::from(shell::read(shell::command("rustc").arg("--print=sysroot"))?.trim());
     if !installed.join("lib/rustlib").join(target).exists() {
-        cargo.env("RUSTC", toolchain_with_sources(&installed)?.join("bin/rustc"));
+        let toolchain = toolchain_with_sources(&installed)?;
+
+        // rustc finds its sysroot by its shared library, and rustup has put the installed one on the search path.
+        cargo.env("RUSTC", toolchain.join("bin/rustc")).env("LD_LIBRARY_PATH", toolchain.join("lib"));
         cargo.env("RUSTC_BOOTSTRAP", "1").env("CARGO_UNSTABLE_BUILD_STD", "std,panic_unwind");
     }
     Ok(cargo)
