@@ -5,6 +5,7 @@ import datetime
 import decimal
 import io
 import json
+import struct
 from decimal import Decimal
 
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
@@ -46,18 +47,19 @@ class Union:
         self.branch, self.value = branch, value
 
 
-def equals(sent, found):
+def equals(sent, found, may_be_widened):
     """`sent` stands for the record's schema: it says whether a text of JSON means bytes or a time."""
     match sent, found:
         case Union(), _:
-            return equals({sent.branch: sent.value} if isinstance(found, dict) else sent.value, found)
+            return equals({sent.branch: sent.value} if isinstance(found, dict) else sent.value, found, may_be_widened)
         case dict(), str():
-            return equals(sent, parse(found))
+            return equals(sent, parse(found), may_be_widened)
         case dict(), dict() | []:
             sent, found = {str(name): value for name, value in sent.items()}, dict(found)
-            return all(equals(sent.get(name), found.get(name)) for name in sent | found)
+            return all(equals(sent.get(name), found.get(name), may_be_widened) for name in sent | found)
         case list(), list():
-            return len(sent) == len(found) and all(map(equals, sent, found))
+            pairs = zip(sent, found, strict=False)
+            return len(sent) == len(found) and all(equals(*pair, may_be_widened) for pair in pairs)
         case bytes(), str():
             return sent == base64.b64decode(found)
         case datetime.date(), str():
@@ -66,7 +68,17 @@ def equals(sent, found):
             return midnight(sent) == midnight(found)
         case (Decimal(), float()) | (float(), Decimal()):
             return Decimal(str(sent)) == Decimal(str(found))
+        case bool(), int() | float() | Decimal() if may_be_widened:
+            return int(sent) == found
+        case float(), str() if may_be_widened:
+            return sent == float(found) or sent == single_precision(float(found))
+        case int() | Decimal(), str() if may_be_widened:
+            return equals(sent, parse(found), may_be_widened)
     return sent == found and isinstance(sent, bool) == isinstance(found, bool)
+
+
+def single_precision(number):
+    return struct.unpack("f", struct.pack("f", number))[0]
 
 
 def midnight(day):

@@ -14,6 +14,7 @@ from table_readers import READERS, columns, deltalake, duckdb_delta, duckdb_iceb
 from table_records import LAST, avro_records, equals, json_records, protobuf_records, rebuild
 
 SEEDS = range(int(os.environ.get("KLAMM_TABLE_SEEDS", "3")))
+RECORDS_PER_SCHEMA = 25
 
 
 def restore_nulls(cell, model):
@@ -23,6 +24,21 @@ def restore_nulls(cell, model):
     if isinstance(cell, list | tuple) and model is not None:
         return type(cell)(restore_nulls(*pair) for pair in zip(cell, model, strict=True))
     return None if cell == [] else cell
+
+
+def check_rows(connector, location, values):
+    """The rows of the newest schema are exact. It may have widened the columns of the others."""
+    rows = None
+    for read in READERS[connector["table.format"]]:
+        found = sorted(read(location), key=lambda row: row["_kafka_offset"])
+        rows = restore_nulls(found, rows) if read is pyiceberg else found
+
+        for value, row in zip(values, rows, strict=True):
+            is_older = row["_kafka_offset"] < len(values) - RECORDS_PER_SCHEMA
+            rebuilt = rebuild(row)
+
+            for name in value | rebuilt:
+                assert equals(value.get(name), rebuilt.get(name), is_older), (connector["name"], name, row.get(name))
 
 
 @pytest.mark.long
@@ -45,20 +61,13 @@ def test_each_record_can_be_rebuilt_from_its_row(tmp_path, cluster, seed):
 
     for _ in range(4):
         for topic, make in makers.items():
-            records = list(make(chance, register, 25))
+            records = list(make(chance, register, RECORDS_PER_SCHEMA))
             cluster.produce(topic, [data for data, _ in records])
             sent[topic] += [value for _, value in records]
-        locations = [wait_for(worker, one, rows=len(sent[one["topics"]]), badRecords=0)["location"] for one in sinks]
 
-    for connector, location in zip(sinks, locations, strict=True):
-        rows = None
-        for read in READERS[connector["table.format"]]:
-            found = sorted(read(location), key=lambda row: row["_kafka_offset"])
-            rows = restore_nulls(found, rows) if read is pyiceberg else found
-            for value, row in zip(sent[connector["topics"]], rows, strict=True):
-                rebuilt = rebuild(row)
-                for name in value | rebuilt:
-                    assert equals(value.get(name), rebuilt.get(name)), (connector["name"], name, row.get(name))
+        for connector in sinks:
+            values = sent[connector["topics"]]
+            check_rows(connector, wait_for(worker, connector, rows=len(values), badRecords=0)["location"], values)
 
 
 def envelope(fields, payload):
