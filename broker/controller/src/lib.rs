@@ -315,6 +315,13 @@ impl Controller {
         stretch(limit, self.view.lock().expected_delay(now))
     }
 
+    /// Like [`Self::stretch`], but a single stall adds nothing. It suits a wait that detects a fault.
+    #[must_use]
+    pub fn stretch_by_lasting_delay(&self, limit: Duration) -> Duration {
+        let now = self.context.broker_sessions.now();
+        stretch(limit, self.view.lock().lasting_delay(now))
+    }
+
     /// The leader of the quorum that this node knows.
     #[must_use]
     pub fn leadership(&self) -> Leadership {

@@ -7,6 +7,8 @@ klamm_types::mutants! {
     StayOutWhenNeeded,
     /// A broker whose metadata disk hangs keeps its partitions.
     ServeWithHangingMetadata,
+    /// One response that has waited for the end of an outage delays the next demotion.
+    WaitLongerAfterStall,
     /// The leader of the first partition of a user's topic writes each marker as an abort.
     AbortInFirstPartition,
     /// A restarted broker leads partitions that were assigned to its previous broker epoch.

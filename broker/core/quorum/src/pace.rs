@@ -88,6 +88,14 @@ impl Pace {
         self.disk.longest(now).max(self.disk.lasting()).max(self.responses.longest(now))
     }
 
+    /// Like [`Self::delay`], without a single stall. A leader sends few requests, so no newer responses replace one
+    /// that has waited for the end of an outage.
+    fn lasting_delay(&self, now: Mono) -> Duration {
+        let response = self.responses.lasting().min(self.responses.longest(now));
+
+        self.disk.lasting().max(response)
+    }
+
     /// The timeouts at this time. With short delays and a working leader they are the configured ones.
     pub fn timeouts(&self, now: Mono) -> Timeouts {
         if mutants::FixedQuorumTimeouts.active() {
@@ -136,6 +144,12 @@ impl Quorum {
     #[must_use]
     pub fn expected_delay(&self, now: Mono) -> Duration {
         self.pace.delay(now)
+    }
+
+    /// The time that both of the last two responses or syncs have taken. It is at most [`Self::expected_delay`].
+    #[must_use]
+    pub fn lasting_delay(&self, now: Mono) -> Duration {
+        self.pace.lasting_delay(now)
     }
 
     /// A leader has committed a record of the present epoch, and this node is that leader or hears from it.
@@ -196,6 +210,27 @@ mod tests {
         check(&[slow, slow], 0, 3_600_000, [3000, 3200, 2000]);
         check(&[fast, slow], 0, 3_600_000, CONFIGURED);
         check(&[slow, slow, fast], 0, 3_600_000, CONFIGURED);
+    }
+
+    #[test]
+    fn only_a_repeated_delay_is_lasting() {
+        let lasting = |kind: fn(Duration) -> Delay, delays: [u64; 2], at| {
+            let mut pace = Pace::new(Timeouts::new(millis(300), millis(600), millis(200), millis(20)));
+            for delay in delays {
+                pace.record(Mono(0), kind(millis(delay)));
+            }
+
+            pace.lasting_delay(Mono(0).plus(millis(at))).as_millis()
+        };
+
+        for kind in [Delay::Response, Delay::Disk] {
+            assert_eq!(lasting(kind, [1800, 1], 0), 1);
+            assert_eq!(lasting(kind, [1, 1800], 0), 1);
+            assert_eq!(lasting(kind, [900, 1000], 0), 900);
+        }
+
+        assert_eq!(lasting(Delay::Response, [900, 1000], 8000), 0);
+        assert_eq!(lasting(Delay::Disk, [900, 1000], 8000), 900);
     }
 
     #[test]

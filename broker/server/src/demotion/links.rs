@@ -49,7 +49,7 @@ pub(super) async fn check(broker: &Broker, peer: BrokerId) {
         Some(false) => LinkCheck::Failed,
         None => {
             let session = broker.node.settings.read(keys::BROKER_SESSION_TIMEOUT_MS);
-            LinkCheck::Unanswered { fenced_within: broker.controller.stretch(session) }
+            LinkCheck::Unanswered { fenced_within: questions::time_limit(broker, session) }
         }
     };
 

@@ -2,7 +2,7 @@
 //!
 //! A question is the only key of a DescribeConfigs request, so a broker that does not know it answers without a value.
 
-use crate::state::Broker;
+use crate::{mutants, state::Broker};
 use klamm_metadata::ResourceKind;
 use klamm_partition::ANY_REPLICA;
 use klamm_protocol::{
@@ -24,7 +24,7 @@ const DISK_LATENCY: &str = "klamm.disk.latency";
 /// Followed by the id of a broker. The value says whether the peer can connect to it.
 const CONNECT_TO: &str = "klamm.connect.to.";
 
-/// Both are lengthened by the measured delays of the cluster.
+/// Both are lengthened by [`time_limit`].
 const CONNECT_MAX: Duration = Duration::from_millis(1500);
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
@@ -59,7 +59,7 @@ impl Question {
             Self::DiskLatency => slowest_disk(broker)
                 .map(|latency| format!("{} {}", latency.typical.as_micros(), latency.worst.as_micros())),
             Self::ConnectTo(id) => {
-                let deadline = broker.node.now().plus(broker.controller.stretch(CONNECT_MAX));
+                let deadline = broker.node.now().plus(time_limit(broker, CONNECT_MAX));
                 let connected = broker.node.world.deadline(deadline, broker.connect_to(id)).await;
                 Some(matches!(connected, Ok(Ok(_))).to_string())
             }
@@ -96,6 +96,15 @@ impl Question {
     }
 }
 
+/// Lengthens a limit on a slow cluster. A past outage must not, because producers wait for the demotion.
+pub(crate) fn time_limit(broker: &Broker, on_fast_cluster: Duration) -> Duration {
+    if mutants::WaitLongerAfterStall.active() {
+        return broker.controller.stretch(on_fast_cluster);
+    }
+
+    broker.controller.stretch_by_lasting_delay(on_fast_cluster)
+}
+
 async fn ask_controller(
     broker: &Broker,
     id: BrokerId,
@@ -125,7 +134,7 @@ fn slowest_disk(broker: &Broker) -> Option<DiskLatency> {
 }
 
 pub(super) async fn ask_disk_latency(broker: &Broker, peer: BrokerId) -> Option<DiskLatency> {
-    let answer = Question::DiskLatency.ask(broker, peer, broker.controller.stretch(ANSWER_MAX)).await?;
+    let answer = Question::DiskLatency.ask(broker, peer, time_limit(broker, ANSWER_MAX)).await?;
     let mut values = answer.split(' ').map_while(|micros| micros.parse().ok()).map(Duration::from_micros);
 
     Some(DiskLatency { typical: values.next()?, worst: values.next()? })
@@ -133,7 +142,7 @@ pub(super) async fn ask_disk_latency(broker: &Broker, peer: BrokerId) -> Option<
 
 /// Returns false if the peer cannot connect to this broker, and `None` if it does not respond.
 pub(super) async fn ask_to_connect(broker: &Broker, peer: BrokerId) -> Option<bool> {
-    let limit = broker.controller.stretch(CONNECT_MAX) + broker.controller.stretch(ANSWER_MAX);
+    let limit = time_limit(broker, CONNECT_MAX) + time_limit(broker, ANSWER_MAX);
     let answer = Question::ConnectTo(broker.node.id).ask(broker, peer, limit).await?;
 
     Some(answer != "false")
@@ -164,7 +173,7 @@ pub(super) async fn ask_for_log_ends(
         topics: topics.into_iter().map(topic).collect(),
         ..Default::default()
     };
-    let deadline = broker.node.now().plus(broker.controller.stretch(ANSWER_MAX));
+    let deadline = broker.node.now().plus(time_limit(broker, ANSWER_MAX));
     let response = broker.links.request(broker, follower, &request, deadline).await.unwrap_or_default();
 
     // A shorter log answers with an error, or with the end of the last common epoch.

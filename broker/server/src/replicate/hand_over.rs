@@ -1,9 +1,13 @@
 //! The hand-over of partitions before another broker leads them.
 
-use crate::state::Broker;
+use crate::{demotion::questions::time_limit, state::Broker};
 use klamm_partition::Shard;
+use klamm_replication::PartitionEpoch;
 use klamm_types::{Mono, TopicIdPartition};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+/// The longest wait of a demoted leader for its followers, on a fast cluster.
+const DEMOTED_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl Broker {
     /// Hands over partitions that the active controller is about to give to other leaders. Returns true if every in-sync replica has
@@ -18,7 +22,25 @@ impl Broker {
             broker.shards.ask_all(Shard::tick).await; // ends the hand-over if no follower's fetch does
         };
         self.node.world.spawn.spawn("hand-over", Box::pin(resume));
-        self.drain(move |id| partitions.contains(id), deadline).await
+
+        let is_demoted = partitions.iter().all(|id| self.has_closed_gate(*id));
+        let drained = self.drain(move |id| partitions.contains(id), deadline);
+        if !is_demoted {
+            return drained.await;
+        }
+
+        // Followers that are cut off never catch up. A closed gate proves that they have all acknowledged records.
+        let give_up = self.node.now().plus(time_limit(self, DEMOTED_WAIT_MAX));
+        self.node.world.deadline(give_up, drained).await.unwrap_or(false)
+    }
+
+    fn has_closed_gate(&self, id: TopicIdPartition) -> bool {
+        let image = self.metadata.image();
+        let Some(topic) = image.topic_by_id(id.topic) else { return false };
+        let Some(partition) = topic.partition(id.partition) else { return false };
+        let Some((placement, _)) = self.shards.dirs().placement(id) else { return false };
+
+        placement.gate.is_closed(PartitionEpoch(partition.partition_epoch))
     }
 
     /// Hands over the led and replicated partitions that a filter accepts. They append no more records until another broker leads

@@ -145,6 +145,19 @@ fn a_link_that_fails_in_one_direction_stops_no_partition() {
     check(|simulation| survive(simulation, OneWay, -1), &[]);
 }
 
+/// The controller's connection to a voter waits for the end of the first fault, and looks like a slow network.
+#[test]
+fn an_outage_does_not_delay_the_next_demotion() {
+    let script = |simulation: Simulation| async move {
+        let grey = GreyCluster::of_three(&simulation).await?;
+        let controller = grey.node(true);
+
+        grey.survive(controller, OneWay, -1).await?;
+        grey.survive(controller, CutFromBrokers, -1).await
+    };
+    check(script, &[mutants::WaitLongerAfterStall]);
+}
+
 #[test]
 fn a_leader_stays_if_only_it_has_an_acknowledged_record() {
     let script = |simulation: Simulation| async move {
