@@ -73,7 +73,7 @@ def equals(sent, found, may_be_widened):
         case float(), str() if may_be_widened:
             return sent == float(found) or sent == single_precision(float(found))
         case int() | Decimal(), str() if may_be_widened:
-            return equals(sent, parse(found), may_be_widened)
+            return sent == parse(found)
     return sent == found and isinstance(sent, bool) == isinstance(found, bool)
 
 

@@ -14,7 +14,6 @@ from table_readers import READERS, columns, deltalake, duckdb_delta, duckdb_iceb
 from table_records import LAST, avro_records, equals, json_records, protobuf_records, rebuild
 
 SEEDS = range(int(os.environ.get("KLAMM_TABLE_SEEDS", "3")))
-RECORDS_PER_SCHEMA = 25
 
 
 def restore_nulls(cell, model):
@@ -26,19 +25,21 @@ def restore_nulls(cell, model):
     return None if cell == [] else cell
 
 
-def check_rows(connector, location, values):
-    """The rows of the newest schema are exact. It may have widened the columns of the others."""
+def check_rows(connector, location, values, first_cells):
+    """A new row is exact. Later, a cast is accepted only in a cell that the widening of its column has changed."""
     rows = None
     for read in READERS[connector["table.format"]]:
         found = sorted(read(location), key=lambda row: row["_kafka_offset"])
         rows = restore_nulls(found, rows) if read is pyiceberg else found
 
         for value, row in zip(values, rows, strict=True):
-            is_older = row["_kafka_offset"] < len(values) - RECORDS_PER_SCHEMA
+            cells = {name.lower(): repr(cell) for name, cell in rebuild(row | {"_kafka_rest": None}).items()}
+            first = first_cells.setdefault((connector["name"], read, row["_kafka_offset"]), cells)
             rebuilt = rebuild(row)
 
             for name in value | rebuilt:
-                assert equals(value.get(name), rebuilt.get(name), is_older), (connector["name"], name, row.get(name))
+                is_changed = cells.get(name.lower()) != first.get(name.lower())
+                assert equals(value.get(name), rebuilt.get(name), is_changed), (connector["name"], name, row.get(name))
 
 
 @pytest.mark.long
@@ -59,15 +60,17 @@ def test_each_record_can_be_rebuilt_from_its_row(tmp_path, cluster, seed):
     sinks = [sink(t, tmp_path / f, f, schema_registry_url=cluster.registry) for t in makers for f in READERS]
     worker = Worker(tmp_path / "worker", cluster, sinks).start()
 
+    first_cells = {}
     for _ in range(4):
         for topic, make in makers.items():
-            records = list(make(chance, register, RECORDS_PER_SCHEMA))
+            records = list(make(chance, register, 25))
             cluster.produce(topic, [data for data, _ in records])
             sent[topic] += [value for _, value in records]
 
         for connector in sinks:
             values = sent[connector["topics"]]
-            check_rows(connector, wait_for(worker, connector, rows=len(values), badRecords=0)["location"], values)
+            location = wait_for(worker, connector, rows=len(values), badRecords=0)["location"]
+            check_rows(connector, location, values, first_cells)
 
 
 def envelope(fields, payload):
