@@ -4,7 +4,7 @@ use crate::{demotion::questions::time_limit, state::Broker};
 use klamm_partition::Shard;
 use klamm_replication::PartitionEpoch;
 use klamm_types::{Mono, TopicIdPartition};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
 /// The longest wait of a demoted leader for its followers, on a fast cluster.
 const DEMOTED_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -23,15 +23,17 @@ impl Broker {
         };
         self.node.world.spawn.spawn("hand-over", Box::pin(resume));
 
-        let is_demoted = partitions.iter().all(|id| self.has_closed_gate(*id));
-        let drained = self.drain(move |id| partitions.contains(id), deadline);
-        if !is_demoted {
-            return drained.await;
-        }
+        let chosen = Arc::clone(&partitions);
+        let mut draining = pin!(self.drain(move |id| chosen.contains(id), deadline));
+        let give_up = self.node.now().plus(time_limit(self, DEMOTED_WAIT_MAX));
 
         // Followers that are cut off never catch up. A closed gate proves that they have all acknowledged records.
-        let give_up = self.node.now().plus(time_limit(self, DEMOTED_WAIT_MAX));
-        self.node.world.deadline(give_up, drained).await.unwrap_or(false)
+        // It is read after the wait, because a rejected withdrawal opens it again.
+        match self.node.world.deadline(give_up, &mut draining).await {
+            Ok(is_drained) => is_drained,
+            Err(_) if partitions.iter().all(|id| self.has_closed_gate(*id)) => false,
+            Err(_) => draining.await,
+        }
     }
 
     fn has_closed_gate(&self, id: TopicIdPartition) -> bool {
