@@ -39,12 +39,15 @@ pub async fn supervise(
 ) {
     let (mut configs, mut started, mut ends) = (worker.configs.watch(), BTreeMap::new(), JoinSet::new());
     while !(stop.is_cancelled() && started.is_empty()) {
-        let jobs = if stop.is_cancelled() {
-            Jobs::new()
-        } else {
-            share.borrow_and_update().jobs(&worker.configs.read())
+        // One borrow serves both steps. A second one would mark a change as seen that `jobs` lacks.
+        let jobs = {
+            let configs = configs.borrow_and_update();
+            let jobs =
+                if stop.is_cancelled() { Jobs::new() } else { share.borrow_and_update().jobs(&configs) };
+            reconcile(worker, &configs, &jobs, &mut started, &mut ends);
+            jobs
         };
-        reconcile(worker, &configs.borrow_and_update(), &jobs, &mut started, &mut ends);
+
         running.send_replace(started.keys().cloned().collect());
         tokio::select! {
             _ = configs.changed() => {}

@@ -4,6 +4,7 @@ mod cluster;
 mod connectors;
 mod offsets;
 mod status;
+mod supervisor;
 mod world;
 
 use crate::{
@@ -27,6 +28,21 @@ async fn wait(seconds: u64) {
     sleep(Duration::from_secs(seconds)).await;
 }
 
+fn worker(world: &Shared) -> Arc<Worker> {
+    let values = Settings::from([
+        ("key.converter", "StringConverter"),
+        ("value.converter", "JsonConverter"),
+        ("value.converter.schemas.enable", "false"),
+        ("offset.flush.interval.ms", "2000"),
+        ("consumer.max.poll.records", "4"),
+    ]);
+    let settings = WorkerSettings { providers: Providers::of(&values), values };
+    let plugins = Plugins(vec![Arc::new(world.clone())]);
+    let worker = Worker::new("w".into(), settings, plugins, Loggers::detached()).unwrap();
+
+    Arc::new(Worker { clients: Box::new(world.clone()), entropy: Arc::new(world.clone()), ..worker })
+}
+
 /// A worker with one task. To drop it is a kill.
 struct Process {
     worker: Arc<Worker>,
@@ -36,18 +52,7 @@ struct Process {
 
 impl Process {
     fn start(world: &Shared, more: &[(&str, &str)]) -> Self {
-        let values = Settings::from([
-            ("key.converter", "StringConverter"),
-            ("value.converter", "JsonConverter"),
-            ("value.converter.schemas.enable", "false"),
-            ("offset.flush.interval.ms", "2000"),
-            ("consumer.max.poll.records", "4"),
-        ]);
-        let settings = WorkerSettings { providers: Providers::of(&values), values };
-        let plugins = Plugins(vec![Arc::new(world.clone())]);
-        let worker = Worker::new("w".into(), settings, plugins, Loggers::detached()).unwrap();
-        let worker =
-            Arc::new(Worker { clients: Box::new(world.clone()), entropy: Arc::new(world.clone()), ..worker });
+        let worker = worker(world);
 
         let pairs = [("connector.class", "Memory"), ("topics", world::TOPIC)].iter().chain(more);
         let config = Arc::new(pairs.map(|(name, value)| (name.to_string(), value.to_string())).collect());
