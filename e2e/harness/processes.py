@@ -6,6 +6,7 @@ import signal
 import socket
 import subprocess
 import time
+import traceback
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -29,7 +30,8 @@ def eventually(what, condition, seconds=120):
             if last := condition():
                 return last
         except (AssertionError, OSError) as error:
-            last = error
+            # pytest explains a bare assertion only in the file of a test.
+            last = str(error) or traceback.extract_tb(error.__traceback__)[-1].line
         assert time.monotonic() < deadline, f"not after {seconds} s: {what}; last: {str(last)[:2000]}"
         time.sleep(0.1)
 

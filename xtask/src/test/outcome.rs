@@ -67,8 +67,8 @@ impl Display for Outcome {
 
 /// Maximum number of lines of failed tests that are repeated for a suite.
 const MESSAGES_MAX: usize = 100;
-/// The suite of clients and pytest name their failed tests in lines that begin so.
-const FAILURE_PREFIXES: [&str; 3] = ["  failed: ", "FAILED ", "ERROR "];
+/// The suite of clients, pytest and the simulation name their failures in lines that begin so.
+const FAILURE_PREFIXES: [&str; 5] = ["  failed: ", "FAILED ", "ERROR ", "VIOLATION ", "HOLE "];
 
 /// Recognises the line that cargo or pytest prints as soon as a test has failed.
 fn reports_failed_test(line: &str) -> bool {
@@ -136,6 +136,17 @@ mod tests {
         let named = ["  failed: console: the flow has rates", "FAILED connect/test_jdbc.py::test_kill"];
 
         for line in ["ok - the broker failed: as it should", named[0], named[1], "1 passed, 2 failed"] {
+            outcome.add_line(line);
+        }
+        assert_eq!(outcome.messages, named);
+    }
+
+    #[test]
+    fn failed_seeds_of_the_simulation_are_named() {
+        let mut outcome = Outcome::default();
+        let named = ["VIOLATION grey, seed 7: no writes", "HOLE snapshot fetched"];
+
+        for line in [named[0], "states reached", named[1]] {
             outcome.add_line(line);
         }
         assert_eq!(outcome.messages, named);
