@@ -6,7 +6,9 @@ use crate::{
     log::outcome_of,
 };
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use klamm_coordinator::{AppendId, Caller, Effect, Event, Load, LogRecord, Machine, Marker, Transaction};
+use klamm_coordinator::{
+    AppendId, Caller, Effect, Event, Load, LogRecord, Machine, Marker, Transaction, mutants,
+};
 use klamm_partition::{MarkerCheck, PendingProduce};
 use klamm_protocol::ErrorCode;
 use klamm_records::{Batch, BatchBuilder, Compression, Producer};
@@ -38,7 +40,7 @@ enum Writer {
 pub(crate) struct Driver<S: Service> {
     world: World,
     service: Arc<S>,
-    /// The start of the leader epoch.
+    /// The start of the load.
     began: Mono,
     log: CoordinatorLog,
     machine: S::Machine,
@@ -75,9 +77,9 @@ impl<S: Service> Driver<S> {
         loader: Loader,
         mut incoming: mpsc::UnboundedReceiver<Mail<S::Machine>>,
     ) {
-        let mut loading = Some(loader.start(self.log.clone()));
+        let mut loading = Some(self.begin_load(&loader));
+        let mut late_log = None;
         let mut mail = Vec::with_capacity(DRAIN_MAX);
-        self.apply_load(Load::Begin);
         loop {
             let (timer, append) = (self.machine.deadline(), self.next_append(loading.is_some()));
             tokio::select! {
@@ -86,10 +88,20 @@ impl<S: Service> Driver<S> {
                 chunk = or_never(loading.as_mut().map(Loading::recv)) => match chunk {
                     Some(Ok(entries)) => self.apply_load(Load::Entries(entries)),
                     end => {
+                        // A partition that had no disk space for its log gets it without a new leader epoch, and so
+                        // without a new coordinator.
+                        if matches!(end, Some(Err(LoadError::NotLed(_)))) && !mutants::GiveUpOnLateLog.active() {
+                            late_log = Some(Box::pin(loader.wait_until_led(self.log.clone())));
+                        }
+
                         loading = None;
                         self.finish_load(end);
                     }
                 },
+                () = or_never(late_log.as_mut()) => {
+                    late_log = None;
+                    loading = Some(self.begin_load(&loader));
+                }
                 Some(replied) = self.sends.next() => self.apply_event(replied),
                 count = incoming.recv_many(&mut mail, DRAIN_MAX) => {
                     if count == 0 {
@@ -124,6 +136,15 @@ impl<S: Service> Driver<S> {
         }
     }
 
+    fn begin_load(&mut self, loader: &Loader) -> Loading {
+        let loading = loader.start(self.log.clone());
+        self.began = self.world.clock.now().mono;
+        self.is_unloaded = false;
+        self.apply_load(Load::Begin);
+
+        loading
+    }
+
     fn finish_load(&mut self, last: Option<Chunk>) {
         let (topic, partition) = (S::TOPIC, self.log.id.partition);
         let Some(Err(error)) = last else {
@@ -132,8 +153,7 @@ impl<S: Service> Driver<S> {
             return self.service.observe_load(&self.log, &self.machine, took);
         };
         if let LoadError::NotLed(code) = error {
-            // the next leader loads the log again
-            tracing::debug!(topic, %partition, ?code, "the leader epoch has ended before the coordinator was loaded");
+            tracing::debug!(topic, %partition, ?code, "the coordinator is not loaded, because its partition does not lead");
         } else {
             tracing::error!(topic, %partition, %error, "the coordinator cannot load its log and is unavailable");
             self.service.observe_failed_load();

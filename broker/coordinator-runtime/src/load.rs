@@ -23,8 +23,8 @@ const FAILURES_MAX: u32 = 40;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
-    /// The leader epoch has ended.
-    #[error("this broker does not lead the partition any more: {0:?}")]
+    /// The leader epoch has ended, or the partition is offline on this broker.
+    #[error("this broker does not lead the partition: {0:?}")]
     NotLed(ErrorCode),
     #[error(transparent)]
     Read(#[from] ReadError),
@@ -63,6 +63,16 @@ impl Loader {
         };
         self.world.spawn.spawn("coordinator-load", Box::pin(read));
         loading
+    }
+
+    /// Completes when the partition leads in the epoch of `log`. That may never happen.
+    pub(crate) async fn wait_until_led(&self, log: CoordinatorLog) {
+        loop {
+            self.world.sleep(RETRY_AFTER).await;
+            if log.ask(|_| ()).await.is_ok() {
+                return;
+            }
+        }
     }
 
     async fn load(&self, log: &CoordinatorLog, chunks: &mpsc::Sender<Chunk>) -> Result<(), LoadError> {

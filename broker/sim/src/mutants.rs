@@ -3,6 +3,7 @@
 pub(crate) use klamm_archive::mutants::*;
 pub(crate) use klamm_broker_controller::mutants::*;
 pub(crate) use klamm_client::mutants::*;
+pub(crate) use klamm_coordinator::mutants::*;
 pub(crate) use klamm_group::mutants::*;
 pub(crate) use klamm_log::mutants::*;
 pub(crate) use klamm_metadata::mutants::*;

@@ -54,7 +54,8 @@ pub struct Transaction {
 /// A step of the load. A load that fails ends with [`Event::Unload`] in place of [`Load::Done`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Load {
-    /// This broker has become the leader of the partition.
+    /// This broker has become the leader of the partition. It comes again after a load that has found the partition
+    /// offline, so the machine must keep what its notices have said.
     Begin,
     /// The next entries of the log. They may not be committed yet.
     Entries(Vec<Entry>),

@@ -138,7 +138,7 @@ impl Machine for ShareCoordinator {
             }
             Event::Unload => {
                 self.fail_callers(Mono(u64::MAX), ErrorCode::NotCoordinator, out);
-                *self = Self::new(self.config, self.log);
+                *self = Self { topics: self.topics.take(), ..Self::new(self.config, self.log) };
             }
         }
         if cfg!(debug_assertions) {
@@ -319,7 +319,7 @@ impl ShareCoordinator {
     }
 
     fn forget_deleted_topics(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let Some(KnownTopics(exists)) = self.topics.take_if(|_| self.phase != Phase::Loading) else { return };
+        let Some(KnownTopics(exists)) = self.topics.take_if(|_| self.phase == Phase::Active) else { return };
         let deleted: Vec<_> =
             self.states.keys().filter(|key| !exists(key.partition.topic)).cloned().collect();
         deleted.into_iter().for_each(|key| self.enqueue(now, key, Work::Tombstone, out));

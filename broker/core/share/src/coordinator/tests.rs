@@ -177,6 +177,26 @@ fn an_idle_log_shrinks_to_one_snapshot_for_each_partition() {
     assert_eq!((harness.log.len() - harness.log_start, harness.machine.deadline()), (2, None));
 }
 
+#[test]
+fn a_second_load_knows_the_topics_of_the_first() {
+    let mut harness = Harness::new();
+    harness.send(1, initialize(1, 0));
+    harness.commit();
+
+    let mut machine = ShareCoordinator::new(CONFIG, (key(0).partition, LeaderEpoch(0)));
+    let mut effects = Vec::new();
+    machine.load(harness.now, Load::Begin, &mut effects);
+    machine.on_event(harness.now, Event::Notice(KnownTopics(Arc::new(|_| false))), &mut effects);
+    machine.on_event(harness.now, Event::Unload, &mut effects);
+    for step in [Load::Begin, Load::Entries(vec![Entry::Records(harness.log)]), Load::Done] {
+        machine.load(harness.now, step, &mut effects);
+    }
+
+    let is_tombstone =
+        |effect: &Effect| matches!(effect, Effect::Append { records, .. } if records[0].value.is_none());
+    assert!(effects.iter().any(is_tombstone));
+}
+
 /// A snapshot, an update and a tombstone, as Apache Kafka 4.3.1 encodes them.
 #[test]
 fn the_records_have_kafkas_format() {

@@ -74,7 +74,7 @@ impl Machine for TransactionCoordinator {
 
     fn load(&mut self, now: Now, step: Load, out: &mut Effects) {
         match step {
-            Load::Begin => {}
+            Load::Begin => self.phase = Phase::Loading,
             Load::Entries(entries) => entries.into_iter().for_each(|entry| self.replay(entry)),
             Load::Done => {
                 self.phase = Phase::Active;

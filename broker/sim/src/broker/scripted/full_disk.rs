@@ -1,7 +1,7 @@
 //! A broker whose disk fills up while the others have space.
 
 use super::{
-    Client, Node, SETTLE, Setup,
+    Client, Cluster, Durability, Layout, Node, SETTLE, Setup,
     bucket::create,
     check_seeds,
     compaction::{TOPIC_RESOURCE, configure},
@@ -9,11 +9,15 @@ use super::{
 };
 use crate::{
     DiskFaults, Simulation, Violation,
-    broker::{idle::coordinator, workload::TOPIC},
+    broker::{
+        idle::{coordinator, fetch_offsets},
+        workload::TOPIC,
+    },
     mutants,
 };
 use klamm_protocol::{
-    CreateTopicsRequest, DeleteTopicsRequest, ErrorCode, FindCoordinatorRequest, OffsetCommitRequest,
+    CreateTopicsRequest, DeleteTopicsRequest, ErrorCode, FindCoordinatorRequest, InitProducerIdRequest,
+    OffsetCommitRequest,
     create_topics_request::CreatableTopic,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
@@ -106,6 +110,64 @@ async fn follower_of_offsets_has_no_reserve(simulation: Simulation) -> Result<()
     let began = simulation.elapsed();
     let is_committed = try_to_commit(&setup).await;
     require(is_committed && simulation.elapsed() < began + MOMENT, "a full follower delays a commit")
+}
+
+/// The metadata of the internal topic fits into the last block, but its logs do not. So the broker stays their leader.
+///
+/// Returns a connection to the coordinator of each partition, with one of its keys.
+async fn create_coordinators_on_full_disk(
+    simulation: &Simulation,
+    key_type: i8,
+) -> Vec<(Client, &'static str)> {
+    let layout = Layout { brokers: 3, transactions: true, ..Layout::single(Durability::Replicated) };
+    let cluster = Cluster::start(simulation, layout);
+    simulation.sleep(SETTLE).await;
+
+    let setup = Setup { cluster, world: simulation.host("clients").boot() };
+    let (controller, _) = setup.quorum().await;
+    let full = setup.others(controller)[0];
+    let find = |key: &str| FindCoordinatorRequest { key: key.into(), key_type, ..Default::default() };
+
+    fill(&setup, &[full], 0).await;
+    setup.call(controller, 3, &find("a")).await;
+    simulation.sleep(MOMENT).await;
+
+    full.host.disk_faults(|faults| faults.capacity = DiskFaults::default().capacity);
+    simulation.sleep(SETTLE).await;
+
+    let mut coordinators = Vec::new();
+    for key in ["a", "b", "c"] {
+        let found = setup.call(controller, 3, &find(key)).await;
+        coordinators.push((Client::connect(&setup.world, &found.host).await.unwrap(), key));
+    }
+    coordinators
+}
+
+async fn group_coordinator_gets_its_log_late(simulation: Simulation) -> Result<(), Violation> {
+    for (mut client, group) in create_coordinators_on_full_disk(&simulation, 0).await {
+        let code = fetch_offsets(&mut client, group).await.unwrap();
+        require(code == ErrorCode::None, "a group has no coordinator although the disk has space again")?;
+    }
+    Ok(())
+}
+
+async fn transaction_coordinator_gets_its_log_late(simulation: Simulation) -> Result<(), Violation> {
+    for (mut client, id) in create_coordinators_on_full_disk(&simulation, 1).await {
+        let init = InitProducerIdRequest {
+            transactional_id: Some(id.into()),
+            transaction_timeout_ms: 1000,
+            ..Default::default()
+        };
+        let code = client.call(4, &init).await.unwrap().error_code;
+        require(code == 0, "a transactional id has no coordinator although the disk has space again")?;
+    }
+    Ok(())
+}
+
+#[test]
+fn coordinators_load_once_their_disk_has_space() {
+    check_seeds(group_coordinator_gets_its_log_late, mutants::GiveUpOnLateLog, 0..2);
+    check_seeds(transaction_coordinator_gets_its_log_late, mutants::GiveUpOnLateLog, 0..2);
 }
 
 /// One replica is enough for a commit, so nothing but the leader's own disk can refuse it.
