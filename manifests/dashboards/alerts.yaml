@@ -73,7 +73,7 @@ groups:
     annotations:
       summary: "A coordinator cannot load its log"
       description: "Partitions of __consumer_offsets that this broker coordinates: loading, active, or failed because their log cannot be read. The value is {{ $value | humanize }}."
-      runbook: "The log has the cause. If this broker's disk is at fault, stop the broker, so that another replica leads."
+      runbook: "The log has the cause. If this broker's disk is full, free some space or inodes. Otherwise stop the broker, so that another replica leads."
   - alert: KlammListenerFailing
     expr: "klamm_health{check=\"listener-failing\",severity=\"critical\"} == 1"
     for: 1m

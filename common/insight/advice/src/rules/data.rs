@@ -29,8 +29,8 @@ pub(super) const RULES: &[Rule] = &[
         name: "coordinator-failed",
         title: "A coordinator cannot load its log",
         effect: "Its consumer groups or transactional ids are unavailable.",
-        reports: "A partition of `__consumer_offsets` or `__transaction_state` that its leader cannot read. Klamm \
-                  only.",
+        reports: "A partition of `__consumer_offsets` or `__transaction_state` that its leader cannot read or \
+                  create. Klamm only.",
         cause: Some(Component::Data.rank(115)),
         alerts: &[
             Alert {
@@ -38,8 +38,8 @@ pub(super) const RULES: &[Rule] = &[
                 severity: Critical,
                 minutes: 1,
                 query: Some("klamm_group_coordinators{state=\"failed\"} > 0"),
-                runbook: "The log has the cause. If this broker's disk is at fault, stop the broker, so that another \
-                          replica leads.",
+                runbook: "The log has the cause. If this broker's disk is full, free some space or inodes. Otherwise \
+                          stop the broker, so that another replica leads.",
             },
             Alert {
                 name: "TransactionCoordinatorFailed",
@@ -153,8 +153,8 @@ fn coordinator_failed(check: &mut Check<'_>) {
             "It cannot load {} of internal topics.",
             count(coordinators.failed as usize, "partition")
         );
-        let change =
-            "Its log has the cause. If its disk is at fault, stop it, so that another replica leads.";
+        let change = "Its log has the cause. If its disk is full, free some space or inodes. Otherwise stop it, so \
+                      that another replica leads.";
         check.report(Critical, Subject::Broker(id), evidence, change);
     }
 }
