@@ -17,6 +17,8 @@ klamm_types::mutants! {
     TrustBrokenSession,
     /// A broker reports a clean shutdown although its last flush has not ended.
     StopDuringFlush,
+    /// A stopping broker acknowledges batches after its last flush, and still reports a clean shutdown.
+    AppendAfterLastFlush,
     /// A leader appends transactional batches of old clients without asking the coordinator (KIP-890).
     SkipTransactionVerification,
     /// A leader answers WriteTxnMarkers before its followers have the marker.

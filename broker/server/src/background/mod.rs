@@ -288,6 +288,14 @@ async fn unopened_checkpoint(
 /// Flushes all logs, writes all checkpoint files, marks the shutdown as clean, and releases the log directories. Returns true if all of it
 /// succeeded.
 pub async fn shut_down(broker: &Broker) -> bool {
+    // Requests can outlast the wait for their connections. A batch after the last flush would be acknowledged, and the
+    // next start would trust the log although a power loss has taken that batch.
+    if !mutants::AppendAfterLastFlush.active() {
+        for shard in broker.shards.all() {
+            shard.tell(Shard::close).await;
+        }
+    }
+
     let mut clean = true;
     // waits for the flush round under way: a log can be in one round only
     let waits = !mutants::StopDuringFlush.active();

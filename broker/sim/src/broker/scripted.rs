@@ -10,6 +10,7 @@ mod early_fencing;
 mod full_disk;
 mod health;
 mod isolation;
+mod last_flush;
 mod last_point;
 mod late_partitions;
 mod lazy_logs;
