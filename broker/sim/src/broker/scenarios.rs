@@ -44,7 +44,11 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "racks",
         of_clusters: true,
         play: |simulation| {
-            on_cluster(simulation, Durability::Replicated, |layout| Layout { racks: true, ..layout })
+            on_cluster(simulation, Durability::Replicated, |layout| Layout {
+                racks: true,
+                brokers: layout.brokers.max(3),
+                ..layout
+            })
         },
     },
     Scenario {
