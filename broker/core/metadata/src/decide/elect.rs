@@ -118,8 +118,8 @@ fn elect(
         (ElectionType::Preferred, _) => Err(Refused::new(
             ErrorCode::PreferredLeaderNotAvailable,
             format!(
-                "broker {preferred}, the preferred leader of {}-{index}, is not in sync or not up",
                 "broker {preferred}, the preferred leader of {}-{index}, is not in sync or not available",
+                topic.name
             ),
         )),
         (ElectionType::Unclean, Some(record)) if leader.0 >= 0 => Ok(record),

@@ -443,6 +443,15 @@ fn a_member_may_remove_itself_down_to_min_insync_replicas() {
 }
 
 #[test]
+fn a_refused_election_names_the_preferred_leader() {
+    let mut cluster = Cluster::new(true);
+    cluster.step(Fence(1)).expect("it can be done");
+
+    let text = "broker 1, the preferred leader of a-0, is not in sync or not available";
+    assert_eq!(cluster.step(Prefer), Err(Refused::new(ErrorCode::PreferredLeaderNotAvailable, text)));
+}
+
+#[test]
 fn elections_of_all_partitions() {
     let mut cluster = Cluster::new(true);
     let (results, records) = elect_leaders(rules(&cluster.image), ElectionType::Preferred, None);
