@@ -274,6 +274,9 @@ impl Shard {
     pub fn close(&mut self) {
         self.is_closed = true;
         self.write_queued();
+
+        // A hand-over that times out would append the batches that it holds.
+        self.partitions.values_mut().for_each(|partition| partition.reject_unwritten());
     }
 
     /// Queues batches for the next write.

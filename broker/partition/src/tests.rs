@@ -261,6 +261,26 @@ async fn a_hand_over_holds_new_batches_and_waits_for_the_isr() {
 }
 
 #[tokio::test]
+async fn a_closed_shard_appends_no_held_batch_when_its_hand_over_ends() {
+    let mut one = Node::new("closed", 1);
+    one.lead(0, 0, &[1, 2]);
+    let mut later = one.shard.world.clock.now();
+    later.mono = later.mono.plus(std::time::Duration::from_secs(3600));
+    one.shard.drain(|_| true, later.mono);
+    let held = one.produce("held");
+    assert_eq!(one.ends(), (0, 0));
+
+    one.shard.close();
+    let partition = one.shard.leader(PARTITION, LeaderEpoch::NONE).expect("it leads");
+    partition.apply_event(later, Event::Tick);
+    partition.execute_effects(later);
+
+    assert_eq!(one.ends(), (0, 0));
+    let outcome = held.outcomes_or(ErrorCode::RequestTimedOut).remove(0);
+    assert_eq!(outcome.map_err(|error| error.code), Err(ErrorCode::NotLeaderOrFollower));
+}
+
+#[tokio::test]
 async fn a_search_by_time_fails_until_the_high_watermark_is_known() {
     let (mut one, mut two) = (Node::new("times", 1), Node::new("times", 2));
     one.lead(0, 0, &[1, 2]);

@@ -174,13 +174,18 @@ impl Partition {
         self.traced = UncommittedBatches::default();
         self.marker_offsets = MarkerOffsets::default();
         self.sequence_refusals.clear();
+        self.reject_unwritten();
+        self.watchers.notify(PartitionEvent::LeadershipEnded);
+        self.deleters.notify(PartitionEvent::LeadershipEnded);
+        self.notify_drained();
+    }
+
+    /// Rejects the batches that are queued, or held for a hand-over.
+    pub(super) fn reject_unwritten(&mut self) {
         let queued = std::mem::take(&mut self.queued).into_iter().chain(std::mem::take(&mut self.held));
         for queued in queued {
             queued.pending.complete(queued.slot, Err(ErrorCode::NotLeaderOrFollower.into()));
         }
-        self.watchers.notify(PartitionEvent::LeadershipEnded);
-        self.deleters.notify(PartitionEvent::LeadershipEnded);
-        self.notify_drained();
     }
 
     /// Starts the hand-over: appends no more records until another broker leads or until `until`. `drained` completes when every in-sync

@@ -289,7 +289,8 @@ async fn unopened_checkpoint(
 /// succeeded.
 pub async fn shut_down(broker: &Broker) -> bool {
     // Requests can outlast the wait for their connections. A batch after the last flush would be acknowledged, and the
-    // next start would trust the log although a power loss has taken that batch.
+    // next start would trust the log although a power loss has taken that batch. Fetchers and repairs, which also
+    // append, have ended with the shutdown signal.
     if !mutants::AppendAfterLastFlush.active() {
         for shard in broker.shards.all() {
             shard.tell(Shard::close).await;
