@@ -12,8 +12,7 @@ from wire import one_record_batch
 
 # Load of the phase failover: 5,000 records of 1 KiB per second to 16 partitions, from an idempotent producer with acks=all.
 RATE, PARTITIONS = 5000, 16
-# Klamm's default session timeout, as settings for Kafka.
-KLAMM_SESSION = "broker.session.timeout.ms=600\nbroker.heartbeat.interval.ms=150"
+SHORT_SESSION = "broker.session.timeout.ms=600\nbroker.heartbeat.interval.ms=150"
 # librdkafka notices an unresponsive host only by its own timeout, which is 60 s by default.
 SILENT_CLIENT = {"socket.timeout.ms": 1000, "topic.metadata.refresh.interval.ms": 500}
 
@@ -70,7 +69,7 @@ def failure(cluster, row, how, properties, target, number):
 def failover(cluster, scale):
     """Stops a leader in three ways, several times. Only one broker fails at a time, because two of three would leave no majority and too few
     in-sync replicas."""
-    sessions = {"": ""} | ({", session 600 ms": KLAMM_SESSION} if cluster.name == "Kafka" else {})
+    sessions = {"": "", ", session 600 ms": SHORT_SESSION}
     kinds = [
         ("leader killed", signal.SIGKILL, {}, "broker"),
         ("leader and controller killed", signal.SIGKILL, {}, "controller"),

@@ -26,7 +26,7 @@ impl Context {
             me: settings.node_id(),
             file: settings.values().clone(),
             broker_sessions: Arc::new(BrokerSessions::new(world.clone(), settings)),
-            hand_over_client: HandOverClient { world, peers, cluster_id },
+            hand_over_client: HandOverClient { world, peers, cluster_id, orders: Default::default() },
             needs_follow_up: Notify::new(),
         }
     }

@@ -145,7 +145,7 @@ impl Controller {
         &self,
         request: BrokerRegistrationRequest,
     ) -> BrokerRegistrationResponse {
-        let has_session = self.context.broker_sessions.has_session(BrokerId(request.broker_id));
+        let has_session = self.context.broker_sessions.has_session(&registration(&request));
         self.register(request, has_session).await
     }
 
@@ -240,7 +240,9 @@ impl Controller {
         };
         match self.answer_heartbeat(&heartbeat, from).await {
             Ok(answer) => BrokerHeartbeatResponse {
-                is_caught_up: answer.is_caught_up,
+                // Kafka's brokers read this only while they are fenced.
+                is_caught_up: answer.is_caught_up
+                    && (answer.is_fenced || self.context.broker_sessions.knows_its_moves(&heartbeat)),
                 is_fenced: answer.is_fenced,
                 should_shut_down: answer.should_shut_down,
                 ..Default::default()

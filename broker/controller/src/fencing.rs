@@ -7,7 +7,7 @@
 use super::{Controller, Decision, Leadership, mutants};
 use klamm_metadata::{
     Image,
-    decide::{FencingStep, Heartbeat, Refused, fence_and_follow_up, fence_in_steps},
+    decide::{FencingStep, Heartbeat, Refused, Registration, fence_and_follow_up, fence_in_steps},
     sessions::{SessionEffect, SessionEvent, SessionSettings, Sessions},
 };
 use klamm_net::ShutdownSignal;
@@ -108,7 +108,6 @@ impl BrokerSessions {
             me: settings.node_id(),
             interval: settings.read(keys::BROKER_HEARTBEAT_INTERVAL_MS),
             timeout: settings.read(keys::BROKER_SESSION_TIMEOUT_MS),
-            timeout_beside_kafka: settings.read_as_kafka(keys::BROKER_SESSION_TIMEOUT_MS),
         });
         let state = State { sessions, image: Arc::default(), leads: None, hosts: BTreeMap::new() };
         Self {
@@ -149,10 +148,28 @@ impl BrokerSessions {
         }
     }
 
-    /// Returns true if a broker's session has not expired.
-    pub(super) fn has_session(&self, id: BrokerId) -> bool {
+    /// Returns true if the process that has registered with this id before may still run.
+    ///
+    /// A process locks its log directories, so one that has the same is its successor. They could also be copies, so
+    /// the former process must have fallen silent too.
+    pub(super) fn has_session(&self, new: &Registration) -> bool {
         let now = self.now();
-        self.state().sessions.has_session(now, id)
+        let state = self.state();
+        let former = state.image.broker(new.id);
+
+        if former.is_some_and(|former| former.directories.iter().any(|id| new.directories.contains(id))) {
+            state.sessions.may_have_lease(now, new.id)
+        } else {
+            state.sessions.has_session(now, new.id)
+        }
+    }
+
+    pub(super) fn knows_its_moves(&self, heartbeat: &Heartbeat) -> bool {
+        self.state().sessions.knows_its_moves(heartbeat.id, heartbeat.applied)
+    }
+
+    pub(super) fn heartbeat_gap(&self, id: BrokerId) -> Duration {
+        self.state().sessions.heartbeat_gap(id)
     }
 
     /// Records the heartbeat of a broker. `from` is its host and connection, and `None` for this node's own broker.
@@ -188,7 +205,7 @@ impl BrokerSessions {
         self.world.clock.now().mono
     }
 
-    fn apply_event(&self, event: SessionEvent<'_>) {
+    pub(super) fn apply_event(&self, event: SessionEvent<'_>) {
         self.apply_event_to(&mut self.state(), event);
     }
 

@@ -1,17 +1,23 @@
 //! Planned leader changes without lost records. Before the active controller replaces a live leader, the leader hands over: it appends
 //! nothing more, and answers when all in-sync replicas have its whole log. So records with `acks=1` survive too.
 //!
-//! The request is an EndQuorumEpoch (KIP-595) that names the partition, its leader and the leader epoch. Brokers without a controller
-//! listener and those of Apache Kafka do not get it. They are replaced at once, as by Kafka's controller.
+//! The request is an EndQuorumEpoch (KIP-595) that names the partition, its leader and the leader epoch. A broker
+//! without a controller listener [collects](crate::hand_over_orders) it instead. Those of Apache Kafka are replaced at
+//! once, as by Kafka's controller.
+//!
+//! A leader gets no lease from the first request until it has applied the election. So one that misses the request
+//! has no lease when the controller stops waiting.
 
-use super::{Controller, Decision, NotController};
+use super::{BrokerSessions, Controller, Decision, NotController};
 use crate::Peers;
+use crate::hand_over_orders::{Order, Orders};
 use crate::mutants;
 use futures::{StreamExt, stream::FuturesUnordered};
 use klamm_client::ClientError;
 use klamm_metadata::{
     Endpoint,
     decide::{LedPartition, Rules, hand_overs},
+    sessions::SessionEvent,
 };
 use klamm_protocol::{
     EndQuorumEpochRequest, EndQuorumEpochResponse,
@@ -40,9 +46,34 @@ pub(super) struct HandOverClient {
     pub world: World,
     pub peers: Peers,
     pub cluster_id: Str,
+    pub orders: Orders,
+}
+
+/// Withholds the leases of a leader until it is dropped.
+struct Move<'a> {
+    sessions: &'a BrokerSessions,
+    id: BrokerId,
+}
+
+impl<'a> Move<'a> {
+    fn begin(sessions: &'a BrokerSessions, id: BrokerId) -> Self {
+        sessions.apply_event(SessionEvent::MoveBegun { id });
+        Self { sessions, id }
+    }
+}
+
+impl Drop for Move<'_> {
+    fn drop(&mut self) {
+        self.sessions.apply_event(SessionEvent::MoveEnded { id: self.id });
+    }
 }
 
 impl Controller {
+    #[must_use]
+    pub fn hand_over_orders(&self) -> &Orders {
+        &self.context.hand_over_client.orders
+    }
+
     /// The maximum time for a hand-over, with the measured delays.
     #[must_use]
     pub fn hand_over_max(&self) -> Duration {
@@ -58,7 +89,9 @@ impl Controller {
         decision: impl Fn(Rules<'_>) -> Decision<T> + Send + Sync + 'static,
     ) -> Result<T, NotController> {
         let (decision, mut requested) = (Arc::new(decision), LedPartitions::new());
+        let mut moves = Vec::new();
         loop {
+            let sessions = Arc::clone(&self.context.broker_sessions);
             let (decision, known) = (Arc::clone(&decision), requested.clone());
             // the affected leaders are determined on the newest image, because the committed one may be older
             let decided = self.decide_by_rules(move |rules| {
@@ -67,6 +100,8 @@ impl Controller {
                 let affected = hand_overs(image, &records);
                 let is_known = |leader, led| known.get(leader).is_some_and(|known| known.contains(led));
                 if affected.iter().all(|(leader, led)| led.iter().all(|led| is_known(leader, led))) {
+                    let at = image.offset().plus(records.len() as i64);
+                    affected.keys().for_each(|id| sessions.apply_event(SessionEvent::Moved { id: *id, at }));
                     return Decision { records, answer: Ok(answer) };
                 }
                 Decision { records: Vec::new(), answer: Err(affected) }
@@ -75,6 +110,7 @@ impl Controller {
                 Ok(answer) => return Ok(answer),
                 Err(affected) => {
                     for (leader, led) in &affected {
+                        moves.push(Move::begin(&self.context.broker_sessions, *leader));
                         requested.entry(*leader).or_default().extend(led.iter().cloned());
                     }
                     self.renew_during(&requested, self.request_hand_overs(affected)).await;
@@ -86,33 +122,41 @@ impl Controller {
     /// Asks leaders to hand over their partitions. Returns when all have answered, or at the timeout.
     async fn request_hand_overs(&self, partitions: BTreeMap<BrokerId, Vec<LedPartition>>) {
         let requests = partitions.into_iter().map(async |(leader, led)| {
-            match self.request_hand_over(leader, led).await {
-                None | Some(Ok(EndQuorumEpochResponse { error_code: 0, .. })) => {}
-                Some(outcome) => {
-                    tracing::warn!(%leader, ?outcome, "a leader is replaced without a hand-over")
-                }
+            if !self.request_hand_over(leader, led).await {
+                tracing::warn!(%leader, "a leader is replaced without a hand-over");
             }
         });
         futures::future::join_all(requests).await;
     }
 
-    /// Returns `None` if the leader has no controller listener, or runs Kafka.
-    async fn request_hand_over(
-        &self,
-        leader: BrokerId,
-        led: Vec<LedPartition>,
-    ) -> Option<Result<EndQuorumEpochResponse, ClientError>> {
-        let (image, client) = (self.context.broker_sessions.image(), &self.context.hand_over_client);
-        let endpoint = image
-            .controllers()
-            .find(|one| one.id == leader && !one.program().is_kafka())?
-            .endpoints
-            .first()?;
-        Some(
-            client
-                .ask(endpoint, &request(client.cluster_id.clone(), leader, led), self.hand_over_max())
-                .await,
-        )
+    /// Returns false if a leader that runs Klamm has not handed over in time.
+    async fn request_hand_over(&self, leader: BrokerId, partitions: Vec<LedPartition>) -> bool {
+        let sessions = &self.context.broker_sessions;
+        let client = &self.context.hand_over_client;
+        let image = sessions.image();
+        if image.broker(leader).is_none_or(|one| one.program().is_kafka()) {
+            return true;
+        }
+
+        let deadline = sessions.now().plus(self.hand_over_max() + sessions.heartbeat_gap(leader));
+        let listener = image.controllers().find(|one| one.id == leader).and_then(|one| one.endpoints.first());
+        if let Some(endpoint) = listener {
+            let request = request(client.cluster_id.clone(), leader, partitions.clone());
+            match client.ask(endpoint, &request, self.hand_over_max()).await {
+                Ok(response) => return response.error_code == 0,
+                // The registration as a controller outlives that role.
+                Err(error) => {
+                    tracing::debug!(%leader, %error, "the controller listener of a leader does not answer")
+                }
+            }
+        }
+        if mutants::SkipHandOverOrders.active() {
+            return true;
+        }
+
+        let ticket = client.world.random_u64().to_string().into();
+        let report = client.orders.post(leader, Order { ticket, partitions });
+        client.world.deadline(deadline, report).await.is_ok()
     }
 
     /// Keeps leaders from resuming their partitions until `work` ends. No renewal waits for an earlier one.

@@ -14,6 +14,7 @@ mod effects;
 mod fencing;
 mod format;
 mod hand_over;
+pub mod hand_over_orders;
 mod image_history;
 mod initial_voters;
 mod kafka_folders;

@@ -11,6 +11,7 @@ mod load;
 mod log;
 
 pub use coordinators::Coordinators;
+pub use klamm_coordinator::Confirmation;
 pub use leadership::{Witness, confirm_leadership};
 pub use log::{CoordinatorLog, outcome_of};
 

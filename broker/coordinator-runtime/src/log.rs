@@ -1,6 +1,5 @@
 //! Access to the partition of one coordinator.
 
-use klamm_coordinator::Rivals;
 use klamm_partition::{
     MarkerCheck, Partition, PendingProduce, ProduceItem, ProduceWork, ShardHandle, TransactionGuard,
 };
@@ -83,12 +82,6 @@ impl CoordinatorLog {
         let pending = self.ask(move |partition| partition.wait_for_commit(now, end)).await?;
         pending.clone().await;
         outcome_of(&pending)
-    }
-
-    pub(crate) async fn rivals(&self, session_expired: bool) -> Result<Rivals, ErrorCode> {
-        let (followers, silence_max) =
-            self.try_ask(move |partition| partition.rivals(session_expired)).await?;
-        Ok(Rivals { followers, silence_max })
     }
 }
 

@@ -1,4 +1,7 @@
-//! Lets a broker give up a leadership without its log thread, and still lose no record with `acks=1`.
+//! Decides whether a leader acknowledges records alone. That needs the broker's permit (`docs/internals/leases.md`) and
+//! an open gate.
+//!
+//! The gate lets a broker give up a leadership without its log thread, and still lose no record with `acks=1`.
 //!
 //! 1. Before the log thread acknowledges records alone, it notes here where they are in its files.
 //! 2. While that thread waits for its disk, followers fetch these records from the page cache through the gate.
@@ -7,12 +10,12 @@
 //!
 //! A gate is closed for one partition epoch, because the controller accepts the resignation only in that epoch.
 
-use crate::{Partition, PartitionFetch, ReadResult, mutants};
+use crate::{Partition, PartitionFetch, ReadResult, Shard, Shards, mutants};
 use klamm_records::Batches;
 use klamm_replication::{Acks, EpochEnd, PartitionEpoch};
 use klamm_storage::{Limit, Log};
-use klamm_types::{Bytes, Chunk, FileSlice, LeaderEpoch, Offset};
-use klamm_world::Disk;
+use klamm_types::{Bytes, Chunk, FileSlice, LeaderEpoch, Mono, Offset};
+use klamm_world::{Disk, World};
 use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
@@ -140,12 +143,40 @@ fn locate_records(log: &mut Log, mut offset: Offset) -> Vec<(FileSlice, Offset)>
     ranges
 }
 
+impl Shards {
+    /// Lets leaders acknowledge records alone until `end`, including those that wait for a permit.
+    pub fn permit_acks(&self, world: &World, end: Option<Mono>) {
+        let before = self.outbox().ack_permit.swap(end.map_or(0, |end| end.0), Ordering::SeqCst);
+
+        // The clock is read after the swap. So if a log thread has found the old permit expired, this does too.
+        if end.is_some() && world.clock.now().mono.0 > before {
+            for shard in self.all() {
+                let shard = shard.clone();
+                let release = async move { shard.try_ask(Shard::release_acks).await.unwrap_or_default() };
+                world.spawn.spawn("release acks", Box::pin(release));
+            }
+        }
+    }
+}
+
+impl Shard {
+    fn release_acks(&mut self) {
+        let now = self.world.clock.now().mono;
+        self.partitions.values_mut().for_each(|partition| partition.release_acks(now));
+    }
+}
+
 impl Partition {
     /// Returns true if the records up to the log end may be acknowledged without the followers.
-    pub(crate) fn pass_gate(&mut self) -> bool {
+    pub(crate) fn pass_gate(&mut self, now: Mono) -> bool {
         let high_watermark = self.log.high_watermark();
         if !self.replica.has_followers() || self.log.end() <= high_watermark {
             return true;
+        }
+
+        if now.0 > self.outbox.ack_permit.load(Ordering::SeqCst) && !mutants::AcknowledgeWithoutLease.active()
+        {
+            return false;
         }
 
         if self.outbox.holds_acks.load(Ordering::Relaxed) && self.replica.check_append(Acks::All).is_ok() {

@@ -79,7 +79,7 @@ pub struct ProduceWork {
     pub origin: Origin,
     /// True for acks=all.
     pub wait_for_all: bool,
-    /// True if the broker's session has expired, so that another broker may lead the partitions.
+    /// True if the broker has no lease, so that another broker may lead the partitions.
     pub cut_off: bool,
     /// Receives the results.
     pub pending: PendingProduce,

@@ -3,6 +3,8 @@
 pub(crate) use klamm_replication::mutants::AssumeOpenedLogIsSynced;
 
 klamm_types::mutants! {
+    /// A leader acknowledges records alone although it may have been replaced.
+    AcknowledgeWithoutLease,
     /// The last replica leads with an empty log although the bucket has its records.
     LeadWithLostLog,
     /// The leader acknowledges a batch before it has appended it.

@@ -34,6 +34,8 @@ pub struct Outbox {
     synced: Notify,
     /// `acks=1` waits for the followers where `acks=all` is possible.
     pub holds_acks: AtomicBool,
+    /// After this time, in nanoseconds, `acks=1` waits for the followers or for the next permit.
+    pub(crate) ack_permit: AtomicU64,
     pub produce_gaps: ProduceGaps,
     pub topic_traffic: TopicTraffic,
     /// The partitions with a suspicious or damaged log.
@@ -86,6 +88,7 @@ impl Outbox {
             flush: Mutex::default(),
             flush_times: Mutex::default(),
             synced: Notify::new(),
+            ack_permit: AtomicU64::new(u64::MAX),
             holds_acks: AtomicBool::new(false),
             produce_gaps: ProduceGaps::default(),
             topic_traffic: TopicTraffic::default(),

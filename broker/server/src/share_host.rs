@@ -57,8 +57,8 @@ impl Host for Broker {
         self.partition_by_id(id.topic.0, id.partition, RequiredRole::Leader)
     }
 
-    fn session_has_expired(&self, now: Mono) -> bool {
-        self.session.has_expired(now)
+    fn has_lease(&self, now: Mono) -> bool {
+        self.session.has_lease(now)
     }
 
     fn confirm_leadership<'a>(&'a self, log: &'a CoordinatorLog) -> BoxFuture<'a, bool> {

@@ -62,7 +62,7 @@ pub async fn acquire(broker: &dyn Host, acquisition: Acquisition) -> Result<Deli
     share.watch(&acquisition.interest);
     loop {
         let (now, attempt) = (world.clock.now(), acquisition.clone());
-        let cut_off = (!is_confirmed).then(|| broker.session_has_expired(now.mono));
+        let cut_off = (!is_confirmed).then(|| !broker.has_lease(now.mono));
         // the index of the segment, the records near the offset, and the others
         let waits = warmed >= 3;
         let work = move |shard: &mut Shard| attempt.step(shard, now, cut_off, waits);
@@ -107,7 +107,7 @@ pub async fn acquire(broker: &dyn Host, acquisition: Acquisition) -> Result<Deli
 }
 
 impl Acquisition {
-    /// `cut_off` says whether the broker's session has expired. It is `None` if the leadership is confirmed.
+    /// `cut_off` says whether the broker lacks a lease. It is `None` if the leadership is confirmed.
     fn step(&self, shard: &mut Shard, now: Now, cut_off: Option<bool>, waits: bool) -> Result<Step, Refused> {
         let drained = || Ok(Step::Done(Delivery { is_drained: true, ..Delivery::default() }));
         let not_leader = |_| refusal(ErrorCode::NotLeaderOrFollower);

@@ -177,7 +177,7 @@ async fn produce(broker: &dyn Host, target: &Target, batch: Batch) -> Result<(),
             }],
             origin: Origin::Client,
             wait_for_all: true,
-            cut_off: broker.session_has_expired(now),
+            cut_off: !broker.has_lease(now),
             pending: pending.clone(),
             reservation: None,
         });

@@ -46,10 +46,10 @@ pub trait Host: Send + Sync {
     /// Finds a partition that this broker leads.
     fn led_partition(&self, id: TopicIdPartition) -> Result<LocalPartition, ErrorCode>;
 
-    /// Returns true if the active controller may have fenced this broker.
-    fn session_has_expired(&self, now: Mono) -> bool;
+    /// Returns true if the active controller cannot have replaced this broker without its knowledge.
+    fn has_lease(&self, now: Mono) -> bool;
 
-    /// Returns true if no other broker can lead the partition. If that is uncertain, waits for a fetch of a follower.
+    /// Returns true if no other broker can lead the partition. If that is uncertain, asks the followers.
     fn confirm_leadership<'a>(&'a self, log: &'a CoordinatorLog) -> BoxFuture<'a, bool>;
 
     /// The aborted transactions of a read. `None` if the log was truncated after the read.

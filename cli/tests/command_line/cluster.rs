@@ -155,9 +155,9 @@ fn records_get_past_a_silent_leader_that_is_the_only_bootstrap_address() {
     let cluster = runtime.block_on(async { home.cluster(8) });
     let library = async || cluster.metadata(None).await.map(|metadata| metadata.topics);
     runtime.block_on(library()).unwrap();
-    let mut consumer = home.command("consume t -f -n 2 --timeout 8").spawn().unwrap();
+    let mut consumer = home.command("consume t -f -n 2").spawn().unwrap();
     let mut consumed = BufReader::new(consumer.stdout.take().unwrap()).lines();
-    let mut producer = home.command("produce t --timeout 8").spawn().unwrap();
+    let mut producer = home.command("produce t").spawn().unwrap();
     let mut input = producer.stdin.take().unwrap();
     input.write_all(b"before\n").unwrap();
     assert_eq!(consumed.next().unwrap().unwrap(), "before");

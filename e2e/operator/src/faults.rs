@@ -15,7 +15,7 @@ use crate::space::Space;
 
 /// Limit for the recovery. Kubernetes marks a node as lost after 12 s here (node-monitor-grace-period).
 const NODE_WITHIN: Duration = Duration::from_secs(240);
-/// Duration of a short fault: longer than several broker sessions (600 ms), but too short for Kubernetes to replace the pod.
+/// Duration of a short fault: longer than several sessions of 600 ms, but too short for Kubernetes to replace the pod.
 const SHORT_FAULT: Duration = Duration::from_secs(4);
 
 /// Returns the local Kubernetes. Fails on other clusters, where tests cannot kill nodes.

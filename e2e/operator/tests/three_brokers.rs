@@ -15,7 +15,10 @@ fn three_brokers_lose_nothing() -> Result<()> {
     scenario("three", async |space| {
         let operators = operator::install().await?;
         let began = Instant::now();
-        let cluster = Cluster::apply(space, &cluster::yaml_of(3, "Retain")).await?;
+        // with a short session, so that each short fault ends in a failover
+        let yaml =
+            cluster::yaml_of(3, "Retain").replace("config: {", "config: {broker.session.timeout.ms: 600, ");
+        let cluster = Cluster::apply(space, &yaml).await?;
         cluster.wait_ready().await?;
         let ready = began.elapsed();
         println!("three brokers are ready after {:.1} s", ready.as_secs_f64());

@@ -11,6 +11,6 @@ mod machine;
 pub mod mutants;
 
 pub use entry::{Entry, LogRecord, Marker};
-pub use leadership::{Confirmation, Rivals};
+pub use leadership::{Confirmation, Rivals, Testimony};
 pub use load::{BadLog, LogCursor};
 pub use machine::{AppendId, Caller, Effect, Event, Load, Machine, SendId, Transaction};

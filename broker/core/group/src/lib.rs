@@ -43,7 +43,7 @@ pub use coordinator::GroupCoordinator;
 pub use event::{
     AppendId, Caller, Context, Effect, Event, GroupView, LogRecord, Notice, Request, Response, Transaction,
 };
-pub use modern::{AnswerDelay, Cluster, Patience, TopicFilter, TopicInfo};
+pub use modern::{AnswerDelay, Cluster, Patience, TopicFilter, TopicInfo, is_librdkafka};
 pub use offsets::CommittedOffset;
 pub use partitioning::partition_for;
 pub use restore::{SavedOffsets, UnrestoredGroups};

@@ -6,6 +6,7 @@
 pub mod decide;
 mod image;
 pub mod isolation;
+pub mod lease;
 mod membership;
 pub mod mutants;
 pub mod sessions;

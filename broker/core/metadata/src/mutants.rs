@@ -1,6 +1,12 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// The controller fences a broker at the end of its lease instead of its session.
+    FenceAtEndOfLease,
+    /// A leader that has missed its hand-over gets new leases before it has read of its successor.
+    LeaseAfterMissedHandOver,
+    /// Without a lease, `acks=1` waits for the followers until a controller is back.
+    AwaitLeaseForEver,
     /// The controller takes every shutdown for a clean one, and elects a replica that lost records with its power
     /// (KIP-966).
     AssumeCleanShutdown,

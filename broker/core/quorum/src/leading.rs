@@ -69,15 +69,20 @@ impl Quorum {
     /// Runs the periodic work of a leader: answers due fetches, announces itself to voters that do not fetch, and resigns
     /// without a majority.
     pub(crate) fn tick_leader(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let check = self.voter_silence_max();
-        let Role::Leader(leader) = &mut self.role else { return };
-        if leader.majority_contact(self.me).is_some_and(|at| now.mono.since(at) >= check) {
-            self.resign(now, out);
+        self.resign_without_majority(now, out);
+        if !matches!(self.role, Role::Leader(_)) {
             return;
         }
         self.answer_fetches(now, out);
         self.begin_epoch(now, out);
         self.update_own_endpoints(out);
+    }
+
+    pub(crate) fn resign_without_majority(&mut self, now: Now, out: &mut Vec<Effect>) {
+        let Role::Leader(leader) = &self.role else { return };
+        if leader.majority_contact(self.me).is_some_and(|at| now.mono.since(at) >= self.voter_silence_max()) {
+            self.resign(now, out);
+        }
     }
 
     /// Time without fetches of a majority after which the leader resigns.

@@ -122,7 +122,11 @@ impl Quorum {
             Event::Delay(delay) => self.record_delay(now.mono, delay),
             Event::Propose { epoch, records } => self.propose(now, epoch, records, out)?,
             Event::Durable { end } => self.handle_durable_log_end(now, end, out)?,
-            Event::Request { call, request } => self.handle_request(now, call, request, out),
+            Event::Request { call, request } => {
+                // First, because a fetch that has waited in its socket during a pause looks like a new one.
+                self.resign_without_majority(now, out);
+                self.handle_request(now, call, request, out);
+            }
             Event::Response { request, answer } => self.handle_response(now, request, answer, out)?,
             Event::SnapshotWritten(id) => self.snapshot_written(now, id, out),
             Event::SnapshotFailed(id) => self.snapshot_failed(now, id),

@@ -34,6 +34,10 @@ impl<T> AckQueue<T> {
         std::mem::take(&mut self.0).into_iter().map(|(_, token)| token)
     }
 
+    pub(crate) fn tokens(&self) -> impl Iterator<Item = &T> {
+        self.0.iter().map(|(_, token)| token)
+    }
+
     /// The lowest offset that an entry waits for.
     pub(crate) fn first(&self) -> Option<Offset> {
         self.0.front().map(|(end, _)| *end)

@@ -211,6 +211,10 @@ impl InSync {
         self.in_sync_followers().next().is_some()
     }
 
+    pub(crate) fn followers(&self) -> impl Iterator<Item = &Follower> {
+        self.followers.iter()
+    }
+
     pub(crate) fn in_sync_followers(&self) -> impl Iterator<Item = &Follower> {
         self.followers.iter().filter(|one| self.counts(one.id))
     }

@@ -239,8 +239,8 @@ impl<T> Replica<T> {
 
     /// This broker leads, but another one may have been elected. There are two cases:
     /// - Other replicas are in sync, or may be by a pending proposal, and none has fetched for 1.2 times the maximum wait of a
-    ///   fetch. With the defaults this is one session (600 ms), and no broker is fenced for silence earlier.
-    /// - This broker is `cut_off` from the active controller for a session, or hands over, and another replica may lead.
+    ///   fetch.
+    /// - This broker is `cut_off` from the active controller and has no lease, or hands over, and another replica may lead.
     ///
     /// This is a guess. A wrong one must not cause a loss.
     #[must_use]
@@ -253,18 +253,26 @@ impl<T> Replica<T> {
         })
     }
 
-    /// Longest time without a sign of an in-sync follower during which no other replica is elected.
-    #[must_use]
-    pub fn silence_max(&self) -> Duration {
+    /// A healthy follower fetches within this time.
+    fn silence_max(&self) -> Duration {
         self.settings.fetch_wait_max + self.settings.fetch_wait_max / 5
     }
 
-    /// Followers of which one could lead in place of this broker. If one of them still follows, this broker leads. `None` if that proves
-    /// nothing: this broker is `cut_off`, hands over, or does not lead.
+    /// The followers that may lead by now without this leader knowing. There are none unless it is `cut_off` or
+    /// hands over.
+    ///
+    /// The controller's ISR is a part of the maximal one, because only this leader adds members. Below
+    /// `min.insync.replicas`, former members can be elected too (KIP-966).
     #[must_use]
-    pub fn rivals(&self, cut_off: bool) -> Option<Vec<BrokerId>> {
-        let leader = self.leader().filter(|leader| !self.may_be_replaced(leader, cut_off))?;
-        Some(leader.in_sync.in_sync_followers().map(|follower| follower.id).collect())
+    pub fn rivals(&self, cut_off: bool) -> Vec<BrokerId> {
+        match self.leader().filter(|leader| self.may_be_replaced(leader, cut_off)) {
+            None => Vec::new(),
+            Some(_) if mutants::ServeGroupsWhenDeposed.active() => Vec::new(),
+            Some(leader) if self.shortage(leader).is_some() => {
+                leader.in_sync.followers().map(|one| one.id).collect()
+            }
+            Some(leader) => leader.in_sync.in_sync_followers().map(|one| one.id).collect(),
+        }
     }
 
     fn may_be_replaced(&self, leader: &Leader, cut_off: bool) -> bool {
@@ -308,6 +316,11 @@ impl<T> Replica<T> {
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.pending_acks.len()
+    }
+
+    /// The producers that wait for an acknowledgement.
+    pub fn waiting_tokens(&self) -> impl Iterator<Item = &T> {
+        self.pending_acks.tokens()
     }
 
     fn lead(

@@ -13,7 +13,7 @@ use klamm_protocol::ErrorCode;
 use klamm_records::{BatchHeader, ValidatedBatch};
 use klamm_replication::{Acks, Event, Refusal};
 use klamm_storage::{AppendError, LogAppendInfo, Origin, StorageError};
-use klamm_types::{Now, Wall};
+use klamm_types::{Mono, Now, Wall};
 use std::sync::Arc;
 
 /// A batch that waits for the next write.
@@ -128,11 +128,23 @@ impl Partition {
         };
         let lacks_space = results.iter().any(|result| result.as_ref().is_err_and(AppendError::is_no_space));
 
-        let may_answer_alone = run.clone().any(|queued| !queued.wait_for_all) && self.pass_gate();
+        let may_answer_alone = run.clone().any(|queued| !queued.wait_for_all) && self.pass_gate(now.mono);
         for (queued, result) in run.zip(results) {
             self.finish_append(now, queued, result, queued.wait_for_all || !may_answer_alone);
         }
         lacks_space
+    }
+
+    /// Acknowledges the batches with `acks=1` that have waited at the gate. Those of an earlier leader epoch were
+    /// refused at its end.
+    pub(crate) fn release_acks(&mut self, now: Mono) {
+        if self.replica.waiting_tokens().all(|ack| ack.needs_commit) || !self.pass_gate(now) {
+            return;
+        }
+
+        for ack in self.replica.waiting_tokens().filter(|ack| !ack.needs_commit) {
+            ack.pending.complete(ack.slot, Ok(ack.produced.clone()));
+        }
     }
 
     fn passes_guard(&mut self, now: Now, queued: &QueuedBatch) -> bool {
@@ -182,7 +194,12 @@ impl Partition {
             {
                 self.traced.add(end, timeline, queued.slot);
             }
-            let token = PendingAck { slot: queued.slot, pending: queued.pending.clone(), produced };
+            let token = PendingAck {
+                slot: queued.slot,
+                pending: queued.pending.clone(),
+                produced,
+                needs_commit: queued.wait_for_all,
+            };
             self.apply_event(now, Event::Await { end, token });
         } else {
             queued.pending.complete(queued.slot, Ok(produced));

@@ -24,7 +24,7 @@ use klamm_protocol::ErrorCode;
 use klamm_replication::{Effect, Event, Leadership, Replica, ReplicaSettings};
 use klamm_storage::{Log, ReadError, Removal, StorageError};
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset, TopicIdPartition, Wall};
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// The acknowledgement of a batch that is not committed yet.
@@ -33,6 +33,8 @@ pub(crate) struct PendingAck {
     slot: usize,
     pending: PendingProduce,
     produced: AppendInfo,
+    /// False for `acks=1`.
+    needs_commit: bool,
 }
 
 /// One partition with a replica on this broker.
@@ -223,7 +225,7 @@ impl Partition {
                         self.outbox.produce_gaps.add(gap);
                     }
                 }
-                Effect::Acknowledge(PendingAck { slot, pending, produced }) => {
+                Effect::Acknowledge(PendingAck { slot, pending, produced, .. }) => {
                     pending.complete(slot, Ok(produced))
                 }
                 Effect::Refuse(PendingAck { slot, pending, .. }, refusal) => {
@@ -298,7 +300,10 @@ impl Partition {
         let produced = AppendInfo { base_offset: end, append_time: Wall(-1), log_start: self.log.earliest() };
         self.apply_event(
             now,
-            Event::Await { end, token: PendingAck { slot: 0, pending: pending.clone(), produced } },
+            Event::Await {
+                end,
+                token: PendingAck { slot: 0, pending: pending.clone(), produced, needs_commit: true },
+            },
         );
         self.execute_effects(now);
         pending
@@ -311,10 +316,10 @@ impl Partition {
         self.replica.may_be_deposed(now.mono, cut_off || self.is_withdrawing())
     }
 
-    /// The followers of which one may lead by now, and the time without a sign of them after which that is possible. See [`Replica::rivals`].
+    /// See [`Replica::rivals`].
     #[must_use]
-    pub fn rivals(&self, cut_off: bool) -> (Option<Vec<BrokerId>>, Duration) {
-        (self.replica.rivals(cut_off || self.is_withdrawing()), self.replica.silence_max())
+    pub fn rivals(&self, cut_off: bool) -> Vec<BrokerId> {
+        self.replica.rivals(cut_off || self.is_withdrawing())
     }
 
     /// Notifies `interest` of all later changes.

@@ -1,11 +1,9 @@
 //! A request with its context, and the encoding of its response.
 
 use super::{connection::ConnectionState, throttling::Throttling};
-use crate::{
-    group::{Groups, confirm_leadership},
-    state::Broker,
-};
+use crate::{group::Groups, state::Broker};
 use klamm_auth::session::Client;
+use klamm_coordinator_runtime::{Confirmation, confirm_leadership};
 use klamm_net::{Answer, Peer, PendingAnswer, Reservation};
 use klamm_protocol::{ApiKey, ErrorCode, Request, RequestFrame, encode_response};
 use klamm_security::acl::Operation;
@@ -75,6 +73,11 @@ impl Call {
             || self.is_granted_on_cluster(Operation::ClusterAction)
     }
 
+    /// Closes the connection in place of the response. Every client retries after that.
+    pub fn hang_up(&self, reason: &'static str) {
+        self.connection.hang_up.get_or_init(|| reason);
+    }
+
     /// Sends a request to the coordinator of a group.
     pub async fn ask_group<A>(&self, group: &str, request: klamm_group::Request) -> A
     where
@@ -90,9 +93,15 @@ impl Call {
         };
         if request.needs_confirmed_leadership()
             && let Some(log) = broker.groups.coordinators.log(index)
-            && !confirm_leadership(broker, &log).await
         {
-            return not_coordinator();
+            match confirm_leadership(&broker.node.world, &**broker, &log).await {
+                Confirmation::Leads => {}
+                Confirmation::Deposed => return not_coordinator(),
+                Confirmation::Unproven => {
+                    self.hang_up("the coordinator cannot prove that it still leads");
+                    return not_coordinator();
+                }
+            }
         }
         broker.groups.ask_partition(index, context, request).await
     }
@@ -140,7 +149,12 @@ where
         let call = Arc::new(call);
         let response = handler(Arc::clone(&call), request).await;
         drop(reservation);
-        answer::<R>(&call, response)
+
+        // The handlers of a connection run in turn, so the reason is this one's.
+        match call.connection.hang_up.get() {
+            Some(reason) => Answer::SendAndClose(Vec::new(), (*reason).to_owned()),
+            None => answer::<R>(&call, response),
+        }
     })
 }
 

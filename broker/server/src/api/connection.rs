@@ -2,7 +2,7 @@
 
 use super::records::produce_connection::ProduceConnection;
 use klamm_broker_controller::HeartbeatConnection;
-use klamm_group::Patience;
+use klamm_group::{Patience, is_librdkafka};
 use klamm_share_runtime::ShareConnection;
 use klamm_types::Str;
 use std::sync::{OnceLock, atomic::AtomicBool};
@@ -19,9 +19,15 @@ pub struct ConnectionState {
     pub software: OnceLock<(Str, Str)>,
     /// The last response to ApiVersions has said that this broker is detached.
     pub is_warned: AtomicBool,
+    /// The reason for which the connection is closed in place of its next response.
+    pub hang_up: OnceLock<&'static str>,
 }
 
 impl ConnectionState {
+    pub fn is_librdkafka(&self) -> bool {
+        self.software.get().is_some_and(|(name, version)| is_librdkafka(name, version))
+    }
+
     pub fn heartbeat_patience(&self) -> Patience {
         self.software.get().map(|(name, version)| Patience::of_software(name, version)).unwrap_or_default()
     }

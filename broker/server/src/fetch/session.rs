@@ -10,9 +10,8 @@ use super::sweep::Sweep;
 use klamm_partition::{Interest, PartitionFetch, PartitionKey, Reader, Watch};
 use klamm_protocol::ErrorCode;
 use klamm_storage::Limit;
-use klamm_types::{BrokerId, Mono, Offset};
+use klamm_types::{Mono, Offset};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use tokio::sync::Notify;
 
 /// A session may be evicted for a new one after this time without a request (Kafka's `min.incremental.fetch.session.eviction.ms`).
 const EVICTABLE_AFTER: Duration = Duration::from_secs(120);
@@ -62,12 +61,6 @@ struct Session {
     by_id: bool,
     reader: Reader,
     next_epoch: i32,
-    /// The follower that owns the session. `None` for consumers.
-    follower: Option<BrokerId>,
-    /// The time of the last response.
-    responded: Option<Mono>,
-    /// The time of the last response that the client has received, by its next request.
-    received: Option<Mono>,
     used: Mono,
     turns: u64,
     partitions: BTreeMap<PartitionKey, SessionPartition>,
@@ -105,7 +98,6 @@ pub struct FetchSessions {
     slots_max: usize,
     round_max: Duration,
     sessions: BTreeMap<i32, Session>,
-    follower_requests: Arc<Notify>,
 }
 
 /// The fields of a fetch request that concern its session.
@@ -119,8 +111,6 @@ pub struct SessionRequest {
     pub by_id: bool,
     /// The kind of client.
     pub reader: Reader,
-    /// The follower that sent the request. `None` for consumers.
-    pub follower: Option<BrokerId>,
     /// The end of the records that the client may read.
     pub limit: Limit,
     /// New and changed partitions.
@@ -133,7 +123,7 @@ impl FetchSessions {
     /// Creates a cache for `slots_max` sessions (`max.incremental.fetch.session.cache.slots`).
     #[must_use]
     pub fn new(slots_max: usize) -> Self {
-        Self { slots_max, round_max: ROUND_MAX, sessions: BTreeMap::new(), follower_requests: Arc::default() }
+        Self { slots_max, round_max: ROUND_MAX, sessions: BTreeMap::new() }
     }
 
     /// Reads each partition of a follower long before `replica.lag.time.max.ms` is over.
@@ -178,10 +168,6 @@ impl FetchSessions {
         }
         session.next_epoch = if request.epoch == i32::MAX { 1 } else { request.epoch + 1 };
         session.used = now;
-        session.received = session.responded;
-        if session.follower.is_some() {
-            self.follower_requests.notify_waiters();
-        }
         for key in &request.forgotten {
             session.forget(key);
         }
@@ -217,36 +203,6 @@ impl FetchSessions {
                 .due
                 .extend(session.partitions.iter().map(|(key, partition)| (partition.turn, key.clone())));
         }
-    }
-
-    /// Records the time of a response.
-    pub fn record_response(&mut self, session: i32, now: Mono) {
-        if let Some(session) = self.sessions.get_mut(&session) {
-            session.responded = Some(now);
-        }
-    }
-
-    /// Notified at each request with which a follower continues its session. [`FetchSessions::is_followed`] may have changed then.
-    #[must_use]
-    pub fn follower_requests(&self) -> Arc<Notify> {
-        Arc::clone(&self.follower_requests)
-    }
-
-    /// Returns true if one of these followers has received a response within the last `silence_max` and still fetches the partition. A request that
-    /// waited in a socket while this process was frozen proves nothing, since the response before it is older.
-    #[must_use]
-    pub fn is_followed(
-        &self,
-        followers: &[BrokerId],
-        partition: &PartitionKey,
-        now: Mono,
-        silence_max: Duration,
-    ) -> bool {
-        self.sessions.values().any(|session| {
-            session.follower.is_some_and(|id| followers.contains(&id))
-                && session.received.is_some_and(|received| now.since(received) <= silence_max)
-                && session.partitions.contains_key(partition)
-        })
     }
 
     /// Returns true if the client of a session has not received this high watermark.
@@ -307,9 +263,6 @@ impl FetchSessions {
             by_id: request.by_id,
             reader: request.reader,
             next_epoch: 1,
-            follower: request.follower,
-            responded: None,
-            received: None,
             used: now,
             turns: 0,
             partitions: BTreeMap::new(),

@@ -1,39 +1,59 @@
-//! The evidence of this broker that its coordinators still lead: its session, and the fetch sessions of its followers.
+//! The evidence of this broker that its coordinators still lead: its lease, and the leader epochs of other replicas.
 
 use crate::state::Broker;
 use futures::future::select;
-use klamm_coordinator_runtime::{CoordinatorLog, Witness};
-use klamm_partition::PartitionKey;
-use klamm_types::{BrokerId, Mono, Str, TopicIdPartition};
-use std::{pin::pin, time::Duration};
+use klamm_coordinator_runtime::{Confirmation, CoordinatorLog, Witness};
+use klamm_partition::ANY_REPLICA;
+use klamm_protocol::{
+    ErrorCode, FetchRequest,
+    fetch_request::{FetchPartition, FetchTopic, ReplicaState},
+};
+use klamm_types::{BrokerId, Mono};
+use std::pin::pin;
 
-/// Returns true if no other broker can lead the partition of a coordinator. If that is uncertain, waits for a fetch.
+/// Returns true if no other broker can lead the partition of a coordinator. If that is uncertain, waits for a proof.
 pub async fn confirm_leadership(broker: &Broker, log: &CoordinatorLog) -> bool {
     klamm_coordinator_runtime::confirm_leadership(&broker.node.world, broker, log).await
+        == Confirmation::Leads
 }
 
 impl Witness for Broker {
-    fn session_has_expired(&self, now: Mono) -> bool {
-        self.session.has_expired(now)
+    fn has_lease(&self) -> bool {
+        self.session.has_lease(self.node.now())
     }
 
-    fn is_followed(
+    async fn ask_replica(
         &self,
-        followers: &[BrokerId],
-        id: TopicIdPartition,
-        now: Mono,
-        silence_max: Duration,
-    ) -> bool {
-        let partition = PartitionKey { id: id.topic, name: Str::default(), partition: id.partition };
-        self.fetches.sessions().is_followed(followers, &partition, now, silence_max)
+        replica: BrokerId,
+        log: &CoordinatorLog,
+        deadline: Mono,
+    ) -> Option<ErrorCode> {
+        let partition = FetchPartition {
+            partition: log.id.partition.0,
+            current_leader_epoch: log.epoch.0,
+            fetch_offset: i64::MAX, // beyond each log, so that the replica reads no disk
+            ..Default::default()
+        };
+        let request = FetchRequest {
+            replica_state: ReplicaState { replica_id: ANY_REPLICA, replica_epoch: -1 },
+            max_bytes: 0,
+            topics: vec![FetchTopic {
+                topic_id: log.id.topic.0,
+                partitions: vec![partition],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+
+        let response = self.links.request(self, replica, &request, deadline).await.ok()?;
+        ErrorCode::from_code(response.responses.first()?.partitions.first()?.error_code)
     }
 
     fn changed(&self) -> impl Future<Output = ()> + Send {
-        let follower_request = self.fetches.sessions().follower_requests().notified_owned();
         let metadata_change = self.metadata.changed();
-        let extension = self.session.next_extension();
+        let lease_change = self.session.next_change();
         async {
-            select(pin!(follower_request), select(pin!(metadata_change), pin!(extension))).await;
+            select(pin!(metadata_change), pin!(lease_change)).await;
         }
     }
 }

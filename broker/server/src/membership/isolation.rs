@@ -1,4 +1,4 @@
-//! Probes the other nodes while this broker has no session, and records its [`Contact`].
+//! Probes the other nodes while this broker has no lease, and records its [`Contact`].
 //!
 //! The waits before the first decision are counted in ticks. A pause of this process costs one tick however long it is,
 //! so it never looks like the silence of others.
@@ -32,23 +32,24 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// A node that was heard becomes silent when a probe takes this long, on a fast network.
 const PROBE_MAX: Duration = Duration::from_secs(5);
 
-/// Starts the task, which ends with the shutdown signal. The broker must have had a session.
+/// Starts the tasks, which end with the shutdown signal. The broker must have had a session.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     if !broker.node.settings.is_broker() {
         return;
     }
 
+    broker.spawn_until("ack permit", shutdown, super::ack_permit::keep_current);
     broker.spawn_until("isolation", shutdown, |broker| async move { watch_session(&broker).await });
 }
 
 async fn watch_session(broker: &Broker) {
     loop {
-        let end = broker.session.end();
+        let end = broker.session.lease_end();
         broker.node.world.clock.sleep_until(end).await;
 
         let brokers = other_brokers(broker);
         let until_outdated = async {
-            while broker.session.end() == end && other_brokers(broker) == brokers {
+            while broker.session.lease_end() == end && other_brokers(broker) == brokers {
                 broker.node.world.sleep(TICK).await;
             }
         };
@@ -58,7 +59,7 @@ async fn watch_session(broker: &Broker) {
             () = probe_and_decide(broker, &brokers, end) => {}
         }
 
-        if broker.session.end() != end {
+        if broker.session.lease_end() != end {
             record_contact(broker, Contact::Connected);
         }
     }
@@ -74,7 +75,7 @@ fn other_brokers(broker: &Broker) -> Vec<BrokerId> {
         .collect()
 }
 
-/// Runs while the session still ends at `end`.
+/// Runs while the lease still ends at `end`.
 async fn probe_and_decide(broker: &Broker, brokers: &[BrokerId], end: Mono) {
     wait_in_ticks(broker, PROBE_AFTER).await;
 
@@ -106,16 +107,23 @@ async fn probe_and_decide(broker: &Broker, brokers: &[BrokerId], end: Mono) {
         let mut patience =
             broker.controller.stretch(DECIDE_AFTER).min(DECIDE_AFTER_MAX).saturating_sub(DECIDE_AFTER);
 
-        while broker.session.end() == end {
+        // Nobody is fenced for silence before the session is over, so until then only a report counts.
+        let mut session_left = broker.session.end().since(end).saturating_sub(PROBE_AFTER + DECIDE_AFTER);
+
+        while broker.session.lease_end() == end {
             let brokers = of_brokers.lock().clone();
             let voters = of_voters.lock().clone();
             let probes = Probes { brokers: &brokers, voters: &voters, is_voter: !own.is_empty() };
-            if patience < TICK || probes.has_response() {
+            let is_due = session_left < TICK && broker.session.has_expired(broker.node.now())
+                || brokers.contains(&ProbeResult::ReportsFencing)
+                || broker.session.contact() != Contact::Connected;
+            if is_due && (patience < TICK || probes.has_response()) {
                 record_contact(broker, decide(broker, probes));
             }
 
             broker.node.world.sleep(TICK).await;
             patience = patience.saturating_sub(TICK);
+            session_left = session_left.saturating_sub(TICK);
         }
     };
 
@@ -193,6 +201,10 @@ async fn keep_probing(broker: &Broker, target: Target, results: &Mutex<Vec<Probe
             Ok(outcome) => outcome.unwrap_or_else(|error| classify(&error)),
             Err(_) => ProbeResult::Silent,
         };
+
+        if result == ProbeResult::ReportsFencing {
+            broker.session.note_fencing();
+        }
 
         // A deadline that passed long ago has passed during a pause of this process.
         if broker.node.now() < deadline.plus(PROBE_INTERVAL) {

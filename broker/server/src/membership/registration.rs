@@ -9,6 +9,7 @@ use klamm_broker_controller::{AttemptError, ChannelError, ControllerChannel, met
 use klamm_metadata::{
     Endpoint, Image, Membership, NextRequest,
     decide::{HeartbeatAnswer, Refused, Registration, migration_stage},
+    lease::lease_length,
     sessions::RoundTrips,
 };
 use klamm_net::ShutdownSignal;
@@ -28,7 +29,7 @@ use tokio::sync::{Notify, mpsc, watch};
 /// The longest wait for a response that needs a commit, on a fast cluster. Then the broker asks again.
 const COMMIT_MAX: Duration = Duration::from_secs(5);
 
-/// The longest wait for another active controller of a broker that shuts down after its session has expired.
+/// The longest wait for another active controller of a broker that shuts down after its lease has ended.
 const ELECTED_WITHIN: Duration = Duration::from_secs(1);
 
 /// A broker that shuts down sends heartbeats this many times as often, so that it learns soon when it may end.
@@ -41,8 +42,8 @@ enum RegistrationState {
     /// The node is only a controller, and is registered as such.
     Controller,
     Refused(Refused),
-    /// The broker shuts down, and no active controller has answered for longer than an election takes. By then the next
-    /// one has fenced this broker.
+    /// The broker shuts down, and no active controller has answered for longer than an election takes. The next one
+    /// fences this broker.
     Abandoned,
 }
 
@@ -221,7 +222,6 @@ impl RegistrationTask {
                     }
                     Err(Some(refused)) => tracing::info!(%refused, "the broker is not registered yet"),
                 },
-                NextRequest::Heartbeat { want_shut_down: false, .. } if self.misses_metadata() => {}
                 NextRequest::Heartbeat { epoch, want_shut_down } => {
                     let answer = self.send_heartbeat(epoch, want_shut_down).await;
                     self.apply_heartbeat_answer(epoch, answer);
@@ -236,7 +236,7 @@ impl RegistrationTask {
         }
     }
 
-    /// A broker without space for metadata learns of no election, so it must be fenced. An active controller misses
+    /// A broker without space for metadata learns of no election, so it asks to be fenced. An active controller misses
     /// nothing, and its heartbeats do not reach a successor.
     fn misses_metadata(&self) -> bool {
         let controller = &self.broker.controller;
@@ -245,18 +245,12 @@ impl RegistrationTask {
             && !mutants::BeatWithoutMetadata.active()
     }
 
-    /// A file from Kafka may set an interval that suits only Kafka's sessions. The controllers have other files, and
-    /// shorten the sessions when Kafka's last node is gone.
+    /// A file from Kafka may set an interval that suits only Kafka's sessions. The controllers have other files,
+    /// which may set short ones.
     fn adapt_interval(&mut self) {
         if migration_stage(&self.broker.metadata.image()) != Stage::None {
             self.interval = self.interval.min(Settings::default().read(keys::BROKER_HEARTBEAT_INTERVAL_MS));
         }
-    }
-
-    /// The length of a session on a fast link. The controller derives the same from the offset of `image`.
-    fn session_at(&self, image: &Image) -> Duration {
-        let read = if image.has_kafka_nodes() { Settings::read_as_kafka } else { Settings::read };
-        read(&self.broker.node.settings, keys::BROKER_SESSION_TIMEOUT_MS)
     }
 
     /// Asked only between two requests, because a controller that holds a heartbeat may be waiting for a slow disk.
@@ -264,7 +258,12 @@ impl RegistrationTask {
         let Some(since) = self.leaving_since.filter(|_| !self.membership.is_released()) else { return false };
         // an election has about twice the syncs and round trips of a commit
         let elected_within = self.broker.controller.stretch(self.broker.controller.stretch(ELECTED_WITHIN));
-        self.now() >= self.broker.session.end().max(since).plus(elected_within)
+        // Kafka's controllers take seconds to notice that their leader is gone.
+        let session = &self.broker.session;
+        let is_beside_kafka = self.broker.metadata.image().has_kafka_nodes();
+        let noticed = if is_beside_kafka { session.end() } else { session.lease_end() };
+
+        self.now() >= noticed.max(since).plus(elected_within)
     }
 
     /// Waits until the next heartbeat is due, or until the controlled shutdown starts.
@@ -358,20 +357,28 @@ impl RegistrationTask {
         let leadership = self.broker.controller.leadership();
         self.channel.connect(&leadership).await.map_err(heartbeat_error)?;
         let image = self.broker.metadata.image();
-        let session = self.session_at(&image);
+        let session = self.broker.node.settings.read(keys::BROKER_SESSION_TIMEOUT_MS);
+        let lease = lease_length(self.interval, session);
+
+        let is_demoted = self.broker.demotions.wants_fence.load(Ordering::Relaxed);
+        let want_fence = is_demoted || !want_shut_down && self.misses_metadata();
+        if want_fence {
+            self.broker.session.revoke();
+        }
+
         let request = BrokerHeartbeatRequest {
             broker_id: self.broker.node.id.0,
             broker_epoch: epoch.0,
             current_metadata_offset: image.offset().0,
             want_shut_down,
-            want_fence: self.broker.demotions.wants_fence.load(Ordering::Relaxed),
+            want_fence,
             offline_log_dirs: self.broker.shards.dirs().offline().into_iter().map(|id| id.0).collect(),
             ..Default::default()
         };
         // The controller commits before it unfences a broker or lets it stop. Other heartbeats are answered at once, and
-        // a connection that is silent for a session is replaced.
+        // a silent connection is replaced long before the session ends.
         let may_commit = want_shut_down || !self.membership.is_active();
-        let limit = if may_commit { COMMIT_MAX.max(session) } else { session };
+        let limit = if may_commit { COMMIT_MAX.max(session) } else { lease.max(session / 3) };
         let sent = self.now();
         let deadline = sent.plus(self.broker.controller.stretch(limit));
         let response =
@@ -381,13 +388,19 @@ impl RegistrationTask {
             code => return Err(code),
         }
         self.round_trips.record(self.now().since(sent));
-        if !response.is_fenced {
-            self.broker.session.extend(sent.plus(self.round_trips.session_of_broker(self.interval, session)));
+        if response.is_fenced {
+            self.broker.session.note_fencing();
+        } else {
+            let end_of = |length| sent.plus(self.round_trips.session_of_broker(self.interval, length));
+            self.broker.session.extend(end_of(session), response.is_caught_up.then(|| end_of(lease)));
+
+            if !response.is_caught_up && !leadership.active {
+                self.broker.serve_hand_over_order(None);
+            }
         }
 
         // The broker has closed its partitions for the fencing, so it must be fenced even if its disk works again.
-        if request.want_fence && response.is_fenced && !self.broker.demotions.metadata_disk_hangs(self.now())
-        {
+        if is_demoted && response.is_fenced && !self.broker.demotions.metadata_disk_hangs(self.now()) {
             self.broker.demotions.wants_fence.store(false, Ordering::Relaxed);
         }
         Ok(HeartbeatAnswer {

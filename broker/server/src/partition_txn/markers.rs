@@ -91,7 +91,7 @@ pub fn append_marker(
         }],
         origin: Origin::Marker(rule),
         wait_for_all: !mutants::AcknowledgeUncommittedMarker.active(),
-        cut_off: broker.session.has_expired(now.mono),
+        cut_off: !broker.session.has_lease(now.mono),
         pending: pending.clone(),
         reservation: None,
     };

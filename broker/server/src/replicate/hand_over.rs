@@ -1,6 +1,8 @@
 //! The hand-over of partitions before another broker leads them.
 
 use crate::{demotion::questions::time_limit, state::Broker};
+use klamm_broker_controller::hand_over_orders::{self, Order};
+use klamm_metadata::{Image, decide::LedPartition};
 use klamm_partition::Shard;
 use klamm_replication::PartitionEpoch;
 use klamm_types::{Mono, TopicIdPartition};
@@ -10,9 +12,55 @@ use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 const DEMOTED_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl Broker {
-    /// Hands over partitions that the active controller is about to give to other leaders. Returns true if every in-sync replica has
-    /// all records.
-    pub(crate) async fn hand_over(self: &Arc<Self>, partitions: BTreeSet<TopicIdPartition>) -> bool {
+    /// Starts a task that executes and reports the order, if there is one, and collects the next ones.
+    pub(crate) fn serve_hand_over_order(self: &Arc<Self>, order: Option<Order>) {
+        let broker = Arc::clone(self);
+        let task = async move {
+            if let Some(order) = &order
+                && !broker.hand_over(&order.partitions).await
+            {
+                return; // the controller elects at its timeout
+            }
+
+            let request = hand_over_orders::request(broker.node.id, order.map(|order| order.ticket));
+            let leadership = broker.controller.leadership();
+            let deadline = broker.node.now().plus(broker.controller.hand_over_max() * 2);
+            let Ok(response) = broker.channel.ask(&leadership, &request, deadline).await else { return };
+
+            for order in response.results.into_iter().filter_map(Order::decode) {
+                broker.serve_hand_over_order(Some(order));
+            }
+        };
+
+        self.node.world.spawn.spawn("hand-over order", Box::pin(task));
+    }
+
+    /// Hands over partitions that the active controller is about to give to other leaders. Returns true if every
+    /// in-sync replica has all records. Partitions that are in a later leader epoch by now are skipped.
+    pub(crate) async fn hand_over(self: &Arc<Self>, partitions: &[LedPartition]) -> bool {
+        // This broker may not know yet that it leads in the epoch to end. If it did not wait, it would start to lead
+        // after the hand-over.
+        let is_current = |image: &Image| {
+            partitions.iter().all(|(topic, index, epoch)| {
+                image.partition(topic, *index).is_some_and(|partition| partition.leader_epoch >= *epoch)
+            })
+        };
+        if !self.metadata.wait_until(self.node.now().plus(self.controller.hand_over_max()), is_current).await
+        {
+            return false;
+        }
+
+        let image = self.metadata.image();
+        let led = partitions.iter().filter_map(|(topic, index, epoch)| {
+            let topic = image.topic(topic)?;
+            let state = topic.partition(*index)?;
+            let leads = state.leader == self.node.id && state.leader_epoch == *epoch;
+            leads.then_some(TopicIdPartition { topic: topic.id, partition: *index })
+        });
+        self.drain_for_election(led.collect()).await
+    }
+
+    async fn drain_for_election(self: &Arc<Self>, partitions: BTreeSet<TopicIdPartition>) -> bool {
         // the controller waits for the other leaders too, and then commits the election
         let replaced_within = self.controller.hand_over_max() * 2;
         let (partitions, deadline) = (Arc::new(partitions), self.node.now().plus(replaced_within));

@@ -1,7 +1,7 @@
-//! The registration of this broker with the active controller, and its session.
+//! The registration of this broker with the active controller, its session and its lease.
 
 use crate::mutants;
-use klamm_metadata::isolation::Contact;
+use klamm_metadata::{isolation::Contact, lease::Standing};
 use klamm_types::{BrokerEpoch, Mono};
 use parking_lot::RwLock;
 use std::sync::{
@@ -16,8 +16,11 @@ pub struct BrokerSession {
     epoch: AtomicI64,
     /// In nanoseconds of the monotonic clock.
     end: AtomicU64,
+    lease_end: AtomicU64,
     is_revoked: AtomicBool,
-    extensions: Arc<Notify>,
+    /// Another node has said so since the last extension.
+    is_fenced: AtomicBool,
+    changes: Arc<Notify>,
     contact: RwLock<Contact>,
     isolations: Arc<Notify>,
 }
@@ -28,7 +31,9 @@ impl Default for BrokerSession {
             epoch: AtomicI64::new(-1),
             end: AtomicU64::new(0),
             is_revoked: AtomicBool::new(false),
-            extensions: Arc::default(),
+            lease_end: AtomicU64::new(0),
+            is_fenced: AtomicBool::new(false),
+            changes: Arc::default(),
             contact: RwLock::default(),
             isolations: Arc::default(),
         }
@@ -49,10 +54,39 @@ impl BrokerSession {
 
     /// Extends the session after the active controller has answered a heartbeat. Until its end the controller does not fence this
     /// broker for missing heartbeats.
-    pub(crate) fn extend(&self, end: Mono) {
+    pub(crate) fn extend(&self, end: Mono, lease_end: Option<Mono>) {
+        debug_assert!(lease_end <= Some(end), "a lease outlasts its session");
+
         self.end.store(end.0, Ordering::Relaxed);
-        self.is_revoked.store(false, Ordering::Relaxed);
-        self.extensions.notify_waiters();
+        if let Some(lease_end) = lease_end {
+            self.lease_end.store(lease_end.0, Ordering::Relaxed);
+            self.is_revoked.store(false, Ordering::Relaxed);
+        }
+        self.is_fenced.store(false, Ordering::Relaxed);
+        self.changes.notify_waiters();
+    }
+
+    pub(crate) fn lease_end(&self) -> Mono {
+        Mono(self.lease_end.load(Ordering::Relaxed))
+    }
+
+    /// Returns true if the active controller cannot have replaced this broker without its knowledge.
+    pub(crate) fn has_lease(&self, now: Mono) -> bool {
+        now < self.lease_end() && !self.is_revoked.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn standing(&self, now: Mono) -> Standing {
+        if self.has_lease(now) {
+            Standing::Leased(self.lease_end())
+        } else if self.is_fenced.load(Ordering::Relaxed) {
+            Standing::Fenced
+        } else {
+            Standing::Unknown
+        }
+    }
+
+    pub(crate) fn note_fencing(&self) {
+        self.is_fenced.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn contact(&self) -> Contact {
@@ -79,15 +113,16 @@ impl BrokerSession {
         Mono(self.end.load(Ordering::Relaxed))
     }
 
-    /// Stops counting on the session until it is extended. The controller does not wait for its end if it takes this
+    /// Stops counting on session and lease until the next lease. The controller does not wait for its end if it takes this
     /// broker for dead, which it can as soon as it has no connection with heartbeats.
     pub(crate) fn revoke(&self) {
         self.is_revoked.store(!mutants::TrustBrokenSession.active(), Ordering::Relaxed);
+        self.changes.notify_waiters();
     }
 
-    /// Completes at the first extension after this call.
-    pub(crate) fn next_extension(&self) -> OwnedNotified {
-        Arc::clone(&self.extensions).notified_owned()
+    /// Completes at the first extension or revocation after this call.
+    pub(crate) fn next_change(&self) -> OwnedNotified {
+        Arc::clone(&self.changes).notified_owned()
     }
 
     /// Returns true if the session is over or revoked. The active controller may have fenced this broker.

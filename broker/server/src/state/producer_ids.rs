@@ -11,6 +11,9 @@ use tokio::sync::Mutex;
 /// The longest wait for a block. It is shorter than the request timeout of clients.
 const ALLOCATE_MAX: Duration = Duration::from_secs(10);
 
+/// The same while no controller answers heartbeats. The client then tries another broker, which may have ids left.
+const ALLOCATE_WITHOUT_LEASE_MAX: Duration = Duration::from_millis(500);
+
 /// The rest of the block that was allocated last.
 pub struct ProducerIds(Mutex<ProducerIdBlock>);
 
@@ -31,7 +34,12 @@ impl ProducerIds {
         session: &BrokerSession,
         channel: &ControllerChannel,
     ) -> Result<ProducerId, ErrorCode> {
-        let mut block = self.0.lock().await;
+        let now = node.now();
+        let deadline =
+            now.plus(if session.has_lease(now) { ALLOCATE_MAX } else { ALLOCATE_WITHOUT_LEASE_MAX });
+        let Ok(mut block) = node.world.deadline(deadline, self.0.lock()).await else {
+            return Err(ErrorCode::CoordinatorLoadInProgress);
+        };
         if let Some(id) = block.take() {
             return Ok(id);
         }
@@ -39,7 +47,7 @@ impl ProducerIds {
             broker_id: node.id.0,
             broker_epoch: session.epoch().map_or(-1, |epoch| epoch.0),
         };
-        let response = match channel.request(&request, node.now().plus(ALLOCATE_MAX)).await {
+        let response = match channel.request(&request, deadline).await {
             Ok(response) => response,
             Err(error @ ChannelError::TimedOut(_)) => {
                 tracing::warn!(%error, "producer ids cannot be allocated now");

@@ -20,6 +20,8 @@ use tokio::sync::Notify;
 /// Maximum drift of the clocks in parts per million, as for clocks that NTP adjusts (adjtimex(2)).
 const DRIFT_PPM: u64 = 500;
 
+const SHORT_SESSION_MS: u64 = 600;
+
 /// Meaning of an acknowledgement (`klamm.durability`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
@@ -66,6 +68,10 @@ pub struct Layout {
     pub demotes: bool,
     /// `klamm.health.interval.ms`. The checks change nothing, so most scenarios save their time.
     pub health_interval_ms: u64,
+    /// `broker.session.timeout.ms`, or its default. With a short one, more faults end in a failover.
+    pub session_ms: Option<u64>,
+    /// Node 1 is only a controller, and the others are only brokers.
+    pub has_dedicated_controller: bool,
     /// Further lines of `server.properties`.
     pub settings: &'static str,
 }
@@ -92,6 +98,8 @@ impl Layout {
             transactions: false,
             demotes: true,
             health_interval_ms: 0,
+            session_ms: Some(SHORT_SESSION_MS),
+            has_dedicated_controller: false,
             settings: "",
         }
     }
@@ -102,23 +110,12 @@ impl Layout {
         let mut random = simulation.random();
         Self {
             brokers: [1, 2, 3, 3, 3, 3, 4, 5][random.within(0..8) as usize],
-            durability,
             lag_ms_max: random.by_magnitude(1_000..30_000),
             snapshot_bytes: random.by_magnitude(2_000..200_000),
             step_partitions: if random.fork(0).once_in(4) { 2 } else { 5000 },
             open_delay: random.fork(1).once_in(4).then_some(Duration::from_secs(2)),
-            racks: false,
-            mixed: false,
-            extra_faults: &[],
-            looks_up_coordinators: false,
-            moves: false,
-            registry: false,
-            two_directories: false,
-            compacts: false,
-            settings: "",
-            transactions: false,
-            demotes: true,
-            health_interval_ms: 0,
+            session_ms: (!random.fork(2).once_in(4)).then_some(SHORT_SESSION_MS),
+            ..Self::single(durability)
         }
     }
 
@@ -141,6 +138,9 @@ impl Layout {
     /// Number of voters of the metadata quorum. They have the lowest ids; the other nodes are observers.
     #[must_use]
     pub fn voters(&self) -> i32 {
+        if self.has_dedicated_controller {
+            return 1;
+        }
         if self.brokers % 2 == 0 { self.brokers - 1 } else { self.brokers }
     }
 

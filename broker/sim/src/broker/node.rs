@@ -42,12 +42,23 @@ pub(super) fn rack(id: i32) -> String {
     format!("rack-{id}")
 }
 
-/// Configuration of a broker. All nodes are controllers, too; those outside of the initial voters are observers. Small indexes and a small
+fn roles(layout: &Layout, id: i32) -> String {
+    let (roles, listeners) = match (layout.has_dedicated_controller, id) {
+        (false, _) => ("broker,controller", format!("PLAINTEXT://:{PORT},CONTROLLER://:{CONTROLLER_PORT}")),
+        (true, 1) => ("controller", format!("CONTROLLER://:{CONTROLLER_PORT}")),
+        (true, _) => ("broker", format!("PLAINTEXT://:{PORT}")),
+    };
+    let advertised = listeners.replace("//", &format!("//{}", name(id)));
+
+    format!("process.roles={roles}\nlisteners={listeners}\nadvertised.listeners={advertised}\n")
+}
+
+/// Configuration of a broker. Nodes outside of the initial voters are observers. Small indexes and a small
 /// flush limit make every run roll segments and flush often. Timestamps are not limited, because the wall clock jumps.
 fn settings(layout: &Layout, id: i32) -> String {
-    let name = name(id);
+    let roles = roles(layout, id);
     let servers: Vec<String> =
-        (1..=layout.voters()).map(|id| format!("{}:{CONTROLLER_PORT}", self::name(id))).collect();
+        (1..=layout.voters()).map(|id| format!("{}:{CONTROLLER_PORT}", name(id))).collect();
     let durability = match layout.durability {
         Durability::Replicated => "replicated",
         Durability::Fsync => "fsync",
@@ -58,9 +69,7 @@ fn settings(layout: &Layout, id: i32) -> String {
     let moves = if layout.moves { MOVES } else { "" };
     let compaction = if layout.compacts { COMPACTS } else { NO_COMPACTION };
     format!(
-        "node.id={id}\n{racks}{moves}{compaction}{SHARES}process.roles=broker,controller\n\
-         listeners=PLAINTEXT://:{PORT},CONTROLLER://:{CONTROLLER_PORT}\n\
-         advertised.listeners=PLAINTEXT://{name}:{PORT},CONTROLLER://{name}:{CONTROLLER_PORT}\n\
+        "node.id={id}\n{racks}{moves}{compaction}{SHARES}{roles}\
          controller.listener.names=CONTROLLER\n\
          controller.quorum.bootstrap.servers={}\nmetadata.log.max.record.bytes.between.snapshots={}\n\
          log.dirs={}\nlog.segment.bytes=1048576\n\
@@ -107,6 +116,9 @@ pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeSt
     }
     text += &format!("klamm.leader.demotion.enable={}\n", layout.demotes);
     text += &format!("klamm.health.interval.ms={}\n", layout.health_interval_ms);
+    if let Some(millis) = layout.session_ms {
+        text += &format!("broker.session.timeout.ms={millis}\n");
+    }
     text += layout.settings;
     if layout.registry {
         text += &format!("klamm.registry.listener=0.0.0.0:{}\n", super::schemas::PORT);

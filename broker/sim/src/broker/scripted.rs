@@ -14,6 +14,7 @@ mod last_flush;
 mod last_point;
 mod late_partitions;
 mod lazy_logs;
+mod leases;
 mod metadata_damage;
 mod operations;
 mod producers;
@@ -58,10 +59,15 @@ struct Setup {
 
 impl Setup {
     async fn start(simulation: &Simulation) -> Self {
-        let cluster = Cluster::start(
+        Self::start_with_layout(
             simulation,
             Layout { brokers: 3, compacts: true, ..Layout::single(Durability::Replicated) },
-        );
+        )
+        .await
+    }
+
+    async fn start_with_layout(simulation: &Simulation, layout: Layout) -> Self {
+        let cluster = Cluster::start(simulation, layout);
         simulation.sleep(SETTLE).await;
         Self { cluster, world: simulation.host("clients").boot() }
     }

@@ -209,8 +209,8 @@ impl Findings {
             if KAFKA_TIMEOUTS.iter().any(|(key, _)| key.name == name)
                 || name == "broker.heartbeat.interval.ms"
             {
-                let text = "failures are detected within 0.6 s once Kafka's last node is gone: where nodes stall for \
-                            longer, set broker.session.timeout.ms and controller.quorum.fetch.timeout.ms on all nodes";
+                let text = "a silent active controller is replaced within 0.6 s once Kafka's last node is gone: where \
+                            nodes stall for longer, set controller.quorum.fetch.timeout.ms on all nodes";
                 self.add(Effect::Changes, "cluster", text);
             } else if is_comparable && matches!(definition.support, Support::Yes) {
                 let text =

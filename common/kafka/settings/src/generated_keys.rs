@@ -25,7 +25,7 @@ pub const BROKER_ID: Key<i32> =
 pub const BROKER_RACK: Key<Option<Str>> =
     Key::new("broker.rack", None);
 pub const BROKER_SESSION_TIMEOUT_MS: Key<Duration> =
-    Key::new("broker.session.timeout.ms", Some("600"));
+    Key::new("broker.session.timeout.ms", Some("9000"));
 pub const COMPRESSION_GZIP_LEVEL: Key<i32> =
     Key::new("compression.gzip.level", Some("-1"));
 pub const COMPRESSION_TYPE: Key<Str> =

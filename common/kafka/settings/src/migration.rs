@@ -8,8 +8,7 @@ use std::{fmt, time::Duration};
 pub const MIGRATION: &str = "klamm.migration";
 
 /// Kafka's defaults, where Klamm's are too short for the pauses of a JVM and for Kafka's intervals (ADR 9).
-pub const KAFKA_TIMEOUTS: [(Key<Duration>, Duration); 4] = [
-    (keys::BROKER_SESSION_TIMEOUT_MS, Duration::from_secs(9)),
+pub const KAFKA_TIMEOUTS: [(Key<Duration>, Duration); 3] = [
     (keys::CONTROLLER_QUORUM_ELECTION_BACKOFF_MAX_MS, Duration::from_secs(1)),
     (keys::CONTROLLER_QUORUM_ELECTION_TIMEOUT_MS, Duration::from_secs(1)),
     (keys::CONTROLLER_QUORUM_FETCH_TIMEOUT_MS, Duration::from_secs(2)),

@@ -17,8 +17,9 @@ use super::schedule::{BROKERS, Fault};
 const BEFORE_DEATH: Duration = Duration::from_millis(500);
 
 /// Retention is checked during each clock jump.
-const SETTINGS: &str =
-    "default.replication.factor=3\nmin.insync.replicas=2\nlog.retention.check.interval.ms=1000";
+/// The session is short, so that a fault of a few seconds ends in a failover.
+const SETTINGS: &str = "default.replication.factor=3\nmin.insync.replicas=2\nlog.retention.check.interval.ms=1000\n\
+                        broker.session.timeout.ms=600";
 
 /// Three broker processes, each with its own network namespace and disk.
 pub struct Brokers {

@@ -20,7 +20,7 @@ pub use cluster::{Cluster, TopicFilter, TopicInfo};
 pub(crate) use deadlines::Deadlines;
 pub(crate) use journal::Journal;
 pub(crate) use membership::{Commit, Membership, Summary};
-pub use pace::{AnswerDelay, Patience};
+pub use pace::{AnswerDelay, Patience, is_librdkafka};
 pub(crate) use progress::{MemberState, Progress, pair_with_epochs};
 pub(crate) use roster::{Format, Member, Roster, Timer};
 pub(crate) use step::{KEY_TEXT_MAX, Step, check_id, tombstone};

@@ -32,15 +32,17 @@ pub enum Patience {
     OneInterval,
 }
 
+/// Recognises librdkafka and its bindings by the software name and version of ApiVersions.
+#[must_use]
+pub fn is_librdkafka(name: &str, version: &str) -> bool {
+    name.starts_with("confluent-kafka") || name.contains("rdkafka") || version.contains("rdkafka")
+}
+
 impl Patience {
     /// Recognizes librdkafka and its bindings by the software in their ApiVersions request.
     #[must_use]
     pub fn of_software(name: &str, version: &str) -> Self {
-        if name.starts_with("confluent-kafka") || name.contains("rdkafka") || version.contains("rdkafka") {
-            Self::OneInterval
-        } else {
-            Self::RequestTimeout
-        }
+        if is_librdkafka(name, version) { Self::OneInterval } else { Self::RequestTimeout }
     }
 
     /// Raises the interval of a member that waits for no partition, so that it survives a link that slows down.

@@ -31,7 +31,7 @@ impl RoundTrips {
     }
 
     /// The shortest round trip, so that one pause lengthens nothing. Zero unless it clearly exceeds the interval.
-    fn lasting(&self, interval: Duration) -> Duration {
+    pub(super) fn lasting(&self, interval: Duration) -> Duration {
         let shortest = self.0.into_iter().min().unwrap_or_default();
         if shortest > interval * 5 / 4 && !mutants::FixedSessions.active() {
             shortest

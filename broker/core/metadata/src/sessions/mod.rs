@@ -19,6 +19,7 @@ pub use length::RoundTrips;
 
 use crate::Image;
 use crate::decide::Heartbeat;
+use crate::lease::lease_length;
 use crate::mutants;
 use klamm_types::{BrokerEpoch, BrokerId, Mono, Offset};
 use std::{collections::BTreeMap, time::Duration};
@@ -37,8 +38,12 @@ pub struct SessionSettings {
     pub interval: Duration,
     /// `broker.session.timeout.ms`
     pub timeout: Duration,
-    /// The same while the cluster has nodes of Apache Kafka.
-    pub timeout_beside_kafka: Duration,
+}
+
+impl SessionSettings {
+    fn for_lease(self) -> Self {
+        Self { timeout: lease_length(self.interval, self.timeout), ..self }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -66,6 +71,12 @@ pub enum SessionEvent<'a> {
         /// Offset of the record that takes its leaderships. The hand-over is complete when all other brokers have applied it.
         at: Offset,
     },
+    /// The controller is about to give partitions of this broker to other leaders.
+    MoveBegun { id: BrokerId },
+    /// The new leaders are in the metadata log, up to this offset.
+    Moved { id: BrokerId, at: Offset },
+    /// Follows each [`SessionEvent::MoveBegun`], also if nothing has moved.
+    MoveEnded { id: BrokerId },
     /// The heartbeat connection of a broker has closed.
     Closed { id: BrokerId, epoch: BrokerEpoch },
     /// The connection of a [`SessionEffect::Probe`] was refused: no process listens there.
@@ -119,8 +130,10 @@ struct Session {
     fence_issued: bool,
     /// Offset of the metadata log at which the broker was first seen fenced and without leaderships.
     fenced_at: Option<Offset>,
-    /// The broker may count on the longer session until it has applied this offset, at which Kafka's last node is gone.
-    beside_kafka_until: Option<Offset>,
+    /// The planned leader changes that wait for a hand-over of this broker.
+    moves: u32,
+    /// The offset of the last such change. A new active controller assumes the latest possible one.
+    moved_at: Offset,
 }
 
 /// Sessions of all brokers. Empty unless this node is the active controller.
@@ -182,6 +195,21 @@ impl Sessions {
                     session.leaving_at.get_or_insert(at);
                 }
             }
+            SessionEvent::MoveBegun { id } => {
+                if let Some(session) = self.brokers.get_mut(&id) {
+                    session.moves += 1;
+                }
+            }
+            SessionEvent::Moved { id, at } => {
+                if let Some(session) = self.brokers.get_mut(&id) {
+                    session.moved_at = at;
+                }
+            }
+            SessionEvent::MoveEnded { id } => {
+                if let Some(session) = self.brokers.get_mut(&id) {
+                    session.moves = session.moves.saturating_sub(1);
+                }
+            }
             SessionEvent::Closed { id, epoch } => {
                 if let Some(session) = self.brokers.get_mut(&id).filter(|one| one.epoch == epoch) {
                     (session.missing, session.last_probe) = (true, Some(now));
@@ -212,6 +240,27 @@ impl Sessions {
     #[must_use]
     pub fn has_session(&self, now: Mono, id: BrokerId) -> bool {
         self.brokers.get(&id).is_some_and(|one| !one.is_over(now, self.settings))
+    }
+
+    /// The broker has sent a heartbeat within the length of a lease.
+    #[must_use]
+    pub fn may_have_lease(&self, now: Mono, id: BrokerId) -> bool {
+        self.brokers.get(&id).is_some_and(|one| !one.is_over(now, self.settings.for_lease()))
+    }
+
+    /// No planned leader change is under way that the broker has not applied. Only then does it get a lease.
+    #[must_use]
+    pub fn knows_its_moves(&self, id: BrokerId, applied: Offset) -> bool {
+        self.brokers.get(&id).is_some_and(|one| {
+            one.moves == 0 && (applied >= one.moved_at || mutants::LeaseAfterMissedHandOver.active())
+        })
+    }
+
+    /// The usual time between two heartbeats of a broker, whose file may have another interval.
+    #[must_use]
+    pub fn heartbeat_gap(&self, id: BrokerId) -> Duration {
+        let interval = self.settings.interval;
+        self.brokers.get(&id).map_or(interval, |one| one.round_trips.lasting(interval).max(interval))
     }
 
     /// The broker has sent no heartbeat since a [`SessionEffect::Fence`] that no image shows yet.
@@ -275,7 +324,6 @@ impl Sessions {
     fn follow(&mut self, now: Mono, image: &Image) {
         self.brokers
             .retain(|id, session| image.broker(*id).is_some_and(|broker| broker.epoch == session.epoch));
-        let has_kafka_nodes = image.has_kafka_nodes();
         for broker in image.brokers() {
             let new = || Session {
                 epoch: broker.epoch,
@@ -292,13 +340,10 @@ impl Sessions {
                 fenced: broker.fenced,
                 fence_issued: false,
                 fenced_at: None,
-                beside_kafka_until: None,
+                moves: 0,
+                moved_at: image.offset(),
             };
             let session = self.brokers.entry(broker.id).or_insert_with(new);
-            session.beside_kafka_until = match has_kafka_nodes {
-                true => Some(Offset(i64::MAX)),
-                false => session.beside_kafka_until.map(|until| until.min(image.offset())),
-            };
             session.fence_issued &= !broker.fenced;
             session.fenced = broker.fenced || session.fence_issued;
             session.fenced_at = broker.fenced.then(|| match session.fenced_at {
@@ -331,9 +376,8 @@ impl Sessions {
 
 impl Session {
     fn is_over(&self, now: Mono, settings: SessionSettings) -> bool {
-        let is_beside_kafka = self.beside_kafka_until.is_some_and(|until| self.applied < until);
-        let timeout = if is_beside_kafka { settings.timeout_beside_kafka } else { settings.timeout };
-        let length = self.round_trips.session_of_controller(settings.interval, timeout);
+        let settings = if mutants::FenceAtEndOfLease.active() { settings.for_lease() } else { settings };
+        let length = self.round_trips.session_of_controller(settings.interval, settings.timeout);
         self.dead || (self.held == 0 && self.silence(now) > length.max(self.reconnect))
     }
 

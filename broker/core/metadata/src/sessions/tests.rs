@@ -53,7 +53,6 @@ impl Controller {
             me: BrokerId(0),
             interval: Duration::from_millis(INTERVAL),
             timeout: Duration::from_millis(TIMEOUT),
-            timeout_beside_kafka: Duration::from_secs(9),
         };
         Self { sessions: Sessions::new(settings), brokers: vec![(1, 10), (2, 20)], effects: Vec::new() }
     }
@@ -312,26 +311,20 @@ fn a_fenced_broker_knows_it_once_it_has_applied_the_record() {
 }
 
 #[test]
-fn sessions_are_kafkas_until_the_broker_knows_that_kafka_is_gone() {
-    let with_controller = |min, end| {
-        let levels = crate::FeatureRange { name: crate::METADATA_VERSION.into(), min, max: 30 };
-        let record = klamm_protocol::RegisterControllerRecord {
-            features: vec![(&levels).into()],
-            ..Default::default()
-        };
-        image(&[(1, 10)])
-            .apply(&[record.into()], Position { end: Offset(end), ..Position::default() })
-            .unwrap()
-            .0
-    };
+fn a_broker_gets_no_lease_until_it_has_applied_its_moves() {
+    let id = BrokerId(1);
     let mut controller = Controller::new();
-    let mut check = |image: Image, applied, length| {
-        controller.handle_event(0, SessionEvent::Image(&image));
-        controller.apply(&Applied(0, 1, applied));
-        assert!(controller.sessions.has_session(mono(length), BrokerId(1)));
-        assert!(!controller.sessions.has_session(mono(length + 1), BrokerId(1)));
+    let mut check = |event, expected: [bool; 2]| {
+        controller.handle_event(0, event);
+        assert_eq!(
+            [49, 50].map(|applied| controller.sessions.knows_its_moves(id, Offset(applied))),
+            expected
+        );
     };
-    check(with_controller(7, 41), 40, 9000);
-    check(with_controller(19, 51), 49, 9000);
-    check(with_controller(19, 61), 50, TIMEOUT);
+
+    let image = image(&[(1, 10)]);
+    check(SessionEvent::Image(&image), [true, true]);
+    check(SessionEvent::MoveBegun { id }, [false, false]);
+    check(SessionEvent::Moved { id, at: Offset(50) }, [false, false]);
+    check(SessionEvent::MoveEnded { id }, [false, true]);
 }

@@ -145,8 +145,8 @@ fn a_leader_without_fetches_may_be_deposed() {
         leaving.may_be_deposed(at(1).mono, false),
         "a leader that hands over is replaced without being fenced"
     );
-    assert_eq!((replica.rivals(false), replica.rivals(true)), (Some(vec![BrokerId(2), BrokerId(3)]), None));
-    assert_eq!(leaving.rivals(false), None);
+    assert_eq!((replica.rivals(false), replica.rivals(true)), (vec![], vec![BrokerId(2), BrokerId(3)]));
+    assert_eq!(leaving.rivals(false), [BrokerId(2), BrokerId(3)]);
     fetch(&mut replica, 1201, 2, 3);
     assert!(!replica.may_be_deposed(at(2401).mono, false), "one fetching follower is enough");
     assert!(replica.may_be_deposed(at(2402).mono, false));
@@ -156,7 +156,7 @@ fn a_leader_without_fetches_may_be_deposed() {
     assert!(replica.may_be_deposed(at(2501).mono, false));
     check_on(&mut replica, at(2600), vec![(lead(0, 2, &[1, 2, 3], &[1]), Ok(vec![high(10)]))]);
     assert!(!replica.may_be_deposed(at(9000).mono, false));
-    assert_eq!(replica.rivals(false), Some(vec![]));
+    assert_eq!(replica.rivals(true), []);
     assert!(!replica.may_be_deposed(at(9000).mono, true), "no other replica may lead");
 }
 
@@ -172,6 +172,7 @@ fn the_high_watermark_does_not_advance_below_the_minimum() {
     ]);
     assert_eq!(replica.check_append(Acks::All), Err(Refusal::NotEnoughReplicas { in_sync: 1, needed: 2 }));
     assert_eq!(replica.check_append(Acks::Leader), Ok(()));
+    assert_eq!(replica.rivals(true), [BrokerId(2)], "it has left the ISR, but can be elected");
     assert_eq!(replica.waiting(), 1);
     assert!(!replica.high_watermark_is_known());
 }

@@ -9,6 +9,7 @@ use crate::{
     tiering_host::POLL_RESOURCE_TYPE,
     undelete::report,
 };
+use klamm_broker_controller::hand_over_orders;
 use klamm_client::RegistryCall;
 use klamm_protocol::{DescribeConfigsRequest, DescribeConfigsResponse};
 use klamm_security::acl::Operation;
@@ -26,18 +27,15 @@ pub(super) async fn answer(
 
     let [only] = &request.resources[..] else { return None };
 
+    let is_from_node = || call.scope == Scope::Controller && call.may_on_cluster(Operation::ClusterAction);
+
     match only.resource_type {
         TraceQuery::RESOURCE_TYPE => Some(record_traces::handle(call, &only.resource_name).await),
         RegistryCall::RESOURCE_TYPE => Some(call_registry::handle(call, only).await),
-        POLL_RESOURCE_TYPE
-            if call.scope == Scope::Controller && call.may_on_cluster(Operation::ClusterAction) =>
-        {
-            Some(call.broker.serve_poll(only).await)
-        }
-        report::RESOURCE_TYPE
-            if call.scope == Scope::Controller && call.may_on_cluster(Operation::ClusterAction) =>
-        {
-            Some(report::serve(&call.broker, only).await)
+        POLL_RESOURCE_TYPE if is_from_node() => Some(call.broker.serve_poll(only).await),
+        report::RESOURCE_TYPE if is_from_node() => Some(report::serve(&call.broker, only).await),
+        hand_over_orders::RESOURCE_TYPE if is_from_node() => {
+            Some(call.broker.controller.hand_over_orders().serve(only))
         }
         _ => answer_by_keys(call, request).await,
     }

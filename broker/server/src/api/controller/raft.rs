@@ -3,10 +3,7 @@
 
 use crate::api::call::Call;
 use klamm_broker_controller::{NotController, Reply, wire};
-use klamm_metadata::{
-    Image,
-    decide::{METADATA_TOPIC, Refused},
-};
+use klamm_metadata::decide::{METADATA_TOPIC, Refused};
 use klamm_protocol::{
     BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest, EndQuorumEpochResponse,
     ErrorCode, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
@@ -14,7 +11,7 @@ use klamm_protocol::{
 };
 use klamm_quorum::{ReplicaKey, Request};
 use klamm_security::acl::Operation;
-use klamm_types::{PartitionIndex, Str, TopicIdPartition};
+use klamm_types::{LeaderEpoch, PartitionIndex, Str};
 use std::sync::Arc;
 
 pub async fn vote(call: Arc<Call>, request: VoteRequest) -> VoteResponse {
@@ -38,8 +35,7 @@ pub async fn end_epoch(call: Arc<Call>, request: EndQuorumEpochRequest) -> EndQu
     wire::end_response(reply.map(|reply| reply.answer), &call.peer.listener)
 }
 
-/// Hands over partitions that this broker leads, because the active controller is about to elect other leaders. Partitions that are in a
-/// later leader epoch by now are skipped.
+/// Hands over partitions that this broker leads, because the active controller is about to elect other leaders.
 async fn hand_over(call: &Call, request: &EndQuorumEpochRequest) -> EndQuorumEpochResponse {
     let answer = |code: ErrorCode| EndQuorumEpochResponse { error_code: code.code(), ..Default::default() };
     if let Err(code) = call.check_cluster(Operation::ClusterAction) {
@@ -48,32 +44,18 @@ async fn hand_over(call: &Call, request: &EndQuorumEpochRequest) -> EndQuorumEpo
     if let Err(code) = wire::of_cluster(request.cluster_id.as_ref(), &call.broker.node.cluster_id) {
         return answer(code);
     }
-    let partitions =
-        || request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)));
-    // This broker may not know yet that it leads in the epoch to end. If it did not wait, it would start to lead after the hand-over.
-    let is_current = |image: &Image| {
-        partitions().all(|(topic, one)| {
-            let partition = image.topic(&topic.topic_name);
-            let partition = partition.and_then(|topic| topic.partition(PartitionIndex(one.partition_index)));
-            partition.is_some_and(|partition| partition.leader_epoch.0 >= one.leader_epoch)
-        })
-    };
-    if !call
-        .broker
-        .metadata
-        .wait_until(call.arrived.plus(call.broker.controller.hand_over_max()), is_current)
-        .await
-    {
-        return answer(ErrorCode::RequestTimedOut);
+
+    let mut led = Vec::new();
+    for topic in &request.topics {
+        for one in &topic.partitions {
+            led.push((
+                topic.topic_name.clone(),
+                PartitionIndex(one.partition_index),
+                LeaderEpoch(one.leader_epoch),
+            ));
+        }
     }
-    let image = call.broker.metadata.image();
-    let led = partitions().filter_map(|(topic, one)| {
-        let (topic, partition) = (image.topic(&topic.topic_name)?, PartitionIndex(one.partition_index));
-        let state = topic.partition(partition)?;
-        let leads = state.leader == call.broker.node.id && state.leader_epoch.0 == one.leader_epoch;
-        leads.then_some(TopicIdPartition { topic: topic.id, partition })
-    });
-    match call.broker.hand_over(led.collect()).await {
+    match call.broker.hand_over(&led).await {
         true => answer(ErrorCode::None),
         false => answer(ErrorCode::RequestTimedOut),
     }

@@ -30,6 +30,9 @@ pub async fn handle(call: Arc<Call>, mut request: OffsetFetchRequest) -> OffsetF
     let mut groups = Vec::with_capacity(request.groups.len());
     for group in request.groups {
         groups.push(fetch(&call, group, request.require_stable).await);
+        if call.connection.hang_up.get().is_some() {
+            break;
+        }
     }
     OffsetFetchResponse { groups, ..Default::default() }
 }
@@ -60,6 +63,16 @@ async fn fetch(
     }
     let mut response: OffsetFetchResponseGroup =
         call.ask_group(&id, Request::FetchOffsets { group, require_stable }).await;
+
+    // librdkafka does not repeat the request after these errors, and its consumer then never fetches the partitions.
+    let is_temporary = matches!(
+        ErrorCode::from_code(response.error_code),
+        Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable)
+    );
+    if is_temporary && call.connection.is_librdkafka() {
+        call.hang_up("the offsets of a group are not available here");
+    }
+
     if lists_all {
         response.topics.retain(|topic| call.check_topic(Operation::Describe, &topic.name).is_ok());
     }

@@ -98,7 +98,6 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     }
     response.responses = topics.into_values().collect();
     load_records(&call.broker.node.world, &mut response).await;
-    call.broker.fetches.sessions().record_response(session, call.broker.node.now());
     if names_leader {
         let nodes = call.broker.metadata.broker_addresses(&call.peer.listener).into_iter();
         response.node_endpoints = nodes
@@ -167,7 +166,6 @@ fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
         epoch: request.session_epoch,
         by_id,
         reader: reader_of(call, request),
-        follower: follower_of(call, request).map(|follower| follower.id),
         limit: limit_of(call, request),
         partitions: partitions.collect(),
         forgotten: forgotten.collect(),

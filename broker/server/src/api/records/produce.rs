@@ -38,6 +38,9 @@ const TOPIC_IDS_FROM: i16 = 13;
 /// The first version whose response names the new leader to a client with old metadata (KIP-951).
 const LEADER_FROM: i16 = 10;
 
+/// Kafka ignores the timeout of `acks=1`, so a client may send one that is too short for a leader without a lease.
+const GATE_WAIT_MIN: Duration = Duration::from_secs(5);
+
 /// The requests of one connection are appended in the order of these calls.
 pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> PendingAnswer {
     let mut request: ProduceRequest = match body(frame) {
@@ -55,8 +58,9 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
     }
     Box::pin(async move {
         // As in Kafka, the timeout applies only to the wait for followers. A producer that got it for a batch in the log would write the batch
-        // twice. Batches with other acks are complete once they are written.
+        // twice.
         let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+        let timeout = if request.acks == -1 { timeout } else { timeout.max(GATE_WAIT_MIN) };
         pending.wait(&call.broker.node.world, timeout).await;
         let outcomes = pending.outcomes_or(ErrorCode::RequestTimedOut).into_iter();
         let mut outcomes: Vec<_> =

@@ -248,7 +248,7 @@ impl Submission {
                 items,
                 origin: Origin::Client,
                 wait_for_all: self.wait_for_all,
-                cut_off: broker.session.has_expired(broker.node.now()),
+                cut_off: !broker.session.has_lease(broker.node.now()),
                 pending: self.pending.clone(),
                 reservation: Some(Arc::clone(&self.reservation)),
             };

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::fetch::sweep::{CONSUMER_LOOKS_AGAIN, FOLLOWER_LOOKS_AGAIN};
-use futures::FutureExt;
 use klamm_partition::{PartitionEvent, Watchers};
 use klamm_types::{LeaderEpoch, PartitionIndex, Str, TopicId};
 
@@ -26,7 +25,6 @@ fn request(session: i32, epoch: i32, partitions: &[(i32, i64)], forgotten: &[i32
         epoch,
         by_id: false,
         reader: Reader::Consumer,
-        follower: None,
         limit: Limit::HighWatermark,
         partitions: partitions.iter().map(|&(p, offset)| (key(p), fetch(offset))).collect(),
         forgotten: forgotten.iter().map(|&p| key(p)).collect(),
@@ -181,33 +179,6 @@ fn all_partitions_are_due_after_a_while_and_after_a_change_of_the_limit() {
     assert_eq!(due(5, later, Limit::End), 2);
     assert_eq!(due(6, later, Limit::End), 0);
     assert_eq!(due(7, later.plus(FOLLOWER_LOOKS_AGAIN), Limit::End), 2);
-}
-
-#[test]
-fn a_request_proves_that_the_response_before_it_was_received() {
-    let mut sessions = FetchSessions::new(10);
-    let request = |session, epoch, forgotten: &[i32]| SessionRequest {
-        follower: Some(BrokerId(2)),
-        ..request(session, epoch, if epoch == 0 { &[(0, 0), (1, 0)] } else { &[] }, forgotten)
-    };
-    sessions.resolve(Mono(10), request(0, 0, &[]), || 7).expect("new");
-    let check = |sessions: &FetchSessions, broker, partition, now, expected| {
-        let silence_max = Duration::from_nanos(100);
-        let is_followed = sessions.is_followed(&[BrokerId(broker)], &key(partition), Mono(now), silence_max);
-        assert_eq!(is_followed, expected, "broker {broker}, partition {partition}, at {now}");
-    };
-    check(&sessions, 2, 0, 10, false);
-    sessions.record_response(7, Mono(20));
-    check(&sessions, 2, 0, 20, false);
-    let requests = sessions.follower_requests();
-    let mut next = std::pin::pin!(requests.notified());
-    assert!(next.as_mut().now_or_never().is_none());
-    sessions.resolve(Mono(90), request(7, 1, &[1]), || 0).expect("known");
-    assert!(next.now_or_never().is_some(), "those who wait for a follower are woken");
-    check(&sessions, 2, 0, 120, true);
-    check(&sessions, 2, 0, 121, false);
-    check(&sessions, 2, 1, 120, false);
-    check(&sessions, 3, 0, 120, false);
 }
 
 #[test]

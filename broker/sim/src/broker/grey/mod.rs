@@ -1,4 +1,4 @@
-//! Liveness during grey failures, with default timeouts.
+//! Liveness during grey failures.
 //!
 //! One broker at a time is half dead. The others are a healthy and connected majority, and each partition has two
 //! replicas on them. So each partition must accept writes within a bound, while the fault lasts.

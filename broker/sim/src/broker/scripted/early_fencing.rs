@@ -26,8 +26,8 @@ async fn coordinator_seems_dead(simulation: Simulation, commit_time: Duration) -
         simulation.sleep(Duration::from_millis(5)).await;
     }
 
-    let code = fetch_offsets(&mut client, group).await.unwrap();
-    require(code != ErrorCode::None, "a replaced coordinator returns offsets")
+    let is_answered = matches!(fetch_offsets(&mut client, group).await, Ok(ErrorCode::None));
+    require(!is_answered, "a replaced coordinator returns offsets")
 }
 
 #[test]

@@ -12,8 +12,9 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         name: "no-quorum",
         title: "The metadata quorum has no leader",
-        effect: "No partition gets a new leader, and no replica leaves the ISR, so producers fail. The brokers show \
-                 the state from before the outage.",
+        effect: "No partition gets a new leader, and no replica leaves the ISR. Producers and consumers go on, but \
+                 acks=all, consumer groups and transactions wait where a replica is down. The brokers show the state \
+                 from before the outage.",
         reports: "Brokers that respond, but no controller. Klamm also says which voters to start.",
         cause: Some(Component::Quorum.rank(10)),
         alerts: &[Alert {

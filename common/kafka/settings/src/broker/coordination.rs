@@ -192,7 +192,7 @@ pub(super) const QUORUM: &[ConfigDef] = &[
         "Moves partition leadership back to the preferred leaders.",
     ),
     int("broker.heartbeat.interval.ms", "150", From(1), "Interval between the heartbeats that a broker sends to the active controller."),
-    int("broker.session.timeout.ms", "600", From(1), "Time without a heartbeat after which the controller fences a broker.")
+    int("broker.session.timeout.ms", "9000", From(1), "Time without a heartbeat after which the controller fences a broker.")
         .differs("a broker whose process has died is fenced earlier, and one with long round trips later"),
     int(
         "klamm.controller.step.partitions",

@@ -146,7 +146,7 @@ fn no_steps_are_left_to_an_earlier_version() {
 #[test]
 fn a_broker_stays_fenced_until_it_has_applied_the_last_step() {
     let timeout = Duration::from_secs(1);
-    let settings = SessionSettings { me: TWO, interval: timeout, timeout, timeout_beside_kafka: timeout };
+    let settings = SessionSettings { me: TWO, interval: timeout, timeout };
     let mut sessions = Sessions::new(settings);
 
     let mut first = fenced(in_steps(&cluster(&[ONE])), ONE);
