@@ -42,7 +42,6 @@ impl From<&AppendError> for ProduceError {
         let code = match error {
             AppendError::TooLarge { .. } => ErrorCode::MessageTooLarge,
             AppendError::LargerThanSegment { .. } => ErrorCode::RecordListTooLarge,
-            AppendError::Timestamp { .. } => ErrorCode::InvalidTimestamp,
             AppendError::Producer(ProducerError::Fenced { .. }) => ErrorCode::InvalidProducerEpoch,
             AppendError::Producer(ProducerError::OutOfOrder { .. }) => ErrorCode::OutOfOrderSequenceNumber,
             AppendError::Producer(ProducerError::CoordinatorFenced { .. }) => {

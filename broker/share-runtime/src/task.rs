@@ -87,7 +87,7 @@ async fn first_offset(broker: &dyn Host, share: &LedShare) -> Result<Offset, Err
         OffsetReset::Latest => LATEST,
         OffsetReset::ByDuration(age) => {
             let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-            Wall(broker.world().clock.now().wall.0.saturating_sub(age).max(0))
+            Wall(broker.world().clock.plausible_times().start().0.saturating_sub(age).max(0))
         }
     };
     loop {

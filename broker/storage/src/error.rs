@@ -2,7 +2,7 @@
 
 use klamm_log::ProducerError;
 use klamm_records::InvalidBatch;
-use klamm_types::{LeaderEpoch, Offset, Wall};
+use klamm_types::{LeaderEpoch, Offset};
 use klamm_world::OutOfFiles;
 use std::{io, path::PathBuf};
 use thiserror::Error;
@@ -51,18 +51,6 @@ pub enum AppendError {
     /// RECORD_LIST_TOO_LARGE.
     #[error("the batch has {bytes} bytes; segment.bytes is {max}")]
     LargerThanSegment { bytes: u32, max: u32 },
-    /// INVALID_TIMESTAMP.
-    #[error(
-        "timestamp {timestamp} differs from the broker's time {now} by more than message.timestamp.{side}.max.ms"
-    )]
-    Timestamp {
-        /// Timestamp in the batch, in milliseconds since the Unix epoch.
-        timestamp: i64,
-        /// Time of the broker, in the same unit.
-        now: i64,
-        /// `before` or `after`.
-        side: &'static str,
-    },
     /// The inner error determines the code.
     #[error(transparent)]
     Producer(#[from] ProducerError),
@@ -88,10 +76,6 @@ impl AppendError {
     #[must_use]
     pub fn is_no_space(&self) -> bool {
         matches!(self, Self::Storage(StorageError::NoSpace { .. }))
-    }
-
-    pub(crate) fn timestamp(timestamp: Wall, now: Wall, side: &'static str) -> Self {
-        AppendError::Timestamp { timestamp: timestamp.0, now: now.0, side }
     }
 }
 

@@ -5,7 +5,7 @@
 
 use crate::mutants;
 use klamm_types::{BrokerId, Mono, Now, Wall};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
 /// Clocks that differ by at most this agree.
 const TOLERANCE_MS: u64 = 2000;
@@ -40,6 +40,13 @@ struct Sample {
     offset: Option<ClockOffset>,
 }
 
+impl Sample {
+    /// After a jump of the own clock the machine may have been suspended, and the peer's clock has then jumped too.
+    fn precedes_jump(self, now: Now) -> bool {
+        !ClockOffset::of(self.received).agrees_with(ClockOffset::of(now))
+    }
+}
+
 /// What a node knows about the clocks of its peers. Each `now` is a reading of the uncorrected system clock.
 #[derive(Debug)]
 pub struct ClusterTime {
@@ -64,24 +71,26 @@ impl ClusterTime {
         self.last = self.offset(now);
     }
 
-    /// A jump of the own clock makes all samples due: after a suspend it is the monotonic clock that is wrong.
+    /// A clock that differs is sampled again at each chance, so that its correction is noticed soon.
     #[must_use]
     pub fn is_due(&self, now: Now, peer: BrokerId) -> bool {
-        self.sample(peer).is_none_or(|Sample { received, .. }| {
-            now.mono.since(received.mono) >= SAMPLE_INTERVAL
-                || !ClockOffset::of(received).agrees_with(ClockOffset::of(now))
+        self.sample(peer).is_none_or(|sample| {
+            now.mono.since(sample.received.mono) >= SAMPLE_INTERVAL
+                || sample.precedes_jump(now)
+                || sample.offset.is_some_and(|offset| !offset.agrees_with(ClockOffset::of(now)))
         })
     }
 
     /// Records the response to a request from the time `sent`. An older version responds without a `time`.
-    pub fn record(&mut self, now: Now, peer: BrokerId, sent: Mono, time: Option<Wall>) {
+    pub fn record(&mut self, now: Now, peer: BrokerId, sent: Now, time: Option<Wall>) {
         let Some(sample) = self.peers.as_mut().and_then(|peers| peers.get_mut(&peer)) else { return };
-        let round_trip = now.mono.since(sent);
-        if round_trip > Self::ROUND_TRIP_MAX {
+        let round_trip = now.mono.since(sent.mono);
+        let spans_jump = !ClockOffset::of(sent).agrees_with(ClockOffset::of(now));
+        if round_trip > Self::ROUND_TRIP_MAX || spans_jump {
             return;
         }
 
-        let offset = time.map(|wall| ClockOffset::of(Now { mono: sent.plus(round_trip / 2), wall }));
+        let offset = time.map(|wall| ClockOffset::of(Now { mono: sent.mono.plus(round_trip / 2), wall }));
         *sample = Some(Sample { received: now, offset });
         self.last = self.offset(now);
     }
@@ -98,13 +107,20 @@ impl ClusterTime {
         self.last.clamp(lower, upper)
     }
 
-    /// The time for timestamps.
+    /// The times between the own clock and the median, since either can be the wrong one. Timestamps get the last of
+    /// them, so that other clocks can only delay a deletion.
     #[must_use]
-    pub fn wall(&self, now: Now) -> Wall {
-        self.offset(now).correct(now)
+    pub fn plausible_times(&self, now: Now) -> RangeInclusive<Wall> {
+        let median = self.offset(now).correct(now);
+        if mutants::OutvoteOwnClock.active() {
+            return median..=median;
+        }
+
+        median.min(now.wall)..=median.max(now.wall)
     }
 
-    /// The time for deletions: the latest that more than half of the clocks have reached. `None` until a peer responds.
+    /// The time for deletions: the latest that the own clock and more than half of all have reached. `None` until a
+    /// peer responds.
     #[must_use]
     pub fn expiry_time(&self, now: Now) -> Option<Wall> {
         if mutants::ExpireByOwnClock.active() {
@@ -114,15 +130,39 @@ impl ClusterTime {
         let peers = self.peers.as_ref()?;
         let is_known = peers.is_empty() || peers.values().any(Option::is_some);
         let (lower, _) = self.medians(now);
-        is_known.then(|| lower.correct(now))
+        let of_majority = lower.correct(now);
+        let time = if mutants::OutvoteOwnClock.active() { of_majority } else { of_majority.min(now.wall) };
+        is_known.then_some(time)
     }
 
     /// Milliseconds by which the own clock is ahead of most peers; negative if it is behind. 0 without samples.
     #[must_use]
     pub fn skew_ms(&self, now: Now) -> i64 {
         let own = ClockOffset::of(now);
-        medians(self.peer_offsets())
+        medians(self.current_offsets(now).map(|(_, offset)| offset))
             .map_or(0, |(lower, upper)| own.0.saturating_sub(own.clamp(lower, upper).0))
+    }
+
+    /// The peers whose clocks differ from the own one, with the milliseconds by which they are ahead. Empty if they are
+    /// the majority of all clocks.
+    #[must_use]
+    pub fn skewed_peers(&self, now: Now) -> Vec<(BrokerId, i64)> {
+        let own = ClockOffset::of(now);
+        let (agreeing, skewed): (Vec<_>, Vec<_>) =
+            self.current_offsets(now).partition(|(_, offset)| offset.agrees_with(own));
+        if skewed.len() > agreeing.len() + 1 {
+            return Vec::new();
+        }
+
+        skewed.into_iter().map(|(id, offset)| (id, offset.0.saturating_sub(own.0))).collect()
+    }
+
+    /// The samples that can show a clock to be wrong. The others still delay deletions.
+    fn current_offsets(&self, now: Now) -> impl Iterator<Item = (BrokerId, ClockOffset)> {
+        self.peers.iter().flatten().filter_map(move |(id, sample)| {
+            let sample = sample.filter(|sample| !sample.precedes_jump(now))?;
+            Some((*id, sample.offset?))
+        })
     }
 
     fn sample(&self, peer: BrokerId) -> Option<Sample> {
@@ -168,7 +208,7 @@ mod tests {
         let mut time = ClusterTime::new(now);
         time.set_peers(now, (1..=peers.len() as i32).map(BrokerId));
         for (id, error) in (1..).zip(peers) {
-            time.record(now, BrokerId(id), now.mono, Some(at(0, *error).wall));
+            time.record(now, BrokerId(id), now, Some(at(0, *error).wall));
         }
         time
     }
@@ -179,18 +219,19 @@ mod tests {
         let time = sampled(own[0], peers);
         let now = at(10, own[1]);
 
-        assert_eq!(time.wall(now), at(10, wall_error).wall);
+        assert_eq!(*time.plausible_times(now).end(), at(10, wall_error).wall);
+        assert!(time.plausible_times(now).contains(&now.wall));
         assert_eq!(time.expiry_time(now), Some(at(10, expiry_error).wall));
         assert_eq!(time.skew_ms(now), skew);
     }
 
     #[test]
-    fn one_wrong_clock_of_three_or_more_has_no_effect() {
+    fn one_wrong_clock_of_three_or_more_only_delays_deletions() {
         for wrong in [DAY, -DAY] {
             for count in 2..=4 {
                 let mut peers = vec![0; count];
-                check([wrong, wrong], &peers, [0, 0, wrong]);
-                check([0, wrong], &peers, [0, 0, wrong]);
+                check([wrong, wrong], &peers, [wrong.max(0), wrong.min(0), wrong]);
+                check([0, wrong], &peers, [wrong.max(0), wrong.min(0), 0]);
 
                 peers[0] = wrong;
                 check([0, 0], &peers, [0, 0, 0]);
@@ -199,9 +240,9 @@ mod tests {
     }
 
     #[test]
-    fn two_clocks_keep_their_time_and_expire_by_the_earlier() {
-        check([0, DAY], &[0], [0, 0, DAY]);
-        check([0, -DAY], &[0], [0, -DAY, -DAY]);
+    fn two_clocks_expire_by_the_earlier() {
+        check([0, DAY], &[0], [DAY, 0, 0]);
+        check([0, -DAY], &[0], [0, -DAY, 0]);
         check([0, 0], &[DAY], [0, 0, -DAY]);
         check([0, 0], &[-DAY], [0, -DAY, DAY]);
         check([DAY, DAY], &[0], [DAY, 0, DAY]);
@@ -212,7 +253,7 @@ mod tests {
     fn a_single_clock_and_a_small_skew_are_not_corrected() {
         check([0, DAY], &[], [DAY, DAY, 0]);
         check([2000, 2000], &[0, 0], [2000, 2000, 2000]);
-        check([2001, 2001], &[0, 0], [0, 0, 2001]);
+        check([2001, 2001], &[0, 0], [2001, 0, 2001]);
     }
 
     #[test]
@@ -222,10 +263,10 @@ mod tests {
         assert_eq!(time.expiry_time(now), None);
 
         time.set_peers(now, [PEER].into_iter());
-        time.record(now, PEER, at(0, 0).mono, Some(now.wall));
+        time.record(now, PEER, at(0, 0), Some(now.wall));
         assert_eq!(time.expiry_time(now), None);
 
-        time.record(now, PEER, now.mono, None);
+        time.record(now, PEER, now, None);
         assert_eq!(time.expiry_time(now), Some(now.wall));
     }
 
@@ -233,5 +274,26 @@ mod tests {
     fn a_sample_is_due_by_its_age_or_after_a_jump() {
         let time = sampled(0, &[0]);
         assert_eq!([at(29, 0), at(30, 0), at(1, DAY)].map(|now| time.is_due(now, PEER)), [false, true, true]);
+    }
+
+    #[test]
+    fn a_wrong_majority_only_delays_deletions() {
+        check([0, 0], &[DAY, DAY], [DAY, 0, -DAY]);
+        check([0, 0], &[-DAY, -DAY], [0, -DAY, DAY]);
+    }
+
+    #[test]
+    fn no_clock_is_blamed_after_a_suspend() {
+        let mut time = sampled(0, &[0]);
+        let now = at(1, DAY);
+        time.record(now, PEER, at(1, 0), Some(at(1, 0).wall));
+
+        assert_eq!((time.skew_ms(now), time.skewed_peers(now)), (0, vec![]));
+    }
+
+    #[test]
+    fn peers_are_blamed_unless_they_are_the_majority() {
+        assert_eq!(sampled(0, &[-DAY, 0]).skewed_peers(at(1, 0)), [(PEER, -DAY)]);
+        assert_eq!(sampled(0, &[-DAY, -DAY]).skewed_peers(at(1, 0)), []);
     }
 }

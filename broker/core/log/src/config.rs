@@ -31,10 +31,6 @@ pub struct LogConfig {
     pub max_message_bytes: u32,
     /// `message.timestamp.type`
     pub message_timestamp_type: TimestampType,
-    /// `message.timestamp.before.max.ms`
-    pub message_timestamp_before_max_ms: i64,
-    /// `message.timestamp.after.max.ms`
-    pub message_timestamp_after_max_ms: i64,
     /// `cleanup.policy`
     pub cleanup_policy: CleanupPolicy,
     /// `min.cleanable.dirty.ratio`
@@ -79,8 +75,6 @@ impl Default for LogConfig {
             retention_bytes: -1,
             max_message_bytes: 1_048_588,
             message_timestamp_type: TimestampType::CreateTime,
-            message_timestamp_before_max_ms: i64::MAX,
-            message_timestamp_after_max_ms: 60 * 60 * 1000,
             cleanup_policy: CleanupPolicy { delete: true, compact: false },
             min_cleanable_dirty_ratio: 0.5,
             min_compaction_lag_ms: 0,

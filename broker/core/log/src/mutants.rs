@@ -21,4 +21,6 @@ klamm_types::mutants! {
     ExpireByOwnClock,
     /// A broker takes timestamps from its own clock, whatever the other clocks say.
     StampByOwnClock,
+    /// A broker refuses records and deletes by the clocks of the majority, whatever its own clock says.
+    OutvoteOwnClock,
 }

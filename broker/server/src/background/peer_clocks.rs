@@ -22,7 +22,7 @@ use std::{sync::Arc, time::Duration};
 const KEY: &str = "klamm.clock";
 
 /// With the own clock these are five, so one can be wrong while two others have never responded.
-const PEERS_MAX: usize = 4;
+const PEERS_MIN: usize = 4;
 
 /// The pause before new peers are sampled, and those that have not responded.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -98,7 +98,10 @@ fn choose_peers(broker: &Broker) -> Option<Vec<Peer>> {
     }
 
     peers.retain(|peer| peer.id != node.id);
-    peers.truncate(PEERS_MAX);
+
+    // Dedicated controllers often share their time source, so enough brokers are asked to outvote them.
+    let dedicated = voters.iter().filter(|voter| image.broker(voter.key.id).is_none()).count();
+    peers.truncate(PEERS_MIN.max(2 * dedicated + 1));
     Some(peers)
 }
 
@@ -125,7 +128,7 @@ async fn sample(broker: &Broker, peer: &Peer) -> Result<(), ClientError> {
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
 
-    let sent = node.now();
+    let sent = node.clock.system_now();
     let response = connection.with_timeout(ClusterTime::ROUND_TRIP_MAX).call(&request).await?;
     node.clock.update(|time, now| time.record(now, peer.id, sent, parse_time(&response)));
     Ok(())

@@ -42,6 +42,7 @@ pub(crate) struct MachineMetrics {
     resident_bytes: Gauge,
     swapped_bytes: Gauge,
     expiry_paused: Gauge,
+    skewed_controllers: Gauge,
     clock_skew: Gauge<f64, AtomicU64>,
     free_bytes: Family<DirectoryLabel, Gauge>,
     sync_seconds: Family<DirectoryLabel, Histogram>,
@@ -69,6 +70,11 @@ impl MachineMetrics {
                 "",
             ),
             swapped_bytes: gauge("process_swapped_bytes", "Memory of the process that is in swap", ""),
+            skewed_controllers: gauge(
+                "clock_skewed_controllers",
+                "Dedicated controllers whose clocks differ from that of this node, unless most clocks do",
+                "",
+            ),
             expiry_paused: gauge(
                 "clock_expiry_paused",
                 "1 while nothing expires by time, because no other node has responded with its clock",
@@ -110,8 +116,9 @@ impl MachineMetrics {
         self.swapped_bytes.set(signed(usage.swapped_bytes));
     }
 
-    pub fn set_clock(&self, skew: ClockSkew) {
+    pub fn set_clock(&self, skew: ClockSkew, skewed_controllers: usize) {
         self.clock_skew.set(skew.millis as f64 / 1000.0);
+        self.skewed_controllers.set(skewed_controllers as i64);
         self.expiry_paused.set(i64::from(skew.is_expiry_paused));
     }
 

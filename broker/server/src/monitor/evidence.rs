@@ -91,7 +91,7 @@ fn percent(part: usize, whole: usize) -> u64 {
 }
 
 fn vitals(broker: &Broker) -> Vitals {
-    let now_seconds = broker.node.world.clock.now().wall.0 / 1000;
+    let now_seconds = broker.node.world.clock.system_time().0 / 1000;
     let compaction = broker.node.metrics.compaction();
     let memory = broker.budget.total_bytes();
 
@@ -106,6 +106,7 @@ fn vitals(broker: &Broker) -> Vitals {
         probes: open_probes(broker),
         certificates: certificates(broker, now_seconds),
         now_seconds,
+        skewed_controllers: broker.node.clock.skewed_controllers(&image),
         isolation: broker.isolation_reason().map(str::to_owned),
         damaged_partitions: damaged.len() as u64,
         damaged_examples: names.take(EXAMPLES_MAX).collect(),

@@ -160,8 +160,6 @@ impl LocalReplicas<'_> {
                 TimestampType::CreateTime => klamm_records::TimestampType::CreateTime,
                 TimestampType::LogAppendTime => klamm_records::TimestampType::LogAppendTime,
             },
-            message_timestamp_before_max_ms: settings.timestamp_before_max_ms,
-            message_timestamp_after_max_ms: settings.timestamp_after_max_ms,
             cleanup_policy: CleanupPolicy { delete: settings.delete, compact: settings.compact },
             min_cleanable_dirty_ratio: settings.min_cleanable_dirty_ratio,
             min_compaction_lag_ms: settings.min_compaction_lag_ms,

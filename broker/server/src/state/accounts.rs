@@ -22,7 +22,7 @@ impl Accounts for Broker {
             TokenRules::of(&self.node.settings).map_err(|_| "delegation.token.secret.key is not set")?;
         let image = self.metadata.image();
         let token = image.security().token(id).ok_or("there is no such delegation token")?;
-        let lifetime = token_lifetime(token, self.node.world.clock.now().wall)
+        let lifetime = token_lifetime(token, self.node.world.clock.system_time())
             .ok_or("the delegation token has expired")?;
         Ok(TokenLogin { owner: token.owner.clone(), lifetime, key: rules.key })
     }

@@ -1,13 +1,17 @@
-//! The clock of a broker's `World`: the system clock, corrected by the clocks of other nodes.
+//! The clock of a broker's `World`: the system clock, with deletions delayed by the clocks of other nodes.
 
 use klamm_evidence::ClockSkew;
 use klamm_log::{ClockOffset, ClusterTime};
-use klamm_types::{Mono, Now, Wall};
+use klamm_metadata::Image;
+use klamm_types::{BrokerId, Mono, Now, Wall};
 use klamm_world::{BoxFuture, Clock};
 use parking_lot::Mutex;
-use std::sync::{
-    Arc,
-    atomic::{AtomicI64, Ordering},
+use std::{
+    ops::RangeInclusive,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
 };
 use tokio::sync::Notify;
 
@@ -53,20 +57,41 @@ impl ClusterClock {
 
         ClockSkew { millis: time.skew_ms(now), is_expiry_paused: time.expiry_time(now).is_none() }
     }
-}
 
-impl Clock for ClusterClock {
-    fn now(&self) -> Now {
-        let now = self.system.now();
+    /// The dedicated controllers whose clocks differ, with the milliseconds by which they are ahead. They cannot tell
+    /// themselves if they all have the same error, because they sample only each other.
+    pub(crate) fn skewed_controllers(&self, image: &Image) -> Vec<(i32, i64)> {
+        let peers = self.time.lock().skewed_peers(self.system.now());
+        let controllers = peers.into_iter().filter(|(id, _)| image.broker(*id).is_none());
+
+        controllers.map(|(BrokerId(id), millis)| (id, millis)).collect()
+    }
+
+    pub(crate) fn system_now(&self) -> Now {
+        self.system.now()
+    }
+
+    fn plausible_times_at(&self, now: Now) -> RangeInclusive<Wall> {
         let own = ClockOffset::of(now);
         if own.agrees_with(ClockOffset(self.cluster_offset.load(Ordering::Relaxed))) {
-            return now;
+            return now.wall..=now.wall;
         }
 
         if !own.agrees_with(ClockOffset(self.system_offset.swap(own.0, Ordering::Relaxed))) {
             self.jumped.notify_one();
         }
-        Now { wall: self.time.lock().wall(now), ..now }
+        self.time.lock().plausible_times(now)
+    }
+}
+
+impl Clock for ClusterClock {
+    fn now(&self) -> Now {
+        let now = self.system.now();
+        Now { wall: *self.plausible_times_at(now).end(), ..now }
+    }
+
+    fn plausible_times(&self) -> RangeInclusive<Wall> {
+        self.plausible_times_at(self.system.now())
     }
 
     fn now_for_expiry(&self) -> Now {

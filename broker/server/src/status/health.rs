@@ -67,7 +67,8 @@ impl BrokerHealth {
         }
         broker.update_bucket_metrics();
         broker.node.metrics.health.set_leadership(&broker.controller.leadership());
-        broker.node.metrics.machine.set_clock(broker.node.clock.skew());
+        let skewed_controllers = broker.node.clock.skewed_controllers(&broker.metadata.image());
+        broker.node.metrics.machine.set_clock(broker.node.clock.skew(), skewed_controllers.len());
         snapshot.groups = broker.groups.group_stats().await;
         snapshot.transactions.coordinators = broker.transactions.stats().await;
         snapshot.transactions.now = broker.node.world.clock.now().wall;

@@ -155,25 +155,7 @@ impl Log {
         Ok(())
     }
 
-    fn check_timestamps(&self, header: &BatchHeader, now: Wall) -> Result<(), AppendError> {
-        if self.config.message_timestamp_type == TimestampType::LogAppendTime {
-            return Ok(());
-        }
-        let (first, largest) = (header.base_timestamp, header.max_timestamp.max(header.base_timestamp));
-        if first != NO_TIMESTAMP
-            && now.0.saturating_sub(first.0) > self.config.message_timestamp_before_max_ms
-        {
-            return Err(AppendError::timestamp(first, now, "before"));
-        }
-        if largest != NO_TIMESTAMP
-            && largest.0.saturating_sub(now.0) > self.config.message_timestamp_after_max_ms
-        {
-            return Err(AppendError::timestamp(largest, now, "after"));
-        }
-        Ok(())
-    }
-
-    fn check_client(&self, batch: &ValidatedBatch, now: Wall) -> Result<(), AppendError> {
+    fn check_client(&self, batch: &ValidatedBatch) -> Result<(), AppendError> {
         let header = batch.batch().header();
         let (bytes, max) = (header.size_bytes, self.config.max_message_bytes);
         if bytes > max {
@@ -184,10 +166,6 @@ impl Log {
         }
         if let Some(refusal) = batch.refusal() {
             return Err(refusal.clone().into());
-        }
-        // without a check of the records, only the header tells their timestamps
-        if batch.max_timestamp().is_none() {
-            self.check_timestamps(header, now)?;
         }
         if self.device.is_low() {
             return Err(StorageError::NoSpace { path: self.device.path().to_owned() }.into());
@@ -229,7 +207,7 @@ impl<'a> Append<'a> {
             return Ok(LogAppendInfo { base_offset, last_offset, append_time, duplicate: true });
         }
         if origin == Origin::Client {
-            self.log.check_client(batch, self.now.wall)?;
+            self.log.check_client(batch)?;
         }
         let mut patched = PatchedBatch::new(header, batch.batch().bytes(), self.next_offset(), epoch);
         if let Some(time) = self.append_time() {

@@ -129,14 +129,9 @@ fn one_append_rolls_and_detects_duplicates() {
 fn invalid_batches_are_rejected() {
     let folder = Folder::new();
     let compact = CleanupPolicy { delete: false, compact: true };
-    let config =
-        LogConfig { max_message_bytes: 3000, message_timestamp_before_max_ms: 1000, ..small_segments() };
+    let config = LogConfig { max_message_bytes: 3000, ..small_segments() };
     let (dir, mut log) = open(&folder, config.clone());
     assert!(matches!(append(&mut log, batch(1, 3000, 0)), Err(AppendError::TooLarge { max: 3000, .. })));
-    let error = append(&mut log, batch(1, 10, -1001)).expect_err("too old");
-    assert!(matches!(error, AppendError::Timestamp { side: "before", .. }));
-    let error = append(&mut log, batch(1, 10, 3_600_001)).expect_err("too far ahead");
-    assert!(matches!(error, AppendError::Timestamp { side: "after", .. }));
     log.set_config(Arc::new(LogConfig { max_message_bytes: 1 << 20, ..config }));
     assert!(matches!(append(&mut log, batch(1, 5000, 0)), Err(AppendError::LargerThanSegment { .. })));
     let config = Arc::new(LogConfig { cleanup_policy: compact, ..small_segments() });

@@ -14,6 +14,8 @@ pub struct Vitals {
     pub certificates: Vec<ListenerCertificate>,
     /// The Unix time of this report.
     pub now_seconds: i64,
+    /// The dedicated controllers whose clocks differ from this node's, with the milliseconds by which they are ahead.
+    pub skewed_controllers: Vec<(i32, i64)>,
     /// The cause, if the broker is isolated.
     pub isolation: Option<String>,
     pub damaged_partitions: u64,

@@ -4,6 +4,7 @@ use crate::{Disk, Network};
 use klamm_types::{FileSlice, Mono, Now, Uuid, Wall};
 use std::{
     future::{Future, poll_fn},
+    ops::RangeInclusive,
     pin::{Pin, pin},
     sync::Arc,
     task::Poll,
@@ -33,13 +34,18 @@ pub struct World {
 }
 
 pub trait Clock: Send + Sync {
-    /// In a broker the wall time is corrected by the clocks of other nodes (`docs/internals/clocks.md`).
+    /// In a broker the wall time is the last of [`Clock::plausible_times`] (`docs/internals/clocks.md`).
     fn now(&self) -> Now;
+    /// The wall times that may be right: in a broker, those between its system clock and that of most nodes.
+    fn plausible_times(&self) -> RangeInclusive<Wall> {
+        let wall = self.now().wall;
+        wall..=wall
+    }
     /// The time for deciding what has expired. Its wall time lags while clocks are in doubt, so it is no timestamp.
     fn now_for_expiry(&self) -> Now {
         self.now()
     }
-    /// The uncorrected wall time, which files get as their modification time.
+    /// The uncorrected wall time, for the validity of credentials and the modification time of files.
     fn system_time(&self) -> Wall {
         self.now().wall
     }

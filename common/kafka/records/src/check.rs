@@ -74,6 +74,13 @@ impl RecordRules {
             .filter(|_| header.attributes.compression() != Some(Compression::None))
     }
 
+    /// Returns the rules for a check at the last of `times`. They accept a timestamp that is valid at any of them.
+    #[must_use]
+    pub fn for_any_of(self, times: &RangeInclusive<Wall>) -> Self {
+        let doubt_ms = times.end().0.saturating_sub(times.start().0);
+        Self { before_max_ms: self.before_max_ms.saturating_add(doubt_ms), ..self }
+    }
+
     fn timestamps(&self, now: Wall) -> RangeInclusive<i64> {
         now.0.saturating_sub(self.before_max_ms)..=now.0.saturating_add(self.after_max_ms)
     }
@@ -152,19 +159,29 @@ impl ValidatedBatch {
         if header.size_bytes > rules.batch_bytes_max {
             return refused(InvalidBatch::TooLarge { bytes: header.size_bytes, max: rules.batch_bytes_max });
         }
+
+        let allowed = rules.timestamps(now);
+        let out_of_range = |Wall(timestamp), records| {
+            let side = if timestamp < *allowed.start() { "before" } else { "after" };
+            refused(InvalidBatch::Timestamp { timestamp, now: now.0, side, records })
+        };
         if !rules.reads_records(header) && contract.is_none() {
-            return Ok(self.clone());
+            let is_invalid = |timestamp: &Wall| *timestamp != NO_TIMESTAMP && !allowed.contains(&timestamp.0);
+            return match [header.base_timestamp, header.max_timestamp].into_iter().find(is_invalid) {
+                Some(timestamp) => out_of_range(timestamp, Vec::new()),
+                None => Ok(self.clone()),
+            };
         }
-        let (mut chunks, allowed) = (batch.chunks(decoder, limits)?, rules.timestamps(now));
+
+        let mut chunks = batch.chunks(decoder, limits)?;
         let Findings { max_timestamp, largest_bytes, invalid, timestamp, breaches } =
             inspect(header, &mut chunks, rules.needs_keys, &allowed, contract)?;
         let records_bytes = chunks.total_bytes();
         if let Some(max) = rules.record_bytes_max(header).filter(|max| largest_bytes > *max as usize) {
             return refused(InvalidBatch::RecordTooLarge { bytes: largest_bytes, max });
         }
-        if let Some(Wall(timestamp)) = timestamp {
-            let side = if timestamp < *allowed.start() { "before" } else { "after" };
-            return refused(InvalidBatch::Timestamp { timestamp, now: now.0, side, records: invalid });
+        if let Some(timestamp) = timestamp {
+            return out_of_range(timestamp, invalid);
         }
         if !invalid.is_empty() {
             return refused(InvalidBatch::NoKey(invalid));

@@ -26,6 +26,7 @@ use klamm_types::{LeaderEpoch, Wall};
 use std::{
     cell::RefCell,
     collections::{BTreeMap, VecDeque},
+    ops::RangeInclusive,
     sync::Arc,
 };
 
@@ -87,15 +88,17 @@ impl Turn {
     fn check(
         self,
         batches: &mut VecDeque<UncheckedBatch>,
-        now: Wall,
+        times: &RangeInclusive<Wall>,
         decoder: &mut Decoder,
         limits: DecodeLimits,
     ) -> Vec<CheckedBatch> {
         let (mut checked, mut work) = (Vec::with_capacity(batches.len()), 0);
+        let now = *times.end();
         while work < self.work_max()
             && let Some(UncheckedBatch { slot, local, batch, rules, guard }) = batches.front_mut()
         {
             let TopicRules { records: rules, contract, .. } = rules;
+            let rules = &rules.for_any_of(times);
             let is_slow = contract.as_ref().is_some_and(BatchContract::is_slow);
             let header = batch.batch().header();
             let is_recompressed = rules.recompression(header).is_some();
@@ -170,9 +173,9 @@ impl Submission {
     }
 
     fn check_shortly(&mut self, broker: &Broker) {
-        let now = broker.node.world.clock.now().wall;
+        let times = broker.node.world.clock.plausible_times();
         let checked = SHORT_DECODER
-            .with_borrow_mut(|decoder| Turn::Short.check(&mut self.batches, now, decoder, SHORT_LIMITS));
+            .with_borrow_mut(|decoder| Turn::Short.check(&mut self.batches, &times, decoder, SHORT_LIMITS));
         self.append(broker, checked);
     }
 
@@ -190,8 +193,9 @@ impl Submission {
                 None
             };
             let (_memory, limits) = broker.check_memory.reserve(turn == Turn::Alone).await;
-            let (mut batches, now) = (std::mem::take(&mut self.batches), world.clock.now().wall);
-            let work = move || (turn.check(&mut batches, now, &mut Decoder::default(), limits), batches);
+            let mut batches = std::mem::take(&mut self.batches);
+            let times = world.clock.plausible_times();
+            let work = move || (turn.check(&mut batches, &times, &mut Decoder::default(), limits), batches);
             let (checked, rest) = world.blocking(work).await;
             self.batches = rest;
             turn = if checked.is_empty() { Turn::Alone } else { Turn::Shared };

@@ -49,7 +49,7 @@ pub async fn change(
         Ok(found) => found,
         Err(error) => return Ok(Err(error)),
     };
-    let (client, now) = (call.client.principal.clone(), call.broker.node.world.clock.now().wall);
+    let (client, now) = (call.client.principal.clone(), call.broker.node.world.clock.system_time());
     let decided =
         call.broker.controller.decide(move |image| match rules.change(image, &id, &client, change, now) {
             Ok((record, end)) => Decision { records: vec![record], answer: Ok(end) },

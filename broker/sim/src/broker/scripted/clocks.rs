@@ -6,7 +6,9 @@ use super::{
     configure, coordinator, has_record, require,
 };
 use crate::{Simulation, Violation, broker::idle::commit, mutants};
-use klamm_protocol::{ElectLeadersRequest, FindCoordinatorRequest, OffsetFetchRequest};
+use klamm_protocol::{ElectLeadersRequest, ErrorCode, FindCoordinatorRequest, OffsetFetchRequest};
+use klamm_records::{BatchBuilder, Compression};
+use klamm_types::{Offset, Wall};
 use std::time::Duration;
 
 /// The default of `log.retention.check.interval.ms`.
@@ -166,6 +168,34 @@ async fn only_clock_jumps(simulation: Simulation) -> Result<(), Violation> {
     jump_all(&setup, EIGHT_DAYS_MS);
     simulation.sleep(RETENTION_CHECK).await;
     require(!has_record(leader, RECORD), "an expired record stays on the disk")
+}
+
+/// The two followers are behind, and then ahead. To the leader, the first is like the moment after a suspend.
+async fn majority_is_wrong(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start(&simulation, 3).await;
+    let leader = setup.create_topic("delete").await;
+    for limit in ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"] {
+        configure(&setup, leader, (TOPIC_RESOURCE, TOPIC), limit, "3600000").await;
+    }
+
+    for jump in [-EIGHT_DAYS_MS, 2 * EIGHT_DAYS_MS] {
+        setup.others(leader).iter().for_each(|node| node.host.jump_clock(jump));
+        simulation.sleep(2 * SETTLE).await;
+
+        for (error, expected) in [(0, ErrorCode::None), (2 * EIGHT_DAYS_MS, ErrorCode::InvalidTimestamp)] {
+            let mut batch = BatchBuilder::new(Offset(0), Compression::None);
+            batch.push(Wall(setup.world.clock.now().wall.0 + error), None, Some(RECORD.as_bytes()), &[]);
+            require(setup.send_batch(leader, batch, -1).await == expected, "a timestamp is misjudged")?;
+        }
+    }
+
+    simulation.sleep(RETENTION_CHECK).await;
+    require(has_record(leader, RECORD), "a leader with the right time has deleted a record early")
+}
+
+#[test]
+fn a_wrong_majority_refuses_and_deletes_nothing() {
+    check_seeds(majority_is_wrong, mutants::OutvoteOwnClock, 0..1);
 }
 
 #[test]

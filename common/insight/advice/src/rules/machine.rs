@@ -8,7 +8,7 @@ use crate::{
     text::{bytes, count, time},
 };
 use klamm_evidence::Process;
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 pub(super) const RULES: &[Rule] = &[
     Rule {
@@ -93,8 +93,8 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         name: "clock-skew",
         title: "A broker's clock may be wrong",
-        effect: "Brokers go by the time of the majority. Without one, retention can be late and timestamps wrong. A \
-                 majority of wrong clocks deletes data early.",
+        effect: "Retention can be late, timestamps can be wrong, and valid tokens can be refused. Data expires early \
+                 if most clocks are ahead, including that of its leader.",
         reports: "A [clock](../internals/clocks.md) that is more than 2 s off from most other nodes, or that no node \
                   has checked. Klamm only.",
         cause: Some(Component::Clocks.rank(111)),
@@ -102,8 +102,10 @@ pub(super) const RULES: &[Rule] = &[
             name: "ClockSkew",
             severity: Warning,
             minutes: 5,
-            query: Some("klamm_clock_skew_seconds > 2 or klamm_clock_skew_seconds < -2"),
-            runbook: "Check NTP on that machine.",
+            query: Some(
+                "klamm_clock_skew_seconds > 2 or klamm_clock_skew_seconds < -2 or klamm_clock_skewed_controllers > 0",
+            ),
+            runbook: "Check NTP on the machines that `klamm doctor` names.",
         }],
         check: clock_skew,
     },
@@ -285,7 +287,12 @@ fn cpu_wait(check: &mut Check<'_>) {
 }
 
 fn clock_skew(check: &mut Check<'_>) {
+    let mut controllers = BTreeMap::new();
+
     for (id, evidence) in check.evidence() {
+        controllers
+            .extend(evidence.vitals.iter().flat_map(|vitals| vitals.skewed_controllers.iter().copied()));
+
         let Some(skew) = evidence.clock else {
             check.skip_unsupported();
             continue;
@@ -300,16 +307,24 @@ fn clock_skew(check: &mut Check<'_>) {
                 "Let this broker reach the controller and inter-broker listeners of the other nodes.";
             check.report(Warning, Subject::Broker(id), evidence, change);
         } else if skew.is_excessive() {
-            check.fail(Warning, format!("the clock of broker {id} differs from the others"));
-
-            let amount = time(Duration::from_millis(skew.millis.unsigned_abs()));
-            let direction = if skew.millis > 0 { "ahead of" } else { "behind" };
-            let evidence = format!("Its clock is {amount} {direction} the other nodes.");
-            let change = "Synchronize all machines with NTP: see `timedatectl` or `chronyc tracking`. The broker needs \
-                          no restart.";
-            check.report(Warning, Subject::Broker(id), evidence, change);
+            report_skew(check, Subject::Broker(id), &format!("broker {id}"), skew.millis);
         }
     }
+
+    for (id, millis) in controllers {
+        report_skew(check, Subject::Cluster, &format!("controller {id}"), millis);
+    }
+}
+
+fn report_skew(check: &mut Check<'_>, subject: Subject, node: &str, millis: i64) {
+    check.fail(Warning, format!("the clock of {node} differs from the others"));
+
+    let amount = time(Duration::from_millis(millis.unsigned_abs()));
+    let direction = if millis > 0 { "ahead of" } else { "behind" };
+    let evidence = format!("The clock of {node} is {amount} {direction} the other nodes.");
+    let change =
+        "Synchronize all machines with NTP: see `timedatectl` or `chronyc tracking`. No restart is needed.";
+    check.report(Warning, subject, evidence, change);
 }
 
 fn topic_name_clash(check: &mut Check<'_>) {

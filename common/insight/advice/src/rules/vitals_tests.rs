@@ -125,3 +125,9 @@ fn a_disk_that_fills_up_does_not_hold_up_a_rolling_restart() {
     assert_eq!(health.status, crate::Status::Degraded);
     assert!(!health.checks_of_brokers().iter().any(|check| check.verdict.is_obstacle()));
 }
+
+#[test]
+fn a_controller_with_a_wrong_clock_is_named() {
+    let status = "Degraded: The clock of controller 7 differs";
+    check(|vitals| vitals.skewed_controllers = vec![(7, -7_200_000)], status, &[("clock-skew", "warning")]);
+}

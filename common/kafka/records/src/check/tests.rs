@@ -119,6 +119,26 @@ fn each_record_must_meet_the_rules_of_the_topic() {
 }
 
 #[test]
+fn a_timestamp_must_be_valid_by_one_of_the_clocks() {
+    for checks_records in [true, false] {
+        let rules =
+            RecordRules { checks_records, before_max_ms: 100, after_max_ms: 10, ..RecordRules::default() };
+        let rules = rules.for_any_of(&(Wall(5000)..=NOW));
+
+        for (timestamp, expected) in
+            [(-1, None), (4899, Some("before")), (4900, None), (10_010, None), (10_011, Some("after"))]
+        {
+            let side =
+                refusal(&built(Compression::None, &[(timestamp, None)]), &rules).map(|error| match error {
+                    InvalidBatch::Timestamp { side, .. } => side,
+                    other => panic!("{other}"),
+                });
+            assert_eq!(side, expected, "{timestamp}");
+        }
+    }
+}
+
+#[test]
 fn the_max_timestamp_is_that_of_the_records() {
     let batch = built(Compression::Lz4, &[(5, None), (9, None), (7, None)]);
     for (claimed, checks_records, want) in

@@ -63,7 +63,7 @@ impl OAuthClient {
         match &self.source {
             Source::Issuer(issuer) => issuer.token(world).await,
             Source::File(endpoint) => endpoint.fetch(world, None).await.map(Secret::new),
-            Source::Unsecured(claims) => Ok(claims.token(world.clock.now().wall)),
+            Source::Unsecured(claims) => Ok(claims.token(world.clock.system_time())),
         }
     }
 }
@@ -157,7 +157,7 @@ impl Issuer {
         let request = self.credentials.request(world).await?;
         let response = self.endpoint.fetch(world, Some(&request)).await?;
         let now = world.clock.now();
-        let grant = Grant::parse(response.as_bytes(), now.wall);
+        let grant = Grant::parse(response.as_bytes(), world.clock.system_time());
         let Grant { token, lifetime } =
             grant.ok_or_else(|| self.endpoint.error("the response has no access_token"))?;
         let [renew_at, expires] =

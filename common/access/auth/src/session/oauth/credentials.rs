@@ -104,7 +104,7 @@ impl Source {
 
     async fn next(self: &Arc<Self>, world: &World) -> Result<Assertion, String> {
         let (source, disk) = (Arc::clone(self), Arc::clone(&world.disk));
-        let (now, id) = (world.clock.now().wall, world.uuid().to_string());
+        let (now, id) = (world.clock.system_time(), world.uuid().to_string());
         let make = move || match &*source {
             Self::File(file) => Assertion::parse(&file.read(disk.as_ref())?)
                 .ok_or_else(|| file.error("it is no JSON Web Token")),

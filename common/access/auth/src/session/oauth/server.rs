@@ -72,7 +72,7 @@ impl OAuthServer {
     }
 
     fn validate(&self, token: &str) -> Result<Token, InvalidToken> {
-        let now = self.world.clock.now().wall;
+        let now = self.world.clock.system_time();
         match &self.validation {
             Validation::Signed(validator, keys) => validator.validate(token, &keys.present(), now),
             Validation::Unsecured(validator) => validator.validate(token, now),
@@ -81,7 +81,7 @@ impl OAuthServer {
 
     /// The rest of a token's life. A token that is valid only because of the clock skew gets a second.
     fn lifetime(&self, token: &Token) -> Duration {
-        let millis = token.expires_at.0.saturating_sub(self.world.clock.now().wall.0);
+        let millis = token.expires_at.0.saturating_sub(self.world.clock.system_time().0);
         Duration::from_millis(millis.max(1000).unsigned_abs())
     }
 }
