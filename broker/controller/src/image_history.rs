@@ -55,11 +55,13 @@ pub(super) struct ImageHistory {
 impl ImageHistory {
     /// Creates the images from a snapshot and the batches after it. These may be uncommitted.
     pub fn new(
-        snapshot: Replay,
+        mut snapshot: Replay,
         batches: Vec<MetadataBatch>,
         release: &'static Release,
         steps: mpsc::UnboundedSender<PublishStep>,
     ) -> Self {
+        batches.iter().flat_map(|batch| &batch.records).for_each(|record| snapshot.note_stored(record));
+
         let mut this = Self {
             loading: Some(snapshot),
             committed: Arc::default(),

@@ -1,6 +1,8 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// A start deletes a log that somebody has put back after the deletion of its topic.
+    RepeatAppliedDeletion,
     /// The controller fences a broker at the end of its lease instead of its session.
     FenceAtEndOfLease,
     /// A leader that has missed its hand-over gets new leases before it has read of its successor.

@@ -28,8 +28,8 @@ pub struct Delta {
     pub features: bool,
     /// Names of deleted topics. Their dynamic settings were deleted, too, and are not in `configs`.
     pub deleted_names: BTreeSet<Str>,
-    /// Only in the first delta of a process: the topics whose deletion it has read in the log. An earlier process may
-    /// have left logs of them. A snapshot adds none, because it does not show why it lacks a topic.
+    /// Only in the first delta of a process: the topics whose deletion no earlier process has received, so that their
+    /// logs are left. A snapshot adds none, because it does not show why it lacks a topic.
     pub deleted_before_start: BTreeSet<TopicId>,
     /// The names of these topics. Others may have them by now.
     pub names_deleted_before_start: BTreeSet<Str>,

@@ -1,17 +1,30 @@
 //! Replay of the metadata log at startup: record by record, without an image in between.
 
 use super::{ApplyError, Delta, Image, Position};
-use crate::Record;
+use crate::{Record, mutants};
 use klamm_types::TopicId;
+use std::collections::BTreeSet;
 
 /// The image under construction, and its delta from an empty image.
 #[derive(Debug, Default)]
 pub struct Replay {
     image: Image,
     delta: Delta,
+    /// The deletions that an earlier process may have applied.
+    stored_deletions: BTreeSet<TopicId>,
 }
 
 impl Replay {
+    /// Notes a record that the node's log had at the start. A node stores a deletion before it applies it, so it has
+    /// certainly missed only the other ones.
+    pub fn note_stored(&mut self, record: &Record) {
+        if let Record::RemoveTopic(removed) = record
+            && !mutants::RepeatAppliedDeletion.active()
+        {
+            self.stored_deletions.insert(TopicId(removed.topic_id));
+        }
+    }
+
     /// Applies the next record.
     pub fn push(&mut self, record: &Record) -> Result<(), ApplyError> {
         if let Record::RemoveTopic(removed) = record {
@@ -34,6 +47,7 @@ impl Replay {
         self.delta.names_deleted_before_start = std::mem::take(&mut self.delta.deleted_names);
         // a deletion in an open or aborted metadata transaction has not happened
         self.delta.deleted_before_start.retain(|id| self.image.topic_by_id(*id).is_none());
+        self.delta.deleted_before_start.retain(|id| !self.stored_deletions.contains(id));
         (self.image, self.delta)
     }
 }

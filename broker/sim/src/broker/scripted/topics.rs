@@ -7,7 +7,7 @@ use klamm_protocol::{
     create_partitions_request::CreatePartitionsTopic, create_topics_request::CreatableTopic,
 };
 use klamm_types::Str;
-use std::{path::Path, time::Duration};
+use std::{io::IoSlice, path::Path, time::Duration};
 
 fn creation(names: &[&str]) -> CreateTopicsRequest {
     let topics = names.iter().map(|name| CreatableTopic {
@@ -94,6 +94,41 @@ async fn topics_are_deleted_while_a_broker_is_away(simulation: Simulation) -> Re
     left.retain(|name| name.starts_with("gone") || name.starts_with(&format!("{TOPIC}-0.")));
     let is_right = matches!(&left[..], [only] if only.starts_with("gone-7.") && only.ends_with("-stray"));
     require(is_right && !has_record(away, "old record"), &format!("these folders are left: {left:?}"))
+}
+
+/// A topic is deleted by mistake. An administrator puts its directory back on a broker that has applied the deletion.
+async fn directory_is_put_back(simulation: Simulation) -> Result<(), Violation> {
+    const SEGMENT: &str = "00000000000000000000.log";
+
+    let setup = Setup::start(&simulation).await;
+    setup.produce(setup.create_topic("delete").await, "precious", -1).await;
+
+    let host = &setup.node(3).host;
+    let root = Path::new(LOG_DIRECTORY);
+    let directory = root.join(format!("{TOPIC}-0"));
+    let backup =
+        [SEGMENT, "partition.metadata"].map(|name| (name, host.read_file(&directory.join(name)).unwrap()));
+    setup.call(setup.node(1), 5, &deletion(&[TOPIC])).await;
+    simulation.sleep(SETTLE).await;
+
+    host.kill();
+    let disk = host.boot().disk;
+    disk.create_directory(&directory).unwrap();
+    for (name, bytes) in &backup {
+        disk.create(&directory.join(name)).unwrap().write_at(&[IoSlice::new(bytes)], 0).unwrap();
+    }
+    host.kill();
+    host.restart();
+    simulation.sleep(SETTLE).await;
+
+    let stray = host.list_directory(root).unwrap().into_iter().find(|name| name.ends_with("-stray"));
+    let kept = stray.and_then(|name| host.read_file(&root.join(name).join(SEGMENT)).ok());
+    require(kept.as_ref() == Some(&backup[0].1), "the records from the backup are gone")
+}
+
+#[test]
+fn a_directory_from_a_backup_is_kept() {
+    check_seeds(directory_is_put_back, mutants::RepeatAppliedDeletion, 0..1);
 }
 
 #[test]
