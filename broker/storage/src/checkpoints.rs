@@ -11,7 +11,10 @@ use std::{
     collections::BTreeMap,
     io,
     path::Path,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 /// Types of offset checkpoint files.
@@ -72,6 +75,8 @@ pub(crate) struct Checkpoints {
     /// Number of truncations so far. Deleted and recreated logs count too, and so does the start of each checkpoint,
     /// which orders those that run side by side.
     truncations: AtomicU64,
+    /// Each [`CheckpointStart`] holds a reference.
+    collections: Arc<()>,
 }
 
 #[derive(Debug, Default)]
@@ -86,7 +91,7 @@ struct Contents {
     offsets: BTreeMap<TopicPartition, Offset>,
     /// Number of truncations when the offsets were collected.
     since: u64,
-    /// Last truncation of each log: its number and its offset.
+    /// Last truncation of each log during a collection: its number and its offset.
     truncations: BTreeMap<TopicPartition, (u64, Offset)>,
     /// Counts how often an offset in the file became too high. The file is correct if `corrected` has the same value.
     overstated: u64,
@@ -107,8 +112,11 @@ impl Contents {
 }
 
 /// Start of a collection of offsets. Later truncations limit the collected offsets.
-#[derive(Clone, Copy, Debug)]
-pub struct CheckpointStart(u64);
+#[derive(Clone, Debug)]
+pub struct CheckpointStart {
+    number: u64,
+    _collection: Arc<()>,
+}
 
 impl CheckpointFile {
     fn contents(&self) -> MutexGuard<'_, Contents> {
@@ -171,15 +179,30 @@ impl Checkpoints {
         };
         for file in &self.files {
             let mut contents = file.contents();
-            contents.truncations.insert(name.clone(), (number, Offset(0)));
+            self.note_truncation(&mut contents, name, number, Offset(0));
             remove(contents);
         }
         remove(self.first_dirty.contents());
         remove(self.lost_ends.contents());
     }
 
+    /// Only collections with a lower number need a truncation. They took their reference before their number, so this
+    /// sees all of them that have not ended.
+    fn note_truncation(&self, contents: &mut Contents, name: &TopicPartition, number: u64, offset: Offset) {
+        if Arc::strong_count(&self.collections) > 1 {
+            contents.truncations.insert(name.clone(), (number, offset));
+        } else {
+            contents.truncations.clear();
+        }
+    }
+
+    fn start_collection(&self) -> CheckpointStart {
+        let collection = Arc::clone(&self.collections);
+        CheckpointStart { number: self.next_truncation(), _collection: collection }
+    }
+
     fn next_truncation(&self) -> u64 {
-        self.truncations.fetch_add(1, Ordering::Relaxed) + 1
+        self.truncations.fetch_add(1, Ordering::AcqRel) + 1
     }
 }
 
@@ -188,7 +211,7 @@ impl Device {
     /// afterwards, because truncations since the start limit the collected offsets.
     #[must_use]
     pub fn start_checkpoint(&self) -> CheckpointStart {
-        CheckpointStart(self.checkpoints.next_truncation())
+        self.checkpoints.start_collection()
     }
 
     /// Replaces a checkpoint file durably. Blocks: run it through `World::blocking`.
@@ -200,12 +223,12 @@ impl Device {
     ) -> Result<(), StorageError> {
         let mut contents = self.checkpoints.files[which as usize].contents();
         // Offsets that were collected later stay, but they may not be in the file yet.
-        if since.0 >= contents.since {
-            contents.truncations.retain(|_, (number, _)| *number > since.0);
+        if since.number >= contents.since {
+            contents.truncations.retain(|_, (number, _)| *number > since.number);
             for (name, (_, limit)) in &contents.truncations {
                 offsets.entry(name.clone()).and_modify(|offset| *offset = (*offset).min(*limit));
             }
-            (contents.offsets, contents.since) = (offsets, since.0);
+            (contents.offsets, contents.since) = (offsets, since.number);
         }
         drop(contents);
         self.write_file(FileKind::Collected(which))?;
@@ -219,7 +242,7 @@ impl Device {
     pub(crate) fn limit_checkpoint(&self, which: Checkpoint, name: &TopicPartition, offset: Offset) -> bool {
         let number = self.checkpoints.next_truncation();
         let mut contents = self.checkpoints.files[which as usize].contents();
-        contents.truncations.insert(name.clone(), (number, offset));
+        self.checkpoints.note_truncation(&mut contents, name, number, offset);
         contents.lower(name, offset);
         contents.is_wrong()
     }
@@ -275,5 +298,27 @@ impl Device {
         written.map_err(|error| self.handle_error(&path, &error))?;
         file.contents().corrected = overstated;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use klamm_types::PartitionIndex;
+
+    #[test]
+    fn deleted_logs_are_remembered_only_during_a_collection() {
+        let checkpoints = Checkpoints::default();
+        let remove = |index| {
+            checkpoints.remove(&TopicPartition { topic: "t".into(), partition: PartitionIndex(index) });
+            checkpoints.files.each_ref().map(|file| file.contents().truncations.len())
+        };
+
+        let start = checkpoints.start_collection();
+        assert_eq!(remove(0), [1; 3]);
+        assert_eq!(remove(1), [2; 3]);
+
+        drop(start);
+        assert_eq!(remove(2), [0; 3]);
     }
 }
