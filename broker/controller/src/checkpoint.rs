@@ -42,7 +42,10 @@ pub(super) fn list(disk: &dyn Disk, directory: &Path) -> io::Result<Vec<Snapshot
 pub(super) fn read(disk: &dyn Disk, path: &Path, release: &Release) -> Result<Snapshot, ControllerError> {
     let damaged = |reason: String| ControllerError::Damaged { file: path.display().to_string(), reason };
     let bytes = read_file(disk, path)
-        .map_err(|error| damaged(error.to_string()))?
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::PermissionDenied => io_error(path, &error),
+            _ => damaged(error.to_string()),
+        })?
         .ok_or_else(|| damaged("the file does not exist".to_owned()))?;
     let (mut snapshot, mut is_complete) = (Snapshot::default(), false);
     for batch in Batches::new(Bytes::from(bytes)) {
@@ -95,11 +98,11 @@ pub(super) fn write(
     }
     batches.push(control_batch(next(&batches), epoch, now, &[ControlRecord::SnapshotFooter]));
     let bytes: Vec<u8> = batches.iter().flat_map(|batch| batch.bytes().iter().copied()).collect();
-    let unwritable = |error: io::Error| ControllerError::Damaged {
-        file: path.display().to_string(),
-        reason: error.to_string(),
-    };
-    replace_file(disk, path, &bytes, Sync::Now).map_err(unwritable)
+    replace_file(disk, path, &bytes, Sync::Now).map_err(|error| io_error(path, &error))
+}
+
+fn io_error(path: &Path, error: &io::Error) -> ControllerError {
+    ControllerError::Io { what: path.display().to_string(), error: error.to_string() }
 }
 
 fn data_builder(base: Offset, epoch: LeaderEpoch) -> BatchBuilder {

@@ -10,7 +10,8 @@ use klamm_quorum::{ControlRecord, ElectionState, FetchedBatch, LogShape, Payload
 use klamm_records::{Batch, BatchBuilder, Batches, Compression, ValidatedBatch};
 use klamm_settings::{Settings, keys};
 use klamm_storage::{
-    AppendError, FlushDepth, Limit, Log, LogConfig, LogDir, Origin, StorageError, is_no_space, read_slice,
+    AppendError, FlushDepth, Limit, Log, LogConfig, LogDir, Origin, ReadError, StorageError, is_no_space,
+    read_slice,
 };
 use klamm_types::{Bytes, LeaderEpoch, Now, Offset, PartitionIndex, Str, TopicPartition};
 use klamm_world::{OutOfFiles, World};
@@ -158,13 +159,19 @@ impl MetadataLog {
     }
 
     fn bytes_at(&mut self, offset: Offset) -> Result<Bytes, ControllerError> {
-        let read = self
-            .log
-            .read(offset, Limit::End, READ_BYTES, true)
-            .map_err(|error| self.damaged(error.to_string()))?;
+        let read =
+            self.log.read(offset, Limit::End, READ_BYTES, true).map_err(|error| self.read_error(error))?;
         let slice =
             read.records.ok_or_else(|| self.damaged(format!("there are no records at offset {offset}")))?;
         read_slice(&slice).map_err(|error| self.damaged(error.to_string()))
+    }
+
+    /// Any other log can take the directory offline, which says nothing about this one.
+    pub(super) fn read_error(&self, error: ReadError) -> ControllerError {
+        match error {
+            ReadError::Storage(error) if !matches!(error, StorageError::Damaged { .. }) => error.into(),
+            error => self.damaged(error.to_string()),
+        }
     }
 
     pub(super) fn damaged(&self, reason: String) -> ControllerError {
@@ -198,6 +205,7 @@ impl MetadataLog {
                 Some(Err(AppendError::Storage(StorageError::OutOfFiles(error)))) => {
                     self.wait_for_files(error).await
                 }
+                Some(Err(AppendError::Storage(error))) => return Err(error.into()),
                 Some(Err(error)) => return Err(self.damaged(error.to_string())),
                 None => return Err(self.damaged("the batch was not appended".to_owned())),
             }
@@ -217,6 +225,7 @@ impl MetadataLog {
                     Err(AppendError::Storage(StorageError::OutOfFiles(error))) => {
                         self.wait_for_files(error).await
                     }
+                    Err(AppendError::Storage(error)) => return Err(error.into()),
                     Err(error) => return Err(self.damaged(error.to_string())),
                 }
             }
@@ -227,7 +236,7 @@ impl MetadataLog {
     /// Reads batches from an offset, about `bytes_max` bytes. Returns no bytes at the end of the log. The last batch may be incomplete.
     pub fn batches(&mut self, from: Offset, bytes_max: u32) -> Result<Bytes, ControllerError> {
         let read = self.log.read(from, Limit::End, bytes_max, true);
-        let read = read.map_err(|error| self.damaged(error.to_string()))?;
+        let read = read.map_err(|error| self.read_error(error))?;
         let Some(slice) = read.records else { return Ok(Bytes::new()) };
         read_slice(&slice).map_err(|error| self.damaged(error.to_string()))
     }

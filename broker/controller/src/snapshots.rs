@@ -113,7 +113,7 @@ impl MetadataLog {
     /// Deletes the older snapshots, and the segments before the snapshot `id`.
     pub async fn superseded(&mut self, id: SnapshotId) -> Result<(), ControllerError> {
         self.log.set_high_watermark(id.end);
-        self.log.delete_records(id.end).map_err(|error| self.damaged(error.to_string()))?;
+        self.log.delete_records(id.end).map_err(|error| self.read_error(error))?;
         let removal = self.log.retain(self.world.clock.now())?;
         let (disk, directory) = (Arc::clone(&self.world.disk), self.directory.clone());
         let removed = self.world.blocking(move || {

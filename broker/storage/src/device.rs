@@ -212,7 +212,15 @@ impl Device {
             tracing::error!(path = %path.display(), %error, "log file is damaged");
             return StorageError::Damaged { path: path.to_owned(), reason: error.to_string() };
         }
-        self.fail(format!("{}: {error}", path.display()))
+        self.fail_at(path, error)
+    }
+
+    fn fail_at(&self, path: &Path, error: &io::Error) -> StorageError {
+        let remedy = match error.kind() {
+            io::ErrorKind::PermissionDenied => "; make the broker's user the owner of these files (chown -R)",
+            _ => "",
+        };
+        self.fail(format!("{}: {error}{remedy}", path.display()))
     }
 
     /// Renames a file or directory of a log. If there is no space for the new name, deletes the ballast file and
@@ -226,7 +234,7 @@ impl Device {
         match renamed {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-            Err(error) => Err(self.fail(format!("{}: {error}", from.display()))),
+            Err(error) => Err(self.fail_at(from, &error)),
         }
     }
 
