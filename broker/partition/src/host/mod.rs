@@ -238,7 +238,11 @@ impl Shard {
     ) -> Result<(), StorageError> {
         let now = self.world.clock.now();
         if !self.partitions.contains_key(&replica.id) {
-            match self.open_or_create(&replica, &placement) {
+            let opened = self.open_or_create(&replica, &placement);
+            let lacks_space = opened.as_ref().is_err_and(StorageError::is_temporary);
+            placement.waits_for_log.store(lacks_space, Ordering::Relaxed);
+
+            match opened {
                 Ok(mut log) => {
                     self.begin_restored(&mut log, now)?;
                     let partition =
@@ -246,7 +250,6 @@ impl Shard {
                     self.partitions.insert(replica.id, Box::new(partition));
                 }
                 Err(error) => {
-                    let lacks_space = error.is_temporary();
                     if lacks_space || matches!(error, StorageError::NameClash { .. }) {
                         self.waiting.insert(replica.id, WaitingReplica { replica, placement, lacks_space });
                     }

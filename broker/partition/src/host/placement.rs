@@ -13,7 +13,10 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet, HashMap},
     path::Path,
-    sync::{Arc, Weak},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 /// The value of `cordoned.log.dirs` for all directories.
@@ -27,6 +30,8 @@ pub struct Placement {
     /// The index of the directory that owns this thread.
     pub home: usize,
     pub gate: AckGate,
+    /// The log cannot be opened or created for lack of space, inodes or file descriptors.
+    pub(super) waits_for_log: AtomicBool,
 }
 
 pub(super) struct Placements {
@@ -121,7 +126,13 @@ impl LogDirs {
         };
 
         let home = thread / self.threads_per_dir;
-        let placement = Arc::new(Placement { name: name.clone(), thread, home, gate: AckGate::default() });
+        let placement = Arc::new(Placement {
+            name: name.clone(),
+            thread,
+            home,
+            gate: AckGate::default(),
+            waits_for_log: AtomicBool::new(false),
+        });
         placements.insert(id, &placement, dir);
         placement
     }
@@ -156,6 +167,13 @@ impl LogDirs {
             .values()
             .filter(|(placement, _)| placement.gate.unreplicated_end().is_some())
             .count()
+    }
+
+    /// The number of replicas that have no log for lack of space, inodes or file descriptors.
+    #[must_use]
+    pub fn count_waiting_for_log(&self) -> usize {
+        let placements = self.placements.read();
+        placements.replicas.values().filter(|(one, _)| one.waits_for_log.load(Ordering::Relaxed)).count()
     }
 
     /// For a partition without a replica here, any thread will do: it answers that it has none.

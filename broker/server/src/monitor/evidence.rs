@@ -113,6 +113,7 @@ fn vitals(broker: &Broker) -> Vitals {
         bucket_repairs: klamm_tiering::report_repairs(broker),
         uncleanable_partitions: compaction.uncleanable_partitions(),
         unopened_logs: broker.shards.unopened_count(),
+        replicas_without_log: broker.shards.dirs().count_waiting_for_log() as u64,
         held_back_compactions: compaction.held_back_replicas(),
         request_memory_percent: percent(memory.saturating_sub(broker.budget.free_bytes()), memory),
         topics_with_ignored_flush_interval: ignored_flush_intervals(&broker.node, &image),

@@ -26,6 +26,8 @@ pub struct Vitals {
     pub held_back_compactions: u64,
     /// The logs that the broker still has to open after its start.
     pub unopened_logs: u64,
+    /// The replicas that have no log for lack of space, inodes or file descriptors.
+    pub replicas_without_log: u64,
     /// They sync each write instead.
     pub topics_with_ignored_flush_interval: u64,
     pub file_forbids_periodic_flush: bool,

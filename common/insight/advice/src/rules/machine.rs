@@ -32,7 +32,7 @@ pub(super) const RULES: &[Rule] = &[
         effect: "A full disk stops producers, and at last also groups. A disk that is more than half full cannot take \
                  over the partitions of another one.",
         reports: "Less free space than the logs take. Warning: less than a quarter of that, or below both 10 % and 2 \
-                  GiB. Critical: less than 1/19 of it, or 64 MiB.",
+                  GiB. Critical: less than 1/19 of it, or 64 MiB, or no room for the log of a replica.",
         cause: Some(Component::Disks.rank(40)),
         alerts: &[
             Alert {
@@ -199,9 +199,33 @@ fn disk_space(check: &mut Check<'_>) {
         check.report(severity, Subject::Broker(id), evidence, change);
     }
 
+    replicas_without_log(check);
+
     // A disk that still has room must not hold up a rolling restart.
     if check.signs.severity == Some(Warning) {
         check.cause = Some(Component::Capacity.rank(118));
+    }
+}
+
+/// The free bytes do not show a lack of inodes, of a quota or of file descriptors.
+fn replicas_without_log(check: &mut Check<'_>) {
+    let is_full = |disk: &Disk| disk.free_bytes.is_some_and(|free| free < FREE_BYTES_MIN);
+
+    for (id, broker) in check.state.observed_brokers() {
+        let vitals = broker.evidence.as_ref().ok().and_then(|evidence| evidence.vitals.as_ref());
+        let waiting = vitals.map_or(0, |vitals| vitals.replicas_without_log);
+        let is_reported = broker.disks.iter().flatten().any(is_full);
+        if waiting == 0 || is_reported {
+            continue;
+        }
+
+        let partitions = count(waiting as usize, "partition");
+        check.fail(Critical, format!("broker {id} cannot create the files of {partitions}"));
+
+        let evidence = format!("It has no log for {partitions}, although its disks have free bytes.");
+        let change = "Free inodes (`df -i`), or raise the disk quota or the limit of open files. The broker's log has \
+                      the error. It tries again every second.";
+        check.report(Critical, Subject::Broker(*id), evidence, change);
     }
 }
 

@@ -131,3 +131,9 @@ fn a_controller_with_a_wrong_clock_is_named() {
     let status = "Degraded: The clock of controller 7 differs";
     check(|vitals| vitals.skewed_controllers = vec![(7, -7_200_000)], status, &[("clock-skew", "warning")]);
 }
+
+#[test]
+fn a_replica_that_waits_for_its_log_is_an_outage() {
+    let status = "Failing: Broker 1 cannot create the files of 2 partitions.";
+    check(|vitals| vitals.replicas_without_log = 2, status, &[("disk-space", "critical")]);
+}
