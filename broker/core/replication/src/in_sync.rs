@@ -1,8 +1,8 @@
 //! The ISR of a partition that this broker leads, and its changes.
 
 use crate::{
-    Candidate, InvalidEvent, Leadership, PartitionEpoch, Proposal, ProposalResult, event::Extent,
-    follower::Follower, mutants,
+    Candidate, InvalidEvent, Leadership, PartitionEpoch, Proposal, ProposalResult, ReplicaSettings,
+    event::Extent, follower::Follower, mutants,
 };
 use klamm_types::{BrokerEpoch, BrokerId, LeaderEpoch, Mono, Offset};
 use std::time::Duration;
@@ -120,9 +120,12 @@ impl InSync {
     /// - It has no records that are deleted here, since it would restore them as a leader.
     /// - It has all records from before this leader epoch, so its log was truncated to match this one.
     /// - It has disk space for the records that it lacks.
+    /// - It keeps up. Below `min.insync.replicas` the high watermark stands still, so reaching it does not show that.
     /// - The controller would accept it.
     pub(crate) fn grow(
         &mut self,
+        now: Mono,
+        settings: &ReplicaSettings,
         id: BrokerId,
         committed: Extent,
         epoch_start: Offset,
@@ -132,10 +135,13 @@ impl InSync {
         let past_start = follower.end >= epoch_start || mutants::JoinIsrBeforeEpochStart.active();
         let knows_start =
             follower.log_start >= committed.start || mutants::JoinIsrWithDeletedRecords.active();
+        let keeps_up = self.committed.len() >= self.needed(settings.min_in_sync)
+            || follower.is_caught_up(now, leader_end, settings.lag_max);
         let joins = !self.committed.contains(&id)
             && follower.end >= committed.end
             && past_start
             && knows_start
+            && keeps_up
             && !follower.is_stuck(leader_end)
             && follower.may_join();
         if !joins {

@@ -103,7 +103,7 @@ impl<T> Replica<T> {
                 let in_sync = &mut self.leader_mut()?.in_sync;
                 in_sync.record_fetch(now, follower, broker_epoch, has, is_full, leader_end)?;
                 self.advance(now, out); // first, since the follower may join the ISR at the new high watermark
-                self.grow(follower, own_start, out);
+                self.grow(now, follower, own_start, out);
             }
             Event::Decided { epoch, partition_epoch, result } => {
                 self.handle_decision(epoch, partition_epoch, result, out)?;
@@ -451,10 +451,11 @@ impl<T> Replica<T> {
         if self.is_leader() { Err(InvalidEvent::IsLeader) } else { Ok(()) }
     }
 
-    fn grow(&mut self, follower: BrokerId, own_start: Offset, out: &mut Vec<Effect<T>>) {
+    fn grow(&mut self, now: Mono, follower: BrokerId, own_start: Offset, out: &mut Vec<Effect<T>>) {
         let (committed, end) = (Extent { start: own_start, end: self.high_watermark }, self.end.log);
         if let Role::Leader(Leader { in_sync, epoch_start, .. }) = &mut self.role {
-            out.extend(in_sync.grow(follower, committed, *epoch_start, end).map(Effect::Propose));
+            let proposal = in_sync.grow(now, &self.settings, follower, committed, *epoch_start, end);
+            out.extend(proposal.map(Effect::Propose));
         }
     }
 

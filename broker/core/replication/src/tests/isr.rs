@@ -95,6 +95,19 @@ fn a_follower_joins_only_with_all_records_from_before_the_epoch() {
     ]);
 }
 
+#[test]
+fn below_the_minimum_a_follower_joins_only_if_it_keeps_up() {
+    check(vec![
+        (set_min_in_sync(2), Ok(vec![])),
+        (lead(0, 0, &[1, 2], &[1]), Ok(vec![])),
+        (appended(1000), Ok(vec![])),
+        (fetched(2, 20), Ok(vec![])), // the next tick would remove it again
+        (fetched(2, 30), Ok(vec![])),
+        (appended(1010), Ok(vec![])),
+        (fetched(2, 1000), Ok(vec![Propose(proposal(0, &[(2, 7)]))])),
+    ]);
+}
+
 /// Broker 2 has registered again. Only broker 1 is in sync.
 fn registered(epoch: i64, eligible: bool) -> Event<Token> {
     Event::Lead(Leadership {
