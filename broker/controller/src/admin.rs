@@ -4,9 +4,10 @@ use super::{BrokerSessions, hand_over::HandOverClient};
 use crate::Peers;
 use klamm_metadata::{Image, decide::Rules};
 use klamm_settings::{Settings, Values};
-use klamm_types::{BrokerId, Str, Uuid};
+use klamm_types::{BrokerId, Mono, Str, Uuid};
 use klamm_world::World;
-use std::sync::Arc;
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::Arc};
 use tokio::sync::Notify;
 
 /// The input of decisions besides the metadata image.
@@ -18,6 +19,8 @@ pub(super) struct Context {
     pub hand_over_client: HandOverClient,
     /// Notified when settings or registrations have changed.
     pub needs_follow_up: Notify,
+    /// The brokers that have reported their demotion, with the time of the last report.
+    pub demoted: Mutex<BTreeMap<BrokerId, Mono>>,
 }
 
 impl Context {
@@ -28,6 +31,7 @@ impl Context {
             broker_sessions: Arc::new(BrokerSessions::new(world.clone(), settings)),
             hand_over_client: HandOverClient { world, peers, cluster_id, orders: Default::default() },
             needs_follow_up: Notify::new(),
+            demoted: Mutex::default(),
         }
     }
 

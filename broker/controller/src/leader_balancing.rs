@@ -8,8 +8,12 @@ use klamm_metadata::{
 };
 use klamm_net::ShutdownSignal;
 use klamm_settings::{Settings, keys};
+use klamm_types::BrokerId;
 use klamm_world::World;
 use std::time::Duration;
+
+/// A demoted broker repeats its report several times within this time.
+const DEMOTION_REPORT_LIFETIME: Duration = Duration::from_secs(3);
 
 /// Runs until `shutdown`. Has no effect while this node is not the active controller.
 pub async fn run(world: World, settings: Settings, controller: Controller, shutdown: ShutdownSignal) {
@@ -56,22 +60,40 @@ fn counted(records: Vec<Record>) -> Decision<usize> {
     Decision { answer: records.len(), records }
 }
 
-fn rebalance(rules: Rules<'_>) -> Vec<Record> {
+fn rebalance(rules: Rules<'_>, demoted: &[BrokerId]) -> Vec<Record> {
     match rules.layers().read(keys::AUTO_LEADER_REBALANCE_ENABLE) {
-        true => rebalance_leaders(rules),
+        true => rebalance_leaders(rules, demoted),
         false => Vec::new(),
     }
 }
 
 async fn elect_preferred_leaders(controller: &Controller) {
+    let demoted = controller.demoted_brokers();
     if controller.leadership().active
-        && let Ok(count @ 1..) = controller.decide_moves(|rules| counted(rebalance(rules))).await
+        && let Ok(count @ 1..) =
+            controller.decide_moves(move |rules| counted(rebalance(rules, &demoted))).await
     {
         tracing::info!(count, "preferred leaders elected");
     }
 }
 
 impl Controller {
+    /// Keeps leaderships from returning to a broker automatically, for a few seconds (`docs/internals/demotion.md`).
+    pub fn note_demoted(&self, id: BrokerId) {
+        let sessions = &self.context.broker_sessions;
+        if sessions.image().broker(id).is_some() {
+            self.context.demoted.lock().insert(id, sessions.now());
+        }
+    }
+
+    fn demoted_brokers(&self) -> Vec<BrokerId> {
+        let now = self.context.broker_sessions.now();
+        let mut demoted = self.context.demoted.lock();
+
+        demoted.retain(|_, reported| now.since(*reported) < DEMOTION_REPORT_LIFETIME);
+        demoted.keys().copied().collect()
+    }
+
     /// Notes that this broker has applied a change of the metadata, which may contain new settings or registrations.
     pub fn published(&self, delta: &Delta) {
         if !delta.configs.is_empty() || !delta.brokers.is_empty() {

@@ -7,6 +7,12 @@ klamm_types::mutants! {
     StayOutWhenNeeded,
     /// A broker whose metadata disk hangs keeps its partitions.
     ServeWithHangingMetadata,
+    /// A broker whose metadata disk hangs does not look for a new active controller that can fence it.
+    AskOnlyKnownControllerToFence,
+    /// A broker gets its leaderships back before its probation has ended.
+    LeadOnProbation,
+    /// A leader takes a paused follower for one that is cut off.
+    BlameLinkForPause,
     /// One response that has waited for the end of an outage delays the next demotion.
     WaitLongerAfterStall,
     /// The leader of the first partition of a user's topic writes each marker as an abort.

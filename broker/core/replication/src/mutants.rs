@@ -42,6 +42,10 @@ klamm_types::mutants! {
     IgnoreSlowDisk,
     /// A slow disk is demoted although those of the other brokers are as slow.
     DemoteWithoutComparison,
+    /// The time in which a process stood still counts as the latency of its disk.
+    BlameDiskForPause,
+    /// A replica stays out of the ISR although its disk works again.
+    StayOutOnProbation,
     /// A leader that no follower can reach keeps its partitions.
     LeadWhileUnreachable,
     /// The high watermark waits for a follower that the controller has removed from the ISR.

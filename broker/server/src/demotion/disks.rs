@@ -18,10 +18,7 @@ const PROBE_INTERVAL_ALONE: Duration = Duration::from_secs(5);
 
 const PEERS_MAX: usize = 5;
 
-/// A probe that a pause of this process has interrupted ends within this time.
-const PAUSE_GRACE: Duration = Duration::from_millis(100);
-
-const COMPARISON_PAUSE: Duration = Duration::from_millis(300);
+const COMPARISON_PAUSE: Duration = Duration::from_millis(400);
 
 /// A controller that is elected again although its disk is slow leads for this long.
 const RESIGNATION_PAUSE: Duration = Duration::from_secs(60);
@@ -57,15 +54,15 @@ pub(super) fn review(broker: &Broker, is_enabled: bool) -> Vec<Job> {
         }
         // A broker that resigned with a hanging disk would be fenced before it has closed its gates.
         let may_resign = !(disk.is_hanging(now) && broker.node.settings.is_broker());
-        if is_demoted && may_resign && dir == broker.demotions.metadata_dir && disk.symptom(now).is_some() {
+        if disk.is_failing(now) && may_resign && dir == broker.demotions.metadata_dir {
             jobs.push(Job::ResignAsController);
         }
     }
 
     // Followers must catch up with busy partitions. And a controller with a slow disk can be deposed by its
     // next commit, and its broker then be fenced with the partitions of all disks.
-    let has_demoted_disk = broker.demotions.disks.lock().iter().any(|disk| disk.is_demoted(now));
-    broker.shards.outbox().holds_acks.store(has_demoted_disk, Ordering::Relaxed);
+    let has_failing_disk = broker.demotions.disks.lock().iter().any(|disk| disk.is_failing(now));
+    broker.shards.outbox().holds_acks.store(has_failing_disk, Ordering::Relaxed);
 
     for (index, shard) in broker.shards.all().enumerate() {
         if shard.check_stall(now, blocked_threads.contains(&index)) {
@@ -81,9 +78,13 @@ pub(super) async fn probe(broker: &Broker, dir: usize) {
     let device = Arc::clone(broker.shards.dirs().all()[dir].device());
     let began = broker.node.now();
 
+    broker.demotions.note_awake(began);
     broker.demotions.disks.lock()[dir].begin_probe(began);
     let _ = world.blocking(move || device.probe()).await; // the device has handled the error
-    broker.demotions.disks.lock()[dir].end_probe(broker.node.now());
+
+    let ended = broker.node.now();
+    broker.demotions.note_awake(ended);
+    broker.demotions.disks.lock()[dir].end_probe(ended);
 
     let is_alone = broker.metadata.image().brokers().all(|other| other.id == broker.node.id);
     let interval = if is_alone { PROBE_INTERVAL_ALONE } else { PROBE_INTERVAL };
@@ -92,7 +93,6 @@ pub(super) async fn probe(broker: &Broker, dir: usize) {
 
 pub(super) async fn compare(broker: &Broker) {
     let world = &broker.node.world;
-    world.sleep(PAUSE_GRACE).await;
 
     // The answers tell nothing about the time after they were given, so the disks are judged as of the question.
     let asked = broker.node.now();

@@ -3,6 +3,7 @@
 //! One task looks at the disks and links several times a second, and starts the jobs that need other nodes. Nothing
 //! here waits for a log thread, because that may be what hangs.
 
+mod controllers;
 mod disks;
 mod links;
 pub(crate) mod questions;
@@ -27,6 +28,8 @@ enum Job {
     CheckLink(BrokerId),
     Withdraw,
     ResignAsController,
+    ReportDemotion,
+    RequestFence,
 }
 
 /// Starts the task, which ends with the shutdown signal. The listeners must be open.
@@ -42,6 +45,8 @@ async fn watch(broker: &Broker) {
     let mut jobs = FuturesUnordered::new();
 
     loop {
+        broker.demotions.note_awake(broker.node.now());
+
         let image = broker.metadata.image();
         if !Arc::ptr_eq(&image, &applied) {
             is_enabled = apply_metadata(broker, &image);
@@ -49,7 +54,7 @@ async fn watch(broker: &Broker) {
         }
 
         let due = disks::review(broker, is_enabled).into_iter().chain(links::review(broker));
-        for job in due.chain([Job::Withdraw]) {
+        for job in due.chain(controllers::review(broker)).chain([Job::Withdraw]) {
             if running.insert(job) {
                 jobs.push(run(broker, &withdrawals, job).boxed());
             }
@@ -75,6 +80,8 @@ async fn run(broker: &Broker, withdrawals: &Withdrawals, job: Job) -> Job {
         Job::CheckLink(peer) => links::check(broker, peer).await,
         Job::Withdraw => withdrawals.apply(broker).await,
         Job::ResignAsController => disks::resign_as_controller(broker).await,
+        Job::ReportDemotion => controllers::report_demotion(broker).await,
+        Job::RequestFence => controllers::request_fence(broker).await,
     }
     job
 }

@@ -3,16 +3,19 @@
 //! A question is the only key of a DescribeConfigs request, so a broker that does not know it answers without a value.
 
 use crate::{mutants, state::Broker};
+use klamm_broker_controller::wire::endpoint_on;
 use klamm_metadata::ResourceKind;
 use klamm_partition::ANY_REPLICA;
 use klamm_protocol::{
-    DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode, FetchRequest,
+    DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode, FetchRequest, Request,
     describe_configs_request::DescribeConfigsResource,
     describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
     fetch_request::{FetchPartition, FetchTopic, ReplicaState},
 };
+use klamm_quorum::Role;
 use klamm_replication::{EpochEnd, demotion::DiskLatency};
-use klamm_types::{BrokerId, LeaderEpoch, PartitionIndex, Str, TopicId, TopicIdPartition};
+use klamm_settings::{elements, keys};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, PartitionIndex, Str, TopicId, TopicIdPartition};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -24,6 +27,13 @@ const DISK_LATENCY: &str = "klamm.disk.latency";
 /// Followed by the id of a broker. The value says whether the peer can connect to it.
 const CONNECT_TO: &str = "klamm.connect.to.";
 
+/// Followed by the id of a node. The value is the time of its last fetch of the metadata log, in nanoseconds of the
+/// active controller's monotonic clock.
+const LAST_FETCH_OF: &str = "klamm.last.fetch.of.";
+
+/// Followed by the id of the sender, which tells the active controller that it is demoted. There is no value.
+const DEMOTED: &str = "klamm.demoted.";
+
 /// Both are lengthened by [`time_limit`].
 const CONNECT_MAX: Duration = Duration::from_millis(1500);
 const ANSWER_MAX: Duration = Duration::from_secs(1);
@@ -32,17 +42,23 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 pub(crate) enum Question {
     DiskLatency,
     ConnectTo(BrokerId),
+    LastFetchOf(BrokerId),
+    Demoted(BrokerId),
 }
 
 impl Question {
     pub(crate) fn of(request: &DescribeConfigsRequest) -> Option<Self> {
         let [resource] = &request.resources[..] else { return None };
         let [key] = resource.configuration_keys.as_deref()? else { return None };
+        let id_after = |prefix: &str| key.as_str().strip_prefix(prefix)?.parse().ok().map(BrokerId);
 
         match key.as_str() {
             _ if resource.resource_type != ResourceKind::Broker.wire() => None,
             DISK_LATENCY => Some(Self::DiskLatency),
-            key => Some(Self::ConnectTo(BrokerId(key.strip_prefix(CONNECT_TO)?.parse().ok()?))),
+            _ => id_after(CONNECT_TO)
+                .map(Self::ConnectTo)
+                .or_else(|| id_after(LAST_FETCH_OF).map(Self::LastFetchOf))
+                .or_else(|| id_after(DEMOTED).map(Self::Demoted)),
         }
     }
 
@@ -50,6 +66,8 @@ impl Question {
         match self {
             Self::DiskLatency => Str::from_static(DISK_LATENCY),
             Self::ConnectTo(id) => format!("{CONNECT_TO}{id}").into(),
+            Self::LastFetchOf(id) => format!("{LAST_FETCH_OF}{id}").into(),
+            Self::Demoted(id) => format!("{DEMOTED}{id}").into(),
         }
     }
 
@@ -58,10 +76,11 @@ impl Question {
         let value = match self {
             Self::DiskLatency => slowest_disk(broker)
                 .map(|latency| format!("{} {}", latency.typical.as_micros(), latency.worst.as_micros())),
-            Self::ConnectTo(id) => {
-                let deadline = broker.node.now().plus(time_limit(broker, CONNECT_MAX));
-                let connected = broker.node.world.deadline(deadline, broker.connect_to(id)).await;
-                Some(matches!(connected, Ok(Ok(_))).to_string())
+            Self::ConnectTo(id) => can_connect(broker, id).await.map(|can| can.to_string()),
+            Self::LastFetchOf(id) => last_metadata_fetch(broker, id).map(|time| time.0.to_string()),
+            Self::Demoted(id) => {
+                broker.controller.note_demoted(id);
+                None
             }
         };
 
@@ -75,24 +94,43 @@ impl Question {
         DescribeConfigsResponse { results: vec![result], ..Default::default() }
     }
 
-    /// `None` if there is no response. The text is empty if the peer does not know the answer.
-    async fn ask(self, broker: &Broker, peer: BrokerId, limit: Duration) -> Option<Str> {
+    fn request(self) -> DescribeConfigsRequest {
         let resource = DescribeConfigsResource {
             resource_type: ResourceKind::Broker.wire(),
             resource_name: Str::default(),
             configuration_keys: Some(vec![self.key()]),
         };
-        let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+        DescribeConfigsRequest { resources: vec![resource], ..Default::default() }
+    }
+
+    fn value_in(self, response: DescribeConfigsResponse) -> Option<Str> {
+        let mut entries = response.results.into_iter().flat_map(|result| result.configs);
+        entries.find(|entry| entry.name == self.key())?.value
+    }
+
+    /// `None` if there is no response. The text is empty if the peer does not know the answer.
+    async fn ask(self, broker: &Broker, peer: BrokerId, limit: Duration) -> Option<Str> {
+        let request = self.request();
         let deadline = broker.node.now().plus(limit);
 
         let response = if broker.node.settings.is_broker() {
             broker.links.request(broker, peer, &request, deadline).await.ok()?
         } else {
-            broker.node.world.deadline(deadline, ask_controller(broker, peer, &request)).await.ok()??
+            ask_voter(broker, peer, &request, deadline).await?
         };
+        Some(self.value_in(response).unwrap_or_default())
+    }
 
-        let mut entries = response.results.into_iter().flat_map(|result| result.configs);
-        Some(entries.find(|entry| entry.name == self.key()).and_then(|entry| entry.value).unwrap_or_default())
+    async fn ask_active_controller(self, broker: &Broker) -> Option<Str> {
+        let leadership = broker.controller.leadership();
+        let deadline = broker.node.now().plus(time_limit(broker, ANSWER_MAX));
+
+        let response = if leadership.active {
+            self.answer(broker).await
+        } else {
+            broker.channel.ask(&leadership, &self.request(), deadline).await.ok()?
+        };
+        self.value_in(response)
     }
 }
 
@@ -105,16 +143,46 @@ pub(crate) fn time_limit(broker: &Broker, on_fast_cluster: Duration) -> Duration
     broker.controller.stretch_by_lasting_delay(on_fast_cluster)
 }
 
-async fn ask_controller(
+pub(super) async fn ask_voter<R: Request>(
     broker: &Broker,
     id: BrokerId,
-    request: &DescribeConfigsRequest,
-) -> Option<DescribeConfigsResponse> {
-    let endpoint = broker.controller.quorum().endpoints_of(id).first()?.clone();
-    let mut connection =
-        broker.node.peers.connect(&endpoint.listener, &endpoint.host, endpoint.port).await.ok()?;
+    request: &R,
+    deadline: Mono,
+) -> Option<R::Response> {
+    let names = broker.node.settings.read(keys::CONTROLLER_LISTENER_NAMES);
+    let listener = elements(&names).next().unwrap_or_default();
+    let endpoint = endpoint_on(&broker.controller.quorum().voters().get(id)?.endpoints, listener)?.clone();
 
-    connection.call(request).await.ok()
+    let asking = async {
+        let mut connection =
+            broker.node.peers.connect(&endpoint.listener, &endpoint.host, endpoint.port).await?;
+        connection.call(request).await
+    };
+    broker.node.world.deadline(deadline, asking).await.ok()?.ok()
+}
+
+/// `None` if a pause of this process has used up the time.
+async fn can_connect(broker: &Broker, id: BrokerId) -> Option<bool> {
+    let began = broker.node.now();
+    let deadline = began.plus(time_limit(broker, CONNECT_MAX));
+
+    match broker.node.world.deadline(deadline, broker.connect_to(id)).await {
+        Ok(Ok(_)) => Some(true),
+        _ if broker.demotions.has_paused_since(began, broker.node.now()) => None,
+        _ => Some(false),
+    }
+}
+
+/// `None` unless this node leads the quorum. It does not fetch itself, but its answer shows that it runs.
+fn last_metadata_fetch(broker: &Broker, id: BrokerId) -> Option<Mono> {
+    let quorum = broker.controller.quorum();
+    let Role::Leader(leader) = quorum.role() else { return None };
+    if id == broker.node.id {
+        return Some(broker.node.now());
+    }
+
+    let replicas = leader.voters.iter().chain(&leader.observers);
+    replicas.filter(|(key, _)| key.id == id).filter_map(|(_, progress)| progress.last_fetch).max()
 }
 
 /// Demoted disks count only if the node has no other one for partitions, because they take over no work.
@@ -146,6 +214,15 @@ pub(super) async fn ask_to_connect(broker: &Broker, peer: BrokerId) -> Option<bo
     let answer = Question::ConnectTo(broker.node.id).ask(broker, peer, limit).await?;
 
     Some(answer != "false")
+}
+
+/// The time is by the clock of the active controller, so it only shows whether there was another fetch.
+pub(super) async fn ask_last_fetch(broker: &Broker, peer: BrokerId) -> Option<Mono> {
+    Question::LastFetchOf(peer).ask_active_controller(broker).await?.parse().ok().map(Mono)
+}
+
+pub(super) async fn report_demotion(broker: &Broker) {
+    Question::Demoted(broker.node.id).ask_active_controller(broker).await;
 }
 
 /// Returns the partitions that `follower` has up to the given end, in the given leader epoch.

@@ -56,11 +56,11 @@ impl Withdrawals {
         let image = broker.metadata.image();
         let demotions = &broker.demotions;
 
-        let mut demoted: Vec<bool> = demotions.disks.lock().iter().map(|disk| disk.is_demoted(now)).collect();
-        let misses_metadata = demoted[demotions.metadata_dir] && demotions.metadata_disk_hangs(now);
+        let mut failing: Vec<bool> = demotions.disks.lock().iter().map(|disk| disk.is_failing(now)).collect();
+        let misses_metadata = failing[demotions.metadata_dir] && demotions.metadata_disk_hangs(now);
         if misses_metadata {
-            demoted.fill(true);
-        } else if demoted[demotions.metadata_dir] && broker.controller.leadership().active {
+            failing.fill(true);
+        } else if failing[demotions.metadata_dir] && broker.controller.leadership().active {
             // A commit on this slow disk can depose the controller, and get its broker fenced with all partitions.
             let unreplicated = broker.shards.dirs().count_unreplicated() as u64;
             if unreplicated > 0 {
@@ -69,7 +69,7 @@ impl Withdrawals {
             }
         }
 
-        let mut cases = find_cases(broker, &image, &demoted);
+        let mut cases = find_cases(broker, &image, &failing);
         if !misses_metadata {
             publish_withdrawn(broker, &cases);
         }
@@ -169,17 +169,17 @@ impl Case<'_> {
     }
 }
 
-/// `demoted` has an entry for each log directory. A healthy broker looks at no partition.
-fn find_cases<'a>(broker: &Broker, image: &'a Image, demoted: &[bool]) -> Vec<Case<'a>> {
+/// `failing` has an entry for each log directory. A healthy broker looks at no partition.
+fn find_cases<'a>(broker: &Broker, image: &'a Image, failing: &[bool]) -> Vec<Case<'a>> {
     let me = broker.node.id;
     let links = broker.demotions.doubtful_links(broker.node.now());
-    if !demoted.contains(&true) && links.values().all(|state| *state == LinkState::Silent) {
+    if !failing.contains(&true) && links.values().all(|state| *state == LinkState::Silent) {
         return Vec::new();
     }
 
-    // a thread that serves a demoted disk is slow for all its replicas
+    // a thread that serves a failing disk is slow for all its replicas
     let dirs = broker.shards.dirs();
-    let devices = dirs.devices().zip(demoted).filter(|(_, is_demoted)| **is_demoted);
+    let devices = dirs.devices().zip(failing).filter(|(_, is_failing)| **is_failing);
     let threads: BTreeSet<usize> = devices.flat_map(|(device, _)| dirs.threads_of(device)).collect();
 
     let mut cases = Vec::new();
@@ -190,14 +190,14 @@ fn find_cases<'a>(broker: &Broker, image: &'a Image, demoted: &[bool]) -> Vec<Ca
             let id = TopicIdPartition { topic: topic.id, partition: index };
             let Some((placement, _)) = dirs.placement(id) else { continue };
 
-            let is_disk_demoted = threads.contains(&placement.thread);
+            let is_disk_failing = threads.contains(&placement.thread);
             let min_in_sync = partition.needed_in_sync(usize::try_from(min_in_sync).unwrap_or(1));
             let view = ReplicaView {
                 me,
                 leader: partition.leader,
                 isr: &partition.isr,
                 min_in_sync,
-                is_disk_demoted,
+                is_disk_failing,
             };
 
             let remedy = view.choose_remedy(|peer| links.get(&peer).copied().unwrap_or(LinkState::Working));

@@ -27,7 +27,10 @@ impl DemotionMetrics {
         Self {
             leader_demotions,
             disk_demotions,
-            demoted_disks: gauge("disks_demoted", "Log directories whose replicas stay out of the ISRs"),
+            demoted_disks: gauge(
+                "disks_demoted",
+                "Log directories that are demoted, including their probation",
+            ),
             hanging_disks: gauge(
                 "disks_hanging",
                 "Log directories in which a small write has not ended for 2 s; log sizes and lag may be missing then",

@@ -11,12 +11,18 @@ use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
     pin::pin,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
 /// The longest wait of a report for a part that may need a hanging disk.
 const REPORT_WAIT: Duration = Duration::from_millis(250);
+
+/// A pause of this process of this length can make the check of a working link fail.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 pub struct Demotions {
     /// In the order of the log directories.
@@ -32,6 +38,16 @@ pub struct Demotions {
     pub(crate) kept: Mutex<KeptReplicas>,
     /// The heartbeats ask the controller to fence this broker.
     pub(crate) wants_fence: AtomicBool,
+    /// Replicas were withdrawn because of cut links, and the probation of these has not ended.
+    pub(crate) was_unreachable: AtomicBool,
+    activity: Mutex<Activity>,
+}
+
+#[derive(Default)]
+struct Activity {
+    awake_at: Mono,
+    /// The end of the last pause of this process.
+    resumed_at: Mono,
 }
 
 /// The numbers of replicas that this broker should give up, and cannot.
@@ -56,7 +72,31 @@ impl Demotions {
             withdrawn: Mutex::default(),
             kept: Mutex::default(),
             wants_fence: AtomicBool::new(false),
+            was_unreachable: AtomicBool::new(false),
+            activity: Mutex::default(),
         }
+    }
+
+    /// Notes that this process runs. A gap between two calls is a pause.
+    pub(crate) fn note_awake(&self, now: Mono) {
+        self.disks.lock().iter_mut().for_each(|disk| disk.note_awake(now));
+
+        let mut activity = self.activity.lock();
+        if now.since(activity.awake_at) >= PAUSE_MIN {
+            activity.resumed_at = now;
+        }
+        activity.awake_at = now;
+    }
+
+    pub(crate) fn has_paused_since(&self, began: Mono, now: Mono) -> bool {
+        let activity = self.activity.lock();
+        activity.resumed_at > began || now.since(activity.awake_at) >= PAUSE_MIN
+    }
+
+    /// Includes the probation.
+    pub(crate) fn is_demoted(&self, now: Mono) -> bool {
+        self.was_unreachable.load(Ordering::Relaxed)
+            || self.disks.lock().iter().any(|disk| disk.is_demoted(now))
     }
 
     pub(crate) fn record_fetch(&self, follower: BrokerId, now: Mono) {
@@ -108,6 +148,7 @@ impl Broker {
 
         let kept = *self.demotions.kept.lock();
         report.withdrawn_replicas = self.demotions.withdrawn.lock().len() as u64;
+        report.was_unreachable = self.demotions.was_unreachable.load(Ordering::Relaxed);
         report.needed_replicas = kept.needed;
         report.unreplicated_partitions = kept.unreplicated;
         report

@@ -124,9 +124,9 @@ fn demotion_reason(broker: &Broker) -> Option<String> {
         return Some(format!("the disk {} is demoted", disk.path));
     }
 
-    let is_unreachable =
-        report.withdrawn_replicas > 0 && report.cut_off_peers.len() + report.recovering_peers.len() > 0;
-    is_unreachable.then(|| "the broker is demoted, because other brokers could not reach it".to_owned())
+    report
+        .was_unreachable
+        .then(|| "the broker is demoted, because other brokers could not reach it".to_owned())
 }
 
 impl Health for BrokerHealth {

@@ -74,7 +74,9 @@ impl State {
         let report = of_live.or_else(|| self.places.get(&id)?.demotion.as_ref());
 
         report.is_some_and(|report| {
-            report.withdrawn_replicas > 0 || report.disks.iter().any(|disk| disk.is_demoted)
+            report.withdrawn_replicas > 0
+                || report.was_unreachable
+                || report.disks.iter().any(|disk| disk.is_demoted)
         })
     }
 

@@ -11,6 +11,8 @@ pub struct Demotion {
     pub cut_off_peers: Vec<i32>,
     /// Those that can again, but not for long yet.
     pub recovering_peers: Vec<i32>,
+    /// The broker is demoted because of these links.
+    pub was_unreachable: bool,
     /// The replicas that leave their ISR, or stay out of it.
     pub withdrawn_replicas: u64,
     /// The replicas that stay because `min.insync.replicas` needs them.

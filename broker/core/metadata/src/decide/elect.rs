@@ -131,11 +131,11 @@ fn elect(
 }
 
 /// Records that return partitions to their preferred leaders, where these are in sync (`auto.leader.rebalance.enable`). At most
-/// 1000 partitions.
+/// 1000 partitions, and none to the `demoted` brokers.
 #[must_use]
-pub fn rebalance_leaders(rules: Rules<'_>) -> Vec<Record> {
+pub fn rebalance_leaders(rules: Rules<'_>, demoted: &[BrokerId]) -> Vec<Record> {
     let is_imbalanced = |one: &Partition| {
-        let preferred = one.replicas.first().copied();
+        let preferred = one.replicas.first().copied().filter(|id| !demoted.contains(id));
         preferred.is_some_and(|id| id != one.leader && one.isr.contains(&id) && rules.is_active(id))
     };
     let mut records = change_each(rules, is_imbalanced, |change| change.election = Election::Preferred);

@@ -11,6 +11,9 @@ const HANGING_AFTER: Duration = Duration::from_secs(2);
 const SLOW: Duration = Duration::from_millis(500);
 const PROBES_KEPT: usize = 8;
 
+/// A process that runs calls [`DiskHealth::note_awake`] more often than this.
+const AWAKE_GAP_MAX: Duration = Duration::from_millis(300);
+
 /// A peer is far faster if its typical and its worst probe are shorter by these factors. The worst one counts because
 /// a stall of shared storage shows there first.
 const TYPICAL_FACTOR: u32 = 10;
@@ -33,24 +36,47 @@ pub enum DiskSymptom {
 
 #[derive(Clone, Debug, Default)]
 pub struct DiskHealth {
+    /// The start of the running probe, moved forward by the pauses of this process.
     probing_since: Option<Mono>,
+    probe_spans_pause: bool,
+    awake_at: Option<Mono>,
     probes: VecDeque<Duration>,
     probation: Probation,
 }
 
 impl DiskHealth {
+    /// Notes that this process runs. The time in which it was stopped or had no CPU says nothing about the disk.
+    pub fn note_awake(&mut self, now: Mono) {
+        let pause = self.pause_until(now);
+        self.probing_since = self.probing_since.map(|since| since.plus(pause));
+        self.probe_spans_pause |= !pause.is_zero();
+        self.awake_at = Some(now).filter(|_| !mutants::BlameDiskForPause.active());
+    }
+
+    fn pause_until(&self, now: Mono) -> Duration {
+        self.awake_at.map_or(Duration::ZERO, |awake_at| now.since(awake_at).saturating_sub(AWAKE_GAP_MAX))
+    }
+
     pub fn begin_probe(&mut self, now: Mono) {
         self.probing_since = Some(now);
+        self.probe_spans_pause = false;
     }
 
     pub fn end_probe(&mut self, now: Mono) {
-        self.probes.truncate(PROBES_KEPT - 1);
-        self.probes.push_front(self.running_for(now));
+        let latency = self.running_for(now);
         self.probing_since = None;
+
+        // The start of each pause still counts, and several of them would add up to a slow probe.
+        if latency < SLOW || !self.probe_spans_pause {
+            self.probes.truncate(PROBES_KEPT - 1);
+            self.probes.push_front(latency);
+        }
     }
 
+    /// Other tasks may ask right after a pause, before it is noted.
     fn running_for(&self, now: Mono) -> Duration {
-        self.probing_since.map_or(Duration::ZERO, |since| now.since(since))
+        self.probing_since
+            .map_or(Duration::ZERO, |since| now.since(since).saturating_sub(self.pause_until(now)))
     }
 
     /// `None` until a probe has ended.
@@ -99,6 +125,12 @@ impl DiskHealth {
     #[must_use]
     pub fn is_demoted(&self, now: Mono) -> bool {
         self.probation.is_running(now)
+    }
+
+    /// The disk is demoted, and still hangs or is slow. Only then do its replicas stay out of the ISRs.
+    #[must_use]
+    pub fn is_failing(&self, now: Mono) -> bool {
+        self.is_demoted(now) && (self.symptom(now).is_some() || mutants::StayOutOnProbation.active())
     }
 
     /// The time of good health after which the demotion ends.

@@ -17,15 +17,21 @@ pub enum LinkState {
     OnProbation,
 }
 
+impl LinkState {
+    #[must_use]
+    pub fn is_suspect(self) -> bool {
+        matches!(self, Self::Cut | Self::OnProbation)
+    }
+}
+
 /// The result of asking a peer to connect to this broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkCheck {
     Connected,
+    /// The peer says that it cannot, or it does not answer although it is known to run.
     Failed,
-    /// The peer is dead, or the link is cut in both directions. The controller fences a dead one within this time.
-    Unanswered {
-        fenced_within: Duration,
-    },
+    /// Nothing shows that the peer runs. It may be paused or dead, which the controller decides.
+    Unanswered,
 }
 
 /// The link from one unfenced broker. Its owner drops it when that broker is fenced.
@@ -58,17 +64,17 @@ impl LinkHealth {
             return;
         }
 
-        let failing_min = match check {
+        match check {
             LinkCheck::Connected => {
                 self.failing_since = None;
                 self.is_cut = false;
-                return;
             }
-            LinkCheck::Failed => FAILING_MIN,
-            LinkCheck::Unanswered { fenced_within } => FAILING_MIN + fenced_within,
-        };
+            LinkCheck::Failed => {
+                self.is_cut |= now.since(*self.failing_since.get_or_insert(began)) >= FAILING_MIN
+            }
+            LinkCheck::Unanswered => self.failing_since = None,
+        }
 
-        self.is_cut |= now.since(*self.failing_since.get_or_insert(began)) >= failing_min;
         if self.is_cut {
             self.probation.record_failure(now);
         }

@@ -21,7 +21,7 @@ pub struct ReplicaView<'a> {
     pub isr: &'a [BrokerId],
     /// The number of in-sync replicas that `acks=all` needs.
     pub min_in_sync: usize,
-    pub is_disk_demoted: bool,
+    pub is_disk_failing: bool,
 }
 
 /// What a broker does about one of its replicas.
@@ -43,18 +43,17 @@ impl ReplicaView<'_> {
         let others = || self.isr.iter().copied().filter(|id| *id != self.me);
 
         // One cut link does not show which of its ends is at fault. Two that meet at this broker do.
-        let is_suspect = |id| matches!(link(id), LinkState::Cut | LinkState::OnProbation);
-        let is_unreachable =
-            others().count() > 1 && others().all(is_suspect) && !mutants::LeadWhileUnreachable.active();
+        let cut: Vec<BrokerId> = others().filter(|id| link(*id) == LinkState::Cut).collect();
+        let is_at_fault = others().count() > 1 && others().all(|id| link(id).is_suspect());
+        let is_unreachable = is_at_fault && !cut.is_empty() && !mutants::LeadWhileUnreachable.active();
 
-        if self.is_disk_demoted || is_unreachable {
+        if self.is_disk_failing || is_unreachable {
             let is_needed = others().count() < self.min_in_sync.max(1);
             return if is_needed { Remedy::Stay } else { Remedy::Withdraw };
         }
 
         // A silent follower may turn out to be cut off too. It is then the leader that must go.
         let is_undecided = others().any(|id| link(id) == LinkState::Silent);
-        let cut: Vec<BrokerId> = others().filter(|id| link(*id) == LinkState::Cut).collect();
         let are_spare = !cut.is_empty() && self.isr.len() - cut.len() >= self.min_in_sync;
 
         if self.leader == self.me && are_spare && !is_undecided { Remedy::Expel(cut) } else { Remedy::None }

@@ -61,6 +61,35 @@ fn a_slow_disk_returns_when_all_are_slow_and_a_hanging_one_does_not() {
 }
 
 #[test]
+fn a_disk_that_works_again_is_only_on_probation() {
+    let mut disk = disk(&[1]);
+    disk.compare(at(2000), &[peer(1, 1)]);
+    assert!(disk.is_failing(at(5000)));
+
+    disk.end_probe(at(5000));
+    assert!(disk.is_demoted(at(5000)) && !disk.is_failing(at(5000)));
+}
+
+#[test]
+fn a_pause_of_the_process_is_no_symptom_and_hides_none() {
+    let mut disk = disk(&[1]);
+    disk.note_awake(at(0));
+
+    for began in (0..48_000).step_by(6000) {
+        disk.begin_probe(at(began));
+        for resumed in [began + 3000, began + 6000] {
+            assert_eq!(disk.symptom(at(resumed)), None);
+            disk.note_awake(at(resumed));
+        }
+        disk.end_probe(at(began + 6000));
+    }
+
+    disk.begin_probe(at(48_000));
+    (54_000..=56_000).step_by(200).for_each(|now| disk.note_awake(at(now)));
+    assert!(disk.is_hanging(at(56_000)));
+}
+
+#[test]
 fn each_relapse_doubles_the_probation() {
     let mut probation = Probation::default();
     let mut now = at(0);
@@ -76,7 +105,6 @@ fn each_relapse_doubles_the_probation() {
 
 #[test]
 fn a_link_is_cut_after_checks_have_failed_for_a_while() {
-    let unanswered = LinkCheck::Unanswered { fenced_within: ms(9000) };
     let mut link = LinkHealth::default();
     let state = |link: &LinkHealth, now| link.state(at(now), ms(1200));
     let check = |link: &mut LinkHealth, began, now, result| {
@@ -92,8 +120,8 @@ fn a_link_is_cut_after_checks_have_failed_for_a_while() {
     link.record_fetch(at(2900));
     assert_eq!(check(&mut link, 1500, 3000, LinkCheck::Failed), Working);
 
-    assert_eq!(check(&mut link, 5000, 14_000, unanswered), Silent, "the peer may be dead");
-    assert_eq!(check(&mut link, 14_000, 15_000, unanswered), Cut);
+    assert_eq!(check(&mut link, 5000, 14_000, LinkCheck::Unanswered), Silent, "the peer may be dead");
+    assert_eq!(check(&mut link, 14_000, 15_000, LinkCheck::Failed), Cut);
 
     link.expect_fetches(at(15_000), false);
     assert_eq!(check(&mut link, 16_000, 16_001, LinkCheck::Connected), OnProbation);
@@ -103,14 +131,14 @@ fn a_link_is_cut_after_checks_have_failed_for_a_while() {
 #[test]
 fn remedies_keep_min_insync_replicas() {
     // this is broker 1, and `links` are those from 2 and 3
-    let remedy = |leader, isr: &[i32], min_in_sync, is_disk_demoted, links: [LinkState; 2]| {
+    let remedy = |leader, isr: &[i32], min_in_sync, is_disk_failing, links: [LinkState; 2]| {
         let isr: Vec<_> = isr.iter().copied().map(BrokerId).collect();
         let view = ReplicaView {
             me: BrokerId(1),
             leader: BrokerId(leader),
             isr: &isr,
             min_in_sync,
-            is_disk_demoted,
+            is_disk_failing,
         };
         view.choose_remedy(|id| links[id.0 as usize - 2])
     };
@@ -122,7 +150,8 @@ fn remedies_keep_min_insync_replicas() {
     assert_eq!(remedy(1, &[1], 1, true, [Working; 2]), Remedy::Stay);
 
     assert_eq!(remedy(1, &[1, 2, 3], 2, false, [Cut, Cut]), Remedy::Withdraw);
-    assert_eq!(remedy(2, &[2, 3], 2, false, [OnProbation; 2]), Remedy::Withdraw);
+    assert_eq!(remedy(2, &[2, 3], 2, false, [OnProbation, Cut]), Remedy::Withdraw);
+    assert_eq!(remedy(2, &[2, 3], 2, false, [OnProbation; 2]), Remedy::None);
     assert_eq!(remedy(1, &[1, 2, 3], 3, false, [Cut, Cut]), Remedy::Stay);
 
     assert_eq!(remedy(1, &[1, 2, 3], 2, false, [Cut, Working]), Remedy::Expel(vec![BrokerId(2)]));

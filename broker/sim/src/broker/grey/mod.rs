@@ -32,6 +32,9 @@ const RETURN_MAX: Duration = Duration::from_secs(60);
 const SLOW_WRITE: Duration = Duration::from_millis(700);
 const FAULTS: usize = 3;
 
+const LONG_SESSIONS: &str = "broker.session.timeout.ms=9000\n";
+const SHORT_SESSIONS: &str = "broker.session.timeout.ms=600\n";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GreyFault {
     HangingDisk(&'static str),
@@ -51,12 +54,13 @@ enum GreyFault {
 
 impl GreyFault {
     /// The longest time for which a partition may accept no writes.
-    fn bound(self) -> Duration {
-        Duration::from_secs(if matches!(self, Self::SlowDisk(_)) { 20 } else { 8 })
-    }
-
-    fn duration(self) -> Duration {
-        self.bound() + Duration::from_secs(2)
+    fn bound(self, layout: &Layout) -> Duration {
+        Duration::from_secs(match self {
+            Self::SlowDisk(_) => 20,
+            // the controller cannot tell a broker that it does not hear from a paused one, and waits for its session
+            Self::OneWay | Self::Deaf if layout.settings != SHORT_SESSIONS => 17,
+            _ => 8,
+        })
     }
 
     /// Records with `acks=1` cannot leave a leader whose links are cut.
@@ -77,7 +81,9 @@ pub(super) async fn random(simulation: Simulation) -> Result<(), Violation> {
     let mut random = simulation.random().fork(74);
     let durability = if random.once_in(3) { Durability::Fsync } else { Durability::Replicated };
     let brokers = [3, 3, 4, 5][random.within(0..4) as usize];
-    let layout = Layout { brokers, two_directories: random.once_in(2), ..Layout::single(durability) };
+    let settings = if random.once_in(3) { SHORT_SESSIONS } else { LONG_SESSIONS };
+    let layout =
+        Layout { brokers, settings, two_directories: random.once_in(2), ..Layout::single(durability) };
 
     let invariants = Invariants::listen(&simulation, Promise::Everything);
     let grey = GreyCluster::start(&simulation, layout).await?;
@@ -149,18 +155,21 @@ impl GreyCluster {
 
     /// Checks the writers during a fault, and until the victim has returned by itself.
     async fn survive(&self, victim: &Node, fault: GreyFault, acks: i16) -> Result<(), Violation> {
+        let bound = fault.bound(&self.cluster.layout);
+        let duration = bound + Duration::from_secs(2);
+
         let episode = async {
             self.writers.set_acks(acks);
             self.watch(Duration::from_secs(5), RETURN_MAX).await?;
 
-            self.inject(victim, fault, fault.duration());
-            self.watch(fault.duration(), fault.bound()).await?;
+            self.inject(victim, fault, duration);
+            self.watch(duration, bound).await?;
 
             self.simulation.heal();
             if let GreyFault::ClockJump { days } = fault {
                 self.inject(victim, GreyFault::ClockJump { days: -days }, Duration::ZERO);
             }
-            self.wait_until_whole(fault.bound()).await
+            self.wait_until_whole(bound).await
         };
 
         let describe =

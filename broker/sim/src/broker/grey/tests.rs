@@ -41,7 +41,12 @@ fn require(condition: bool, violation: &str) -> Outcome {
 impl GreyCluster {
     /// Three brokers with two disks each. The first disk has the metadata log.
     async fn of_three(simulation: &Simulation) -> Result<Self, Violation> {
-        let layout = Layout { brokers: 3, two_directories: true, ..Layout::single(Durability::Replicated) };
+        Self::of_three_with(simulation, LONG_SESSIONS).await
+    }
+
+    async fn of_three_with(simulation: &Simulation, settings: &'static str) -> Result<Self, Violation> {
+        let layout =
+            Layout { brokers: 3, settings, two_directories: true, ..Layout::single(Durability::Replicated) };
         let grey = Self::start(simulation, layout).await?;
         grey.watch(SECOND * 6, UNBOUNDED).await?;
         Ok(grey)
@@ -54,6 +59,10 @@ impl GreyCluster {
 
     fn isr_count(&self, node: &Node) -> usize {
         partitions(self.node(true)).iter().filter(|one| one.isr.contains(&BrokerId(node.id))).count()
+    }
+
+    fn leader_count(&self, node: &Node) -> usize {
+        partitions(self.node(true)).iter().filter(|one| one.leader.0 == node.id).count()
     }
 
     async fn client(&self) -> Client {
@@ -113,13 +122,14 @@ fn a_controller_with_a_bad_disk_is_replaced() {
         }
         Ok(())
     };
-    check(script, &[]);
+    check(script, &[mutants::AskOnlyKnownControllerToFence]);
 }
 
 #[test]
 fn a_broker_that_is_no_voter_outlasts_a_silent_controller() {
     let script = |simulation: Simulation| async move {
-        let layout = Layout { brokers: 4, ..Layout::single(Durability::Replicated) };
+        let layout =
+            Layout { brokers: 4, settings: SHORT_SESSIONS, ..Layout::single(Durability::Replicated) };
         let grey = GreyCluster::start(&simulation, layout).await?;
         grey.watch(SECOND * 6, UNBOUNDED).await?;
 
@@ -149,7 +159,7 @@ fn a_link_that_fails_in_one_direction_stops_no_partition() {
 #[test]
 fn an_outage_does_not_delay_the_next_demotion() {
     let script = |simulation: Simulation| async move {
-        let grey = GreyCluster::of_three(&simulation).await?;
+        let grey = GreyCluster::of_three_with(&simulation, SHORT_SESSIONS).await?;
         let controller = grey.node(true);
 
         grey.survive(controller, OneWay, -1).await?;
@@ -234,18 +244,86 @@ fn the_other_disk_keeps_its_replicas_and_a_relapse_takes_longer() {
     let script = |simulation: Simulation| async move {
         let grey = GreyCluster::of_three(&simulation).await?;
         let victim = grey.node(false);
+        let is_demoted = || !victim.broker().unwrap().demotion_report().disks.is_empty();
 
         for probation in [10, 20] {
             grey.inject(victim, HangingDisk(SECOND_DIRECTORY), SECOND * 6);
-            grey.watch(SECOND * (6 + probation - 2), SECOND * 8).await?;
+            grey.watch(SECOND * 6 - POLL * 2, SECOND * 8).await?;
             require(grey.isr_count(victim) == 3, "not exactly the replicas of one disk are out of sync")?;
 
+            grey.watch(SECOND * (probation - 2), SECOND * 8).await?;
+            require(grey.isr_count(victim) == 6, "replicas that keep up are not in sync")?;
+            require(is_demoted(), "the probation has ended early")?;
+
             grey.watch(SECOND * 6, SECOND * 8).await?;
-            require(grey.isr_count(victim) == 6, "the disk has not returned")?;
+            require(!is_demoted(), "the disk has not returned")?;
         }
         Ok(())
     };
+    check(script, &[mutants::StayOutOnProbation]);
+}
+
+#[test]
+fn leaderships_return_only_after_the_probation() {
+    let script = |simulation: Simulation| async move {
+        let settings = "broker.session.timeout.ms=9000\nleader.imbalance.check.interval.seconds=1\n";
+        let grey = GreyCluster::of_three_with(&simulation, settings).await?;
+        let victim = grey.node(false);
+
+        for fault in [Unreachable, HangingDisk(LOG_DIRECTORY)] {
+            grey.inject(victim, fault, SECOND * 8);
+            grey.watch(SECOND * 8, UNBOUNDED).await?;
+            simulation.heal();
+
+            grey.watch(SECOND * 7, UNBOUNDED).await?;
+            require(grey.isr_count(victim) == 6, "replicas that keep up are not in sync")?;
+            require(grey.leader_count(victim) == 0, "a broker on probation is preferred")?;
+
+            grey.watch(SECOND * 15, SECOND * 8).await?;
+            require(grey.leader_count(victim) == 2, "the leaderships have not returned")?;
+        }
+        Ok(())
+    };
+    check(script, &[mutants::LeadOnProbation]);
+}
+
+#[test]
+fn a_link_between_two_brokers_is_found_within_their_sessions() {
+    let script = |simulation: Simulation| async move {
+        let grey = GreyCluster::of_three(&simulation).await?;
+        let after_controller = &grey.cluster.nodes[grey.node(true).id as usize % 3];
+
+        grey.inject(after_controller, OneWay, Duration::ZERO);
+        grey.watch(SECOND * 10, SECOND * 8).await
+    };
     check(script, &[]);
+}
+
+#[test]
+fn nobody_is_demoted_for_pauses_or_slow_links() {
+    let script = |simulation: Simulation| async move {
+        let grey = GreyCluster::of_three(&simulation).await?;
+        let nodes = &grey.cluster.nodes;
+        let before = partitions(&nodes[0]);
+
+        // A probe takes 200 ms, so many pauses fall into one.
+        nodes[0].host.slow_disk(POLL * 2);
+        nodes[1].host.slow_links(POLL);
+
+        for (count, seconds) in [(1, 2), (1, 6), (2, 2), (2, 6), (3, 2), (3, 6)] {
+            nodes[..count].iter().for_each(|node| node.host.pause());
+            simulation.sleep(SECOND * seconds).await;
+            nodes[..count].iter().for_each(|node| node.host.resume());
+
+            for _ in 0..80 {
+                let is_healthy = |node: &Node| node.broker().unwrap().demotion_report() == Default::default();
+                require(nodes.iter().all(is_healthy), "a disk or a link is blamed")?;
+                grey.watch(POLL, UNBOUNDED).await?;
+            }
+        }
+        require(partitions(&nodes[0]) == before, "a partition has changed")
+    };
+    check(script, &[mutants::BlameLinkForPause, mutants::BlameDiskForPause]);
 }
 
 #[test]

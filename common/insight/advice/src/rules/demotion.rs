@@ -14,7 +14,8 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         name: "disk-demoted",
         title: "A disk hangs, or is far slower than those of other brokers",
-        effect: "Its partitions have one replica less. Those that cannot move to another broker wait for the disk.",
+        effect: "Its partitions have one replica less until it works again. Those that cannot move to another broker \
+                 wait for the disk.",
         reports: "A disk that hangs, or is [demoted](../guides/high-availability.md#grey-failures). Critical if \
                   partitions still wait for a hanging one. Klamm only.",
         cause: Some(Component::Disks.rank(50)),
@@ -92,7 +93,7 @@ fn consequences(demotion: &Demotion) -> (String, &'static str) {
         return (text, "Start the brokers that are down. If partitions still wait for this one, stop it.");
     }
     if unreplicated_partitions == 0 {
-        return (text, "The replicas return by themselves.");
+        return (text, "The replicas and leaderships return by themselves.");
     }
 
     let partitions = count(unreplicated_partitions as usize, "partition");
@@ -117,9 +118,10 @@ fn disk_demoted(check: &mut Check<'_>) {
                 DiskCondition::Slow => {
                     ("is slow and demoted", format!("A small write to {path} takes {time}."))
                 }
-                DiskCondition::Recovering => {
-                    ("is still demoted", format!("{path} works again, and returns in {time} if that lasts."))
-                }
+                DiskCondition::Recovering => (
+                    "is still demoted",
+                    format!("{path} works again, and its probation ends in {time} if that lasts."),
+                ),
             };
 
             let severity = severity(*condition == DiskCondition::Hanging && (keeps_replicas || !is_demoted));

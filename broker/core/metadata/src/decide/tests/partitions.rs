@@ -103,7 +103,7 @@ impl Cluster {
                 results.into_iter().try_for_each(|one| one.result)?;
                 records
             }
-            Balance => rebalance_leaders(rules),
+            Balance => rebalance_leaders(rules, &[]),
             AllowUnclean => {
                 let mut records = self.set("unclean.leader.election.enable", "true")?;
                 let next = apply_all(&self.image, &records);
