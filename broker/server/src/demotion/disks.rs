@@ -54,7 +54,7 @@ pub(super) fn review(broker: &Broker, is_enabled: bool) -> Vec<Job> {
         }
         // A broker that resigned with a hanging disk would be fenced before it has closed its gates.
         let may_resign = !(disk.is_hanging(now) && broker.node.settings.is_broker());
-        if disk.is_failing(now) && may_resign && dir == broker.demotions.metadata_dir {
+        if is_demoted && may_resign && dir == broker.demotions.metadata_dir && disk.symptom(now).is_some() {
             jobs.push(Job::ResignAsController);
         }
     }

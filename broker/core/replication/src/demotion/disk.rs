@@ -130,7 +130,11 @@ impl DiskHealth {
     /// The disk is demoted, and still hangs or is slow. Only then do its replicas stay out of the ISRs.
     #[must_use]
     pub fn is_failing(&self, now: Mono) -> bool {
-        self.is_demoted(now) && (self.symptom(now).is_some() || mutants::StayOutOnProbation.active())
+        // the end of a hang does not show yet that the next write is faster
+        let has_just_hung = self.probes.front().is_some_and(|last| *last >= HANGING_AFTER);
+
+        self.is_demoted(now)
+            && (has_just_hung || self.symptom(now).is_some() || mutants::StayOutOnProbation.active())
     }
 
     /// The time of good health after which the demotion ends.

@@ -67,6 +67,10 @@ fn a_disk_that_works_again_is_only_on_probation() {
     assert!(disk.is_failing(at(5000)));
 
     disk.end_probe(at(5000));
+    assert!(disk.is_failing(at(5000)), "each write may take that long");
+
+    disk.begin_probe(at(5000));
+    disk.end_probe(at(5000));
     assert!(disk.is_demoted(at(5000)) && !disk.is_failing(at(5000)));
 }
 
