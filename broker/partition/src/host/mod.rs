@@ -384,7 +384,7 @@ impl Shard {
         Ok(())
     }
 
-    /// Deletes the logs of topics whose deletion this broker has missed. Their `partition.metadata` must name the topic.
+    /// Deletes the logs whose deletion this broker has missed. Their `partition.metadata` must name the topic.
     pub fn delete_unopened(&self, deleted: &BTreeSet<TopicId>, topic_names: &BTreeSet<Str>) {
         let unopened = self.dirs.unopened().clone();
         for (at, (dir, names)) in self.dirs.all().iter().zip(unopened).enumerate() {

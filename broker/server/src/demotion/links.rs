@@ -83,7 +83,7 @@ pub(super) async fn check(broker: &Broker, peer: BrokerId) {
 async fn check_once(broker: &Broker, peer: BrokerId) -> LinkCheck {
     let mut fetches = BTreeSet::new();
     let asking = async {
-        let watched_until = broker.node.now().plus(WITNESS_TIME_MIN);
+        let watched_until = broker.node.now().plus(questions::time_limit(broker, WITNESS_TIME_MIN));
         let answer = questions::ask_to_connect(broker, peer).await;
         if answer.is_none() {
             broker.node.world.clock.sleep_until(watched_until).await;
