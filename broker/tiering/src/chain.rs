@@ -216,7 +216,7 @@ impl<'a> Writer<'a> {
         let mut entry = Entry {
             number: self.history.number + 1,
             seal: self.history.next.value,
-            written: now.wall,
+            written: self.broker.world().clock.majority_time(),
             elapsed_ms: self.last.elapsed_ms + now.mono.since(self.written_at).as_millis() as u64,
             expiry: self.last.expiry.max(self.broker.bucket().board.expiry().within(self.expiry_limit)),
             is_cut_short: self.last.is_cut_short || self.is_closing(),

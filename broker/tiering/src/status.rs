@@ -239,7 +239,7 @@ pub fn report(broker: &dyn Host) -> Option<BucketReport> {
     let has_backup = bucket.limits.has_backup;
     let backup_age = complete_at.filter(|_| has_backup).map(|at| now.since(at));
     let since_latest =
-        points.map_or(0, |(_, latest)| broker.world().clock.now().wall.0.saturating_sub(latest.0));
+        points.map_or(0, |(_, latest)| broker.world().clock.majority_time().0.saturating_sub(latest.0));
     let unknown_age =
         Duration::from_millis(since_latest.max(0).cast_unsigned()).max(now.since(bucket.status.started));
 

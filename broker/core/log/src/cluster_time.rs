@@ -107,11 +107,16 @@ impl ClusterTime {
         self.last.clamp(lower, upper)
     }
 
+    #[must_use]
+    pub fn majority_time(&self, now: Now) -> Wall {
+        self.offset(now).correct(now)
+    }
+
     /// The times between the own clock and the median, since either can be the wrong one. Timestamps get the last of
     /// them, so that other clocks can only delay a deletion.
     #[must_use]
     pub fn plausible_times(&self, now: Now) -> RangeInclusive<Wall> {
-        let median = self.offset(now).correct(now);
+        let median = self.majority_time(now);
         if mutants::OutvoteOwnClock.active() {
             return median..=median;
         }
@@ -232,6 +237,7 @@ mod tests {
                 let mut peers = vec![0; count];
                 check([wrong, wrong], &peers, [wrong.max(0), wrong.min(0), wrong]);
                 check([0, wrong], &peers, [wrong.max(0), wrong.min(0), 0]);
+                assert_eq!(sampled(0, &peers).majority_time(at(1, wrong)), at(1, 0).wall);
 
                 peers[0] = wrong;
                 check([0, 0], &peers, [0, 0, 0]);

@@ -94,6 +94,10 @@ impl Clock for ClusterClock {
         self.plausible_times_at(self.system.now())
     }
 
+    fn majority_time(&self) -> Wall {
+        self.time.lock().majority_time(self.system.now())
+    }
+
     fn now_for_expiry(&self) -> Now {
         let now = self.system.now();
 

@@ -80,7 +80,7 @@ impl History {
     }
 
     pub(crate) fn now(&self) -> Wall {
-        self.clock.now().wall
+        self.clock.majority_time()
     }
 
     pub(crate) fn record(&self, event: Event) {

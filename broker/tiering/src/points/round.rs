@@ -185,7 +185,7 @@ impl<'a> Round<'a> {
             knows_commits,
             sampled: last.number,
             began,
-            time: broker.world().clock.now().wall,
+            time: broker.world().clock.majority_time(),
             image,
             defaults,
             is_closed,

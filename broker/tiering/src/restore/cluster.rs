@@ -73,7 +73,8 @@ pub async fn import(broker: &dyn Host) {
 /// `None` stands for all that the bucket has.
 async fn choose_point(broker: &dyn Host, store: &Arc<Store>) -> Result<Option<Choice>> {
     let text = broker.settings().read(keys::KLAMM_RESTORE_TIME).filter(|text| !text.trim().is_empty());
-    let time = text.map(|text| klamm_units::parse_time(&text, broker.world().clock.now().wall.0)).transpose();
+    let time =
+        text.map(|text| klamm_units::parse_time(&text, broker.world().clock.majority_time().0)).transpose();
     let time = time.map_err(|error| BucketError::Refused(format!("klamm.restore.time: {error}")))?.map(Wall);
     match (broker.settings().read(keys::KLAMM_RESTORE_PARTIAL), time) {
         (true, None) => return Ok(None),
@@ -162,7 +163,7 @@ impl Import {
     ) -> Result<()> {
         let parent = source.store.identity().await?.map(|identity| identity.cluster_id).unwrap_or_default();
         let request = super::progress::request(broker);
-        let now = broker.world().clock.now().wall;
+        let now = broker.world().clock.majority_time();
 
         let mut begin = Origin::begin_cluster(source.point.map(PointRef::to_text).as_ref());
         if !self.losses.is_empty() && Origin::of_cluster(&broker.image()).is_none() {

@@ -149,7 +149,7 @@ impl TopicRestore {
         let settings = effective_settings(broker, &image, &backup).remove(name).unwrap_or_default();
         let partitions = look_up_all(broker, &source, &[(topic.clone(), settings.clone())]).await?;
         let partitions: Vec<_> = partitions.into_values().collect();
-        let now = broker.world().clock.now().wall;
+        let now = broker.world().clock.majority_time();
         let settings = with_fork(&settings, &broker.cluster_id(), topic.id, &partitions, now);
 
         if has_offsets {

@@ -41,6 +41,10 @@ pub trait Clock: Send + Sync {
         let wall = self.now().wall;
         wall..=wall
     }
+    /// The wall time of most nodes. It dates events that must stay in order when another node records the next one.
+    fn majority_time(&self) -> Wall {
+        self.now().wall
+    }
     /// The time for deciding what has expired. Its wall time lags while clocks are in doubt, so it is no timestamp.
     fn now_for_expiry(&self) -> Now {
         self.now()

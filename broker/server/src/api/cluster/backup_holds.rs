@@ -27,7 +27,7 @@ pub(super) async fn execute(call: &Call, resource: &AlterConfigsResource) -> Res
     let holds = match &resource.configs[..] {
         [] => Hold::all(&call.broker.metadata.image()).collect(),
         [only] if only.name == "hold" => {
-            let now = call.broker.node.world.clock.now().wall;
+            let now = call.broker.node.world.clock.majority_time();
             let time = only.value.as_ref().map(|text| klamm_units::parse_time(text, now.0)).transpose();
             let time = time.map_err(|error| Refused::new(ErrorCode::InvalidConfig, error.to_string()))?;
 

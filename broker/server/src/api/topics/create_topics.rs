@@ -52,7 +52,7 @@ pub async fn decide(
         }
         let ignores_case = caller.broker.shards.dirs().ignore_case();
         let (records, answer) = create(image, layers, &new_topics, ids, ignores_case, &count);
-        let records = with_generations(image, records, node.world.clock.now().wall);
+        let records = with_generations(image, records, node.world.clock.majority_time());
         Decision { records: if validate_only { Vec::new() } else { records }, answer: Ok(answer) }
     });
     let mut topics = decided.await?.unwrap_or_else(|error| error_response(&request, &error).topics);

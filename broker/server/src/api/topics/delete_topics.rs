@@ -50,7 +50,7 @@ pub async fn decide(
             checked.inspect_err(|error| refused.push(error_result(&target, error))).is_ok()
         });
         let count = |partitions| allowed.count_changed_partitions(partitions, REFUSED_FROM);
-        let now = allowed.broker.node.world.clock.now().wall;
+        let now = allowed.broker.node.world.clock.majority_time();
         let (records, mut answer) = delete(image, &topics, &backed_up, now, &count);
         answer.extend(refused);
         Decision { records, answer }

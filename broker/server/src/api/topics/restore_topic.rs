@@ -102,7 +102,7 @@ pub(super) async fn restore(
 
     let world = &call.broker.node.world;
     let id = TopicId(random_id(world));
-    let now = world.clock.now().wall;
+    let now = world.clock.majority_time();
     let result = describe(&found, topic.name.detached(), id);
     let decide = move |image: &Image| match found.records(image, id, &backed_up, now) {
         Ok(records) if !validate_only => Decision { records, answer: Ok(result) },
@@ -136,7 +136,7 @@ fn describe(found: &TopicRestore, name: Str, id: TopicId) -> CreatableTopicResul
 /// The records may have been deleted on purpose, or have belonged to another owner of the name. So it takes the
 /// permission with which a client could grant itself any other.
 async fn find(call: &Call, topic: &CreatableTopic) -> Result<(TopicRestore, Option<Str>), Refused> {
-    let request = parse(topic, call.broker.node.world.clock.now().wall)?;
+    let request = parse(topic, call.broker.node.world.clock.majority_time())?;
     let TopicRequest { name, former, .. } = &request;
     let permitted = call.check_cluster(Operation::Alter).and(call.check_topic(Operation::Read, former));
     permitted
