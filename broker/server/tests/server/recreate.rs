@@ -66,3 +66,35 @@ async fn a_recreated_topic_has_new_logs() {
     running.stop().await;
     let _ = std::fs::remove_dir_all(&path);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_partition_is_no_damage_of_the_metadata_log() {
+    let path = std::env::temp_dir().join(format!("klamm-unreadable-partition-{}", std::process::id()));
+    let _ = std::fs::remove_dir_all(&path);
+    let world = real::world();
+    let pairs =
+        [("node.id", "3"), ("log.dirs", path.to_str().unwrap()), ("listeners", "PLAINTEXT://127.0.0.1:0")];
+    let settings = Settings::new(pairs).unwrap();
+    format(&world, &settings, "c1", &InitialVoters::Standalone).unwrap();
+    let host_info = HostInfo { memory_bytes: 1 << 30, hostname: "localhost".to_owned(), files_max: 20_000 };
+
+    let running = start(world.clone(), settings.clone(), &host_info).await.unwrap();
+    let id = TopicId(world.uuid());
+    let created = running.broker.controller.decide_by_rules(move |rules| {
+        let new = NewTopic { name: "t".into(), partitions: 1, replication_factor: 1, ..NewTopic::default() };
+        let defaults = TopicDefaults::of(rules.layers());
+        let records = create_topic(rules.image, &mut Load::of(rules.image), defaults, &new, id).unwrap();
+        Decision { records, answer: () }
+    });
+    created.await.unwrap();
+    running.stop().await;
+
+    // unlike a missing permission, this also stops root
+    let file = path.join("t-0").join("partition.metadata");
+    std::fs::remove_file(&file).unwrap();
+    std::fs::create_dir(&file).unwrap();
+
+    let error = start(world, settings, &host_info).await.err().expect("the start fails").to_string();
+    assert!(error.contains("t-0") && !error.contains("damaged"), "{error}");
+    let _ = std::fs::remove_dir_all(&path);
+}

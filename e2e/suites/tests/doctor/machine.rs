@@ -23,6 +23,19 @@ async fn one_disk_is_small_and_one_is_gone() {
     assert!(advice.contains("of 48.0 MiB free") && advice.contains("/second has failed"), "{advice}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disk_has_free_bytes_and_no_inodes() {
+    let wrapper = r#"exec unshare -Urm sh -ec 'cp -r data seed; mount -t tmpfs -o size=1g,nr_inodes=80 none data
+                     cp -r seed/. data; exec "$@"' sh "$@""#;
+    let patient = Patient::start("inodes", 1, "", wrapper);
+    patient.until_serving().await;
+    patient.assert_none_of(&STORAGE[..1]);
+
+    create(&patient.cluster("test"), "wide", 40, 1, &[]).await;
+    let advice = patient.until_found(0, &STORAGE[..1]).to_string();
+    assert!(advice.contains("df -i"), "{advice}");
+}
+
 /// Strace delays each fsync. Swap would change the whole machine, so a file stands in for the kernel's status of the
 /// process.
 #[tokio::test(flavor = "multi_thread")]
