@@ -1,6 +1,6 @@
 //! The memory of one transactional id: its state, the step in progress, and the requests that wait for it.
 
-use crate::{Answer, Change, Partitions, State, Transaction};
+use crate::{Answer, Change, Config, Partitions, State, Transaction};
 use klamm_coordinator::Caller;
 use klamm_types::{Backoff, Mono, Now, ProducerId, Str, Wall};
 use std::{collections::VecDeque, time::Duration};
@@ -50,22 +50,24 @@ pub(crate) struct Slot {
 
 impl Slot {
     /// Changes the state. Timers follow the monotonic clock, so that a jump of the wall clock aborts nothing.
-    pub(crate) fn store(&mut self, now: Mono, next: Option<Transaction>, id_expiration: Duration) {
+    pub(crate) fn store(&mut self, now: Mono, next: Option<Transaction>, config: &Config) {
         let was_ongoing = self.state() == Some(State::Ongoing);
         match &next {
             Some(next) if next.state == State::Ongoing && was_ongoing => {}
-            Some(next) if next.state == State::Ongoing => self.due = now.plus(next.timeout()),
-            _ => self.due = now.plus(id_expiration),
+            Some(next) if next.state == State::Ongoing => {
+                self.due = now.plus(next.timeout() + config.timeout_grace)
+            }
+            _ => self.due = now.plus(config.id_expiration),
         }
         (self.stored, self.spare_id) = (next, None);
     }
 
     /// Sets the timer after a load. Only the wall clock tells how much of its time has passed at other brokers.
-    pub(crate) fn resume(&mut self, now: Now, id_expiration: Duration) {
+    pub(crate) fn resume(&mut self, now: Now, config: &Config) {
         let Some(stored) = &self.stored else { return };
         let (since, limit): (Wall, _) = match stored.state {
-            State::Ongoing => (stored.started, stored.timeout()),
-            _ => (stored.updated, id_expiration),
+            State::Ongoing => (stored.started, stored.timeout() + config.timeout_grace),
+            _ => (stored.updated, config.id_expiration),
         };
         let passed = Duration::from_millis(u64::try_from(now.wall.0.saturating_sub(since.0)).unwrap_or(0));
         self.due = now.mono.plus(limit.saturating_sub(passed));

@@ -19,6 +19,7 @@ pub(super) struct Host {
 
 pub(super) struct TransactionService {
     timeout_max: Duration,
+    timeout_grace: Duration,
     id_expiration: Duration,
     /// The memory of all partitions of the topic together.
     bytes_max: usize,
@@ -30,6 +31,7 @@ impl TransactionService {
     pub(super) fn new(settings: &Settings, counters: TransactionCounters, host: Arc<OnceLock<Host>>) -> Self {
         Self {
             timeout_max: settings.read(keys::TRANSACTION_MAX_TIMEOUT_MS),
+            timeout_grace: settings.read(keys::TRANSACTION_ABORT_TIMED_OUT_TRANSACTION_CLEANUP_INTERVAL_MS),
             id_expiration: settings.read(keys::TRANSACTIONAL_ID_EXPIRATION_MS),
             bytes_max: usize::try_from(settings.read(keys::KLAMM_TRANSACTION_STATE_MAX_BYTES))
                 .unwrap_or(usize::MAX),
@@ -52,6 +54,7 @@ impl Service for TransactionService {
             partition: log.id.partition,
             epoch: log.epoch,
             timeout_max: self.timeout_max,
+            timeout_grace: self.timeout_grace,
             id_expiration: self.id_expiration,
             bytes_max: self.bytes_max / self.host().partitions.max(1),
         })

@@ -90,7 +90,8 @@ fn transaction_settings(layout: &Layout) -> String {
     let (replicas, in_sync) = (layout.replicas(), layout.in_sync_min());
     let text = format!(
         "transaction.state.log.num.partitions=3\ntransaction.state.log.replication.factor={replicas}\n\
-         transaction.state.log.min.isr={in_sync}\nklamm.orphan.transaction.check.interval.ms=1000\n"
+         transaction.state.log.min.isr={in_sync}\nklamm.orphan.transaction.check.interval.ms=1000\n\
+         transaction.abort.timed.out.transaction.cleanup.interval.ms=100\n"
     );
     if layout.transactions { text } else { String::new() }
 }

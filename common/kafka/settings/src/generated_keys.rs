@@ -586,6 +586,8 @@ pub const SUPER_USERS: Key<Str> =
     Key::new("super.users", Some(""));
 pub const TELEMETRY_MAX_BYTES: Key<u32> =
     Key::new("telemetry.max.bytes", Some("1048576"));
+pub const TRANSACTION_ABORT_TIMED_OUT_TRANSACTION_CLEANUP_INTERVAL_MS: Key<Duration> =
+    Key::new("transaction.abort.timed.out.transaction.cleanup.interval.ms", Some("10000"));
 pub const TRANSACTION_MAX_TIMEOUT_MS: Key<Duration> =
     Key::new("transaction.max.timeout.ms", Some("900000"));
 pub const TRANSACTION_PARTITION_VERIFICATION_ENABLE: Key<bool> =

@@ -38,6 +38,9 @@ pub struct Config {
     pub epoch: LeaderEpoch,
     /// `transaction.max.timeout.ms`.
     pub timeout_max: Duration,
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`. Kafka looks for timed-out transactions at this
+    /// interval, so it may accept a commit that is this late. Here each transaction gets the whole interval.
+    pub timeout_grace: Duration,
     /// `transactional.id.expiration.ms`.
     pub id_expiration: Duration,
     /// The memory of this coordinator. New ids may fill three quarters, so that the others can still add partitions.

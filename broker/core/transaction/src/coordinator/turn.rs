@@ -35,7 +35,7 @@ pub(super) struct Turn<'a> {
 impl Turn<'_> {
     pub(super) fn resume(&mut self) {
         let now = Now { wall: self.now.wall.min(self.coordinator.expiry_time), ..self.now };
-        self.slot.resume(now, self.coordinator.config.id_expiration);
+        self.slot.resume(now, &self.coordinator.config);
         if mutants::ForgetPreparedTransactions.active() && self.slot.state().is_some_and(State::is_prepared) {
             return self.complete();
         }
@@ -120,7 +120,7 @@ impl Turn<'_> {
         let tally = &mut self.coordinator.tally;
         tally.timeouts += u64::from(append.is_timeout);
         tally.expired_ids += u64::from(append.next.is_none());
-        self.slot.store(self.now.mono, append.next, self.coordinator.config.id_expiration);
+        self.slot.store(self.now.mono, append.next, &self.coordinator.config);
         // the request has left the queue if it has waited for too long
         if let Some((caller, answer)) = append.answer
             && self.slot.queue.front().is_some_and(|first| first.caller == caller)
@@ -187,7 +187,7 @@ impl Turn<'_> {
         *(if next.state == State::CompleteCommit { &mut tally.commits } else { &mut tally.aborts }) += 1;
         let records = vec![records::encode(self.id, Some(&next))];
         self.out.push(Effect::Append { id: AppendId(self.coordinator.next_number()), records });
-        self.slot.store(self.now.mono, Some(next), self.coordinator.config.id_expiration);
+        self.slot.store(self.now.mono, Some(next), &self.coordinator.config);
     }
 
     fn append(&mut self, append: Append) {

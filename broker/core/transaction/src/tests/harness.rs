@@ -14,7 +14,8 @@ use std::{
 
 pub const ID: Str = Str::from_static("id");
 pub const TIMEOUT_MS: i32 = 60_000;
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout and the grace period.
+pub const ABORT_AFTER: Duration = Duration::from_secs(70);
 pub const EXPIRATION: Duration = Duration::from_secs(3600);
 
 pub struct Harness {
@@ -74,6 +75,7 @@ impl Harness {
             partition: PartitionIndex(0),
             epoch: LeaderEpoch(0),
             timeout_max: Duration::from_secs(900),
+            timeout_grace: Duration::from_secs(10),
             id_expiration: EXPIRATION,
             bytes_max: usize::MAX,
         };

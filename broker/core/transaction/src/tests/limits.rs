@@ -113,7 +113,7 @@ fn a_hundred_thousand_ids_are_loaded_and_time_out() {
         (0..100_000).map(|number| records::encode(&format!("id-{number}").into(), Some(&stored))).collect();
     harness.replace_coordinator();
     assert_eq!(harness.machine.stats().ids, [0, 100_000, 0, 0, 0, 0]);
-    harness.advance(TIMEOUT);
+    harness.advance(ABORT_AFTER);
     assert_eq!(harness.appends.len(), 100_000);
 }
 
@@ -127,5 +127,5 @@ fn a_load_with_a_clock_that_is_ahead_shortens_no_timeout() {
     for step in [Load::Begin, Load::Entries(vec![Entry::Records(harness.log.clone())]), Load::Done] {
         machine.load(harness.now, step, &mut Vec::new());
     }
-    assert_eq!(machine.deadline(), Some(harness.now.mono.plus(TIMEOUT)));
+    assert_eq!(machine.deadline(), Some(harness.now.mono.plus(ABORT_AFTER)));
 }

@@ -157,10 +157,22 @@ fn the_last_markers_of_a_producer_id_have_the_highest_epoch() {
 }
 
 #[test]
+fn a_commit_in_the_grace_period_succeeds() {
+    let late = || {
+        let mut harness = Harness::ongoing(5);
+        harness.advance(ABORT_AFTER - Duration::from_millis(1));
+        harness.settle();
+        harness
+    };
+    check(late, &[(add(at(5), &[2]), lacks(&[])), (end(at(5), true), gets(at(6)))]);
+    check(late, &[(end_in_epoch(at(5), true), gets(Producer::NONE))]);
+}
+
+#[test]
 fn a_producer_continues_after_its_timeout() {
     let timed_out = || {
         let mut harness = Harness::ongoing(5);
-        harness.advance(TIMEOUT);
+        harness.advance(ABORT_AFTER);
         harness.settle();
         assert_eq!((harness.state(), harness.take_markers()), (State::CompleteAbort, vec![(at(6), false)]));
         harness

@@ -63,7 +63,7 @@ fn a_loading_coordinator_refuses_requests() {
 fn the_timeout_counts_from_the_first_partition() {
     for is_replaced in [false, true] {
         let mut harness = Harness::ongoing(5);
-        harness.advance(TIMEOUT - MILLI);
+        harness.advance(ABORT_AFTER - MILLI);
         harness.call(add(producer(1, 5), &[2])).unwrap();
         if is_replaced {
             harness.replace_coordinator();
@@ -87,7 +87,7 @@ fn a_jump_of_the_wall_clock_aborts_nothing() {
 #[test]
 fn a_failed_abort_is_repeated_after_a_pause() {
     let mut harness = Harness::ongoing(5);
-    harness.advance(TIMEOUT);
+    harness.advance(ABORT_AFTER);
     let waiting = harness.start(end(producer(1, 5), true));
     let (id, _) = harness.appends.pop_front().unwrap();
     harness.event(Event::Failed(id, ErrorCode::NotEnoughReplicas));

@@ -144,6 +144,12 @@ pub(super) const GROUPS: &[ConfigDef] = &[
         From(1),
         "Number of bytes per read when the coordinator loads a partition of __transaction_state.",
     ),
+    int(
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+        "10000",
+        From(1),
+        "Time after its timeout at which a transaction is aborted. Until then it can still commit.",
+    ),
     int("transaction.max.timeout.ms", "900000", From(1), "Largest timeout of a transaction."),
     flag(
         "transaction.partition.verification.enable",

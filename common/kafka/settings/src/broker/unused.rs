@@ -205,13 +205,6 @@ pub(super) const UNUSED: &[ConfigDef] = &[
     unused("socket.connection.setup.timeout.max.ms", Long, Some("30000"), Any, FIXED_TIMEOUT),
     unused("socket.connection.setup.timeout.ms", Long, Some("10000"), Any, FIXED_TIMEOUT),
     unused(
-        "transaction.abort.timed.out.transaction.cleanup.interval.ms",
-        Int,
-        Some("10000"),
-        From(1),
-        OWN_TIMERS,
-    ),
-    unused(
         "transaction.remove.expired.transaction.cleanup.interval.ms",
         Int,
         Some("3600000"),
