@@ -1,6 +1,12 @@
 //! Records of `__transaction_state` in Kafka's format.
+//!
+//! A producer that has bumped its own epoch with InitProducerId may repeat the request at the next coordinator
+//! (KAFKA-20357). One that a successor has fenced must not. Both ids are `Empty`, and the format has no field for the
+//! difference. But an abort of nothing (KIP-890) states the same fact: the holder has moved to the next epoch. So the
+//! first case is stored as such an abort, which Kafka and earlier versions can read. It has no start time, unlike each
+//! real abort, and so becomes `Empty` again in a load.
 
-use crate::{Partitions, Producer, Protocol, State, Transaction};
+use crate::{Partitions, Producer, Protocol, State, Transaction, transaction::NO_START};
 use klamm_coordinator::LogRecord;
 use klamm_protocol::{
     TransactionLogKey, TransactionLogValue,
@@ -28,17 +34,21 @@ pub(crate) fn encode(id: &Str, transaction: Option<&Transaction>) -> LogRecord {
 fn value(transaction: &Transaction) -> TransactionLogValue {
     let topics = transaction.partitions.by_topic();
     let topics = topics.map(|(topic, partition_ids)| PartitionsSchema { topic, partition_ids });
+    let (state, protocol) = match (transaction.state, transaction.last_epoch) {
+        (State::Empty, Some(_)) => (State::CompleteAbort, Protocol::EpochBump),
+        (state, _) => (state, transaction.protocol),
+    };
     TransactionLogValue {
         producer_id: transaction.producer.id.0,
         previous_producer_id: transaction.previous_id.0,
         next_producer_id: transaction.next_id.unwrap_or(ProducerId::NONE).0,
         producer_epoch: transaction.producer.epoch.0,
         transaction_timeout_ms: transaction.timeout_ms,
-        transaction_status: transaction.state as i8,
-        transaction_partitions: (transaction.state != State::Empty).then(|| topics.collect()),
+        transaction_status: state as i8,
+        transaction_partitions: (state != State::Empty).then(|| topics.collect()),
         transaction_last_update_timestamp_ms: transaction.updated.0,
         transaction_start_timestamp_ms: transaction.started.0,
-        client_transaction_version: transaction.protocol as i16,
+        client_transaction_version: protocol as i16,
         ..Default::default()
     }
 }
@@ -67,5 +77,8 @@ pub(crate) fn decode(record: LogRecord) -> Option<(Str, Option<Transaction>)> {
         protocol: if bumps { Protocol::EpochBump } else { Protocol::SameEpoch },
     };
     transaction.last_epoch = transaction.ended_by().map(|producer| producer.epoch);
+    if bumps && state == State::CompleteAbort && transaction.started == NO_START {
+        transaction.state = State::Empty;
+    }
     Some((id, Some(transaction)))
 }

@@ -97,7 +97,7 @@ pub struct Transaction {
     /// The producer id from the end of this prepared transaction on, if its epochs are exhausted.
     pub(crate) next_id: Option<ProducerId>,
     /// The holder of the id may have missed the last bump, and still have this epoch (KIP-360). `None` after another
-    /// producer has taken the id. The records have no field for it.
+    /// producer has taken the id. `records.rs` says how it is stored.
     pub(crate) last_epoch: Option<ProducerEpoch>,
     pub timeout_ms: i32,
     pub state: State,

@@ -80,13 +80,17 @@ fn a_fenced_producer_does_not_abort_its_successor() {
 #[test]
 fn a_repeated_init_gets_the_same_epoch() {
     for (epoch, next) in [(5, at(6)), (LAST, producer(2, 0))] {
-        for mut harness in [Harness::at_epoch(epoch), Harness::ongoing(epoch)] {
-            for _ in 0..3 {
-                assert_eq!(harness.call(init(Some(at(epoch)))), gets(next));
-            }
-            assert_eq!(harness.call(init(None)), gets(next.bumped()));
-            assert_eq!(harness.call(init(Some(at(epoch)))), Err(ProducerFenced));
-        }
+        let steps = [
+            (init(Some(at(epoch))), gets(next)),
+            (init(Some(at(epoch))), gets(next)),
+            (end_in_epoch(next, false), Err(InvalidTxnState)),
+            (init(Some(at(epoch))), gets(next)),
+            (init(None), gets(next.bumped())),
+            (init(Some(at(epoch))), Err(ProducerFenced)),
+            (init(Some(next)), Err(ProducerFenced)),
+        ];
+        check(|| Harness::at_epoch(epoch), &steps);
+        check(|| Harness::ongoing(epoch), &steps);
     }
 }
 
