@@ -130,7 +130,7 @@ def test_local_retention_with_future_timestamps_and_with_the_defaults(tmp_path):
     wait_until_tiered(cluster, "events")
     assert [record.value() for record in cluster.consume("events")] == VALUES
 
-    with pytest.raises(KafkaException, match="must not exceed retention.ms, which is 604800000"):
+    with pytest.raises(KafkaException, match="must not be more than retention.ms property value: 604800000"):
         cluster.create_topic("month", config=config | {"local.retention.ms": 720 * HOUR_MS})
 
 

@@ -89,8 +89,8 @@ impl Call {
         let delay = taken.unwrap_or_else(|delay| delay);
         throttling.partition_delay.fetch_max(delay.as_nanos() as u64, Relaxed);
         let refused = |_| {
-            let text = format!("{} is exceeded: try again in {delay:?}", Kind::PartitionChanges.name());
-            Refused::new(ErrorCode::ThrottlingQuotaExceeded, text)
+            let text = format!("It is {}: try again in {delay:?}.", Kind::PartitionChanges.name());
+            Refused::with_detail(ErrorCode::ThrottlingQuotaExceeded, text)
         };
         taken.map(drop).map_err(refused)
     }

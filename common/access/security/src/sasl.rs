@@ -27,7 +27,9 @@ impl AuthenticationError {
         if self.is_public {
             return self.text.to_string();
         }
-        format!("Authentication failed: wrong credentials for SASL mechanism {mechanism}")
+        format!(
+            "Authentication failed during authentication due to invalid credentials with SASL mechanism {mechanism}"
+        )
     }
 }
 

@@ -1,7 +1,6 @@
 //! Validation of names and values of settings. Each error is one sentence that names the setting and the accepted values.
 
 use super::{ConfigDef, Kind, Scope, Support, ValidValues, broker, topic, value::trimmed};
-use klamm_protocol::{ErrorCode, Refused};
 use std::fmt;
 use thiserror::Error;
 
@@ -18,12 +17,18 @@ pub enum ConfigError {
     #[error("{name} is not supported: {why}")]
     NotServed { name: String, why: &'static str },
     #[error("{name} takes {takes}, not {value:?}")]
-    Value { name: &'static str, takes: String, value: String },
+    Value {
+        name: &'static str,
+        takes: String,
+        value: String,
+        /// The text on the wire.
+        refusal: String,
+    },
     /// A value that Kafka supports and Klamm does not.
     #[error("{name}={value} is not supported: {why}; {}", remedy(takes))]
     ValueNotServed { name: &'static str, value: String, why: &'static str, takes: Vec<&'static str> },
     #[error(
-        "{name} cannot be changed while the broker runs: set it in the broker's configuration and restart it"
+        "Cannot update these configs dynamically: [{name}]; set it in the broker's configuration and restart it"
     )]
     ReadOnly { name: &'static str },
     /// A required setting is not in the broker's configuration file.
@@ -126,7 +131,7 @@ fn find(
 
 /// Names a setting with a similar name. Only a message needs this search: brokers accept unknown dynamic settings, and
 /// one request can have thousands.
-fn hint(what: &str, name: &str) -> String {
+pub(super) fn hint(what: &str, name: &str) -> String {
     const DISTANCE_MAX: usize = 3;
     let names: Vec<&str> = match what {
         "topic" => topic::TOPIC.iter().map(|definition| definition.name).collect(),
@@ -164,7 +169,8 @@ impl ConfigDef {
         match self.scope {
             Scope::ReadOnly => Err(ConfigError::ReadOnly { name: self.name }),
             Scope::Listener if name == self.name => Err(ConfigError::Together(format!(
-                "{name} can be changed only for one listener while the broker runs: use listener.name.LISTENER.{name}"
+                "These security configs can be dynamically updated only per-listener using the listener prefix: \
+                 [{name}]; use listener.name.LISTENER.{name}"
             ))),
             _ => Ok(()),
         }
@@ -196,17 +202,6 @@ impl ConfigDef {
             (_, ValidValues::Check(_, words) | ValidValues::Normal(_, words)) => return words.to_owned(),
         };
         format!("{noun}{limit}")
-    }
-}
-
-impl From<ConfigError> for Refused {
-    fn from(error: ConfigError) -> Self {
-        // as in Apache Kafka: a wrong value is an invalid configuration, a change of a read-only setting an invalid request
-        let code = match error {
-            ConfigError::ReadOnly { .. } => ErrorCode::InvalidRequest,
-            _ => ErrorCode::InvalidConfig,
-        };
-        Refused::new(code, error.to_string())
     }
 }
 

@@ -82,7 +82,13 @@ pub fn check_group_together(layers: Layers<'_>, own: &Values) -> Result<(), Conf
             && !limits.contains(&value)
         {
             let (min, max) = limits.into_inner();
-            let text = format!("{name} takes {min} to {max} with the settings of this broker, not {value}");
+            let text = match name.as_str() {
+                "streams.num.standby.replicas" => format!("{name} must be less than or equal to {max}"),
+                "streams.task.offset.interval.ms" => format!("{name} must be greater than or equal to {min}"),
+                _ => format!(
+                    "{name} must be in the range {min} to {max} inclusive. The broker sets these limits."
+                ),
+            };
             return Err(ConfigError::Together(text));
         }
     }

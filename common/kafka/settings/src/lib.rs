@@ -23,6 +23,7 @@ mod listener_checks;
 mod listeners;
 pub mod mutants;
 mod properties;
+mod refusal;
 mod release;
 mod settings;
 mod skipped;

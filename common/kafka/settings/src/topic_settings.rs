@@ -216,7 +216,7 @@ pub fn check_topic_together(topic: &Values) -> Result<(), ConfigError> {
     let lag = |name| topic.get(name).and_then(|value: &Str| value.trim().parse::<i64>().ok());
     match (lag("min.compaction.lag.ms"), lag("max.compaction.lag.ms")) {
         (Some(min), Some(max)) if min > max => Err(ConfigError::Together(format!(
-            "min.compaction.lag.ms is {min}, but must not exceed max.compaction.lag.ms, which is {max}"
+            "conflict topic config setting min.compaction.lag.ms ({min}) > max.compaction.lag.ms ({max})"
         ))),
         _ => Ok(()),
     }

@@ -57,11 +57,12 @@ impl ConfigDef {
         let text = trimmed(text);
         self.value_of(text).ok_or_else(|| {
             let shown = if self.is_sensitive() { "[hidden]" } else { text };
-            ConfigError::Value { name: self.name, takes: self.takes(), value: shown.to_owned() }
+            let refusal = self.refuse_value(shown);
+            ConfigError::Value { name: self.name, takes: self.takes(), value: shown.to_owned(), refusal }
         })
     }
 
-    fn value_of(&self, text: &str) -> Option<Value> {
+    pub(super) fn value_of(&self, text: &str) -> Option<Value> {
         let number = |number: i64| self.valid.takes_number(number).then_some(Value::Number(number));
         match self.kind {
             Kind::Boolean if text.eq_ignore_ascii_case("true") => Some(Value::Boolean(true)),

@@ -20,7 +20,7 @@ const KNOWN: &[Known] = &[
         api: "",
         path: "Message",
         applies: |_, _, _| true,
-        reason: "texts for people; either broker explains some errors that the other does not",
+        reason: "Klamm may add advice; messages.rs compares the beginnings for ordinary mistakes",
     },
     Known {
         api: "",

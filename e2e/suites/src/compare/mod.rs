@@ -3,6 +3,7 @@
 //! `generate` makes random sequences of requests from the schema of the protocol. `player` sends a sequence to one broker, and `names`
 //! replaces the ids and times in the answers, so that `difference` can compare them. `shrink` finds a short sequence with the same
 //! difference. `sequences.txt` has sequences that once showed a difference, and `known` the differences that are intended.
+//! `messages` compares the error messages for the requests in `mistakes.txt`.
 
 mod brokers;
 mod decode;
@@ -12,6 +13,7 @@ mod generate;
 mod groups;
 mod known;
 mod listing;
+mod messages;
 mod names;
 mod peer;
 mod player;
@@ -61,7 +63,7 @@ pub struct Args {
     /// Send only sequences of a consumer group (KIP-848), which are otherwise every fifth
     #[arg(long)]
     groups: bool,
-    /// Send the sequences that found something in the past, and compare the lists of APIs
+    /// Send the sequences that found something in the past, and compare the lists of APIs and the error messages
     #[arg(long, conflicts_with = "file")]
     fixed: bool,
     /// Send the sequences of a file, and print all answers
@@ -83,7 +85,11 @@ pub fn run(args: &Args) -> Result<()> {
     let began = Instant::now();
     let failed = match &args.file {
         Some(file) => run_fixed(&mut brokers, &fs::read_to_string(file)?, true)?,
-        None if args.fixed => check_lists(&brokers, &jars) + run_fixed(&mut brokers, FIXED, false)?,
+        None if args.fixed => {
+            check_lists(&brokers, &jars)
+                + messages::compare(&mut brokers, &jars)?
+                + run_fixed(&mut brokers, FIXED, false)?
+        }
         None => run_random(&mut brokers, args)?,
     };
     println!("{:.1} s after the start of the brokers", began.elapsed().as_secs_f64());

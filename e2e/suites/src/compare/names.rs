@@ -14,8 +14,8 @@ const HOUR_MS: i64 = 3_600_000;
 /// Numbers that identify something, by the name of their field.
 const NUMBERED: [&str; 3] = ["ProducerId", "SessionId", "SubscriptionId"];
 
-/// Texts for people.
-const MESSAGES: [&str; 4] = ["StatusDetail", "ErrorMessage", "Documentation", "BatchIndexErrorMessage"];
+/// Texts for people. `ErrorMessage` is not among them: applications match on it.
+const MESSAGES: [&str; 3] = ["StatusDetail", "Documentation", "BatchIndexErrorMessage"];
 
 /// Properties of a machine or of its metadata log.
 const OF_MACHINES: [&str; 3] = ["FinalizedFeaturesEpoch", "TotalBytes", "UsableBytes"];
@@ -247,7 +247,11 @@ fn belongs_to_a_sequence(name: &str) -> bool {
 }
 
 fn sorting_key(value: &Value) -> (Vec<String>, String) {
-    (identity(value), value.to_string())
+    let mut plain = value.clone();
+    if let Some(fields) = plain.as_object_mut() {
+        fields.remove("ErrorMessage"); // it may differ between the brokers
+    }
+    (identity(value), plain.to_string())
 }
 
 /// Returns the fields that identify an element of a list. An element without such fields identifies itself.

@@ -82,7 +82,7 @@ impl ConsumerGroup {
         let mut texts = names.clone().chain([id]).chain(&request.group_instance_id);
         texts.try_for_each(|text| check_id("text", text)).map_err(|refused| refused.code)?;
         self.roster
-            .check_room(id, request.group_instance_id.as_ref(), step.config.consumer_max_size)
+            .check_room("consumer", id, request.group_instance_id.as_ref(), step.config.consumer_max_size)
             .map_err(|refused| refused.code)?;
         let is_common = |name: &Str| {
             let mut others =

@@ -45,11 +45,11 @@ impl ConsumerHeartbeat {
             || epoch == LEAVE
             || !request.member_id.is_empty()
         {
-            check_id("member id", &request.member_id)?;
+            check_id("MemberId", &request.member_id)?;
         }
-        check_id("group id", &request.group_id)?;
-        request.instance_id.iter().try_for_each(|id| check_id("instance id", id))?;
-        request.rack_id.iter().try_for_each(|id| check_id("rack id", id))?;
+        check_id("GroupId", &request.group_id)?;
+        request.instance_id.iter().try_for_each(|id| check_id("InstanceId", id))?;
+        request.rack_id.iter().try_for_each(|id| check_id("RackId", id))?;
         // Kafka answers INVALID_REQUEST, which ends a consumer. This error makes it join with all fields (ADR 39).
         if epoch == JOIN && request.topic_partitions.is_none() {
             return Err(Refused::new(
@@ -60,14 +60,16 @@ impl ConsumerHeartbeat {
         let subscribes = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
         let problem = match epoch {
             JOIN if request.rebalance_timeout_ms == -1 => {
-                Some("a member that joins needs a rebalance timeout")
+                Some("RebalanceTimeoutMs must be provided in first request.")
             }
             JOIN if !request.topic_partitions.as_ref().is_some_and(Vec::is_empty) => {
-                Some("a member that joins needs an empty list of partitions")
+                Some("TopicPartitions must be empty when (re-)joining.")
             }
-            JOIN if !subscribes => Some("a member that joins needs a list of topics or a pattern"),
-            LEAVE_FOR_NOW if request.instance_id.is_none() => Some("epoch -2 needs an instance id"),
-            ..LEAVE_FOR_NOW => Some("the member epoch is less than -2"),
+            JOIN if !subscribes => Some(
+                "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",
+            ),
+            LEAVE_FOR_NOW if request.instance_id.is_none() => Some("InstanceId can't be null."),
+            ..LEAVE_FOR_NOW => Some("MemberEpoch is invalid."),
             _ => None,
         };
         if let Some(problem) = problem {
@@ -75,7 +77,8 @@ impl ConsumerHeartbeat {
         }
         let names: Vec<&str> = config.assignors.iter().map(|assignor| assignor.name()).collect();
         if let Some(name) = request.server_assignor.as_ref().filter(|name| !names.contains(&name.as_str())) {
-            let text = format!("there is no assignor {name}: use {}", names.join(" or "));
+            let text =
+                format!("ServerAssignor {name} is not supported. Supported assignors: {}.", names.join(", "));
             return Err(Refused::new(ErrorCode::UnsupportedAssignor, text));
         }
         let pattern =
@@ -137,7 +140,7 @@ impl ConsumerGroup {
         };
         let reported = beat.reported();
         let instance = request.instance_id.as_ref();
-        self.roster.check_room(id, instance, step.config.consumer_max_size)?;
+        self.roster.check_room("consumer", id, instance, step.config.consumer_max_size)?;
         if request.member_epoch == JOIN {
             if let Some(old) = self.roster.predecessor(id, instance, |profile| profile.classic.is_some())? {
                 self.replace(step, &old, id);

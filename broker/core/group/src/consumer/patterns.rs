@@ -25,7 +25,9 @@ pub(super) struct Matches {
 
 pub(super) fn compile(text: &str) -> Result<Pattern, Refused> {
     let invalid = |why: &str| {
-        Refused::new(ErrorCode::InvalidRegularExpression, format!("the pattern is invalid: {why}"))
+        let message =
+            format!("SubscribedTopicRegex `{text:.1000}` is not a valid regular expression: {why}.");
+        Refused::new(ErrorCode::InvalidRegularExpression, message)
     };
     if text.len() > KEY_TEXT_MAX {
         return Err(invalid(&format!("it has more than {KEY_TEXT_MAX} bytes")));

@@ -31,11 +31,11 @@ impl<F: Format> Roster<F> {
     pub(crate) fn identify(&self, id: &str, instance: Option<&Str>) -> Result<&Member<F>, Refused> {
         match (instance, self.holder(instance)) {
             (Some(instance), None) => {
-                Err(Refused::new(ErrorCode::UnknownMemberId, format!("the group has no instance {instance}")))
+                Err(Refused::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown.")))
             }
             (Some(instance), Some(holder)) if *holder != *id => Err(Refused::new(
                 ErrorCode::FencedInstanceId,
-                format!("member {holder} is now instance {instance}"),
+                format!("Static member {id} with instance id {instance} was fenced by member {holder}."),
             )),
             _ => self.member(id),
         }
@@ -57,7 +57,11 @@ impl<F: Format> Roster<F> {
         } else if holder == id {
             Ok(None)
         } else {
-            let text = format!("member {holder} has the same instance id, and has not left the group");
+            let text = format!(
+                "Static member {id} with instance id {} cannot join the group because the instance id is owned by \
+                 {holder} member.",
+                instance.map_or("", Str::as_str)
+            );
             Err(Refused::new(ErrorCode::UnreleasedInstanceId, text))
         }
     }

@@ -126,6 +126,7 @@ impl<F: Format> Roster<F> {
     /// A static member that restarts takes the place of its instance, so it fits into a full group.
     pub(crate) fn check_room(
         &self,
+        kind: &str,
         id: &str,
         instance: Option<&Str>,
         max_size: usize,
@@ -135,7 +136,7 @@ impl<F: Format> Roster<F> {
         }
         Err(Refused::new(
             ErrorCode::GroupMaxSizeReached,
-            format!("the group is full: it may have {max_size} members"),
+            format!("The {kind} group has reached its maximum capacity of {max_size} members."),
         ))
     }
 

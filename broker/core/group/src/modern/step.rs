@@ -75,9 +75,9 @@ pub(crate) fn tombstone(key: &impl Coordinator) -> Result<LogRecord, EncodeError
 /// Checks an id that may become part of a key.
 pub(crate) fn check_id(what: &str, id: &str) -> Result<(), Refused> {
     if id.trim().is_empty() {
-        Err(Refused::new(ErrorCode::InvalidRequest, format!("the {what} is empty")))
+        Err(Refused::new(ErrorCode::InvalidRequest, format!("{what} can't be empty.")))
     } else if id.len() > KEY_TEXT_MAX {
-        Err(Refused::new(ErrorCode::InvalidRequest, format!("the {what} has more than {KEY_TEXT_MAX} bytes")))
+        Err(Refused::new(ErrorCode::InvalidRequest, format!("{what} has more than {KEY_TEXT_MAX} bytes")))
     } else {
         Ok(())
     }

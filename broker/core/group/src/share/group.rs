@@ -51,7 +51,7 @@ impl ShareGroup {
             self.remove(step, &BTreeSet::from([id]));
             return Ok(ShareAnswer { heartbeat: Some(response), ..ShareAnswer::default() });
         }
-        self.roster.check_room(&id, None, step.config.share_max_size)?;
+        self.roster.check_room("share", &id, None, step.config.share_max_size)?;
         if epoch != JOIN {
             let progress = &self.roster.member(&id)?.progress;
             if ![progress.epoch, progress.previous_epoch].contains(&epoch) {

@@ -68,14 +68,14 @@ impl ShareRequest {
         let invalid = |message| Err(Refused::new(ErrorCode::InvalidRequest, message));
         match self {
             Self::Heartbeat(request) => {
-                check_id("member id", &request.member_id)?;
-                check_id("group id", group)?;
-                request.rack_id.as_ref().map_or(Ok(()), |rack| check_id("rack", rack))?;
+                check_id("MemberId", &request.member_id)?;
+                check_id("GroupId", group)?;
+                request.rack_id.as_ref().map_or(Ok(()), |rack| check_id("RackId", rack))?;
                 match request.member_epoch {
                     JOIN if request.subscribed_topic_names.as_ref().is_none_or(Vec::is_empty) => {
-                        invalid("the first heartbeat must name topics")
+                        invalid("SubscribedTopicNames must be set in first request.")
                     }
-                    epoch if epoch < LEAVE => invalid("the member epoch is less than -1"),
+                    epoch if epoch < LEAVE => invalid("MemberEpoch is invalid."),
                     epoch => Ok(epoch == JOIN),
                 }
             }
@@ -96,7 +96,7 @@ impl GroupCoordinator {
         request: &ShareRequest,
         out: &mut Vec<Effect>,
     ) {
-        let not_found = |text| Refused::new(ErrorCode::GroupIdNotFound, format!("the group {id} {text}"));
+        let not_found = |text| Refused::new(ErrorCode::GroupIdNotFound, format!("Group {id} {text}."));
         let refused = match request.check(id).and_then(|creates| self.check_open(id).map(|()| creates)) {
             Ok(creates) => {
                 if creates {
@@ -110,7 +110,7 @@ impl GroupCoordinator {
                     step.answer(caller, Response::Share(ShareResponse(answer)));
                 });
                 let None = served else { return };
-                not_found("does not exist")
+                not_found("not found")
             }
             Err(refused) => refused,
         };

@@ -26,23 +26,23 @@ pub struct StreamsHeartbeatAnswer {
 
 /// The checks that need no group. Returns the topology of a member that joins.
 pub(super) fn check(request: &StreamsGroupHeartbeatRequest) -> Result<Option<Topology>, Refused> {
-    check_id("member id", &request.member_id)?;
-    check_id("group id", &request.group_id)?;
-    request.instance_id.iter().try_for_each(|id| check_id("instance id", id))?;
-    request.rack_id.iter().try_for_each(|id| check_id("rack id", id))?;
+    check_id("MemberId", &request.member_id)?;
+    check_id("GroupId", &request.group_id)?;
+    request.instance_id.iter().try_for_each(|id| check_id("InstanceId", id))?;
+    request.rack_id.iter().try_for_each(|id| check_id("RackId", id))?;
     let (lists, joins) = (task_lists(request), request.member_epoch == JOIN);
     let mut subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let problems = [
         (
             subtopologies.any(|one| !one.source_topic_regex.is_empty()),
-            "patterns of source topics are not supported",
+            "Regular expressions for source topics are not supported yet.",
         ),
         (request.member_epoch < LEAVE_FOR_NOW, "the member epoch is less than -2"),
+        (request.member_epoch == LEAVE_FOR_NOW && request.instance_id.is_none(), "InstanceId can't be null."),
         (
-            request.member_epoch == LEAVE_FOR_NOW && request.instance_id.is_none(),
-            "epoch -2 needs an instance id",
+            joins && request.rebalance_timeout_ms == -1,
+            "RebalanceTimeoutMs must be provided in first request.",
         ),
-        (joins && request.rebalance_timeout_ms == -1, "a member that joins needs a rebalance timeout"),
         (
             joins && !lists.iter().all(|list| list.is_some_and(Vec::is_empty)),
             "a member that joins needs empty lists of tasks",
@@ -185,7 +185,7 @@ impl StreamsGroup {
         instance: Option<&Str>,
         topology: Topology,
     ) -> Result<(), Refused> {
-        self.roster.check_room(id, instance, step.config.streams_max_size)?;
+        self.roster.check_room("streams", id, instance, step.config.streams_max_size)?;
         let predecessor = self.roster.predecessor(id, instance, |_| false)?;
         let is_first = self.roster.members.is_empty();
         let fits = self

@@ -3,7 +3,7 @@
 use super::{RECORDS_MAX, Refused};
 use crate::{Image, Record, image::acl_record};
 use klamm_protocol::{ErrorCode, RemoveAccessControlEntryRecord};
-use klamm_security::acl::{Acl, AclFilter, PatternFilter};
+use klamm_security::acl::{Acl, AclFilter, CLUSTER_NAME, InvalidAcl, PatternFilter};
 use klamm_settings::{METADATA_VERSION, METADATA_VERSION_NETWORK_ACLS};
 use klamm_types::{Str, Uuid};
 use std::{
@@ -33,7 +33,7 @@ pub fn create_acls(
     let mut records = Vec::new();
     let mut create = |acl: &Result<Acl, Refused>| {
         let acl = acl.as_ref().map_err(Clone::clone)?;
-        acl.validate().map_err(|error| Refused::new(ErrorCode::InvalidRequest, error.to_string()))?;
+        acl.validate().map_err(|error| refuse_acl(&error))?;
         if image.security().acls().contains(acl) {
             return Ok(());
         }
@@ -46,6 +46,22 @@ pub fn create_acls(
     };
     let results = acls.iter().map(&mut create).collect();
     (records, results)
+}
+
+fn refuse_acl(error: &InvalidAcl) -> Refused {
+    let text = match error {
+        InvalidAcl::EmptyName => "Invalid empty resource name".to_owned(),
+        InvalidAcl::ClusterName => format!("The only valid name for the CLUSTER resource is {CLUSTER_NAME}"),
+        InvalidAcl::Principal(principal) => format!(
+            "Could not parse principal from `{principal}` (no colon is present separating the principal type from \
+             the principal name); write for example User:alice"
+        ),
+        InvalidAcl::EmptyHost => "Host pattern cannot be null or empty; write * for all hosts".to_owned(),
+        InvalidAcl::Network(host) => {
+            format!("Invalid CIDR notation '{host}': write for example 10.0.0.0/8 or 2001:db8::/32")
+        }
+    };
+    Refused::new(ErrorCode::InvalidRequest, text)
 }
 
 /// Below that level a broker may run, or come back, for which a network matches no client.
@@ -103,7 +119,7 @@ pub fn delete_acls(
 
 fn check_deletion(deleted: usize, selected: usize, misses: usize) -> Result<(), Refused> {
     let message = if deleted > RECORDS_MAX {
-        format!("one request deletes at most {RECORDS_MAX} ACLs, but more are selected")
+        format!("Cannot remove more than {RECORDS_MAX} acls in a single delete operation.")
     } else if selected > SELECTED_MAX {
         format!(
             "the filters of one request select at most {SELECTED_MAX} ACLs together, but these select more"

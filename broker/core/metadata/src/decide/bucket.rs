@@ -81,8 +81,10 @@ pub(super) fn check_tiering(
     let problem = match (was_tiered, is_on(values, TIERED)) {
         (false, false) => None,
         (true, false) => (!is_on(values, "remote.log.delete.on.disable")).then(|| {
-            "turning remote.storage.enable off deletes the records that are only in the bucket: set \
-             remote.log.delete.on.disable=true to do that, or remote.log.copy.disable=true to keep them"
+            "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote \
+             data and turn to read only, please set `remote.storage.enable=true,remote.log.copy.disable=true`. If \
+             you want to disable remote storage and delete all remote data, please set \
+             `remote.storage.enable=false,remote.log.delete.on.disable=true`."
                 .to_owned()
         }),
         (true, true) => {
@@ -98,16 +100,19 @@ pub(super) fn check_tiering(
 fn contradiction(topic: &str, values: &Values) -> Option<String> {
     let compacts =
         values.get("cleanup.policy").is_some_and(|policy| elements(policy).any(|one| one == "compact"));
-    (compacts || is_internal(topic))
-        .then(|| format!("{TIERED} is not possible for compacted and internal topics"))
+    let text = "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an \
+                empty list. It is not possible for compacted and internal topics.";
+    (compacts || is_internal(topic)).then(|| text.to_owned())
 }
 
 fn broker_without_bucket(image: &Image) -> Option<String> {
     let lacking =
         image.brokers().find(|broker| broker.features.iter().all(|one| one.name != BUCKET_FEATURE))?;
     Some(format!(
-        "{TIERED} needs a bucket on all brokers, and broker {} has none: set klamm.bucket.url (spec.bucket of a \
-         Cluster, or klamm up --bucket). Brokers of Apache Kafka and of earlier versions cannot have one",
+        "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log \
+         storage. {TIERED} needs a bucket on all brokers, and broker {} has none: set klamm.bucket.url \
+         (spec.bucket of a Cluster, or klamm up --bucket). Brokers of Apache Kafka and of earlier versions cannot \
+         have one.",
         lacking.id
     ))
 }

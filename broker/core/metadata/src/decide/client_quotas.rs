@@ -14,17 +14,18 @@ const IP: &str = "ip";
 #[derive(Clone, Copy)]
 enum Kind {
     Fraction,
-    /// A whole number up to this one.
-    Whole(f64),
+    /// A whole number up to this one, and the name of its type in messages.
+    Whole(f64, &'static str),
 }
 
 const OF_CLIENTS: [(&str, Kind); 4] = [
-    ("producer_byte_rate", Kind::Whole(i64::MAX as f64)),
-    ("consumer_byte_rate", Kind::Whole(i64::MAX as f64)),
+    ("producer_byte_rate", Kind::Whole(i64::MAX as f64, "a LONG")),
+    ("consumer_byte_rate", Kind::Whole(i64::MAX as f64, "a LONG")),
     ("request_percentage", Kind::Fraction),
     ("controller_mutation_rate", Kind::Fraction),
 ];
-const OF_ADDRESSES: [(&str, Kind); 1] = [("connection_creation_rate", Kind::Whole(i32::MAX as f64))];
+const OF_ADDRESSES: [(&str, Kind); 1] =
+    [("connection_creation_rate", Kind::Whole(i32::MAX as f64, "an INT"))];
 
 /// Sets and removes limits of one entity. `None` removes a limit.
 ///
@@ -40,7 +41,7 @@ pub fn alter_quotas(
     let mut last: BTreeMap<&Str, Option<f64>> = BTreeMap::new();
     for (key, value) in changes {
         if last.insert(key, *value).is_some() {
-            return invalid(format!("the quota {key} is in the request twice"));
+            return invalid(format!("Duplicate quota key {key} not updating quota for this entity"));
         }
         if let Some(value) = value {
             check_value(limits, key, *value)?;
@@ -54,20 +55,23 @@ pub fn alter_quotas(
 
 fn check_entity(entity: &QuotaEntity) -> Result<(), Refused> {
     if let Some(kind) = entity.keys().find(|kind| ![USER, CLIENT_ID, IP].contains(&kind.as_str())) {
-        return invalid(format!("there are quotas of user, client-id and ip, not of {kind}"));
+        return invalid(format!("Unhandled client quota entity type: {kind}; use user, client-id or ip"));
     }
     if let Some((kind, _)) = entity.iter().find(|(_, name)| name.as_ref().is_some_and(|name| name.is_empty()))
     {
-        return invalid(format!("the name of the {kind} is empty"));
+        return invalid(format!("Empty {kind} not supported"));
     }
     match entity.get(IP) {
         Some(_) if entity.len() > 1 => {
-            invalid("a quota of an IP address cannot name a user or client id".to_owned())
+            // Kafka's text lacks the space.
+            let text =
+                "Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId";
+            invalid(text.to_owned())
         }
         Some(Some(address)) if address.parse::<std::net::IpAddr>().is_err() => {
-            invalid(format!("{address} is no IP address"))
+            invalid(format!("{address} is not a valid IP or resolvable host. Klamm takes only IP addresses."))
         }
-        None if entity.is_empty() => invalid("the quota names no user, client id or IP address".to_owned()),
+        None if entity.is_empty() => invalid("Invalid empty client quota entity".to_owned()),
         _ => Ok(()),
     }
 }
@@ -76,16 +80,17 @@ fn check_value(limits: &[(&str, Kind)], key: &str, value: f64) -> Result<(), Ref
     /// Kafka's tolerance for whole numbers.
     const TOLERANCE: f64 = 1e-6;
     let Some((_, kind)) = limits.iter().find(|(name, _)| *name == key) else {
-        return invalid(format!("there is no quota {key} for this entity"));
+        let names: Vec<&str> = limits.iter().map(|(name, _)| *name).collect();
+        return invalid(format!("Invalid configuration key {key}; this entity has {}", names.join(", ")));
     };
     if value.is_nan() || value <= 0.0 {
-        return invalid(format!("the quota {key} must be greater than 0"));
+        return invalid(format!("Quota {key} must be greater than 0"));
     }
     match kind {
-        Kind::Whole(max) if value > *max => invalid(format!("the quota {key} is too large")),
-        Kind::Whole(_) if value % 1.0 > TOLERANCE => {
-            invalid(format!("the quota {key} must be a whole number"))
+        Kind::Whole(max, name) if value > *max => {
+            invalid(format!("Proposed value for {key} is too large for {name}."))
         }
+        Kind::Whole(..) if value % 1.0 > TOLERANCE => invalid(format!("{key} cannot be a fractional value.")),
         _ => Ok(()),
     }
 }

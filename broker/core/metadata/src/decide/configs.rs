@@ -5,7 +5,7 @@ use super::{
     minimum::{MIN_IN_SYNC, check_cluster_wide, clear_elr, forget_file},
     missing_replicas::REQUESTED_FACTOR,
     restart_ticket::TICKET,
-    topic_name::is_legal,
+    topic_name::check_legal,
 };
 use crate::{Image, Record, Resource, ResourceKind};
 use klamm_protocol::{ConfigRecord, ErrorCode};
@@ -65,7 +65,7 @@ pub fn alter_configs(
         if !names.insert(name) {
             return Err(Refused::new(
                 ErrorCode::InvalidRequest,
-                format!("{name} is altered twice in one request"),
+                format!("Error due to duplicate config keys: {name}"),
             ));
         }
         match altered(image, resource, alteration, file)? {
@@ -111,20 +111,17 @@ fn check_name(resource: &Resource) -> Result<(), Refused> {
     let name = &resource.name;
     match resource.kind {
         ResourceKind::Topic if name.is_empty() => {
-            Err(Refused::new(ErrorCode::InvalidRequest, "there are no settings of all topics"))
+            Err(Refused::new(ErrorCode::InvalidRequest, "Default topic resources are not allowed."))
         }
         ResourceKind::Group if name.is_empty() => {
-            Err(Refused::new(ErrorCode::InvalidRequest, "there are no settings of all groups"))
+            Err(Refused::new(ErrorCode::InvalidRequest, "Default group resources are not allowed."))
         }
         ResourceKind::ClientMetrics if name.is_empty() => {
-            Err(Refused::new(ErrorCode::InvalidRequest, "a subscription needs a name"))
+            Err(Refused::new(ErrorCode::InvalidRequest, "Subscription name can't be empty"))
         }
-        ResourceKind::Topic if !is_legal(name) => {
-            Err(Refused::new(ErrorCode::InvalidTopicException, format!("{name:?} is no name of a topic")))
-        }
+        ResourceKind::Topic => check_legal(name),
         ResourceKind::Broker if !name.is_empty() && name.parse::<i32>().is_err() => {
-            let text =
-                format!("a broker is named by its id, or by an empty name for all brokers, not by {name:?}");
+            let text = "Unable to parse broker name as a base 10 number. An empty name means all brokers.";
             Err(Refused::new(ErrorCode::InvalidRequest, text))
         }
         _ => Ok(()),
@@ -135,11 +132,12 @@ fn check_name(resource: &Resource) -> Result<(), Refused> {
 fn check_existence(image: &Image, resource: &Resource) -> Result<(), Refused> {
     let name = &resource.name;
     match resource.kind {
-        ResourceKind::Topic if image.topic(name).is_none() => {
-            Err(Refused::new(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}")))
-        }
+        ResourceKind::Topic if image.topic(name).is_none() => Err(Refused::new(
+            ErrorCode::UnknownTopicOrPartition,
+            format!("The topic '{name}' does not exist."),
+        )),
         ResourceKind::Broker if name.parse().is_ok_and(|id| image.broker(BrokerId(id)).is_none()) => {
-            Err(Refused::new(ErrorCode::BrokerIdNotRegistered, format!("there is no broker {name}")))
+            Err(Refused::new(ErrorCode::BrokerIdNotRegistered, format!("No node with id {name} found.")))
         }
         _ => Ok(()),
     }
@@ -158,7 +156,9 @@ fn dynamic_definition(resource: &Resource, name: &str) -> Result<Option<&'static
     if let Some(definition) = definition {
         definition.check_dynamic(name).map_err(|error| invalid(resource, error))?;
         if definition.scope == Scope::Listener && resource.name.is_empty() {
-            let text = format!("{name} can be changed only for one broker, not for all");
+            let text = format!(
+                "Cannot update these configs at default cluster level, broker id must be specified: [{name}]"
+            );
             return Err(invalid(resource, ConfigError::Together(text)));
         }
     }
@@ -170,7 +170,7 @@ fn invalid(resource: &Resource, error: ConfigError) -> Refused {
     match resource.kind {
         ResourceKind::Topic | ResourceKind::Group => error.into(),
         ResourceKind::Broker | ResourceKind::ClientMetrics => {
-            Refused::new(ErrorCode::InvalidRequest, error.to_string())
+            Refused { code: ErrorCode::InvalidRequest, ..error.into() }
         }
     }
 }
@@ -191,15 +191,19 @@ fn altered(
     let value = alteration.value.as_ref().ok_or_else(|| {
         Refused::new(
             ErrorCode::InvalidRequest,
-            format!("{name} has no value: use the operation DELETE to remove it"),
+            format!("Null value not supported for : {name}; use the operation DELETE to remove it"),
         )
     })?;
     if alteration.operation == Operation::Set {
         return Ok(Some(value.clone()));
     }
     let Some(definition) = definition.filter(|definition| definition.kind == Kind::List) else {
-        let text = format!("{name} is not a list: APPEND and SUBTRACT need a list");
-        return Err(invalid(resource, ConfigError::Together(text)));
+        let verb = if alteration.operation == Operation::Append { "append" } else { "subtract" };
+        let text = match resource.kind {
+            ResourceKind::Broker => format!("Config value {verb} is not allowed for config key: {name}"),
+            _ => format!("Can't {} to key {name} because its type is not LIST.", verb.to_uppercase()),
+        };
+        return Err(Refused::new(ErrorCode::InvalidConfig, text));
     };
     let current = current_value(image, resource, definition, file);
     let mut list: Vec<&str> = elements(&current).collect();

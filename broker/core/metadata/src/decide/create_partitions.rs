@@ -26,19 +26,17 @@ pub fn create_partitions(
     new: &NewPartitions,
 ) -> Result<Vec<Record>, Refused> {
     let name = &new.topic;
-    let topic = image.topic(name).ok_or_else(|| {
-        Refused::new(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"))
-    })?;
+    let topic = image.topic(name).ok_or_else(|| Refused::unknown_topic(name))?;
     let current = i32::try_from(topic.partitions.len()).expect("a topic's partitions are counted in i32");
     let invalid = |text: String| Refused::new(ErrorCode::InvalidPartitions, text);
     if new.count < current {
         let wanted = new.count;
         return Err(invalid(format!(
-            "topic {name} has {current} partitions and cannot shrink to {wanted}: records would be lost"
+            "The topic {name} currently has {current} partition(s); {wanted} would not be an increase."
         )));
     }
     if new.count == current {
-        return Err(invalid(format!("topic {name} has {current} partitions already")));
+        return Err(invalid(format!("Topic already has {current} partition(s).")));
     }
     check_most(new.count - current)?;
     let factor = topic.partitions.first().map_or(1, |first| first.replicas.len());
@@ -49,7 +47,9 @@ pub fn create_partitions(
     (current..)
         .map(PartitionIndex)
         .zip(assignments)
-        .map(|(index, replicas)| Ok(partition_record(topic, index, &new_partition(image, replicas)?).into()))
+        .map(|(index, replicas)| {
+            Ok(partition_record(topic, index, &new_partition(image, index, replicas)?).into())
+        })
         .collect()
 }
 
@@ -64,7 +64,7 @@ fn check_assignments(
     if assignments.len() != wanted {
         let have = assignments.len();
         return Err(bad_assignment(format!(
-            "{wanted} new partitions have {have} assignments: each needs one"
+            "Attempted to add {wanted} additional partition(s), but only {have} assignment(s) were specified."
         )));
     }
     for (index, replicas) in (current..).map(PartitionIndex).zip(assignments) {

@@ -90,7 +90,7 @@ pub fn create_topic(
     records.extend(configs.iter().map(|(name, value)| set_config(&topic.name, name, value)));
     for replicas in assignments {
         let index = PartitionIndex(i32::try_from(topic.partitions.len()).expect("bounded by PARTITIONS_MAX"));
-        let partition = new_partition(image, replicas)?;
+        let partition = new_partition(image, index, replicas)?;
         records.push(partition_record(&topic, index, &partition).into());
         topic.partitions.push(partition.into());
     }
@@ -112,7 +112,9 @@ fn checked_configs(configs: &[(Str, Option<Str>)]) -> Result<Values, Refused> {
         let value = value.as_ref().ok_or_else(|| {
             Refused::new(
                 ErrorCode::InvalidConfig,
-                format!("{name} has no value: leave it out to use its default"),
+                format!(
+                    "Null value not supported for topic configs: {name}; leave it out to use its default"
+                ),
             )
         })?;
         values.insert(name.clone(), value.clone());
@@ -127,21 +129,19 @@ fn requested_factor(defaults: TopicDefaults, new: &NewTopic) -> i16 {
 
 /// Replicas that the controller chooses.
 fn choose(load: &mut Load, defaults: TopicDefaults, new: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refused> {
+    let factor = requested_factor(defaults, new);
+    let wanted = usize::try_from(factor).ok().filter(|wanted| *wanted > 0).ok_or_else(|| {
+        let text = "Replication factor must be larger than 0, or -1 to use the default value.";
+        Refused::new(ErrorCode::InvalidReplicationFactor, text)
+    })?;
     let partitions = if new.partitions == -1 { defaults.partitions } else { new.partitions };
     if partitions < 1 {
         return Err(Refused::new(
             ErrorCode::InvalidPartitions,
-            format!("a topic needs at least 1 partition, not {partitions}"),
+            "Number of partitions was set to an invalid non-positive value.",
         ));
     }
     check_most(partitions)?;
-    let factor = requested_factor(defaults, new);
-    let wanted = usize::try_from(factor).ok().filter(|wanted| *wanted > 0).ok_or_else(|| {
-        Refused::new(
-            ErrorCode::InvalidReplicationFactor,
-            format!("a partition needs at least 1 replica, not {factor}"),
-        )
-    })?;
     let replicas = match defaults.excess {
         // `add_missing_replicas` adds the others when more brokers join
         _ if is_internal(&new.name) => wanted.min(load.usable().max(1)),
@@ -155,9 +155,10 @@ fn choose(load: &mut Load, defaults: TopicDefaults, new: &NewTopic) -> Result<Ve
     let is_excess = load.usable() > 0 && replicas > load.registered();
     let placed: Result<_, Refused> = (0..partitions).map(|_| load.place(replicas)).collect();
     placed.map_err(|mut refused| {
+        refused.message.insert_str(0, &format!("Unable to replicate the partition {replicas} time(s): "));
         if is_excess {
             refused.message.push_str(
-                "; with klamm.replication.factor.excess=reduce the topic gets the others when brokers join",
+                " With klamm.replication.factor.excess=reduce the topic gets the others when brokers join.",
             );
         }
         refused
@@ -167,21 +168,24 @@ fn choose(load: &mut Load, defaults: TopicDefaults, new: &NewTopic) -> Result<Ve
 /// Replicas that the client chooses.
 fn manual(image: &Image, new: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refused> {
     if new.partitions != -1 || new.replication_factor != -1 {
-        let text =
-            "a topic with assignments must have -1 as its number of partitions and as its replication factor";
+        let field = if new.replication_factor == -1 { "numPartitions" } else { "replication factor" };
+        let text = format!("A manual partition assignment was specified, but {field} was not set to -1.");
         return Err(Refused::new(ErrorCode::InvalidRequest, text));
     }
     check_most(i32::try_from(new.assignments.len()).unwrap_or(i32::MAX))?;
-    let by_index: BTreeMap<PartitionIndex, &Vec<BrokerId>> =
-        new.assignments.iter().map(|(index, replicas)| (*index, replicas)).collect();
-    if by_index.len() != new.assignments.len() {
-        return Err(bad_assignment("a partition is assigned twice".to_owned()));
+    let mut by_index = BTreeMap::new();
+    for (index, replicas) in &new.assignments {
+        if by_index.insert(*index, replicas).is_some() {
+            return Err(bad_assignment(format!(
+                "Found multiple manual partition assignments for partition {index}"
+            )));
+        }
     }
     let factor = new.assignments[0].1.len();
     for (expected, (index, replicas)) in (0..).map(PartitionIndex).zip(&by_index) {
         if *index != expected {
             return Err(bad_assignment(format!(
-                "partition {expected} has no assignment: partitions are numbered from 0 without gaps"
+                "partitions should be a consecutive 0-based integer sequence; partition {expected} has no assignment"
             )));
         }
         check_replicas(image, *index, replicas, factor)?;
@@ -195,21 +199,30 @@ pub(super) fn check_replicas(
     replicas: &[BrokerId],
     factor: usize,
 ) -> Result<(), Refused> {
-    if replicas.is_empty() || replicas.len() != factor {
-        let count = replicas.len();
-        return Err(bad_assignment(format!(
-            "partition {index} has {count} replicas, but the first has {factor}: all need the same number, at least 1"
-        )));
+    let includes = |what: &str| {
+        Err(bad_assignment(format!(
+            "The manual partition assignment includes {what}. See partition {index}."
+        )))
+    };
+    if replicas.is_empty() {
+        return includes("an empty replica list");
     }
+
     for (place, id) in replicas.iter().enumerate() {
-        if replicas[..place].contains(id) {
-            return Err(bad_assignment(format!("partition {index} has broker {id} twice")));
-        }
         if image.broker(*id).is_none() {
-            return Err(bad_assignment(format!(
-                "partition {index} is assigned to broker {id}, which is not registered"
-            )));
+            return includes(&format!("broker {id}, but no such broker is registered"));
         }
+        if replicas[..place].contains(id) {
+            return includes(&format!("the broker {id} more than once"));
+        }
+    }
+
+    if replicas.len() != factor {
+        return includes(&format!(
+            "a partition with {} replica(s), but this is not consistent with previous partitions, which have \
+             {factor} replica(s)",
+            replicas.len()
+        ));
     }
     Ok(())
 }
@@ -219,12 +232,19 @@ pub(super) fn bad_assignment(text: String) -> Refused {
 }
 
 /// A new partition on `replicas`. The ISR contains the active brokers, and the first of them leads.
-pub(super) fn new_partition(image: &Image, replicas: Vec<BrokerId>) -> Result<Partition, Refused> {
+pub(super) fn new_partition(
+    image: &Image,
+    index: PartitionIndex,
+    replicas: Vec<BrokerId>,
+) -> Result<Partition, Refused> {
     let is_up = |id: &&BrokerId| image.broker(**id).is_some_and(|broker| broker.is_active());
     let isr: Vec<BrokerId> = replicas.iter().filter(is_up).copied().collect();
-    let leader = *isr
-        .first()
-        .ok_or_else(|| bad_assignment("all brokers of a partition are fenced or shutting down".to_owned()))?;
+    let leader = *isr.first().ok_or_else(|| {
+        bad_assignment(format!(
+            "All brokers specified in the manual partition assignment for partition {index} are fenced or in \
+             controlled shutdown."
+        ))
+    })?;
     let directories =
         replicas.iter().map(|id| directory_of_new(image.broker(*id).map(AsRef::as_ref))).collect();
     Ok(Partition {

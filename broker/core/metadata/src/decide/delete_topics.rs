@@ -13,10 +13,7 @@ use std::sync::Arc;
 pub fn check_deletion_is_enabled(enabled: bool) -> Result<(), Refused> {
     match enabled {
         true => Ok(()),
-        false => Err(Refused::new(
-            ErrorCode::TopicDeletionDisabled,
-            "topics cannot be deleted: delete.topic.enable is false",
-        )),
+        false => Err(Refused::with_detail(ErrorCode::TopicDeletionDisabled, "delete.topic.enable is false.")),
     }
 }
 
@@ -26,13 +23,16 @@ pub fn check_deletion_is_enabled(enabled: bool) -> Result<(), Refused> {
 /// `UNKNOWN_TOPIC_OR_PARTITION`, `UNKNOWN_TOPIC_ID`, `INVALID_REQUEST`.
 pub fn delete_topic(image: &Image, name: Option<&str>, id: TopicId) -> Result<(Arc<Topic>, Record), Refused> {
     let topic = match (name, id.0.is_zero()) {
-        (Some(name), true) => image.topic(name).ok_or_else(|| {
-            Refused::new(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"))
-        }),
+        (Some(name), true) => image.topic(name).ok_or_else(|| Refused::unknown_topic(name)),
         (None, false) => image.topic_by_id(id).ok_or_else(|| {
-            Refused::new(ErrorCode::UnknownTopicId, format!("there is no topic with id {id}"))
+            Refused::with_detail(ErrorCode::UnknownTopicId, format!("There is no topic with id {id}."))
         }),
-        _ => Err(Refused::new(ErrorCode::InvalidRequest, "a topic to delete needs either a name or an id")),
+        (None, true) => {
+            Err(Refused::new(ErrorCode::InvalidRequest, "Neither topic name nor id were specified."))
+        }
+        (Some(_), false) => {
+            Err(Refused::new(ErrorCode::InvalidRequest, "You may not specify both topic name and topic id."))
+        }
     }?;
     Ok((topic.clone(), RemoveTopicRecord { topic_id: topic.id.0 }.into()))
 }

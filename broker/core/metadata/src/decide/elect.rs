@@ -1,7 +1,7 @@
 //! Requested leader elections (ElectLeaders, KIP-183 and KIP-460), and the return to preferred leaders.
 
 use super::{Change, Election, Refused, Rules, change_each};
-use crate::{Image, Partition, Record, Topic};
+use crate::{Partition, Record, Topic};
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, PartitionIndex, Str};
 
@@ -26,7 +26,7 @@ impl ElectionType {
             1 => Ok(ElectionType::Unclean),
             other => Err(Refused::new(
                 ErrorCode::InvalidRequest,
-                format!("the election type is 0 (preferred) or 1 (unclean), not {other}"),
+                format!("Unknown election type {other}; use 0 (preferred) or 1 (unclean)"),
             )),
         }
     }
@@ -70,38 +70,26 @@ pub fn elect_leaders(
     (results, records)
 }
 
-/// Finds a partition by the name of its topic.
-///
-/// # Errors
-/// `UNKNOWN_TOPIC_OR_PARTITION`.
-pub(super) fn named_partition<'a>(
-    image: &'a Image,
-    topic: &str,
-    index: PartitionIndex,
-) -> Result<(&'a Topic, &'a Partition), Refused> {
-    let unknown = |text| Refused::new(ErrorCode::UnknownTopicOrPartition, text);
-    let topic = image.topic(topic).ok_or_else(|| unknown(format!("there is no topic {topic}")))?;
-    match topic.partition(index) {
-        Some(partition) => Ok((topic, partition)),
-        None => Err(unknown(format!("there is no partition {}-{index}", topic.name))),
-    }
-}
-
 fn elect(
     rules: Rules<'_>,
     kind: ElectionType,
     topic: &Str,
     index: PartitionIndex,
 ) -> Result<Record, Refused> {
-    let (topic, partition) = named_partition(rules.image, topic, index)?;
+    let unknown = |text| Refused::new(ErrorCode::UnknownTopicOrPartition, text);
+    let topic = rules.image.topic(topic).ok_or_else(|| unknown(format!("No such topic as {topic}")))?;
+    let partition = topic
+        .partition(index)
+        .ok_or_else(|| unknown(format!("No such partition as {}-{index}", topic.name)))?;
+
     let preferred = partition.replicas.first().copied().unwrap_or(BrokerId::NONE);
     let is_needless = match kind {
         ElectionType::Preferred => partition.leader == preferred,
         ElectionType::Unclean => partition.has_leader(),
     };
     if is_needless {
-        let text = format!("broker {} leads {}-{index} already", partition.leader, topic.name);
-        return Err(Refused::new(ErrorCode::ElectionNotNeeded, text));
+        let text = format!("Broker {} leads {}-{index} already.", partition.leader, topic.name);
+        return Err(Refused::with_detail(ErrorCode::ElectionNotNeeded, text));
     }
     let mut change = Change::of(rules, topic, index, partition);
     change.election = match kind {
@@ -115,17 +103,17 @@ fn elect(
     };
     match (kind, record) {
         (ElectionType::Preferred, Some(record)) if leader == preferred => Ok(record),
-        (ElectionType::Preferred, _) => Err(Refused::new(
+        (ElectionType::Preferred, _) => Err(Refused::with_detail(
             ErrorCode::PreferredLeaderNotAvailable,
             format!(
-                "broker {preferred}, the preferred leader of {}-{index}, is not in sync or not available",
+                "Broker {preferred}, the preferred leader of {}-{index}, is not in sync or not available.",
                 topic.name
             ),
         )),
         (ElectionType::Unclean, Some(record)) if leader.0 >= 0 => Ok(record),
-        (ElectionType::Unclean, _) => Err(Refused::new(
+        (ElectionType::Unclean, _) => Err(Refused::with_detail(
             ErrorCode::EligibleLeadersNotAvailable,
-            format!("no replica of {}-{index} is available", topic.name),
+            format!("No replica of {}-{index} is available.", topic.name),
         )),
     }
 }

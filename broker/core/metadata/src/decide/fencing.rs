@@ -26,7 +26,7 @@ pub fn registered(image: &Image, id: BrokerId, epoch: BrokerEpoch) -> Result<&Ar
 }
 
 fn not_registered(id: BrokerId) -> Refused {
-    Refused::new(ErrorCode::BrokerIdNotRegistered, format!("broker {id} is not registered"))
+    Refused::new(ErrorCode::BrokerIdNotRegistered, format!("Broker ID {id} is not currently registered"))
 }
 
 /// A BrokerHeartbeat request.

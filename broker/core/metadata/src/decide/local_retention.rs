@@ -51,13 +51,18 @@ fn contradiction(name: &str, defaults: Limits, values: &Values) -> Option<String
     let whole = number(name).unwrap_or(defaults.whole);
 
     if whole >= 0 && (local == UNLIMITED || local > whole) {
-        return Some(format!("local.{name} is {local}, but must not exceed {name}, which is {whole}"));
+        let reason = match local {
+            UNLIMITED => format!("Value must not be -1 as {name} value is set as {whole}."),
+            _ => format!("Value must not be more than {name} property value: {whole}"),
+        };
+        return Some(format!("Invalid value {local} for configuration local.{name}: {reason}"));
     }
     let is_paused = super::bucket::is_on(values, "remote.log.copy.disable");
     (is_paused && local != SAME_AS_WHOLE && local != whole).then(|| {
         format!(
-            "local.{name} is {local}, but remote.log.copy.disable keeps records on the disks for the whole {name}: \
-             set it to -2"
+            "When `remote.log.copy.disable` is set to true, the `local.{name}` and `{name}` must be set to the \
+             identical value because there will be no more logs copied to the remote storage. local.{name} is \
+             {local}: set it to -2."
         )
     })
 }

@@ -67,12 +67,12 @@ pub(super) fn check_cluster_wide(
     }
     match (resource.name.is_empty(), before.get(MIN_IN_SYNC), values.get(MIN_IN_SYNC)) {
         (false, _, Some(_)) => no(
-            "min.insync.replicas cannot be set on one broker while eligible.leader.replicas.version is 1, since leaders and controllers \
-             must use the same value: set it on all brokers (--entity-default), or on a topic",
+            "Broker-level min.insync.replicas cannot be altered while ELR is enabled. Leaders and controllers must \
+             use the same value: set it on all brokers (--entity-default), or on a topic.",
         ),
         (true, Some(_), None) => no(
-            "min.insync.replicas of all brokers cannot be deleted while eligible.leader.replicas.version is 1, since leaders and \
-             controllers must use the same value: set it to another value",
+            "Cluster-level min.insync.replicas cannot be removed while ELR is enabled. Leaders and controllers \
+             must use the same value: set it to another value.",
         ),
         _ => Ok(()),
     }

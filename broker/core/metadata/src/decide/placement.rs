@@ -63,12 +63,14 @@ impl Load {
     }
 
     fn too_few(&self, replicas: usize) -> Refused {
-        let fenced = match self.registered() - self.usable() {
-            0 => String::new(),
-            fenced => format!(", {fenced} of them fenced or shutting down"),
+        let text = match self.usable {
+            0 => "All brokers are currently fenced, or have all their log directories cordoned.".to_owned(),
+            _ => format!(
+                "The target replication factor of {replicas} cannot be reached because only {} broker(s) are \
+                 registered or some brokers have all their log directories cordoned.",
+                self.registered
+            ),
         };
-        let text =
-            format!("{replicas} replicas need as many brokers, and there are {}{fenced}", self.registered());
         Refused::new(ErrorCode::InvalidReplicationFactor, text)
     }
 }

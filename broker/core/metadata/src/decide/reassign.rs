@@ -1,6 +1,6 @@
 //! Reassignment of partitions (KIP-455). New replicas are added first. Once all of them are in sync, the old ones are removed.
 
-use super::{Change, Election, Refused, Rules, create_topics::check_replicas, elect::named_partition};
+use super::{Change, Election, Refused, Rules, create_topics::check_replicas};
 use crate::{Image, Partition, Record};
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, PartitionIndex, Str};
@@ -17,7 +17,13 @@ pub fn reassign_partition(
     target: Option<&[BrokerId]>,
     may_change_factor: bool,
 ) -> Result<Option<Record>, Refused> {
-    let (topic, partition) = named_partition(rules.image, topic, index)?;
+    let unknown = |text| Refused::new(ErrorCode::UnknownTopicOrPartition, text);
+    let topic =
+        rules.image.topic(topic).ok_or_else(|| unknown(format!("Unable to find a topic named {topic}.")))?;
+    let partition = topic
+        .partition(index)
+        .ok_or_else(|| unknown(format!("Unable to find partition {}:{index}.", topic.name)))?;
+
     let mut change = Change::of(rules, topic, index, partition);
     match target {
         None => cancel(&mut change, rules.allows_unclean(&topic.name), &topic.name, index)?,
@@ -28,8 +34,7 @@ pub fn reassign_partition(
                 return Err(Refused::new(
                     ErrorCode::InvalidReplicationFactor,
                     format!(
-                        "{}-{index} has {factor} replicas, but the assignment has {}: the request does not allow a change of the number",
-                        topic.name,
+                        "The replication factor is changed from {factor} to {}, which the request does not allow",
                         target.len()
                     ),
                 ));
@@ -66,8 +71,8 @@ fn can_spare(partition: &Partition, leaving: &[BrokerId]) -> bool {
 fn cancel(change: &mut Change<'_>, unclean: bool, topic: &Str, index: PartitionIndex) -> Result<(), Refused> {
     let to = &mut change.to;
     if !to.is_reassigned() {
-        let text = format!("{topic}-{index} is not being reassigned");
-        return Err(Refused::new(ErrorCode::NoReassignmentInProgress, text));
+        let text = format!("{topic}-{index} is not being reassigned.");
+        return Err(Refused::with_detail(ErrorCode::NoReassignmentInProgress, text));
     }
     let adding = std::mem::take(&mut to.adding);
     let is_clean = can_spare(to, &adding);
@@ -81,7 +86,8 @@ fn cancel(change: &mut Change<'_>, unclean: bool, topic: &Str, index: PartitionI
         return Err(Refused::new(
             ErrorCode::InvalidReplicaAssignment,
             format!(
-                "the reassignment of {topic}-{index} cannot be cancelled: only its new replicas are in sync"
+                "Unable to revert partition assignment for {topic}:{index} because it would require an unclean \
+                 leader election. Only its new replicas are in sync."
             ),
         ));
     }

@@ -11,10 +11,12 @@ pub const PARTITIONS_MAX: usize = 10_000;
 /// The most other records of one request, as in Kafka.
 pub const RECORDS_MAX: usize = 10_000;
 
+const TOO_MANY_PARTITIONS: &str = "Excessively large number of partitions per request.";
+
 /// # Errors
 /// `POLICY_VIOLATION`.
 pub fn check_records(count: usize) -> Result<(), Refused> {
-    check(count, RECORDS_MAX, "changes")
+    check(count, RECORDS_MAX, "Unable to perform excessively large batch operation.")
 }
 
 /// Checks the partitions of all topics together, valid or not.
@@ -27,7 +29,7 @@ pub fn check_new_topics(defaults: TopicDefaults, topics: &[NewTopic]) -> Result<
         (0, partitions) => count(partitions),
         (assigned, _) => assigned,
     };
-    check(topics.iter().map(partitions).sum(), PARTITIONS_MAX, "partitions")
+    check(topics.iter().map(partitions).sum(), PARTITIONS_MAX, TOO_MANY_PARTITIONS)
 }
 
 /// Checks the added partitions of all topics together.
@@ -36,21 +38,21 @@ pub fn check_new_topics(defaults: TopicDefaults, topics: &[NewTopic]) -> Result<
 /// `POLICY_VIOLATION`.
 pub fn check_new_partitions(image: &Image, topics: &[NewPartitions]) -> Result<(), Refused> {
     let added = |new: &NewPartitions| count(new.count).checked_sub(image.topic(&new.topic)?.partitions.len());
-    check(topics.iter().filter_map(added).sum(), PARTITIONS_MAX, "partitions")
+    check(topics.iter().filter_map(added).sum(), PARTITIONS_MAX, TOO_MANY_PARTITIONS)
 }
 
 pub(super) fn check_most(partitions: i32) -> Result<(), Refused> {
-    check(count(partitions), PARTITIONS_MAX, "partitions")
+    check(count(partitions), PARTITIONS_MAX, TOO_MANY_PARTITIONS)
 }
 
 fn count(partitions: i32) -> usize {
     usize::try_from(partitions).unwrap_or(0)
 }
 
-fn check(count: usize, max: usize, what: &str) -> Result<(), Refused> {
+fn check(count: usize, max: usize, sentence: &str) -> Result<(), Refused> {
     if count <= max {
         return Ok(());
     }
-    let text = format!("{count} {what} are too many for one request: the limit is {max}");
+    let text = format!("{sentence} The request has {count}, and the limit is {max}.");
     Err(Refused::new(ErrorCode::PolicyViolation, text))
 }

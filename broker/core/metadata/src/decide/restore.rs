@@ -358,7 +358,7 @@ pub fn restore_topic(
     for (index, (restored, epoch)) in (0..).map(PartitionIndex).zip(partitions) {
         records.extend((restored.tail_end > Offset(0)).then(|| restored.record(&topic.name, index)));
         let leader_epoch = LeaderEpoch(epoch.0.saturating_add(EPOCH_MARGIN));
-        let partition = Partition { leader_epoch, ..new_partition(image, load.place(replicas)?)? };
+        let partition = Partition { leader_epoch, ..new_partition(image, index, load.place(replicas)?)? };
         records.push(partition_record(&topic, index, &partition).into());
     }
     Ok(records)

@@ -40,7 +40,7 @@ pub fn alter_scram_credentials(
     let mut records = Vec::new();
     let mut alter_one = |changes: &[&CredentialChange]| {
         let [change] = changes else {
-            let message = "a user credential cannot be altered twice in one request";
+            let message = "A user credential cannot be altered twice in the same request";
             return Err(Refused::new(ErrorCode::DuplicateResource, message));
         };
         records.push(alter(image, change)?);
@@ -52,7 +52,7 @@ pub fn alter_scram_credentials(
 
 fn alter(image: &Image, change: &CredentialChange) -> Result<Record, Refused> {
     if change.name().is_empty() {
-        return Err(Refused::new(ErrorCode::UnacceptableCredential, "the name of the user is empty"));
+        return Err(Refused::new(ErrorCode::UnacceptableCredential, "Username must not be empty"));
     }
     let user = change.user.as_ref().map_err(|(_, error)| error.clone())?;
     match &change.credential {
@@ -64,7 +64,10 @@ fn alter(image: &Image, change: &CredentialChange) -> Result<Record, Refused> {
             let (name, mechanism) = user;
             let known = image.security().scram_credential(name, *mechanism);
             known.ok_or_else(|| {
-                Refused::new(ErrorCode::ResourceNotFound, "the user has no such credential")
+                Refused::new(
+                    ErrorCode::ResourceNotFound,
+                    "Attempt to delete a user credential that does not exist",
+                )
             })?;
             Ok(RemoveUserScramCredentialRecord { name: name.clone(), mechanism: mechanism.code() }.into())
         }

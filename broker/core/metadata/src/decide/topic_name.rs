@@ -27,33 +27,45 @@ pub fn is_legal(name: &str) -> bool {
     !name.is_empty() && name.len() <= LONGEST && name != "." && name != ".." && name.chars().all(legal)
 }
 
+/// As [`is_legal`], with the reason.
+///
+/// # Errors
+/// `INVALID_TOPIC_EXCEPTION`.
+pub fn check_legal(name: &str) -> Result<(), Refused> {
+    let reason = match name {
+        _ if is_legal(name) => return Ok(()),
+        "" => "the empty string is not allowed".to_owned(),
+        "." | ".." => format!("'{name}' is not allowed"),
+        _ if name.chars().count() > LONGEST => {
+            format!("the length of '{name}' is longer than the max allowed length {LONGEST}")
+        }
+        _ => format!(
+            "'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
+        ),
+    };
+    Err(Refused::new(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {reason}")))
+}
+
 /// Rules for the name of a new topic.
 ///
 /// # Errors
 /// `INVALID_TOPIC_EXCEPTION`, `TOPIC_ALREADY_EXISTS`, `INVALID_REQUEST`.
 pub fn check_name(image: &Image, name: &str) -> Result<(), Refused> {
-    if !is_legal(name) {
-        let takes =
-            format!("1 to {LONGEST} ASCII letters, digits, '.', '_' and '-', and not \".\" or \"..\"");
-        return Err(Refused::new(
-            ErrorCode::InvalidTopicException,
-            format!("the topic name {name:?} is invalid: it takes {takes}"),
-        ));
-    }
+    check_legal(name)?;
     if name == METADATA_TOPIC {
         return Err(Refused::new(
             ErrorCode::InvalidRequest,
-            format!("{name} is the metadata log and cannot be created"),
+            format!("Creation of internal topic {name} is prohibited."),
         ));
     }
     if image.topic(name).is_some() {
-        return Err(Refused::new(ErrorCode::TopicAlreadyExists, format!("topic {name} exists already")));
+        return Err(Refused::new(ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
     }
     match colliding(image, name) {
         Some(other) => Err(Refused::new(
             ErrorCode::InvalidTopicException,
             format!(
-                "the topic name {name} collides with topic {other}: names must differ in more than '.' and '_'"
+                "Topic '{name}' collides with existing topic: {other}; names must differ in more than '.' and '_'"
             ),
         )),
         None => Ok(()),
@@ -72,8 +84,8 @@ pub fn check_case(image: &Image, name: &str) -> Result<(), Refused> {
     };
 
     let text = format!(
-        "the topic name {name} collides with topic {other}: the file system of log.dirs ignores case, so names must \
-         differ in more than that"
+        "Topic '{name}' collides with existing topic: {other}; the file system of log.dirs ignores case, so names \
+         must differ in more than that"
     );
     Err(Refused::new(ErrorCode::InvalidTopicException, text))
 }

@@ -61,7 +61,7 @@ pub async fn decide(
                     &one.resource_name,
                 )
                 .and_then(|()| alter(image, one, allowed.broker.node.settings.values())),
-                true => Err(twice(&one.resource_name)),
+                true => Err(resource::repeated_resource()),
             };
             answer.push(response(one, altered.as_ref().err()));
             records.extend(altered.unwrap_or_default());
@@ -86,18 +86,14 @@ fn alter(image: &Image, one: &AlterConfigsResource, file: &Values) -> Result<Vec
         let value = config.value.as_ref().ok_or_else(|| {
             Refused::new(
                 ErrorCode::InvalidRequest,
-                format!("{} has no value: leave it out to have its default", config.name),
+                format!("Null value not supported for : {}; leave it out to have its default", config.name),
             )
         })?;
         if values.insert(config.name.detached(), value.detached()).is_some() {
-            return Err(twice(&config.name));
+            return Err(resource::repeated_setting(&config.name));
         }
     }
     replace_configs(image, &resource, values, file)
-}
-
-fn twice(name: &str) -> Refused {
-    Refused::new(ErrorCode::InvalidRequest, format!("{name:?} is in the request twice"))
 }
 
 fn response(one: &AlterConfigsResource, error: Option<&Refused>) -> AlterConfigsResourceResponse {

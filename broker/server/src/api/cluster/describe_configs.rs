@@ -4,7 +4,7 @@ use super::{loggers, own_questions, resource};
 use crate::api::{call::Call, limits::remove_repeated};
 use klamm_metadata::{
     Image, ResourceKind,
-    decide::{Refused, is_legal},
+    decide::{Refused, check_legal},
 };
 use klamm_protocol::{
     DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
@@ -74,23 +74,20 @@ fn describe(
     let resource = resource::of_request(one.resource_type, &one.resource_name)?;
     let name = &resource.name;
     let mut all = match resource.kind {
-        ResourceKind::Topic if !is_legal(name) => {
-            let text = format!("{name:?} is no name of a topic");
-            return Err(Refused::new(ErrorCode::InvalidTopicException, text));
-        }
         ResourceKind::Topic if image.topic(name).is_none() => {
-            return Err(Refused::new(
-                ErrorCode::UnknownTopicOrPartition,
-                format!("there is no topic {name}"),
-            ));
+            check_legal(name)?;
+            return Err(Refused::unknown_topic(name));
         }
         ResourceKind::Topic => layers.describe_topic(image.config(&resource)),
         ResourceKind::Group if name.is_empty() => {
-            return Err(Refused::new(ErrorCode::InvalidRequest, "there are no settings of all groups"));
+            return Err(Refused::new(ErrorCode::InvalidRequest, "Group name must not be empty"));
         }
         ResourceKind::Group => layers.describe_group(image.config(&resource)),
         ResourceKind::ClientMetrics if name.is_empty() => {
-            return Err(Refused::new(ErrorCode::InvalidRequest, "a subscription needs a name"));
+            return Err(Refused::new(
+                ErrorCode::InvalidRequest,
+                "Client metrics subscription name must not be empty",
+            ));
         }
         ResourceKind::ClientMetrics => layers.describe_client_metrics(image.config(&resource)),
         // as in Kafka, without defaults and settings in files
@@ -99,9 +96,10 @@ fn describe(
         }
         ResourceKind::Broker if name.parse() == Ok(me.0) => layers.describe_broker(),
         ResourceKind::Broker => {
-            let text = format!(
-                "broker {me} describes only its own settings and those of all brokers, not those of {name:?}"
-            );
+            let text = match name.parse::<i32>() {
+                Ok(_) => format!("Unexpected broker id, expected {me} or empty string, but received {name}"),
+                Err(_) => format!("Broker id must be an integer, but it is: {name}"),
+            };
             return Err(Refused::new(ErrorCode::InvalidRequest, text));
         }
     };

@@ -77,8 +77,7 @@ pub async fn decide(
         let (mut records, mut answer) = (Vec::new(), Vec::new());
         for one in &shared.resources {
             let altered = if repeated.contains(&(one.resource_type, &one.resource_name)) {
-                let text = format!("{:?} is in the request twice", one.resource_name);
-                Err(Refused::new(ErrorCode::InvalidRequest, text))
+                Err(resource::repeated_resource())
             } else {
                 let (kind, name) = (one.resource_type, &one.resource_name);
                 resource::check_permission(&allowed, AclOperation::AlterConfigs, kind, name)

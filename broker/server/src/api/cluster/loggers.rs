@@ -51,7 +51,7 @@ pub(super) fn describe(
 pub(super) fn alter(call: &Call, one: &AlterConfigsResource, validate_only: bool) -> Result<(), Refused> {
     check(call, AclOperation::AlterConfigs, &one.resource_name)?;
     if let Some(name) = repeated(one.configs.iter().map(|config| &config.name)).first() {
-        return Err(Refused::new(ErrorCode::InvalidRequest, format!("{name:?} is in the request twice")));
+        return Err(super::resource::repeated_setting(name));
     }
     let loggers = &call.broker.node.loggers;
     let changes = one.configs.iter().map(change).collect::<Result<Vec<_>, _>>()?;
@@ -75,15 +75,22 @@ fn change(config: &AlterableConfig) -> Result<(String, Option<&'static str>), Re
     let (code, text) = match Operation::from_wire(config.config_operation) {
         Some(Operation::Set | Operation::Delete) if !Loggers::exists(name) => (
             ErrorCode::InvalidConfig,
-            format!("there is no logger {name:?}: loggers are modules, such as klamm_storage"),
+            format!("Logger {name} does not exist! Loggers are modules, such as klamm_storage."),
         ),
         Some(Operation::Set) if level.is_some() => return Ok((name.to_owned(), level)),
         Some(Operation::Set) => {
-            (ErrorCode::InvalidConfig, format!("{name} needs one of {}", LEVELS.join(", ")))
+            let mut levels = LEVELS;
+            levels.sort_unstable();
+            let text = format!(
+                "Cannot set the log level of {name} to {} as it is not a supported log level. Valid log levels are {}",
+                config.value.as_deref().unwrap_or("null"),
+                levels.join(", ")
+            );
+            (ErrorCode::InvalidConfig, text)
         }
         Some(Operation::Delete) if name != ROOT => return Ok((name.to_owned(), None)),
         Some(Operation::Delete) => {
-            (ErrorCode::InvalidRequest, "the level of root cannot be removed".to_owned())
+            (ErrorCode::InvalidRequest, "Removing the log level of the root logger is not allowed".to_owned())
         }
         _ => (ErrorCode::InvalidRequest, "the level of a logger can only be set or deleted".to_owned()),
     };

@@ -20,6 +20,14 @@ pub(super) fn of_request(kind: i8, name: &Str) -> Result<Resource, Refused> {
     Ok(Resource { kind, name: name.detached() })
 }
 
+pub(super) fn repeated_resource() -> Refused {
+    Refused::new(ErrorCode::InvalidRequest, "Each resource must appear at most once.")
+}
+
+pub(super) fn repeated_setting(name: &str) -> Refused {
+    Refused::new(ErrorCode::InvalidRequest, format!("Error due to duplicate config keys: {name}"))
+}
+
 /// Checks the permission for the settings of a resource. Those of brokers belong to the cluster.
 pub(super) fn check_permission(
     call: &Call,
@@ -61,7 +69,9 @@ pub(super) fn check_broker(kind: i8, name: &str, me: BrokerId) -> Result<(), Ref
     {
         return Ok(());
     }
-    let text =
-        format!("broker {me} changes only its own settings and those of all brokers, not those of {name:?}");
+    let text = match name.parse::<i32>() {
+        Ok(_) => format!("Unexpected broker id, expected {me}, but received {name}; ask that broker"),
+        Err(_) => format!("Node id must be an integer, but it is: {name}"),
+    };
     Err(Refused::new(ErrorCode::InvalidRequest, text))
 }

@@ -48,7 +48,7 @@ pub fn error_response(
 
 fn user(name: &Str, mechanism: i8) -> Result<ScramUser, (Str, Refused)> {
     let unknown = || {
-        let refused = Refused::new(ErrorCode::UnsupportedSaslMechanism, "there is no such SCRAM mechanism");
+        let refused = Refused::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism");
         (name.detached(), refused)
     };
     Ok((name.detached(), Mechanism::from_code(mechanism).ok_or_else(unknown)?))

@@ -37,9 +37,9 @@ pub fn error_response(request: &CreateAclsRequest, error: &Refused) -> CreateAcl
     CreateAclsResponse { results, ..Default::default() }
 }
 
-/// The error of requests about ACLs if the broker does not check them.
+/// The error of changes of ACLs if the broker does not check them.
 pub fn no_authorizer() -> Refused {
-    Refused::new(ErrorCode::SecurityDisabled, "authorizer.class.name is not set")
+    Refused::new(ErrorCode::SecurityDisabled, "No Authorizer is configured. Set authorizer.class.name.")
 }
 
 fn result(error: Option<&Refused>) -> AclCreationResult {

@@ -1,6 +1,5 @@
 //! DescribeAcls: the ACLs that a filter selects.
 
-use super::create_acls::no_authorizer;
 use crate::api::call::Call;
 use klamm_metadata::decide::Refused;
 use klamm_protocol::{
@@ -18,7 +17,8 @@ pub async fn handle(call: Arc<Call>, request: DescribeAclsRequest) -> DescribeAc
         ..Default::default()
     };
     if !call.can_manage_acls() {
-        return refused(no_authorizer());
+        let text = "No Authorizer is configured on the broker; set authorizer.class.name";
+        return refused(Refused::new(ErrorCode::SecurityDisabled, text));
     }
     let (kinds, patterns) = (request.resource_type_filter, request.pattern_type_filter);
     let filter = match AclFilter::from_codes(kinds, patterns, request.operation, request.permission_type) {

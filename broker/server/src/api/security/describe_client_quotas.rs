@@ -38,24 +38,28 @@ fn check(components: &[ComponentData]) -> Result<(), Refused> {
     for one in components {
         let kind = one.entity_type.as_str();
         if kind.is_empty() {
-            return invalid("the filter has an empty entity type".to_owned());
+            return invalid("Invalid empty entity type.".to_owned());
         }
         if !kinds.insert(kind) {
-            return invalid(format!("the filter names the entity type {kind} twice"));
+            return invalid(format!("Entity type {kind} cannot appear more than once in the filter."));
         }
         if !ENTITY_TYPES.contains(&kind) {
-            let message = format!("there is no entity type {kind}");
+            let message = format!("Unsupported entity type {kind}");
             return Err(Refused::new(ErrorCode::UnsupportedVersion, message));
         }
         match (one.match_type, &one.r#match) {
             (EXACT, Some(_)) | (DEFAULT | SPECIFIED, None) => {}
             (EXACT, None) => return invalid(format!("the filter names no {kind}")),
             (DEFAULT | SPECIFIED, Some(_)) => return invalid(format!("the filter must not name a {kind}")),
-            (other, _) => return invalid(format!("there is no match type {other}")),
+            (other, _) => return invalid(format!("Unknown match type {other}")),
         }
     }
     match kinds.contains(IP) && kinds.len() > 1 {
-        true => invalid("a filter for ip cannot name user or client-id".to_owned()),
+        true => invalid(
+            "Invalid entity filter component combination. IP filter component should not be used with \
+             user or clientId filter component."
+                .to_owned(),
+        ),
         false => Ok(()),
     }
 }

@@ -24,7 +24,11 @@ pub async fn handle(
     }
     let results = users.into_iter().map(|(user, count)| match count {
         1 => describe(&image, user),
-        _ => refused(user, ErrorCode::DuplicateResource, "the user is in the request twice"),
+        _ => refused(
+            user,
+            ErrorCode::DuplicateResource,
+            "Cannot describe SCRAM credentials for the same user twice in a single request",
+        ),
     });
     DescribeUserScramCredentialsResponse { results: results.collect(), ..Default::default() }
 }
@@ -36,16 +40,20 @@ fn describe(image: &Image, user: Str) -> DescribeUserScramCredentialsResult {
     });
     let credential_infos: Vec<_> = info.collect();
     if credential_infos.is_empty() {
-        return refused(user, ErrorCode::ResourceNotFound, "the user has no SCRAM credential");
+        return refused(
+            user,
+            ErrorCode::ResourceNotFound,
+            "Attempt to describe a user credential that does not exist",
+        );
     }
     DescribeUserScramCredentialsResult { user, credential_infos, ..Default::default() }
 }
 
-fn refused(user: Str, error: ErrorCode, message: &'static str) -> DescribeUserScramCredentialsResult {
+fn refused(user: Str, error: ErrorCode, message: &str) -> DescribeUserScramCredentialsResult {
     DescribeUserScramCredentialsResult {
-        user,
         error_code: error.code(),
-        error_message: Some(Str::from_static(message)),
+        error_message: Some(Str::from(format!("{message}: {user}"))),
+        user,
         ..Default::default()
     }
 }

@@ -156,7 +156,7 @@ async fn delete_topics(
     let ids = found.iter().flatten().map(|(id, _)| *id).collect();
     let mut outcomes = delete_state(call, &request.group_id, Some(ids)).await?;
     let no_offsets =
-        || Refused::new(ErrorCode::UnknownTopicOrPartition, "the group has no offsets in this topic");
+        || Refused::new(ErrorCode::UnknownTopicOrPartition, "There is no offset information to delete.");
     let topics = request.topics.iter().zip(found).map(|(topic, found)| {
         let deleted = found.and_then(|(id, _)| outcomes.remove(&id).ok_or_else(no_offsets)?.map(|()| id));
         let (error_code, error_message) = error_fields(&deleted);

@@ -78,10 +78,7 @@ fn grow(
             continue;
         }
         let grown = if twice {
-            Err(Refused::new(
-                ErrorCode::InvalidRequest,
-                format!("topic {} is in the request twice", new.topic),
-            ))
+            Err(Refused::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
             create_partitions(&next, &mut load, new).and_then(|grown| {
                 count(grown.len())?;

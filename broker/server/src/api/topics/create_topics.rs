@@ -69,7 +69,7 @@ fn refuse_topics(call: &Call, request: &mut CreateTopicsRequest) -> Vec<Creatabl
     if !call.may_on_cluster(Operation::Create) {
         request.topics.retain(|topic| {
             let checked = call.check_topic(Operation::Create, &topic.name);
-            let error = checked.err().map(|error| Refused::new(error, error.message()));
+            let error = checked.err().map(|error| Refused::new(error, "Authorization failed."));
             refused.extend(error.map(|error| error_result(&topic.name, &error)));
             checked.is_ok()
         });
@@ -109,7 +109,7 @@ fn create(
     for topic in topics {
         if repeated.contains(&topic.name) {
             if reported.insert(&topic.name) {
-                let text = format!("topic {} is in the request twice", topic.name);
+                let text = "Duplicate topic name.";
                 results.push(error_result(&topic.name, &Refused::new(ErrorCode::InvalidRequest, text)));
             }
             continue;

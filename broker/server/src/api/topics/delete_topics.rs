@@ -123,7 +123,8 @@ fn delete(
     for (topic, target) in topics.iter().zip(&targets) {
         if repeated.contains(&key(target)) {
             if reported.insert(key(target)) {
-                let refusal = Refused::new(ErrorCode::InvalidRequest, "the topic is in the request twice");
+                let text = if topic.name.is_some() { "Duplicate topic name." } else { "Duplicate topic id." };
+                let refusal = Refused::new(ErrorCode::InvalidRequest, text);
                 results.push(error_result(target, &refusal));
             }
             continue;

@@ -44,12 +44,10 @@ impl Message {
             return Err(AuthenticationError::public(text));
         };
         if user.is_empty() {
-            return Err(AuthenticationError::public(
-                "Authentication failed: the name of the user is missing",
-            ));
+            return Err(AuthenticationError::public("Authentication failed: username not specified"));
         }
         if password.is_empty() {
-            return Err(AuthenticationError::public("Authentication failed: the password is missing"));
+            return Err(AuthenticationError::public("Authentication failed: password not specified"));
         }
         Ok(Self {
             authorization_id: authorization_id.to_owned(),
@@ -77,11 +75,11 @@ impl Message {
 
     fn conclude(&self, is_password_right: bool) -> Result<(), AuthenticationError> {
         if !is_password_right {
-            return Err(AuthenticationError::public("Authentication failed: wrong user name or password"));
+            return Err(AuthenticationError::public("Authentication failed: Invalid username or password"));
         }
         if !self.authorization_id.is_empty() && self.authorization_id != self.user {
             return Err(AuthenticationError::public(
-                "Authentication failed: the authorization id differs from the name of the user",
+                "Authentication failed: Client requested an authorization id that is different from username",
             ));
         }
         Ok(())

@@ -21,7 +21,7 @@ fn users_authenticate_with_their_password() {
 
 #[test]
 fn unknown_users_and_wrong_passwords_read_alike() {
-    let invalid = Err("Authentication failed: wrong user name or password");
+    let invalid = Err("Authentication failed: Invalid username or password");
     check("\0alice\0a", invalid);
     check("\0alice\0a b ", invalid);
     check("\0bob\0a b", invalid);
@@ -29,7 +29,7 @@ fn unknown_users_and_wrong_passwords_read_alike() {
     check("bob\0alice\0a", invalid);
     check(
         "bob\0alice\0a b",
-        Err("Authentication failed: the authorization id differs from the name of the user"),
+        Err("Authentication failed: Client requested an authorization id that is different from username"),
     );
 }
 
@@ -39,8 +39,8 @@ fn incomplete_messages_are_refused() {
     check("", parts);
     check("alice\0a b", parts);
     check("\0alice\0a b\0", parts);
-    check("\0\0a b", Err("Authentication failed: the name of the user is missing"));
-    check("\0alice\0", Err("Authentication failed: the password is missing"));
+    check("\0\0a b", Err("Authentication failed: username not specified"));
+    check("\0alice\0", Err("Authentication failed: password not specified"));
 }
 
 #[test]

@@ -17,9 +17,9 @@ pub struct Credential {
 /// Kafka's error code is `UNACCEPTABLE_CREDENTIAL`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UnacceptableCredential {
-    #[error("the credential needs at least 4096 iterations")]
+    #[error("Too few iterations: the credential needs at least 4096")]
     TooFewIterations,
-    #[error("the credential may have at most 16384 iterations")]
+    #[error("Too many iterations: the credential may have at most 16384")]
     TooManyIterations,
 }
 

@@ -32,7 +32,7 @@ impl Exchange {
             credential.ok_or_else(|| AuthenticationError::private("the user has no credential"))?;
         if client.authorization_id.as_ref().is_some_and(|id| *id != client.user) {
             return Err(AuthenticationError::public(
-                "Authentication failed: the authorization id differs from the name of the user",
+                "Authentication failed: Client requested an authorization id that is different from username",
             ));
         }
         if credential.iterations < *Mechanism::ITERATIONS.start() {

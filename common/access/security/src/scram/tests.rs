@@ -106,7 +106,8 @@ fn iterations_are_limited() {
     check(16385, Some(UnacceptableCredential::TooManyIterations));
 }
 
-const HIDDEN: &str = "Authentication failed: wrong credentials for SASL mechanism SCRAM-SHA-256";
+const HIDDEN: &str = "Authentication failed during authentication due to invalid credentials \
+                      with SASL mechanism SCRAM-SHA-256";
 
 #[test]
 fn first_messages_are_checked() {
@@ -116,7 +117,8 @@ fn first_messages_are_checked() {
     };
     check("n,a=user,n=user,r=abc", None);
     check("n,,n=user,r=abc,other=x", None);
-    let other_id = "Authentication failed: the authorization id differs from the name of the user";
+    let other_id =
+        "Authentication failed: Client requested an authorization id that is different from username";
     check("n,a=admin,n=user,r=abc", Some(other_id));
     for invalid in [
         "",

@@ -23,8 +23,8 @@ fn invalid_settings_of_brokers_are_invalid_requests() {
         }
     };
     check("log.retention.ms", "x", "takes a whole number");
-    check("log.message.timestamp.type", "None", "takes one of CreateTime");
-    check("num.partitions", "4", "cannot be changed while the broker runs");
+    check("log.message.timestamp.type", "None", "one of: CreateTime");
+    check("num.partitions", "4", "Cannot update these configs dynamically");
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn brokers_accept_custom_settings_and_topics_do_not() {
     let custom = described.iter().find(|one| one.name == "my.plugin.colour").expect("it is listed");
     assert_eq!(custom.value, None, "it may be a secret");
     let topic = Resource::topic("a".into());
-    refused(set(&image, &topic, "my.colour", "red"), ErrorCode::InvalidConfig, "no topic setting");
+    refused(set(&image, &topic, "my.colour", "red"), ErrorCode::InvalidConfig, "Unknown topic config");
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn stored_settings_are_not_validated_with_a_change_of_another() {
     };
     let image = apply_all(&image, &[Record::from(stored)]);
     assert_eq!(set(&image, &topic, "retention.ms", "-1").map(|records| records.len()), Ok(1));
-    refused(set(&image, &topic, "compression.type", "lzma"), ErrorCode::InvalidConfig, "takes one of");
+    refused(set(&image, &topic, "compression.type", "lzma"), ErrorCode::InvalidConfig, "must be one of");
 }
 
 #[test]
@@ -60,10 +60,10 @@ fn names_and_settings_are_checked_before_the_existence_of_a_topic() {
     let check = |name: &str, value, code, part| {
         refused(set(&image, &Resource::topic(name.into()), "retention.ms", value), code, part);
     };
-    check("", "1", ErrorCode::InvalidRequest, "all topics");
-    check("a b", "1", ErrorCode::InvalidTopicException, "no name of a topic");
+    check("", "1", ErrorCode::InvalidRequest, "Default topic resources");
+    check("a b", "1", ErrorCode::InvalidTopicException, "Topic name is invalid");
     check("a", "x", ErrorCode::InvalidConfig, "takes a whole number");
-    check("a", "1", ErrorCode::UnknownTopicOrPartition, "there is no topic a");
+    check("a", "1", ErrorCode::UnknownTopicOrPartition, "The topic 'a' does not exist.");
 }
 
 #[test]

@@ -101,14 +101,10 @@ fn single_brokers_cannot_have_their_own_minimum_with_elr() {
     let (all, one) = (Resource::all_brokers(), Resource::broker(BrokerId(1)));
     let image = activated(&brokers(&[None, None]), None);
     let code = ErrorCode::InvalidConfig;
-    refused(alter(&image, &one, Some("2")), code, "cannot be set on one broker");
-    refused(
-        replace_configs(&image, &one, file(Some("2")), &Values::new()),
-        code,
-        "cannot be set on one broker",
-    );
-    refused(alter(&image, &all, None), code, "cannot be deleted");
-    refused(replace_configs(&image, &all, Values::new(), &Values::new()), code, "cannot be deleted");
+    refused(alter(&image, &one, Some("2")), code, "cannot be altered");
+    refused(replace_configs(&image, &one, file(Some("2")), &Values::new()), code, "cannot be altered");
+    refused(alter(&image, &all, None), code, "cannot be removed");
+    refused(replace_configs(&image, &all, Values::new(), &Values::new()), code, "cannot be removed");
     assert!(alter(&image, &one, None).is_ok());
     // without ELR single brokers may have their own
     let without = level(&image, 0);

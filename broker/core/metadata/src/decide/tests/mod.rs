@@ -85,9 +85,9 @@ fn topic_names_are_validated() {
     for name in ["", ".", "..", "a/b", "ä", &"x".repeat(250)] {
         check(name, InvalidTopicException, "is invalid");
     }
-    check("a.b", TopicAlreadyExists, "topic a.b exists already");
-    check("a_b", InvalidTopicException, "collides with topic a.b");
-    check("__cluster_metadata", InvalidRequest, "cannot be created");
+    check("a.b", TopicAlreadyExists, "Topic 'a.b' already exists.");
+    check("a_b", InvalidTopicException, "collides with existing topic: a.b");
+    check("__cluster_metadata", InvalidRequest, "is prohibited");
     assert!(create(&image, DEFAULTS, &wanted("a-b", -1, -1)).is_ok());
     assert!(create(&image, DEFAULTS, &wanted(&"x".repeat(249), -1, -1)).is_ok());
 }
@@ -99,12 +99,12 @@ fn numbers_of_partitions_and_replicas_are_validated() {
         refused(create(&image, DEFAULTS, &wanted("a", partitions, factor)), code, part)
     };
     use ErrorCode::{InvalidPartitions, InvalidReplicationFactor, PolicyViolation};
-    check(0, 1, InvalidPartitions, "not 0");
-    check(-2, 1, InvalidPartitions, "not -2");
+    check(0, 1, InvalidPartitions, "non-positive");
+    check(-2, 1, InvalidPartitions, "non-positive");
     check(10_001, 1, PolicyViolation, "the limit is 10000");
-    check(1, 0, InvalidReplicationFactor, "not 0");
-    check(1, -2, InvalidReplicationFactor, "not -2");
-    check(1, 3, InvalidReplicationFactor, "3 replicas need as many brokers, and there are 2");
+    check(1, 0, InvalidReplicationFactor, "larger than 0");
+    check(1, -2, InvalidReplicationFactor, "larger than 0");
+    check(1, 3, InvalidReplicationFactor, "of 3 cannot be reached because only 2 broker(s)");
     check(1, 3, InvalidReplicationFactor, "klamm.replication.factor.excess=reduce");
     let by_default = create(&image, DEFAULTS, &wanted("a", -1, -1)).expect("the defaults are right");
     let sizes = |image: &Image| {
@@ -160,7 +160,7 @@ fn fenced_brokers_get_replicas_only_if_the_others_do_not_suffice() {
     assert_eq!(replicas(2), [(1, 2, 2, false), (2, 2, 2, false), (1, 2, 2, false), (2, 2, 2, false)]);
     assert_eq!(replicas(3), [(1, 3, 2, true), (2, 3, 2, true), (1, 3, 2, true), (2, 3, 2, true)]);
     let four = create(&image, DEFAULTS, &wanted("a", 1, 4));
-    refused(four, ErrorCode::InvalidReplicationFactor, "there are 3, 1 of them fenced or shutting down");
+    refused(four, ErrorCode::InvalidReplicationFactor, "only 3 broker(s) are registered");
     let alone = brokers(&[None]);
     let alone = apply_all(
         &alone,
@@ -191,11 +191,11 @@ fn manual_assignments_are_validated() {
         refused(create(&image, DEFAULTS, &assigned(assignments)), ErrorCode::InvalidReplicaAssignment, part);
     };
     check(&[(1, &[0])], "partition 0 has no assignment");
-    check(&[(0, &[0]), (0, &[1])], "assigned twice");
-    check(&[(0, &[0, 0])], "broker 0 twice");
-    check(&[(0, &[2])], "broker 2, which is not registered");
-    check(&[(0, &[0]), (1, &[0, 1])], "2 replicas, but the first has 1");
-    check(&[(0, &[])], "at least 1");
+    check(&[(0, &[0]), (0, &[1])], "multiple manual partition assignments for partition 0");
+    check(&[(0, &[0, 0])], "broker 0 more than once");
+    check(&[(0, &[2])], "broker 2, but no such broker");
+    check(&[(0, &[0]), (1, &[0, 1])], "previous partitions, which have 1 replica(s)");
+    check(&[(0, &[])], "an empty replica list");
     let both = NewTopic { partitions: 1, ..assigned(&[(0, &[0])]) };
     refused(create(&image, DEFAULTS, &both), ErrorCode::InvalidRequest, "-1");
 }
@@ -212,13 +212,13 @@ fn settings_of_new_topics_are_validated() {
     refused(
         create(&image, DEFAULTS, &with("retention.ms", Some("x"))),
         ErrorCode::InvalidConfig,
-        "retention.ms takes",
+        "Invalid value x for configuration retention.ms",
     );
-    refused(create(&image, DEFAULTS, &with("retention.ms", None)), ErrorCode::InvalidConfig, "has no value");
+    refused(create(&image, DEFAULTS, &with("retention.ms", None)), ErrorCode::InvalidConfig, "Null value");
     refused(
         create(&image, DEFAULTS, &with("retention", Some("1"))),
         ErrorCode::InvalidConfig,
-        "no topic setting",
+        "Unknown topic config name: retention",
     );
 }
 
@@ -236,11 +236,11 @@ fn partitions_can_be_added_but_not_removed() {
     assert_eq!(grown.topic("a").map(|topic| topic.partitions.len()), Some(5));
     refused(grow("b", 5, None), ErrorCode::UnknownTopicOrPartition, "no topic b");
     refused(grow("a", 2, None), ErrorCode::InvalidPartitions, "already");
-    refused(grow("a", 1, None), ErrorCode::InvalidPartitions, "cannot shrink");
+    refused(grow("a", 1, None), ErrorCode::InvalidPartitions, "would not be an increase");
     refused(
         grow("a", 4, Some(vec![vec![BrokerId(0)]])),
         ErrorCode::InvalidReplicaAssignment,
-        "2 new partitions have 1",
+        "2 additional partition(s), but only 1",
     );
     assert!(grow("a", 3, Some(vec![vec![BrokerId(0)]])).is_ok());
 }
@@ -311,24 +311,19 @@ fn settings_are_altered_incrementally_or_replaced() {
     let check = |resource: &Resource, what: &[Alteration], code, part| {
         refused(alter(&image, resource, what), code, part)
     };
-    check(&topic, &[one("retention.ms", Append, Some("5"))], ErrorCode::InvalidConfig, "not a list");
-    check(&topic, &[one("retention.ms", Set, None)], ErrorCode::InvalidRequest, "has no value");
+    check(&topic, &[one("retention.ms", Append, Some("5"))], ErrorCode::InvalidConfig, "not LIST");
+    check(&topic, &[one("retention.ms", Set, None)], ErrorCode::InvalidRequest, "Null value");
     check(
         &topic,
         &[one("retention.ms", Set, Some("1")), one("retention.ms", Delete, None)],
         ErrorCode::InvalidRequest,
-        "twice",
+        "duplicate config keys",
     );
     check(&topic, &[one("cleanup.policy", Append, Some("x"))], ErrorCode::InvalidConfig, "compact, delete");
-    check(&Resource::topic("b".into()), &[], ErrorCode::UnknownTopicOrPartition, "no topic b");
+    check(&Resource::topic("b".into()), &[], ErrorCode::UnknownTopicOrPartition, "'b' does not exist");
     let broker = Resource::broker(BrokerId(0));
-    check(
-        &broker,
-        &[one("log.dirs", Set, Some("/x"))],
-        ErrorCode::InvalidRequest,
-        "log.dirs cannot be changed while",
-    );
-    check(&Resource::broker(BrokerId(7)), &[], ErrorCode::BrokerIdNotRegistered, "no broker 7");
+    check(&broker, &[one("log.dirs", Set, Some("/x"))], ErrorCode::InvalidRequest, "dynamically: [log.dirs]");
+    check(&Resource::broker(BrokerId(7)), &[], ErrorCode::BrokerIdNotRegistered, "No node with id 7");
     assert_eq!(
         alter(&image, &broker, &[one("log.retention.ms", Set, Some("5"))]).map(|records| records.len()),
         Ok(1)

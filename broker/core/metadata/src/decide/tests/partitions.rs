@@ -384,7 +384,7 @@ fn reassignments_start_complete_and_are_cancelled() {
     assert_eq!(list_reassignments(&cluster.image, Some(&other)).count(), 0);
     let fewer =
         reassign_partition(rules(&cluster.image), "a", PartitionIndex(0), Some(&[BrokerId(1)]), false);
-    refused(fewer, ErrorCode::InvalidReplicationFactor, "has 3 replicas, but the assignment has 1");
+    refused(fewer, ErrorCode::InvalidReplicationFactor, "is changed from 3 to 1");
 }
 
 #[test]
@@ -470,5 +470,5 @@ fn elections_of_all_partitions() {
     let (results, _) = elect_leaders(rules(&cluster.image), ElectionType::Preferred, Some(&nowhere));
     let codes: Vec<_> = results.into_iter().map(|one| one.result.map_err(|refused| refused.code)).collect();
     assert_eq!(codes, [Err(ErrorCode::UnknownTopicOrPartition); 2]);
-    refused(ElectionType::from_wire(2), ErrorCode::InvalidRequest, "not 2");
+    refused(ElectionType::from_wire(2), ErrorCode::InvalidRequest, "Unknown election type 2");
 }

@@ -106,7 +106,7 @@ fn heartbeats_fence_unfence_and_shut_down() {
     let stale = Heartbeat { epoch: BrokerEpoch(4), ..beat(false, false) };
     refused(heartbeat(rules(&fenced), &stale, false), ErrorCode::StaleBrokerEpoch, "in epoch 5, not in 4");
     let unknown = Heartbeat { id: BrokerId(9), ..beat(false, false) };
-    refused(heartbeat(rules(&fenced), &unknown, false), ErrorCode::BrokerIdNotRegistered, "broker 9");
+    refused(heartbeat(rules(&fenced), &unknown, false), ErrorCode::BrokerIdNotRegistered, "Broker ID 9");
 }
 
 #[test]
