@@ -2,6 +2,7 @@
 
 use crate::{
     connection::{Connection, parse_bootstrap},
+    local::ports::{listener_host, probe, serves_localhost},
     output,
 };
 use anyhow::{Context, anyhow};
@@ -9,14 +10,13 @@ use clap::{Args, builder::FalseyValueParser};
 use klamm_console::{Manager, Options, Settings};
 use klamm_world::real::platform::Shutdown;
 use std::{net::SocketAddr, path::PathBuf};
-use tokio::net::TcpListener;
 
 /// The start of the line that is printed when the console listens.
 pub const READY: &str = "The console is at";
 
 #[derive(Args)]
 pub struct Arguments {
-    /// IP address and port of the pages
+    /// IP address and port of the pages; 127.0.0.1 includes ::1
     #[arg(long, env = "KLAMM_CONSOLE_LISTEN", value_name = "ADDRESS:PORT", default_value = "127.0.0.1:3030")]
     listen: SocketAddr,
     /// Host name under which browsers may open the console, beside localhost and IP addresses; * for any
@@ -97,7 +97,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     };
     let settings = Settings::new(klamm_world::real::world(), options).map_err(|reason| anyhow!(reason))?;
     let mut shutdown = Shutdown::listen()?;
-    let listener = TcpListener::bind(listen).await;
+    let network = klamm_world::real::world().network;
+    let listener = probe(listen.ip(), listen.port())
+        .and_then(|()| network.listen_as(&listener_host(listen.ip()), listen));
     let listener =
         listener.with_context(|| format!("cannot listen on {listen} (--listen sets another address)"))?;
     if !listen.ip().is_loopback() && !settings.has_logins() {
@@ -105,7 +107,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
             "the cluster has no authentication, so whoever reaches {listen} can use it"
         ));
     }
-    output::line(format_args!("{READY} {}{}", url(listener.local_addr()?), settings.base_path()))?;
+    output::line(format_args!("{READY} {}{}", url(listener.local_address()?), settings.base_path()))?;
     tokio::select! {
         _ = shutdown.requested() => Ok(()),
         () = klamm_console::serve(listener, settings) => Ok(()),
@@ -113,7 +115,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
 }
 
 fn url(address: SocketAddr) -> String {
-    match address.ip().is_unspecified() || address.ip() == std::net::Ipv4Addr::LOCALHOST {
+    match serves_localhost(address.ip()) {
         true => format!("http://localhost:{}", address.port()),
         false => format!("http://{address}"),
     }

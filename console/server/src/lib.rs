@@ -26,10 +26,9 @@ pub use managed::{Applied, Manager};
 pub use settings::{Options, Settings};
 pub use workers::{OPTIONAL_CONNECT_MAX, Worker};
 
-use klamm_http::server::{Handler, Mode, Server, Socket};
-use klamm_world::BoxFuture;
+use klamm_http::server::{Handler, Mode, Server};
+use klamm_world::{BoxFuture, Listener};
 use std::sync::Arc;
-use tokio::net::TcpListener;
 
 struct Console {
     settings: Settings,
@@ -38,9 +37,9 @@ struct Console {
 }
 
 /// Answers requests until the future is dropped.
-pub fn serve(listener: TcpListener, settings: Settings) -> BoxFuture<'static, ()> {
+pub fn serve(mut listener: Box<dyn Listener>, settings: Settings) -> BoxFuture<'static, ()> {
     let server = Server::new(settings.world.clone(), "console");
     let console = Arc::new(Console { users: users::Users::new(&settings), settings, routes: routes::all() });
     let handler: Handler = Arc::new(move |request| Box::pin(gate::answer(Arc::clone(&console), request)));
-    Box::pin(async move { server.serve(&mut Socket(&listener), Mode::KeepAlive, handler).await })
+    Box::pin(async move { server.serve(listener.as_mut(), Mode::KeepAlive, handler).await })
 }

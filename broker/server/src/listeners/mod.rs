@@ -128,7 +128,7 @@ pub(crate) async fn bind_selected(
         })?;
         let bind =
             |error| ListenError::Bind { name: listener.name.to_owned(), address: address.to_string(), error };
-        let socket = world.network.listen(address).map_err(bind)?;
+        let socket = world.network.listen_as(host, address).map_err(bind)?;
         let address = socket.local_address().map_err(bind)?;
         let advertised = advertised.iter().find(|one| one.name == listener.name);
         let as_voter = voter_host(settings).filter(|_| controller).unwrap_or_default();

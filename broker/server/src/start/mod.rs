@@ -270,7 +270,8 @@ async fn bind_admin_listener(
     let host = host.trim_start_matches('[').trim_end_matches(']');
     let address = world.network.resolve(host, port.parse().unwrap_or_default()).await;
     let address = address.map_err(|error| StartError::Address { setting, value: text.to_string(), error })?;
-    world.network.listen(address).map(Some).map_err(|error| StartError::Bind { setting, address, error })
+    let listener = world.network.listen_as(host, address);
+    listener.map(Some).map_err(|error| StartError::Bind { setting, address, error })
 }
 
 /// Serves the control service if it is configured. If the log directory is empty, waits until the operator has formatted it.

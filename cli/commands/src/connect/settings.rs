@@ -84,7 +84,7 @@ fn creation(file: &File) -> String {
 pub fn confine_rest_api(worker: &mut BTreeMap<String, String>) -> Option<String> {
     let listeners = worker.entry("listeners".to_owned()).or_default();
     if listeners.trim().is_empty() {
-        "http://127.0.0.1:8083".clone_into(listeners);
+        *listeners = crate::local::ports::worker_listeners(8083);
     }
     let is_local =
         |listener: &&str| ["://127.", "://localhost:", "://[::1]"].iter().any(|host| listener.contains(host));
@@ -154,8 +154,9 @@ mod tests {
             assert_eq!(confine_rest_api(&mut worker).is_some(), warns, "{text}");
             assert_eq!(worker["listeners"], listeners);
         };
-        check("", "http://127.0.0.1:8083", false);
-        check("listeners=", "http://127.0.0.1:8083", false);
+        let loopback = crate::local::ports::worker_listeners(8083);
+        check("", &loopback, false);
+        check("listeners=", &loopback, false);
         check("listeners=http://localhost:1", "http://localhost:1", false);
         check("listeners=http://localhost:1,http://:2", "http://localhost:1,http://:2", true);
         check("listeners=http://:2\nrest.extension.classes=A", "http://:2", false);

@@ -4,7 +4,7 @@ use anyhow::{Context, anyhow};
 use std::{
     collections::BTreeMap,
     io,
-    net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener, UdpSocket},
     ops::Range,
     sync::{Mutex, PoisonError},
 };
@@ -14,6 +14,39 @@ const PORTS: Range<u16> = 10_000..32_768;
 const ATTEMPTS_MAX: u16 = 1000;
 
 static CLAIMS: Mutex<BTreeMap<u16, UdpSocket>> = Mutex::new(BTreeMap::new());
+
+/// True if a server on this address is announced as `localhost`.
+pub fn serves_localhost(address: IpAddr) -> bool {
+    address.is_unspecified() || address == Ipv4Addr::LOCALHOST
+}
+
+/// The host of a listener for `--listen`. That of `localhost` accepts both 127.0.0.1 and ::1.
+pub fn listener_host(address: IpAddr) -> String {
+    if address == Ipv4Addr::LOCALHOST { "localhost".to_owned() } else { address.to_string() }
+}
+
+/// The value of `listeners` with which either kind of Connect worker serves `localhost`. For that name, Java would
+/// bind only one address.
+pub fn worker_listeners(port: u16) -> String {
+    // With this option in JAVA_TOOL_OPTIONS or a similar variable, a JVM cannot bind ::1.
+    let is_ipv4_only =
+        std::env::vars_os().any(|(_, text)| text.to_string_lossy().contains("preferIPv4Stack=true"));
+
+    if klamm_world::real::has_ipv6_loopback() && !is_ipv4_only {
+        format!("http://127.0.0.1:{port},http://[::1]:{port}")
+    } else {
+        format!("http://127.0.0.1:{port}")
+    }
+}
+
+/// Fails if a server cannot listen there, or if clients of `localhost` could reach another program through ::1.
+pub fn probe(host: IpAddr, port: u16) -> io::Result<()> {
+    TcpListener::bind((host, port))?;
+    if serves_localhost(host) && klamm_world::real::has_ipv6_loopback() {
+        TcpListener::bind((Ipv6Addr::LOCALHOST, port))?;
+    }
+    Ok(())
+}
 
 /// True for the ports that [`free_ports`] has claimed in this process.
 pub fn is_own_claim(port: u16) -> bool {
@@ -57,7 +90,7 @@ fn claim_if_free(host: IpAddr, first: u16, offsets: &[u16]) -> anyhow::Result<Ve
     for offset in offsets {
         let port = first.checked_add(*offset).context("a port would be above 65535")?;
         claims.push((port, claim(port)?));
-        TcpListener::bind((host, port))?;
+        probe(host, port)?;
     }
     Ok(claims)
 }

@@ -1,13 +1,14 @@
 //! The addresses at which clients reach the brokers.
 
 use super::ports::local_port;
+use crate::local::ports::{listener_host, serves_localhost};
 use anyhow::anyhow;
 use clap::Args;
 use klamm_operator_api::Role;
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
 use serde::{Deserialize, Serialize};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 /// Distance between the ports of one advertised host and those of the next.
 const HOSTS_APART: i32 = 10_000;
@@ -18,7 +19,7 @@ pub struct Addresses {
     /// of the file, else 9092]
     #[arg(long, env = "KLAMM_UP_PORT", value_name = "PORT")]
     pub port: Option<u16>,
-    /// IP address on which the brokers accept clients; 0.0.0.0 for all
+    /// IP address on which the brokers accept clients; 127.0.0.1 includes ::1, and 0.0.0.0 is all
     #[arg(long, env = "KLAMM_UP_LISTEN", value_name = "ADDRESS", default_value = "127.0.0.1")]
     pub listen: IpAddr,
     /// Name or IP address by which clients reach the brokers; each further one gets ports that are 10000 higher
@@ -40,7 +41,7 @@ impl Addresses {
     pub fn hosts(&self) -> Vec<String> {
         match self.listen {
             _ if !self.advertise.is_empty() => self.advertise.clone(),
-            listen if listen.is_unspecified() || listen == Ipv4Addr::LOCALHOST => {
+            listen if serves_localhost(listen) => {
                 vec!["localhost".to_owned()]
             }
             listen => vec![listen.to_string()],
@@ -96,6 +97,11 @@ impl Addresses {
 /// `host:port`, with an IPv6 address in brackets.
 pub fn address(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// The address of a listener in a broker's settings.
+pub fn listener_address(listen: IpAddr, port: u16) -> String {
+    address(&listener_host(listen), port)
 }
 
 fn parse_host(text: &str) -> Result<String, &'static str> {

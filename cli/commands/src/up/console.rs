@@ -3,14 +3,18 @@
 use super::{addresses::Addresses, managed, security::Security};
 use crate::{
     console::READY,
-    local::{Companion, Folder, pause, stop_companions, write_secret},
+    local::{
+        Companion, Folder, pause,
+        ports::{probe, serves_localhost},
+        stop_companions, write_secret,
+    },
     output,
 };
 use clap::Args;
 use klamm_world::real::platform::NULL_DEVICE;
 use serde::{Deserialize, Serialize};
 use std::{
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    net::SocketAddr,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -89,7 +93,7 @@ pub async fn start(
     }
 
     stop_companions(folder, Some(COMPANION))?;
-    if TcpListener::bind(listen).is_err() {
+    if probe(addresses.listen, port).is_err() {
         output::progress(format_args!(
             "port {port} is not free, so the cluster has no console; --console-port sets another port"
         ));
@@ -124,8 +128,7 @@ fn route(folder: &Folder, addresses: &Addresses, targets: &Targets<'_>) -> anyho
         bootstrap: targets.bootstrap.to_vec(),
         settings: targets.settings.unwrap_or(Path::new(NULL_DEVICE)).to_owned(),
     };
-    let is_on_localhost = addresses.listen.is_unspecified() || addresses.listen == Ipv4Addr::LOCALHOST;
-    if !is_on_localhost || addresses.hosts()[0] == "localhost" {
+    if !serves_localhost(addresses.listen) || addresses.hosts()[0] == "localhost" {
         return Ok(route);
     }
     route.bootstrap = folder.internal_addresses().map(|(host, port)| format!("{host}:{port}")).collect();

@@ -1,14 +1,18 @@
 //! Ports of the listeners for clients.
 
 use super::{addresses::Addresses, broker::read_settings, options::Options};
-use crate::local::{Folder, down_command, pause, ports::free_ports, running_clusters};
+use crate::local::{
+    Folder, down_command, pause,
+    ports::{free_ports, probe},
+    running_clusters,
+};
 use anyhow::{Context, anyhow, bail};
 use klamm_operator_api::Role;
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
 use std::{
     io::{self, ErrorKind},
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    net::{Ipv4Addr, SocketAddr},
     time::{Duration, Instant},
 };
 
@@ -68,8 +72,8 @@ pub fn check_free(
                 continue;
             }
             let address = SocketAddr::new(addresses.listen, endpoint.port);
-            match bind_when_released(address) {
-                Ok(_) => {}
+            match wait_until_free(address) {
+                Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::AddrInUse => bail!(port_in_use(address.port())),
                 Err(error) => {
                     return Err(error).with_context(|| format!("cannot listen on {address} (--listen)"));
@@ -80,10 +84,10 @@ pub fn check_free(
     Ok(())
 }
 
-fn bind_when_released(address: SocketAddr) -> io::Result<TcpListener> {
+fn wait_until_free(address: SocketAddr) -> io::Result<()> {
     let began = Instant::now();
     loop {
-        match TcpListener::bind(address) {
+        match probe(address.ip(), address.port()) {
             Err(error) if error.kind() == ErrorKind::AddrInUse && began.elapsed() < RELEASE_MAX => {
                 std::thread::sleep(pause(began));
             }

@@ -1,14 +1,14 @@
 //! The schema registry of a local cluster.
 
 use super::{
-    addresses::{Addresses, address},
+    addresses::{Addresses, address, listener_address},
     broker::{is_formatted, read_settings},
     ports::local_port,
 };
 use crate::{
     local::{
         Folder,
-        ports::{claim, is_own_claim},
+        ports::{claim, is_own_claim, probe, serves_localhost},
     },
     output,
 };
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
     io::ErrorKind,
-    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
+    net::{IpAddr, UdpSocket},
     sync::Arc,
 };
 
@@ -81,7 +81,7 @@ impl Registry {
             let Some(listener) = read_settings(folder, *id)?.remove("klamm.registry.listener") else {
                 return Ok(None);
             };
-            *port = listener.parse::<SocketAddr>()?.port();
+            *port = listener.rsplit(':').next().unwrap_or_default().parse()?;
         }
         Ok(Some(Self { addresses: options.addresses.clone(), has_tls: options.secure, ports, _claim: None }))
     }
@@ -93,12 +93,7 @@ impl Registry {
 
     /// The same for programs on this machine, which may not reach the advertised host.
     pub fn local_urls(&self) -> String {
-        let listen = self.addresses.listen;
-        if listen.is_unspecified() || listen == Ipv4Addr::LOCALHOST {
-            self.urls_at("localhost")
-        } else {
-            self.urls()
-        }
+        if serves_localhost(self.addresses.listen) { self.urls_at("localhost") } else { self.urls() }
     }
 
     /// The same with the last advertised host, which in compose is the one for other containers.
@@ -114,7 +109,7 @@ impl Registry {
 
     /// The value of `klamm.registry.listener`.
     pub fn address(&self, listen: IpAddr, id: BrokerId) -> String {
-        SocketAddr::new(listen, self.ports.get(&id).copied().unwrap_or(0)).to_string()
+        listener_address(listen, self.ports.get(&id).copied().unwrap_or(0))
     }
 }
 
@@ -132,5 +127,5 @@ fn free_ports(
 fn is_free(port: u16, cluster: &ValidatedCluster, addresses: &Addresses) -> bool {
     let mut endpoints =
         cluster.with_role(Role::Broker).flat_map(|(_, id)| addresses.endpoints(cluster, id)).flatten();
-    endpoints.all(|endpoint| endpoint.port != port) && TcpListener::bind((addresses.listen, port)).is_ok()
+    endpoints.all(|endpoint| endpoint.port != port) && probe(addresses.listen, port).is_ok()
 }

@@ -1,7 +1,7 @@
 //! Settings of a local broker: those that the operator would give it, with local addresses and folders and without TLS.
 
 use super::{
-    addresses::{Addresses, Endpoint, address},
+    addresses::{Addresses, Endpoint, address, listener_address},
     options::Options,
     registry::Registry,
     security::Security,
@@ -11,11 +11,7 @@ use anyhow::{anyhow, ensure};
 use klamm_operator_api::{AuthenticationType, Role};
 use klamm_plan::cluster::ValidatedCluster;
 use klamm_types::BrokerId;
-use std::{
-    collections::BTreeMap,
-    net::{Ipv4Addr, SocketAddr},
-    path::Path,
-};
+use std::{collections::BTreeMap, net::Ipv4Addr, path::Path};
 
 /// The connections that the brokers accept from clients.
 #[derive(Clone, Debug)]
@@ -105,7 +101,7 @@ pub fn broker_settings(
     };
     let (mut listeners, mut advertised, mut protocols) = (vec![], vec![], vec![]);
     for Endpoint { name, host, port } in &endpoints {
-        listeners.push(format!("{name}://{}", SocketAddr::new(listen, *port)));
+        listeners.push(format!("{name}://{}", listener_address(listen, *port)));
         advertised.push(format!("{name}://{}", address(host, *port)));
         protocols.push(format!("{name}:{clients}"));
     }

@@ -13,6 +13,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 pub trait Network: Send + Sync {
     /// Listens on `address`. Port 0 selects a free port.
     fn listen(&self, address: SocketAddr) -> io::Result<Box<dyn Listener>>;
+    /// Listens on `address`, to which `host` resolves. For `localhost`, the real network also listens on ::1.
+    fn listen_as(&self, _host: &str, address: SocketAddr) -> io::Result<Box<dyn Listener>> {
+        self.listen(address)
+    }
     /// Resolves `host`, a name or an address, to an address on which [`Network::listen`] can listen.
     fn resolve(&self, host: &str, port: u16) -> BoxFuture<'static, io::Result<SocketAddr>>;
     /// Connects to `host:port`. `host` is a name or an address.

@@ -12,12 +12,13 @@ use klamm_exposition::MetricsFormat;
 use klamm_http::{
     Method, StatusCode,
     header::{self, HeaderValue},
-    server::{self, Body, Handler, Mode, Response, Server, Socket},
+    server::{self, Body, Handler, Mode, Response, Server},
 };
+use klamm_world::Listener;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::json;
-use std::{sync::Arc, time::Duration};
-use tokio::{net::TcpListener, time::timeout};
+use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+use tokio::time::timeout;
 use tower_service::Service;
 
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -32,29 +33,25 @@ pub enum Routes {
 }
 
 /// Also returns the port, which the system chooses for port 0.
-pub async fn bind(Address { host, port }: &Address) -> Result<(TcpListener, u16), String> {
-    let bound = match host.as_str() {
-        // The first takes both IP versions, and fails on a machine without IPv6.
-        "" | "0.0.0.0" => {
-            TcpListener::bind(
-                &[([0_u16; 8], *port).into(), std::net::SocketAddr::from(([0_u8; 4], *port))][..],
-            )
-            .await
-        }
-        "localhost" => TcpListener::bind(("127.0.0.1", *port)).await,
-        host => TcpListener::bind((host, *port)).await,
+pub async fn bind(Address { host, port }: &Address) -> Result<(Box<dyn Listener>, u16), String> {
+    let network = klamm_world::real::world().network;
+    let address = match host.as_str() {
+        "" => Ok((Ipv4Addr::UNSPECIFIED, *port).into()),
+        host => network.resolve(host, *port).await,
     };
-    let bound = bound.and_then(|listener| listener.local_addr().map(|address| (listener, address.port())));
+
+    let bound = address.and_then(|address| network.listen_as(host, address));
+    let bound = bound.and_then(|listener| listener.local_address().map(|address| (listener, address.port())));
     bound
         .map_err(|error| format!("cannot listen at {host}:{port}: {error}; `listeners` sets another address"))
 }
 
-pub async fn listen(listener: TcpListener, routes: Routes, worker: Arc<Worker>) {
+pub async fn listen(mut listener: Box<dyn Listener>, routes: Routes, worker: Arc<Worker>) {
     let router = (routes == Routes::All).then(routes::all);
     let handler: Handler =
         Arc::new(move |request| Box::pin(respond(worker.clone(), router.clone(), request)));
     let server = Server::new(klamm_world::real::world(), "REST");
-    server.serve(&mut Socket(&listener), Mode::KeepAlive, handler).await;
+    server.serve(listener.as_mut(), Mode::KeepAlive, handler).await;
 }
 
 /// Without a router there are only the metrics.

@@ -131,7 +131,15 @@ impl WorkerSettings {
     /// Kafka's default is all interfaces. Ours is not, because the API has no login and gives access to files.
     pub fn listeners(&self) -> Vec<Address> {
         match &self.values.list(&LISTENERS)[..] {
-            [] => vec![Address { host: "127.0.0.1".to_owned(), port: 8083 }],
+            [] => {
+                // The first one is the worker's id.
+                let hosts = [Some("127.0.0.1"), klamm_world::real::has_ipv6_loopback().then_some("::1")];
+                hosts
+                    .into_iter()
+                    .flatten()
+                    .map(|host| Address { host: host.to_owned(), port: 8083 })
+                    .collect()
+            }
             listeners => listeners.iter().filter_map(|one| Address::parse(one)).collect(),
         }
     }

@@ -5,7 +5,11 @@ use super::{
     rest::Rest,
 };
 use crate::{
-    local::{Companion, pause, stop_companions, write_secret},
+    local::{
+        Companion, pause,
+        ports::{probe, worker_listeners},
+        stop_companions, write_secret,
+    },
     output,
     up::{broker::last_line, deployment::Deployment, security::Security},
 };
@@ -16,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::{
     collections::BTreeMap,
-    net::{Ipv4Addr, TcpListener},
+    net::Ipv4Addr,
     path::PathBuf,
     process::Stdio,
     time::{Duration, Instant},
@@ -80,7 +84,7 @@ impl Process {
             );
         }
         // The REST API has no login and connectors read files, so it stays on the loopback interface.
-        settings.insert("listeners".to_owned(), format!("http://127.0.0.1:{port}"));
+        settings.insert("listeners".to_owned(), worker_listeners(port));
         if name == super::MAIN && port != deployment.record.options.connect.connect_port {
             // Nobody has asked for this port, so no proxy or container calls it by another name.
             settings.insert("klamm.allowed.hosts".to_owned(), format!("localhost:{port},127.0.0.1:{port}"));
@@ -238,7 +242,7 @@ impl Worker {
 }
 
 pub fn is_free(port: u16) -> bool {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+    probe(Ipv4Addr::LOCALHOST.into(), port).is_ok()
 }
 
 /// True if the process of this name is known to have no connector, and to get none back.

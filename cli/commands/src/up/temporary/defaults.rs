@@ -25,15 +25,11 @@ const SETTINGS: [(&str, u32); 5] = [
 
 /// Takes only the options of the command line. The variables describe a lasting cluster, with its ports and bucket.
 pub fn options(arguments: &Arguments) -> anyhow::Result<Options> {
-    let typed = &arguments.given.typed;
-    // For localhost, clients try IPv6 first. They log the refusal, which takes two seconds on Windows.
-    let host = (!typed.contains("listen")).then_some("--advertise=127.0.0.1");
-
     let command = Options::augment_args(Command::new("up").no_binary_name(true));
     let command = command.mut_args(|option| option.env(None::<&'static str>));
-    let matches = command.try_get_matches_from(OPTIONS.into_iter().chain(host))?;
+    let matches = command.try_get_matches_from(OPTIONS)?;
 
-    Options::from_arg_matches(&matches)?.overridden(&arguments.options, typed)
+    Options::from_arg_matches(&matches)?.overridden(&arguments.options, &arguments.given.typed)
 }
 
 /// Reads the file, and adds a Cluster if it has none.

@@ -3,6 +3,7 @@
 mod cached_file;
 mod disk;
 mod file_cache;
+mod localhost;
 mod network;
 pub mod panics;
 pub mod platform;
@@ -12,6 +13,7 @@ mod unused_port;
 mod windows_system;
 
 pub use disk::{disable_fsync, is_fsync_disabled};
+pub use localhost::has_ipv6_loopback;
 pub use network::listen;
 pub use runtime::runtime;
 pub use unused_port::unused_port;

@@ -1,11 +1,11 @@
 //! TCP.
 
-use super::platform;
+use super::{localhost, platform};
 use crate::{BoxFuture, ByteSink, Connection, Listener, Network};
 use klamm_types::FileSlice;
 use std::{
     io,
-    net::{Ipv6Addr, SocketAddr},
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
     pin::Pin,
     task::{Context, Poll, ready},
 };
@@ -35,7 +35,16 @@ impl Network for RealNetwork {
         Ok(Box::new(RealListener { listener, address }))
     }
 
+    fn listen_as(&self, host: &str, address: SocketAddr) -> io::Result<Box<dyn Listener>> {
+        if localhost::is_name(host) { localhost::listen(address.port()) } else { self.listen(address) }
+    }
+
     fn resolve(&self, host: &str, port: u16) -> BoxFuture<'static, io::Result<SocketAddr>> {
+        if localhost::is_name(host) {
+            // A minimal image may have no hosts file.
+            return Box::pin(std::future::ready(Ok((Ipv4Addr::LOCALHOST, port).into())));
+        }
+
         let host = host.to_owned();
         Box::pin(async move {
             let addresses: Vec<SocketAddr> = lookup_host((host.as_str(), port)).await?.collect();
