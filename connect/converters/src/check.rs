@@ -65,8 +65,9 @@ pub fn check_converters(settings: &Settings) -> Vec<Problem> {
             unknown.retain(|new| !is_known(&new.key) && problems.iter().all(|old| old.key != new.key));
             problems.extend(unknown);
         }
-        let full = |name: &str| if name.is_empty() { key.name.to_owned() } else { [&prefix, name].concat() };
-        all.extend(problems.into_iter().map(|problem| Problem { key: full(&problem.key), ..problem }));
+        all.extend(problems.into_iter().map(|problem| {
+            if problem.key.is_empty() { problem.with_prefix(key.name) } else { problem.with_prefix(&prefix) }
+        }));
     }
     all
 }

@@ -45,7 +45,7 @@ fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>, most: usize
 /// as a setting that is needed, that setting has an error of its own.
 #[must_use]
 pub fn unknown_settings(settings: &Settings, keys: &[&[Key]], prefixes: &[&str]) -> Vec<Problem> {
-    let problem = |name: &String| warning(name, nearest(name, unset(settings, keys)));
+    let problem = |name: &String| Problem::unknown_setting(name, nearest(name, unset(settings, keys)));
     let is_passed_on = |name: &str| prefixes.iter().any(|prefix| name.starts_with(prefix));
     unknown(settings, keys).filter(|name| !is_passed_on(name)).map(problem).collect()
 }
@@ -53,8 +53,9 @@ pub fn unknown_settings(settings: &Settings, keys: &[&[Key]], prefixes: &[&str])
 /// Only those unknown settings that are one letter away from a setting which is not given.
 #[must_use]
 pub fn misspelled_settings(settings: &Settings, keys: &[&[Key]]) -> Vec<Problem> {
-    let problem =
-        |name: &String| closest(name, unset(settings, keys), 1).map(|meant| warning(name, Some(meant)));
+    let problem = |name: &String| {
+        closest(name, unset(settings, keys), 1).map(|meant| Problem::unknown_setting(name, Some(meant)))
+    };
     unknown(settings, keys).filter_map(problem).collect()
 }
 
@@ -67,9 +68,25 @@ fn unset(settings: &Settings, keys: &[&[Key]]) -> Vec<&'static str> {
     names.filter(|name| !settings.0.contains_key(*name)).collect()
 }
 
-fn warning(name: &str, meant: Option<&str>) -> Problem {
-    let hint = meant.map(|meant| format!("; did you mean {meant}?")).unwrap_or_default();
-    Problem::warning(name, format!("is unknown and has no effect{hint}"))
+const UNKNOWN: &str = "is unknown and has no effect";
+const HINT: &str = "; did you mean ";
+
+impl Problem {
+    #[must_use]
+    pub fn unknown_setting(name: &str, meant: Option<&str>) -> Self {
+        let hint = meant.map(|meant| format!("{HINT}{meant}?")).unwrap_or_default();
+        Self::warning(name, format!("{UNKNOWN}{hint}"))
+    }
+
+    /// For a problem in [`Settings::below`]. The setting that it suggests gets the prefix too.
+    #[must_use]
+    pub fn with_prefix(mut self, prefix: &str) -> Self {
+        self.key.insert_str(0, prefix);
+        if self.message.strip_prefix(UNKNOWN).is_some_and(|rest| rest.starts_with(HINT)) {
+            self.message.insert_str(UNKNOWN.len() + HINT.len(), prefix);
+        }
+        self
+    }
 }
 
 #[cfg(test)]
@@ -86,6 +103,17 @@ mod tests {
         let severities: Vec<_> = problems.iter().map(|problem| problem.severity).collect();
         assert_eq!(severities, [Severity::Warning; 2]);
         assert_eq!(misspelled_settings(&settings, &[&keys]), problems[..1]);
+    }
+
+    #[test]
+    fn a_suggested_setting_gets_the_prefix_and_a_suggested_value_does_not() {
+        let shown = |problem: Problem| problem.with_prefix("a.").to_string();
+
+        let setting = Problem::unknown_setting("feild", Some("field"));
+        assert_eq!(shown(setting), "a.feild: is unknown and has no effect; did you mean a.field?");
+
+        let value = Problem::error("type", "is unknown; did you mean Cast?");
+        assert_eq!(shown(value), "a.type: is unknown; did you mean Cast?");
     }
 
     #[test]

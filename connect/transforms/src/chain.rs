@@ -178,9 +178,7 @@ fn build(
         };
         problems.push(Problem::error("type", message));
     }
-    all.extend(
-        problems.into_iter().map(|problem| Problem { key: [prefix, &problem.key].concat(), ..problem }),
-    );
+    all.extend(problems.into_iter().map(|problem| problem.with_prefix(prefix)));
     Some((class?.name, step?))
 }
 

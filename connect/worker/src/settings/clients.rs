@@ -193,7 +193,7 @@ pub fn check(worker: &Settings, connector: Option<&Settings>) -> Vec<Problem> {
             );
         }
         found.extend(unused::of_client(&own));
-        problems.extend(found.into_iter().map(|one| Problem { key: format!("{prefix}{}", one.key), ..one }));
+        problems.extend(found.into_iter().map(|one| one.with_prefix(&prefix)));
     }
     problems
 }

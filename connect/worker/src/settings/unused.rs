@@ -74,9 +74,7 @@ fn warnings(settings: &Settings, keys: &[Key], lists: &[&str]) -> Vec<Problem> {
             || (is_listed("ssl. sasl.", name) && klamm_settings::broker_def(name).is_ok());
         if !is_known {
             let known = keys.iter().map(|key| key.name).chain(lists.iter().flat_map(|list| list.split(' ')));
-            let hint =
-                nearest(name, known).map(|meant| format!("; did you mean {meant}?")).unwrap_or_default();
-            problems.push(Problem::warning(name, format!("is unknown and has no effect{hint}")));
+            problems.push(Problem::unknown_setting(name, nearest(name, known)));
         }
     }
     problems
@@ -105,7 +103,7 @@ mod tests {
             ("rest.port", "8084", "is unknown and has no effect"),
             ("max.poll.records", "5", "is unknown and has no effect"),
             ("ssl.trustore.location", "a", "is unknown and has no effect"),
-            ("consumer.isolation.levl", "read_committed", "did you mean isolation.level?"),
+            ("consumer.isolation.levl", "read_committed", "did you mean consumer.isolation.level?"),
             ("consumer.exclude.internal.topics", "no", "true, false"),
             ("consumer.value.deserializer", "com.example.Decrypting", "needs Kafka's Java worker"),
             ("consumer.auto.offset.reset", "by_duration:PT1H", "needs Kafka's Java worker"),

@@ -56,9 +56,13 @@ impl Address {
         let Some((driver, rest)) = url.strip_prefix("jdbc:").and_then(|rest| rest.split_once(':')) else {
             return Vec::new();
         };
+        if !is_driver_name(driver) {
+            return Vec::new();
+        }
+
         // `jdbc:mysql:replication://` and the like select features of the driver.
         let is_needed = nearest(driver, ["mysql", "mariadb", "postgresql"]).is_none()
-            || rest.find("://").is_some_and(|at| rest[..at].chars().all(char::is_alphabetic));
+            || rest.find("://").is_some_and(|at| at > 0 && rest[..at].chars().all(char::is_alphabetic));
         Vec::from_iter(is_needed.then(|| Problem::needs_java(URL.name)))
     }
 
@@ -110,7 +114,10 @@ impl Address {
     fn parse(url: &str) -> Result<Self, String> {
         let (scheme, rest) = match url.split_once("://") {
             Some((scheme, rest)) => (scheme.to_lowercase(), rest.to_owned()),
-            None => match url.strip_prefix("jdbc:postgresql:") {
+            None => match url
+                .strip_prefix("jdbc:postgresql:")
+                .filter(|rest| *rest == "/" || !rest.starts_with('/'))
+            {
                 Some(database) => ("jdbc:postgresql".to_owned(), format!("localhost/{database}")),
                 None => Default::default(),
             },
@@ -167,6 +174,12 @@ fn parse_host(text: &str, default_port: u16) -> Option<(String, u16)> {
     Some((host.trim_matches(['[', ']']).to_owned(), port))
 }
 
+/// False for what a typo leaves between the first two colons, as in `jdbc:mysql//localhost:3306`.
+fn is_driver_name(text: &str) -> bool {
+    !["", "jdbc"].contains(&text)
+        && text.chars().all(|letter| letter.is_alphanumeric() || "+-._".contains(letter))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -197,6 +210,13 @@ mod tests {
             ("jdbc:mysql://db:port/shop", false),
             ("jdbc:postgres://db/shop", false),
             ("mysql://db/shop", false),
+            ("jdbc:mysql//db:3306/shop", false),
+            ("jdbc:postgresql;//db:5432/shop", false),
+            ("jdbc:mysql:://db/shop", false),
+            ("jdbc::mysql://db/shop", false),
+            ("jdbc://db:3306/shop", false),
+            ("jdbc:jdbc:mysql://db/shop", false),
+            ("jdbc:aws-wrapper:mysql://db/shop", true),
         ] {
             assert_eq!(
                 !Address::java_only(&[("connection.url", url)].into()).is_empty(),
@@ -210,6 +230,7 @@ mod tests {
     fn bad_urls_are_not_repeated() {
         for (url, cause) in [
             ("jdbc:oracle:thin:u/secret@db", "must begin with"),
+            ("jdbc:postgresql:/db:5432/shop?password=secret", "must begin with"),
             ("jdbc:mysql://u:secret/x@db/shop", "host:port"),
             ("jdbc:mysql://db/shop?password=secret&sslMode=maybe", "sslMode"),
             ("jdbc:mysql://db/shop?trustCertificateKeyStoreUrl=file:secret", "trustCertificateKeyStoreUrl"),
