@@ -44,7 +44,8 @@ async fn apply(deployment: &mut Deployment) -> anyhow::Result<()> {
         add_brokers(deployment).await?;
     }
 
-    let needs_rollout = deployment.wanted.is_new || is_growing || has_new_bucket;
+    let wanted = &deployment.wanted;
+    let needs_rollout = wanted.is_new || wanted.overrides.changes_settings || is_growing || has_new_bucket;
     if needs_rollout {
         retention::suspend(deployment).await?;
     }
@@ -86,15 +87,20 @@ fn prepare(
     ports::check_free(&wanted.cluster, &options.addresses, Some(&folder))?;
     let registry = Registry::of_running(&folder, options, &wanted.cluster)?;
     let access = Access::open(&folder, options, registry)?;
-    Ok(Deployment { wanted, record, folder, access })
+
+    let deployment = Deployment { wanted, record, folder, access };
+    deployment.wanted.overrides.check_settings(&deployment)?;
+    Ok(deployment)
 }
 
 async fn check(deployment: &Deployment) -> anyhow::Result<()> {
+    let client = deployment.client()?;
+    deployment.wanted.overrides.check_topics(&client).await?;
     if !deployment.wanted.is_new {
         return Ok(());
     }
+
     let manifest = &deployment.wanted.manifest;
-    let client = deployment.client()?;
     topics::check_changes(&client, &manifest.topics).await?;
     schemas::check_changes(&client, &manifest.schemas).await?;
     connect::check(deployment).await

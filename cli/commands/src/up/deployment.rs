@@ -47,8 +47,15 @@ impl Deployment {
         bucket::remember(&self.wanted.manifest.cluster.spec, &self.folder)
     }
 
-    /// Records the file, whose Cluster the brokers now have, and applies its Topics and Schemas.
     pub async fn apply_resources(&mut self) -> anyhow::Result<()> {
+        self.record.applied.settings.clone_from(&self.wanted.overrides.settings);
+        self.apply_file().await?;
+
+        self.wanted.overrides.create_topics(self).await
+    }
+
+    /// Records the file, whose Cluster the brokers now have, and applies its Topics and Schemas.
+    async fn apply_file(&mut self) -> anyhow::Result<()> {
         let manifest = &self.wanted.manifest;
         self.record.applied.cluster_file = manifest.cluster_text.clone();
         self.record.applied.file = manifest.text.clone();

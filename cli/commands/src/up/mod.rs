@@ -17,6 +17,7 @@ mod growth;
 mod managed;
 mod manifest;
 mod options;
+mod overrides;
 mod ports;
 mod ready;
 mod record;
@@ -77,13 +78,18 @@ pub struct Arguments {
     #[arg(long, conflicts_with = "detach")]
     temporary: bool,
     /// Start only this broker of the running cluster, after `klamm down --broker`
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["set", "unset", "topic"])]
     start_broker: Option<i32>,
     /// Format of the addresses; json is one line
     #[arg(long, short, value_enum, default_value = "table", value_name = "FORMAT")]
     output: output::Format,
     #[command(flatten)]
     options: options::Options,
+    #[command(flatten)]
+    overrides: overrides::Options,
+    /// Remove a setting of an earlier --set, which otherwise stays with the data
+    #[arg(long, value_name = "NAME", conflicts_with = "temporary")]
+    unset: Vec<String>,
     /// Leave the feature levels of existing data as they are, so that an older version can still open it
     #[arg(long)]
     keep_features: bool,
@@ -182,8 +188,8 @@ fn note_ignored_variables() {
     names.sort();
     if !names.is_empty() && std::env::var_os("KLAMM_IN_IMAGE").is_some() {
         output::progress(format_args!(
-            "warning: `klamm up` ignores {}; put settings into spec.config of a file (-f), or start the image \
-             without a command",
+            "warning: `klamm up` ignores {}; pass settings with --set or in spec.config of a file (-f), or start \
+             the image without a command",
             names.join(", ")
         ));
     }

@@ -40,6 +40,8 @@ pub struct Applied {
     pub file: Option<String>,
     /// The text of the file from which the Cluster is. A later file may have had none.
     pub cluster_file: Option<String>,
+    /// The broker settings of `--set`.
+    pub settings: BTreeMap<String, String>,
     /// The dynamic settings of all brokers that stand for a change of the Cluster.
     pub dynamic: BTreeMap<String, String>,
     /// By topic, the names of the settings that its Topic has set.

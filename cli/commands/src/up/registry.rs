@@ -32,7 +32,7 @@ pub struct Options {
     pub registry_port: u16,
     /// Start no schema registry; the topic _schemas is then free for another one
     #[arg(long, env = "KLAMM_UP_NO_REGISTRY", value_parser = clap::builder::FalseyValueParser::new())]
-    no_registry: bool,
+    pub no_registry: bool,
 }
 
 #[derive(Clone, Debug)]

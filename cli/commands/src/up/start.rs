@@ -78,6 +78,7 @@ pub fn prepare(arguments: &Arguments, file: Option<Manifest>, path: &Path) -> an
     access.write_client_settings()?;
 
     let mut deployment = Deployment { wanted, record, folder, access };
+    deployment.wanted.overrides.check_settings(&deployment)?;
     deployment.begin()?;
     Ok(deployment)
 }

@@ -5,10 +5,11 @@ use super::{
     connect::Declared,
     manifest::Manifest,
     options::Options,
+    overrides::Overrides,
     record::{Applied, Origin, Record},
     schemas,
     security::Security,
-    temporary, topics, validate,
+    settings, temporary, topics, validate,
 };
 use crate::{
     local::{Folder, NodeRoles},
@@ -23,6 +24,7 @@ use std::{collections::BTreeSet, path::Path};
 pub struct Wanted {
     pub manifest: Manifest,
     pub cluster: ValidatedCluster,
+    pub overrides: Overrides,
     /// The Connectors and tables of the manifest, and those that stay from other files.
     pub declared: Declared,
     /// False if the manifest is that of an earlier call. What people have changed since then stays.
@@ -73,7 +75,7 @@ impl Wanted {
             variables: arguments.given.variables.clone(),
             connect: std::env::var("KLAMM_CONNECT").ok(),
         };
-        let wanted = Self::new(manifest, &mut options, &applied, &arguments.data.path, is_new)?;
+        let wanted = Self::new(manifest, &mut options, &applied, arguments, is_new)?;
         Ok((wanted, Record { options, origin, applied }))
     }
 
@@ -111,16 +113,17 @@ impl Wanted {
         options.connect.check_change(&record.options.connect, &record.applied.connect)?;
         record.options = options;
 
-        Self::new(manifest, &mut record.options, &record.applied, &arguments.data.path, is_new)
+        Self::new(manifest, &mut record.options, &record.applied, arguments, is_new)
     }
 
     fn new(
         mut manifest: Manifest,
         options: &mut Options,
         applied: &Applied,
-        data: &Path,
+        arguments: &Arguments,
         is_new: bool,
     ) -> anyhow::Result<Self> {
+        let data = &arguments.data.path;
         if let Some(count) = options.brokers {
             manifest.set_broker_count(count)?;
         }
@@ -130,7 +133,13 @@ impl Wanted {
         options.bucket.resolve()?;
         bucket::select(&options.bucket, &mut manifest, data)?;
 
+        let overrides = Overrides::new(&arguments.overrides, &arguments.unset, &applied.settings);
+        overrides.apply_to(&mut manifest)?;
+
         let cluster = validate(&manifest)?;
+        if !options.secure {
+            settings::check_anonymous_access(&cluster)?;
+        }
         schemas::check(&manifest.schemas, &manifest.cluster)?;
         manifest.topics.iter().try_for_each(topics::check)?;
 
@@ -141,7 +150,7 @@ impl Wanted {
         if is_new {
             declared.update(&manifest);
         }
-        Ok(Self { manifest, cluster, declared, is_new })
+        Ok(Self { manifest, cluster, overrides, declared, is_new })
     }
 
     pub fn ids_with(&self, role: Role) -> BTreeSet<BrokerId> {

@@ -87,6 +87,12 @@ impl TemporaryCluster {
         arguments.data.path.clone_from(&self.directory.path);
 
         let mut deployment = start::prepare(&arguments, Some(manifest), &self.path)?;
+        let registry = &deployment.record.options.registry;
+        ensure!(
+            registry.no_registry || deployment.access.registry.is_some(),
+            "another process uses port {} (--registry-port), and the tests would reach it",
+            registry.registry_port
+        );
         start::start_brokers(&mut deployment, &arguments).await?;
 
         let credentials = users.create(&deployment).await?;

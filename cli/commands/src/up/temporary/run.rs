@@ -3,12 +3,18 @@
 use super::{TemporaryCluster, defaults};
 use crate::{
     Exit,
-    local::{ForeignProcess, Supervisor},
+    local::{DataFolder, ForeignProcess, Supervisor},
     output,
-    up::{self, BROKERS_MAX, endpoints::Endpoints, security::ADMIN},
+    up::{
+        self,
+        endpoints::Endpoints,
+        options::{Given, Options},
+        overrides,
+        security::ADMIN,
+    },
 };
 use anyhow::{Context, anyhow};
-use clap::{Args, FromArgMatches};
+use clap::{Arg, Args};
 use klamm_world::real::platform::{self, Shutdown};
 use std::{
     ffi::OsString,
@@ -23,37 +29,60 @@ const NOT_EXECUTABLE: i32 = 126;
 const NOT_FOUND: i32 = 127;
 
 #[derive(Args)]
+#[command(mut_args(adapt_option))]
 pub struct Arguments {
-    /// Number of brokers [default: that of the file's Cluster, else 1]
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=i64::from(BROKERS_MAX)))]
-    brokers: Option<u8>,
+    // It comes first, because the other fields take their values out of clap's matches.
+    #[command(flatten)]
+    given: Given,
     /// YAML file with Topics, Schemas, Users, Connectors or a Cluster, as for `kubectl apply`
     #[arg(long, short, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Clients connect over TLS and authenticate; KLAMM_COMMAND_CONFIG names a file with their settings
-    #[arg(long)]
-    secure: bool,
+    #[command(flatten)]
+    options: Options,
+    #[command(flatten)]
+    overrides: overrides::Options,
     /// The command and its arguments. It gets KAFKA_BOOTSTRAP_SERVERS, KLAMM_BOOTSTRAP and SCHEMA_REGISTRY_URL
     #[arg(required = true, trailing_var_arg = true)]
     command: Vec<OsString>,
 }
 
-impl Arguments {
-    fn for_up(&self) -> anyhow::Result<up::Arguments> {
-        let mut words = vec!["up".to_owned(), "--temporary".to_owned()];
-        words.extend(self.brokers.map(|count| format!("--brokers={count}")));
-        words.extend(self.secure.then(|| "--secure".to_owned()));
+/// A temporary cluster reads no variables, and has other defaults than the help of `klamm up` names.
+fn adapt_option(option: Arg) -> Arg {
+    let option = option.env(None::<&'static str>);
+    let help = match option.get_id().as_str() {
+        "brokers" => "Number of brokers [default: that of the file's Cluster, else 1]",
+        "port" => {
+            "Port of broker 0; each further broker adds 100, each further listener 1 [default: free ports]"
+        }
+        "registry_port" => "Port of the schema registry; each further broker adds 100 [default: free ports]",
+        "connect_port" => "Port of Kafka Connect [default: a free one]",
+        "console_port" => "Start the web console on this port; 0 is a free one",
+        "secure" => {
+            "Clients connect over TLS and authenticate; KLAMM_COMMAND_CONFIG names a file with their settings"
+        }
+        _ => return option,
+    };
 
-        let command = up::Arguments::augment_args(clap::Command::new("up"));
-        let matches =
-            command.mut_args(|option| option.env(None::<&'static str>)).try_get_matches_from(words)?;
-        Ok(up::Arguments::from_arg_matches(&matches)?)
-    }
+    let takes_value = option.get_action().takes_values();
+    option.help(help).hide_default_value(takes_value)
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let options = arguments.for_up()?;
     let manifest = defaults::manifest(arguments.file.as_deref())?;
+    let options = up::Arguments {
+        given: arguments.given,
+        file: arguments.file,
+        options: arguments.options,
+        overrides: arguments.overrides,
+        temporary: true,
+        detach: false,
+        start_broker: None,
+        output: output::Format::Table,
+        unset: Vec::new(),
+        keep_features: false,
+        data: DataFolder { path: PathBuf::new() }, // the cluster chooses it
+    };
+
     let mut shutdown = Shutdown::listen()?;
     let cluster = TemporaryCluster::create(&manifest)?;
 
@@ -61,6 +90,10 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         signal = shutdown.requested() => Err(anyhow!("{signal} has stopped the start of the cluster")),
         started = cluster.start(options, manifest) => started,
     };
+    if let Ok(Endpoints { console_url: Some(url), .. }) = &started {
+        output::progress(format_args!("the console is at {url}"));
+    }
+
     let code =
         async { execute(command(&arguments.command, &started?)?, &cluster.path, shutdown).await }.await;
 
