@@ -1,7 +1,9 @@
 //! `klamm down`: stops the clusters that `klamm up` has started or one of their brokers, and can delete their data.
 
 use crate::{
-    local::{DataFolder, Folder, Lock, down_command, running_clusters, stop_brokers, stop_cluster},
+    local::{
+        DataFolder, Folder, ForeignProcess, Lock, down_command, running_clusters, stop_brokers, stop_cluster,
+    },
     output,
 };
 use anyhow::{Context, bail, ensure};
@@ -9,7 +11,7 @@ use clap::Args;
 use klamm_operator_api::Role;
 use klamm_plan::cluster::choose_voters;
 use klamm_types::BrokerId;
-use std::{collections::BTreeSet, path::Path};
+use std::collections::BTreeSet;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -21,13 +23,16 @@ pub struct Arguments {
     /// Stop only the broker with this id; `klamm up` brings it back
     #[arg(long, value_name = "ID", conflicts_with = "delete_data")]
     broker: Option<i32>,
+    /// Kill that broker, to rehearse a crash: it hands over no partitions, and recovers its logs at the next start
+    #[arg(long, requires = "broker", conflicts_with = "delete_data")]
+    kill: bool,
 }
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let data = &arguments.data.path;
     let mut folders = Folder::all_in(data)?;
     if let Some(id) = arguments.broker {
-        return stop_broker(folders, BrokerId(id), data).await;
+        return stop_broker(folders, BrokerId(id), arguments).await;
     }
 
     let mut stopped = false;
@@ -57,7 +62,8 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         .try_for_each(|other| output::line(format_args!("`{}` stops the cluster there", down_command(other))))
 }
 
-async fn stop_broker(mut folders: Vec<Folder>, id: BrokerId, data: &Path) -> anyhow::Result<()> {
+async fn stop_broker(mut folders: Vec<Folder>, id: BrokerId, arguments: &Arguments) -> anyhow::Result<()> {
+    let data = &arguments.data.path;
     folders.retain(Folder::is_up);
     let folder = match folders.as_mut_slice() {
         [folder] => folder,
@@ -80,13 +86,25 @@ async fn stop_broker(mut folders: Vec<Folder>, id: BrokerId, data: &Path) -> any
         down_command(data)
     );
 
+    let victim = folder.running().remove(&id.0).filter(|_| arguments.kill);
+    if let Some(pid) = victim {
+        ensure!(
+            ForeignProcess::find(pid).is_some_and(ForeignProcess::kill),
+            "cannot kill broker {id} (process {pid})"
+        );
+    }
+
     let was_running = stop_brokers(folder, Some(id))?;
     if !has_majority(folder) {
         output::progress(
             "warning: the metadata quorum has no majority now, so no leader is elected and writes can fail",
         );
     }
-    let state = if was_running { "stopped" } else { "was already stopped" };
+    let state = match victim {
+        Some(_) => "killed",
+        None if was_running => "stopped",
+        None => "was already stopped",
+    };
     let up = down_command(data).replacen("down", "up", 1);
     output::line(format_args!("broker {id} {state}; `{up}` brings it back"))
 }

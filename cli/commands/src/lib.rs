@@ -134,7 +134,12 @@ pub fn main() -> ExitCode {
         // `ExitCode` has only 8 of the 32 bits of Windows.
         Err(ref error) if let Some(Exit(code)) = error.downcast_ref::<Exit>() => std::process::exit(*code),
         Err(error) => {
-            output::progress(format_args!("klamm: {error:#}"));
+            let hint = if connection::lacks_local_cluster(&error) {
+                "; `klamm up` starts a cluster, and -b names another one"
+            } else {
+                ""
+            };
+            output::progress(format_args!("klamm: {error:#}{hint}"));
             ExitCode::FAILURE
         }
     }

@@ -6,11 +6,12 @@ use crate::profiles;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use klamm_auth::ClientSettings;
-use klamm_client::Settings;
+use klamm_client::{ClientError, Settings};
 use klamm_sdk::Cluster;
 use klamm_types::Str;
 use std::{
     collections::BTreeMap,
+    io::ErrorKind,
     path::{Path, PathBuf},
     sync::OnceLock,
     time::Duration,
@@ -146,6 +147,18 @@ impl Connection {
     pub fn cluster(&self) -> anyhow::Result<Cluster> {
         Ok(Cluster::new(klamm_world::real::world(), self.settings()?))
     }
+}
+
+/// True if a command has failed because nothing listens at the bootstrap addresses, which are those of `klamm up`.
+pub fn lacks_local_cluster(error: &anyhow::Error) -> bool {
+    let cause = error.chain().find_map(|cause| cause.downcast_ref::<ClientError>());
+    let Some(ClientError::Unreachable { brokers, error }) = cause else { return false };
+    let ClientError::Io { error, .. } = error.as_ref() else { return false };
+
+    let is_default = |address: &str| DEFAULT_BOOTSTRAP.split(',').any(|default| default == address);
+    // The second is the error for ::1 on a machine without IPv6.
+    matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::AddrNotAvailable)
+        && brokers.replace("127.0.0.1", "localhost").split(", ").all(is_default)
 }
 
 /// Like Kafka's clients, it ignores a protocol before an address, as in `SASL_SSL://host:9093`. Like kcat, it

@@ -23,14 +23,13 @@ impl ForeignProcess {
         Some(Self { system, pid, start_time })
     }
 
-    /// The parent of this process. In a container there may be none.
-    pub fn parent() -> Option<Self> {
-        let parent = Self::find(std::process::id())?.current()?.parent()?;
-        Self::find(parent.as_u32())
-    }
-
     pub fn is_running(&mut self) -> bool {
         self.current().is_some()
+    }
+
+    /// Sends SIGKILL, or what the system has in its place. Returns false if that has failed.
+    pub fn kill(mut self) -> bool {
+        self.current().is_none_or(Process::kill)
     }
 
     /// This process and its descendants, parents first. Empty if it has ended, because its children are then unknown.
@@ -81,6 +80,46 @@ impl ForeignProcess {
         let process = look_up(&mut self.system, self.pid)?;
         (process.start_time() == self.start_time && process.status() != ProcessStatus::Zombie)
             .then_some(process)
+    }
+}
+
+/// The process that has started this one.
+pub enum Parent {
+    Found(Box<ForeignProcess>),
+    Ended,
+    /// In a container there may be none.
+    Unknown,
+}
+
+impl Parent {
+    pub fn find() -> Self {
+        Self::identify().unwrap_or(Self::Unknown)
+    }
+
+    pub fn has_ended(&mut self) -> bool {
+        match self {
+            Self::Found(process) => !process.is_running(),
+            Self::Ended => true,
+            Self::Unknown => false,
+        }
+    }
+
+    /// Unix gives an orphan a new parent, possibly before its first instruction. A process is in the session of its
+    /// first parent unless it leads its own, so a parent in another session has adopted it.
+    fn identify() -> Option<Self> {
+        let mut own = ForeignProcess::find(std::process::id())?;
+        let id = own.current()?.parent()?;
+        let parent = ForeignProcess::find(id.as_u32());
+        if own.current()?.parent() != Some(id) {
+            return Some(Self::Ended);
+        }
+
+        let mut parent = parent?;
+        let session = own.current()?.session_id().filter(|session| cfg!(unix) && *session != own.pid);
+        let sessions = session.zip(parent.current().and_then(Process::session_id));
+        let has_adopted = sessions.is_some_and(|(own, of_parent)| own != of_parent);
+
+        Some(if has_adopted { Self::Ended } else { Self::Found(Box::new(parent)) })
     }
 }
 

@@ -13,7 +13,7 @@ mod supervisor;
 pub use catalog::running_clusters;
 pub use companion::Companion;
 pub use folder::{Folder, NodeRoles};
-pub use foreign::ForeignProcess;
+pub use foreign::{ForeignProcess, Parent};
 pub use lock::Lock;
 pub use processes::{
     broker_process, start_broker, stop_brokers, stop_cluster, stop_companions, stop_orphans,

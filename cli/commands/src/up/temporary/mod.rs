@@ -10,7 +10,7 @@ use super::{
     security::ADMIN, start,
 };
 use crate::{
-    local::{Folder, ForeignProcess, Supervisor, stop_cluster},
+    local::{Folder, Parent, Supervisor, stop_cluster},
     output::{self, Format},
 };
 use anyhow::{bail, ensure};
@@ -25,12 +25,16 @@ use users::Users;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
+const INPUT_CLOSED: &str = "the temporary cluster ends, because the pipe on its standard input is closed";
+const PARENT_ENDED: &str =
+    "the temporary cluster ends, because its parent process has; `klamm up --detach` starts one that stays";
+
 pub async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     ensure!(
         !arguments.given.typed.contains("path"),
         "--temporary takes no --data; TMPDIR sets the place of its data"
     );
-    let mut parent = ForeignProcess::parent();
+    let mut parent = Parent::find();
     let watches_input = platform::stdin_is_pipe() && arguments.file.as_deref() != Some(Path::new("-"));
     let format = arguments.output;
 
@@ -45,7 +49,7 @@ pub async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         }
 
         tokio::select! {
-            () = end_of_input(), if watches_input => {}
+            () = end_of_input(), if watches_input => output::progress(INPUT_CLOSED),
             () = wait_while(|| cluster.supervisor.is_running()) => {}
         }
         anyhow::Ok(())
@@ -53,7 +57,10 @@ pub async fn serve(arguments: Arguments) -> anyhow::Result<()> {
 
     let outcome = tokio::select! {
         _ = shutdown.requested() => Ok(()),
-        () = wait_while(|| parent.as_mut().is_none_or(ForeignProcess::is_running)) => Ok(()),
+        () = wait_while(|| !parent.has_ended()) => {
+            output::progress(PARENT_ENDED);
+            Ok(())
+        }
         outcome = serving => outcome,
     };
     outcome.and(cluster.delete())
