@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterable, Mapping
 from functools import cache
 from importlib.metadata import files
 from pathlib import Path
@@ -29,14 +30,41 @@ def binary() -> str:
     raise KlammError("the package klamm has no binary; install it again, or set KLAMM_BINARY")
 
 
+def _setting_text(name: str, value: object) -> str:
+    if isinstance(value, bool):
+        return str(value).lower()
+    if isinstance(value, (list, tuple)):
+        return ",".join(_setting_text(name, element) for element in value)
+    if isinstance(value, (str, int, float, os.PathLike)):
+        return str(value)
+
+    raise TypeError(f"config: {name} must be a string, a number, a boolean or a list of them")
+
+
+def _topic_arguments(topics: Mapping[str, int | None] | Iterable[str]) -> list[str]:
+    if isinstance(topics, str):
+        topics = [topics]
+    elif isinstance(topics, Mapping):
+        topics = [name if count is None else f"{name}:{count}" for name, count in topics.items()]
+
+    return [f"--topic={topic}" for topic in topics]
+
+
 class Cluster:
     """Starts a cluster on free ports. It ends with `close`, with its `with` block, or with this process.
 
     `file` is a YAML file with Topics, Schemas and Users. `secure` switches on TLS, authentication and ACLs.
+    `config` has broker settings. `topics` has names, or maps them to their numbers of partitions.
     """
 
     def __init__(
-        self, *, brokers: int | None = None, file: str | os.PathLike[str] | None = None, secure: bool = False
+        self,
+        *,
+        brokers: int | None = None,
+        file: str | os.PathLike[str] | None = None,
+        secure: bool = False,
+        config: Mapping[str, object] | None = None,
+        topics: Mapping[str, int | None] | Iterable[str] | None = None,
     ) -> None:
         command = [binary(), "up", "--temporary", "--output=json"]
         if brokers is not None:
@@ -45,6 +73,8 @@ class Cluster:
             command.append(f"--file={os.path.abspath(file)}")
         if secure:
             command.append("--secure")
+        command += [f"--set={name}={_setting_text(name, value)}" for name, value in (config or {}).items()]
+        command += _topic_arguments(topics or [])
 
         self._errors = tempfile.TemporaryFile()  # a pipe that nobody reads would block the process
         self._process = subprocess.Popen(
@@ -64,6 +94,7 @@ class Cluster:
 
         self.bootstrap_servers: str = self._details["bootstrap_servers"]
         self.registry_url: str = self._details["registry_url"]
+        self.registry_urls: list[str] = self._details["registry_urls"]
         self.connect_url: str | None = self._details["connect_url"]
         self.data_dir = Path(self._details["data_dir"])
 
@@ -86,9 +117,19 @@ class Cluster:
             "sasl.password": Path(users[name]["password_file"]).read_text(encoding="utf-8"),
         }
 
-    def stop_broker(self, broker_id: int = 0) -> None:
-        """Shuts a broker down. It keeps its data and its ports."""
-        self._run("down", f"--broker={broker_id}")
+    def registry_config(self, user: str | None = None) -> dict[str, str]:
+        """Returns the configuration for confluent-kafka's SchemaRegistryClient, with the registries of all brokers."""
+        config = {"url": ",".join(self.registry_urls)}
+        client = self.client_config(user)
+        if "sasl.username" in client:
+            config["ssl.ca.location"] = client["ssl.ca.location"]
+            config["basic.auth.user.info"] = f"{client['sasl.username']}:{client['sasl.password']}"
+
+        return config
+
+    def stop_broker(self, broker_id: int = 0, *, kill: bool = False) -> None:
+        """Shuts a broker down, or kills it as in a crash. It keeps its data and its ports."""
+        self._run("down", f"--broker={broker_id}", *(["--kill"] if kill else []))
 
     def start_broker(self, broker_id: int = 0) -> None:
         """Starts a stopped broker. Waits until it is ready, unless the metadata quorum still lacks a majority."""

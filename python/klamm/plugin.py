@@ -7,9 +7,11 @@ import pytest
 
 from klamm.cluster import Cluster
 
+ARGUMENTS = "brokers, file, secure, config, topics"
+
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "klamm(brokers, file, secure): configures the cluster of the fixture klamm")
+    config.addinivalue_line("markers", f"klamm({ARGUMENTS}): configures the cluster of the fixture klamm")
 
 
 @pytest.fixture
@@ -18,8 +20,10 @@ def klamm(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     options: dict[str, Any] = {}
     for marker in request.node.iter_markers("klamm"):  # the closest comes first
         if marker.args:
-            raise TypeError("the marker klamm takes only keyword arguments: brokers, file and secure")
-        options = {**marker.kwargs, **options}
+            raise TypeError(f"the marker klamm takes only keyword arguments: {ARGUMENTS}")
+
+        config = {**(marker.kwargs.get("config") or {}), **options.get("config", {})}
+        options = {**marker.kwargs, **options, "config": config}
 
     if options.get("file") is not None:
         options["file"] = request.path.parent / options["file"]
