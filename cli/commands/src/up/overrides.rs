@@ -9,6 +9,7 @@ use klamm_operator_api::{Role, Topic};
 use klamm_plan::{connect::Settings, topic::kafka_name};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, NewTopic};
+use klamm_settings::{Support, broker_def};
 use klamm_types::Str;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -44,7 +45,13 @@ impl Overrides {
         for name in settings.keys() {
             output::progress(format_args!("the cluster keeps --set {name}; --unset removes it"));
         }
-        settings.extend(options.set.iter().cloned());
+
+        for (name, value) in &options.set {
+            if let Ok(Support::NoEffect(why)) = broker_def(name).map(|definition| definition.support) {
+                output::progress(format_args!("{name} has no effect in Klamm: {why}"));
+            }
+            settings.insert(name.clone(), value.clone());
+        }
 
         Self {
             settings,
