@@ -9,7 +9,8 @@
 #
 # `docker compose --profile NAME up` adds mysql, logins or java: docs/guides/containers.md.
 # The services course-… run the programs of docs/start/course.
-# The cluster asks for no login, so the ports are published on the loopback interface only.
+# The cluster asks for no login, so the ports are published on the loopback interface only. containers/ipv6.yaml
+# adds ::1, which Docker refuses on a host without IPv6.
 name: klamm
 
 x-stack: &stack
@@ -55,7 +56,7 @@ services:
     # Variables instead of options, so that `docker compose exec klamm klamm up` has them too.
     environment:
       KLAMM_UP_BROKERS: "3"
-      KLAMM_UP_ADVERTISE: localhost,klamm
+      KLAMM_UP_ADVERTISE: 127.0.0.1,klamm # for localhost, clients would also try ::1
       KLAMM_UP_BUCKET: /lake
       KLAMM_UP_RESTORE_FROM: ${KLAMM_UP_RESTORE_FROM:-}
       KLAMM_UP_RESTORE_TIME: ${KLAMM_UP_RESTORE_TIME:-}
