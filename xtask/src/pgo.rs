@@ -1,4 +1,5 @@
-//! `cargo xtask pgo`: the broker of published archives and images, with profile-guided optimisation (docs/adr/0106).
+//! `cargo xtask pgo`: the broker of published archives and images, with profile-guided optimisation
+//! (docs/internals/builds.md).
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The profiles in which xtask builds programs (docs/adr/0059).
+//! The profiles in which xtask builds programs (docs/internals/builds.md).
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
 pub enum Profile {

@@ -1,5 +1,5 @@
 //! Tasks and timers of all hosts, on one thread and in virtual time. The executor polls a random ready task. If no task is ready,
-//! it advances the time to the next timer. docs/adr/0003-own-executor-in-the-simulation.md explains why this is not tokio's paused runtime.
+//! it advances the time to the next timer. docs/internals/io.md explains why this is not tokio's paused runtime.
 
 use crate::{HostId, Incarnation, Random, Trace};
 use klamm_world::BoxFuture;

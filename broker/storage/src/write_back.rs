@@ -1,5 +1,5 @@
 //! Steady write-back. Appended bytes go to the device at the rate at which they arrive, so that a flush round has
-//! little left to write (docs/adr/0026). Durability depends on the flush rounds alone.
+//! little left to write (docs/internals/io.md). Durability depends on the flush rounds alone.
 
 use klamm_world::File;
 use parking_lot::{Mutex, MutexGuard};

@@ -1,4 +1,4 @@
-//! The identity of a topic, and of those from which it was restored (ADR 93).
+//! The identity of a topic, and of those from which it was restored (docs/internals/bucket.md).
 
 use crate::TopicPartition;
 use std::{collections::BTreeMap, sync::Arc};

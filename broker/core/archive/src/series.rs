@@ -1,4 +1,4 @@
-//! Makes restore points of samples, so that no partition holds back another (ADR 91).
+//! Makes restore points of samples, so that no partition holds back another (docs/internals/bucket.md).
 //!
 //! 1. A partition that has just become late gets a grace period. Most delays end within it, and the point is exact.
 //! 2. After it, the point lists the partition as late, and copies its newest earlier mark.

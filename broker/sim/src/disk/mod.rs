@@ -2,7 +2,7 @@
 //!
 //! Disk operations are synchronous, so nothing outside of an operation can interrupt it. The disk itself kills the process during
 //! an operation: it does a part of the operation and then refuses all later operations of that process, until its tasks are dropped
-//! (docs/adr/0002-synchronous-disk-port.md).
+//! (docs/internals/io.md).
 
 mod pages;
 mod tree;

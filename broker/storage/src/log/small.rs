@@ -1,5 +1,5 @@
 //! Small logs. Their directory has only one segment and the topic id. At a stop they give the content of their other
-//! files to one file of the log directory (ADR 83).
+//! files to one file of the log directory (docs/internals/io.md).
 //!
 //! Apache Kafka and earlier versions do not read that file. They find no offset index and no epochs, and rebuild all of
 //! it from the batches. So a log that has ever had another file is not small: they would trust an outdated one.

@@ -1,4 +1,4 @@
-//! Lets a restored cluster take restore points before it has copied its source (ADR 92).
+//! Lets a restored cluster take restore points before it has copied its source (docs/internals/bucket.md).
 //!
 //! 1. Before its first upload, a node writes the URL, the identity and the point of the source to `cluster/parent`.
 //! 2. A restore point has a loan for the records that are not copied yet.

@@ -1,4 +1,5 @@
-//! The report of a broker for `klamm doctor` and the console: its traffic, its clients and its machine (ADR 48).
+//! The report of a broker for `klamm doctor` and the console: its traffic, its clients and its machine
+//! (docs/internals/health.md).
 //!
 //! A [`Query`] is the only key in a DescribeConfigs request for the defaults of all brokers. Each value of the response
 //! is one part in JSON, because a string has at most 32 KiB. Other brokers answer without a value.

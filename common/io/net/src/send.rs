@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt;
 const PIECES_MAX: usize = 64;
 
 /// A response with this much for each file range fills its packets without `TCP_CORK`. With it, BBR needs more pacing
-/// timers for the same bytes (docs/adr/0105).
+/// timers for the same bytes (docs/internals/io.md).
 const UNCORKED_RANGE_BYTES: usize = 256 << 10;
 
 /// Writes all chunks in order.

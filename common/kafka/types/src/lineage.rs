@@ -1,4 +1,4 @@
-//! The restores that a topic has gone through (ADR 93).
+//! The restores that a topic has gone through (docs/internals/bucket.md).
 //!
 //! A restore gives new records the offsets of those that came after its restore point. Each restore therefore begins a
 //! *generation*, and a record is identified by its generation, partition and offset.

@@ -1,4 +1,4 @@
-//! Reads the lineages of a sink's topics, and turns them into the logs that its task gets (ADR 93).
+//! Reads the lineages of a sink's topics, and turns them into the logs that its task gets (docs/internals/bucket.md).
 
 use super::clients::{Topic, Topics};
 use crate::settings::clients::error;

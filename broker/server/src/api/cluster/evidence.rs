@@ -1,4 +1,5 @@
-//! The keys of DescribeConfigs with which `klamm doctor` and the console ask for traffic, clients and machine (ADR 48).
+//! The keys of DescribeConfigs with which `klamm doctor` and the console ask for traffic, clients and machine
+//! (docs/internals/health.md).
 
 use crate::{api::call::Call, metrics::topic_traffic, monitor};
 use klamm_evidence::{ClientActivity, Evidence, Process, Query};

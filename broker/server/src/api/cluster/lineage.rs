@@ -1,4 +1,4 @@
-//! The key of DescribeConfigs with which a Connect worker reads the lineage of its topics (ADR 93).
+//! The key of DescribeConfigs with which a Connect worker reads the lineage of its topics (docs/internals/bucket.md).
 
 use crate::api::call::Call;
 use klamm_metadata::{Resource, ResourceKind};

@@ -1,4 +1,5 @@
-//! Prepares the records of a fetch response, so that its connection sends them without waiting for a device (ADR 57).
+//! Prepares the records of a fetch response, so that its connection sends them without waiting for a device
+//! (docs/internals/io.md).
 
 use klamm_protocol::{FetchResponse, Records};
 use klamm_types::{Bytes, Chunk, FileSlice};

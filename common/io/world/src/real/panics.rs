@@ -1,4 +1,4 @@
-//! The reaction of a program to a panic (docs/adr/0059).
+//! The reaction of a program to a panic (docs/internals/builds.md).
 //!
 //! All programs are built to unwind, because the Connect worker needs that. tokio would then catch the panic of a task,
 //! and the program would go on without it: alive and healthy to its probes, but no longer flushing, for example.

@@ -1,5 +1,5 @@
 //! Regular expressions whose memory is linear in their text, and whose every step is charged to a budget.
-//! docs/adr/0066-bounded-schemas.md says why no library does this work.
+//! docs/adr/0044-schema-formats.md says why no library does this work.
 
 mod class;
 mod program;
