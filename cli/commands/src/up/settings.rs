@@ -72,18 +72,18 @@ pub fn check_local(cluster: &ValidatedCluster) -> anyhow::Result<()> {
 }
 
 /// Without `--secure`, the brokers and `klamm up` are anonymous, so an authorizer could lock them out.
-pub fn check_anonymous_access(cluster: &ValidatedCluster) -> anyhow::Result<()> {
-    for settings in cluster.pools.iter().flat_map(|pool| pool.settings.values()) {
+pub fn lockout_warning(cluster: &ValidatedCluster) -> Option<&'static str> {
+    let denies_all = |settings: &BTreeMap<String, String>| {
         let value = |name: &str| settings.get(name).map_or("", |value| value.trim());
-        ensure!(
-            value("authorizer.class.name").is_empty()
-                || value("super.users").contains("User:ANONYMOUS")
-                || value("allow.everyone.if.no.acl.found").eq_ignore_ascii_case("true"),
-            "authorizer.class.name would lock out the brokers; also set super.users=User:ANONYMOUS or \
-             allow.everyone.if.no.acl.found=true, or use --secure"
-        );
-    }
-    Ok(())
+        !value("authorizer.class.name").is_empty()
+            && !value("super.users").contains("User:ANONYMOUS")
+            && !value("allow.everyone.if.no.acl.found").eq_ignore_ascii_case("true")
+    };
+
+    cluster.pools.iter().flat_map(|pool| pool.settings.values()).any(denies_all).then_some(
+        "warning: authorizer.class.name locks out all clients and the other brokers; also set \
+         super.users=User:ANONYMOUS or allow.everyone.if.no.acl.found=true, or use --secure",
+    )
 }
 
 /// Returns the settings of broker `id`, which has its files in `home` and accepts clients as `access` says.

@@ -138,7 +138,7 @@ impl Wanted {
 
         let cluster = validate(&manifest)?;
         if !options.secure {
-            settings::check_anonymous_access(&cluster)?;
+            manifest.notes.extend(settings::lockout_warning(&cluster).map(String::from));
         }
         schemas::check(&manifest.schemas, &manifest.cluster)?;
         manifest.topics.iter().try_for_each(topics::check)?;
