@@ -28,7 +28,7 @@ def pages_with_commands():
 
 def test_each_page_is_followed_or_has_a_reason():
     """A guide's function runs all commands of its pages, so a new block needs no entry anywhere."""
-    followed = [page for _, pages in GUIDES.values() for page in pages]
+    followed = {page for _, pages in GUIDES.values() for page in pages}
     assert sorted([*followed, *not_run.PAGES]) == sorted(pages_with_commands())
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaError, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from harness.processes import http, ports
 from klamm import Cluster, KlammError
 
@@ -94,7 +95,7 @@ def test_all_brokers_stop_and_return_with_their_records(brokers):
         for broker, address in enumerate(cluster.bootstrap_servers.split(",")):
             cluster.stop_broker(broker)
             with pytest.raises(ConnectionRefusedError):
-                socket.create_connection(address.split(":"))
+                socket.create_connection(("127.0.0.1", address.split(":")[1]))
         for broker in range(brokers):
             cluster.start_broker(broker)
 
@@ -168,10 +169,32 @@ def test_a_port_can_be_chosen():
     [port] = ports(1)
     command = ["klamm", "up", "--temporary", f"--port={port}", "-o", "json"]
 
-    assert json.loads(subprocess.check_output(command, input=b""))["bootstrap_servers"] == f"127.0.0.1:{port}"
+    assert json.loads(subprocess.check_output(command, input=b""))["bootstrap_servers"] == f"localhost:{port}"
 
 
 def test_run_ignores_the_variables_of_a_lasting_cluster(monkeypatch):
     monkeypatch.setenv("KLAMM_UP_BROKERS", "")
 
     assert run("echo ready") == "ready\n"
+
+
+@pytest.mark.parametrize("secure", [False, True])
+def test_the_registry_answers_without_broker_0(secure):
+    with Cluster(brokers=3, secure=secure) as cluster:
+        SchemaRegistryClient(cluster.registry_config()).register_schema("orders-value", Schema('"string"', "AVRO"))
+        cluster.stop_broker(0)
+
+        assert SchemaRegistryClient(cluster.registry_config()).get_subjects() == ["orders-value"]
+
+
+@pytest.mark.parametrize("brokers", [1, 3])
+@pytest.mark.parametrize("kill", [False, True])
+def test_only_a_killed_broker_skips_its_shutdown(brokers, kill):
+    with Cluster(brokers=brokers) as cluster:
+        assert produce(cluster.client_config()) == 0
+
+        cluster.stop_broker(0, kill=kill)
+        assert (cluster.data_dir / "temporary/broker-0/data/.kafka_cleanshutdown").exists() != kill
+
+        cluster.start_broker(0)
+        assert produce(cluster.client_config()) == 1

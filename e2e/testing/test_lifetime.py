@@ -41,6 +41,21 @@ def test_it_ends_with_its_input_and_prints_one_line(temporary):
     assert process.returncode == 0
 
 
+def test_it_says_that_its_input_was_closed():
+    result = subprocess.run(UP, input="", capture_output=True, text=True, check=True)
+
+    assert "the pipe on its standard input is closed" in result.stderr
+
+
+@pytest.mark.parametrize("script", ['"$@" &', '(while kill -0 $$; do sleep 0.01; done; exec "$@") &'])
+def test_it_ends_if_its_parent_has_ended_first(temporary, script):
+    shell = Popen(["sh", "-c", script, "sh", *UP], stdin=DEVNULL, stderr=PIPE, text=True, start_new_session=True)
+    shell.wait()
+
+    assert "because its parent process has" in shell.communicate(timeout=60)[1]
+    wait_until_gone(temporary)
+
+
 def test_without_a_pipe_it_ends_with_its_parent(temporary):
     shell, cluster = ready(["sh", "-c", '"$@" & wait', "sh", *UP], DEVNULL)
     subprocess.run(["klamm", "topics", "create", "alive", "-b", cluster["bootstrap_servers"]], check=True)

@@ -11,6 +11,7 @@ GUIDES = {
     follow.__name__: (follow, pages)
     for follow, pages in [
         (cluster.readme, ["README.md"]),
+        (cluster.readme_without_ipv6, ["README.md"]),
         (cluster.install, ["docs/start/install.md"]),
         (cluster.clients, ["docs/start/clients.md"]),
         (cluster.command_line, guides("command-line")),

@@ -34,6 +34,16 @@ def readme(reader):
     page.start("klamm up", READY)
 
 
+def readme_without_ipv6(reader):
+    """As in many containers: IPv6 is switched off, but the hosts file still has ::1."""
+    Path("/proc/sys/net/ipv6/conf/all/disable_ipv6").write_text("1")
+    # Resolvers leave out ::1 only on a machine with another IPv4 address than 127.0.0.1 (AI_ADDRCONFIG).
+    reader.run("ip address add 127.0.0.2/8 dev lo")
+    assert "::1" not in reader.run("ip address")
+
+    readme(reader)
+
+
 def install(reader):
     page = reader.open("docs/start/install.md")
     page.follow(until="klamm down --broker")
@@ -44,7 +54,7 @@ def install(reader):
     example = (ROOT / "manifests/examples/quickstart.yaml").read_text()
     reader.write("cluster.yaml", example.replace("hello", "added"))
     page.follow(until="klamm up --listen")
-    assert "added" in reader.run("klamm topics")
+    assert {"added", "orders"} <= set(reader.run("klamm topics").split())
 
     reader.run("klamm down --delete-data")
     page.start("klamm up --listen", f"{READY} build-7.example.com:9092")

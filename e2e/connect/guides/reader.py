@@ -12,6 +12,7 @@ from harness.processes import PROGRAMS
 HOSTS = """\
 127.0.0.1 localhost build-7.example.com kafka kafka.example.com console.example.com klamm.example
 127.0.0.2 kafka.example old-registry.example.com
+::1 localhost ip6-localhost ip6-loopback
 """
 
 KAFKA_TOOLS = {
