@@ -1,4 +1,4 @@
-"""Gives each test its own mounts and packet filter, and prints the table of measurements."""
+"""Gives each test its own mounts and packet filter, and prints the tables of measurements."""
 
 import ctypes
 import os
@@ -6,6 +6,7 @@ import subprocess
 from collections import defaultdict
 
 import pytest
+from everyday.applications import install_programs
 from harness import install
 from harness.fixtures import kill_own
 
@@ -14,7 +15,7 @@ CLONE_NEWNET = 0x4000_0000
 
 
 def pytest_addoption(parser):
-    parser.addoption("--beside-kafka", action="store_true", help="also measure each failure with Apache Kafka")
+    parser.addoption("--beside-kafka", action="store_true", help="also measure Apache Kafka, and everyday disturbances")
     parser.addoption("--saturation-seconds", type=int, default=600, help="duration of the test of saturation")
 
 
@@ -23,10 +24,19 @@ def pytest_generate_tests(metafunc):
         metafunc.parametrize("kind", ["klamm", "kafka"] if metafunc.config.option.beside_kafka else ["klamm"])
 
 
+def pytest_collection_modifyitems(config, items):
+    if not config.option.beside_kafka:
+        items[:] = [item for item in items if "pair" not in item.fixturenames]
+
+
 @pytest.fixture(autouse=True, scope="session")
-def installed_prometheus():
-    """The namespace of a test has no network for the download."""
-    install.conda("prometheus")
+def installed(request):
+    """The namespace of a test has no network for the downloads."""
+    fixtures = {name for item in request.session.items for name in item.fixturenames}
+    if "kind" in fixtures:
+        install.conda("prometheus")
+    if "pair" in fixtures:
+        install_programs()
 
 
 @pytest.fixture(autouse=True)
@@ -59,15 +69,20 @@ def mount(tmp_path):
 
 
 def pytest_terminal_summary(terminalreporter):
-    rows = defaultdict(dict)
+    tables = defaultdict(lambda: defaultdict(dict))
     for report in terminalreporter.getreports("passed") + terminalreporter.getreports("failed"):
+        title = "Klamm / Kafka" if "everyday/" in report.nodeid else "Seconds until writes resume"
         for failure, cells in report.user_properties:
-            rows[failure] |= cells
-    if not rows:
-        return
+            tables[title][failure] |= cells
 
+    for title, rows in tables.items():
+        write_table(terminalreporter, title, rows)
+
+
+def write_table(terminalreporter, title, rows):
     columns = list(dict.fromkeys(column for cells in rows.values() for column in cells))
-    table = [["Seconds until writes resume", *columns], ["---"] * (len(columns) + 1)]
+    table = [[title, *columns], ["---"] * (len(columns) + 1)]
     table += [[failure, *(cells.get(column, "failed") for column in columns)] for failure, cells in rows.items()]
+    terminalreporter.write_line("")
     for row in table:
         terminalreporter.write_line(f"| {' | '.join(row)} |")

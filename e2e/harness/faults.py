@@ -1,8 +1,10 @@
-"""Faults of disks and clocks. A fault of a disk also ends if the test's process is killed."""
+"""Faults of disks, processes and clocks. A fault of a disk also ends if the test's process is killed."""
 
 import os
+import signal
 import subprocess
 import sysconfig
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -43,6 +45,45 @@ def delayed_writes(broker, seconds, files=()):
         yield
     finally:
         strace.stop()
+
+
+@contextmanager
+def paused(processes: Sequence[Process]) -> Iterator[None]:
+    for process in processes:
+        process.signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for process in processes:
+            process.signal(signal.SIGCONT)
+
+
+@contextmanager
+def limited_cpu(process: Process, cores: float) -> Iterator[None]:
+    """Gives a process a CPU quota for each 100 ms, like the limit of a container. Fails if it is never throttled."""
+    pid = process.child.pid
+    entries = (line.split(":", 2) for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines())
+    paths = {controller: path for _, controllers, path in entries for controller in controllers.split(",")}
+
+    if "cpu" in paths:
+        home = Path(f"/sys/fs/cgroup/cpu{paths['cpu']}")
+        quota = home / f"klamm-test-{pid}/cpu.cfs_quota_us"
+    else:
+        # In cgroup v2, only the root can have both processes and children with limits.
+        home = Path(f"/sys/fs/cgroup{paths['']}")
+        quota = Path(f"/sys/fs/cgroup/klamm-test-{pid}/cpu.max")
+
+    group = quota.parent
+    group.mkdir()
+    try:
+        quota.write_text(str(round(cores * 100_000)))
+        (group / "cgroup.procs").write_text(str(pid))
+        yield
+        assert "nr_throttled 0\n" not in (group / "cpu.stat").read_text(), f"{cores} cores are no tight limit"
+    finally:
+        if process.is_running():
+            (home / "cgroup.procs").write_text(str(pid))
+        group.rmdir()
 
 
 class WallClock:

@@ -450,6 +450,15 @@ pub const SUITES: &[Suite] = &[
         ..LONG
     },
     Suite {
+        name: "everyday-disturbances",
+        part: "e2e",
+        load: Load::Alone,
+        seconds: 1500,
+        directories: &["e2e/grey/", "e2e/clients/everyday/"],
+        commands: &["cargo xtask grey --beside-kafka -k everyday"],
+        ..LONG
+    },
+    Suite {
         name: "faults-seeded-bugs",
         part: "e2e",
         seconds: 900,

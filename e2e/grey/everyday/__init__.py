@@ -1,0 +1,1 @@
+"""The table of everyday disturbances, which e2e/README.md describes."""

@@ -1,0 +1,193 @@
+"""Three brokers with default settings, and with combined or dedicated controllers."""
+
+import itertools
+import json
+import os
+import subprocess
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+from harness import Process, eventually, klamm, program
+from harness.processes import LAUNCHER
+
+from everyday.applications import JAVA_OPTIONS
+from everyday.history import PARTITIONS
+
+BROKERS = (1, 2, 3)
+# The controllers of each shape.
+SHAPES = {"combined": BROKERS, "dedicated": (4, 5, 6)}
+
+OFFSETS = "__consumer_offsets"
+# Its 50 partitions have each order of the brokers, so the name of a group can choose the coordinator and its successor.
+OFFSET_REPLICAS = [list(order) for order in itertools.islice(itertools.cycle(itertools.permutations(BROKERS)), 50)]
+
+# The replicas of each topic and partition.
+Placement = Mapping[tuple[str, int], list[int]]
+
+
+def client_port(node: int) -> int:
+    return 9092 + 100 * node
+
+
+def controller_port(node: int) -> int:
+    return 9093 + 100 * node
+
+
+BOOTSTRAP = ",".join(f"127.0.0.1:{client_port(node)}" for node in BROKERS)
+SETTINGS: dict[str, Any] = {"bootstrap.servers": BOOTSTRAP, "log_level": 0}
+
+
+def rotate(nodes: Sequence[int], steps: int) -> list[int]:
+    return [*nodes[steps:], *nodes[:steps]]
+
+
+def offsets_partition(group: str) -> int:
+    """From the absolute value of Java's `String.hashCode`."""
+    code = 0
+    for letter in group:
+        code = (31 * code + ord(letter)) % 2**32
+    return min(code, 2**32 - code) % len(OFFSET_REPLICAS)
+
+
+def name_group(prefix: str, replicas: list[int]) -> str:
+    names = (f"{prefix}-{number}" for number in itertools.count())
+    return next(name for name in names if OFFSET_REPLICAS[offsets_partition(name)] == replicas)
+
+
+class DefaultCluster:
+    """Its ports are fixed, so it needs a network namespace of its own."""
+
+    def __init__(self, kind: str, shape: str, folder: Path, data: Path) -> None:
+        self.kind = kind
+        self.controllers = SHAPES[shape]
+        self.folder = folder
+        self.data = data
+        self.nodes: dict[int, Process] = {}
+        self.placement: dict[tuple[str, int], list[int]] = {}
+
+    def create(self) -> None:
+        def member(node: int) -> str:
+            clients = f"127.0.0.1:{client_port(node)}" if node in BROKERS else ""
+            controllers = f"127.0.0.1:{controller_port(node)}" if node in self.controllers else ""
+            return f"{node},{clients},{controllers}"
+
+        ids = sorted({*BROKERS, *self.controllers})
+        env = {"KLAMM_BROKER": str(program("klamm-broker"))}
+        for node in ids:
+            folder = self.folder / f"node-{node}"
+            command = [LAUNCHER, "format", self.kind, folder, str(node), *map(member, ids)]
+            command += ["--more", f"log.dirs={self.data / str(node)}"]
+            subprocess.run(command, env=os.environ | env | {"JDK_JAVA_OPTIONS": "-XX:TieredStopAtLevel=1"}, check=True)
+
+            command = [LAUNCHER, "start", self.kind, folder, "--", *JAVA_OPTIONS]
+            self.nodes[node] = Process(command, folder / "broker.log", env)
+
+        self.start(ids)
+        self.settle()
+        config = {"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": str(100 << 20)}
+        self.create_topics([OFFSETS], OFFSET_REPLICAS, config)
+
+    def kill(self) -> None:
+        for process in self.nodes.values():
+            process.kill()
+
+    def start(self, nodes: Sequence[int]) -> None:
+        for node in nodes:
+            self.nodes[node].start()
+        for node in nodes:
+            self.nodes[node].wait_for_port(client_port(node) if node in BROKERS else controller_port(node))
+
+    def command(self, *words: str) -> str:
+        return klamm("cluster", *words, "--bootstrap", BOOTSTRAP, timeout=120).stdout
+
+    def active_controller(self) -> int:
+        def leaders() -> list[int]:
+            return [
+                one["node"] for one in json.loads(self.command("quorum", "--output=json")) if one["role"] == "leader"
+            ]
+
+        return eventually("the quorum has a leader", leaders)[0]
+
+    def coordinators(self, groups: Collection[str]) -> set[int]:
+        admin = AdminClient(SETTINGS)
+        return {one.result().coordinator.id for one in admin.describe_consumer_groups(list(groups)).values()}
+
+    def create_topics(self, names: Collection[str], replicas: list[list[int]], config: dict[str, str]) -> None:
+        admin = AdminClient(SETTINGS)
+        topics = [NewTopic(name, len(replicas), replica_assignment=replicas, config=config) for name in names]
+        for future in admin.create_topics(topics).values():
+            future.result()
+
+        self.placement |= {(name, index): one for name in names for index, one in enumerate(replicas)}
+        self.settle()
+
+    def delete_topics(self, names: Collection[str]) -> None:
+        admin = AdminClient(SETTINGS)
+        for future in admin.delete_topics(list(names)).values():
+            future.result()
+
+        self.placement = {key: replicas for key, replicas in self.placement.items() if key[0] not in names}
+
+    def reassign(self, placement: Placement) -> None:
+        moves = [{"topic": topic, "partition": index, "replicas": one} for (topic, index), one in placement.items()]
+        file = self.folder / "reassignment.json"
+        file.write_text(json.dumps({"version": 1, "partitions": moves}))
+
+        self.command("reassign", "--file", str(file), "--execute")
+        self.placement |= placement
+
+    def settle(self, elect: bool = True) -> None:
+        """Waits until each broker sees all replicas in sync. With `elect`, the preferred ones also lead."""
+
+        def is_settled(admin: AdminClient) -> bool:
+            for node, process in self.nodes.items():
+                if not process.is_running():
+                    raise RuntimeError(f"node {node} of {self.kind} has ended:\n{process.output()[-2000:]}")
+
+            try:
+                metadata = admin.list_topics(timeout=10)
+            except KafkaException as error:
+                raise AssertionError(error) from error
+
+            found = {
+                (name, one.id): one for name, topic in metadata.topics.items() for one in topic.partitions.values()
+            }
+            for key, replicas in self.placement.items():
+                assert key in found and found[key].replicas == replicas, f"{key} is not on {replicas}"
+                assert set(found[key].isrs) == set(replicas), f"{key} has the ISR {found[key].isrs}"
+
+            if elect and any(found[key].leader != replicas[0] for key, replicas in self.placement.items()):
+                self.command("elect")
+                return False
+            return len(metadata.brokers) == len(BROKERS)
+
+        for node in BROKERS:
+            admin = AdminClient(SETTINGS | {"bootstrap.servers": f"127.0.0.1:{client_port(node)}"})
+            eventually(f"{self.kind} has settled", lambda admin=admin: is_settled(admin))
+
+    def count_values(self, topics: Collection[str]) -> Counter[int]:
+        """Reads up to a new empty record, because one with acks=1 may still be above the high watermark."""
+        waiting = set(itertools.product(topics, PARTITIONS))
+        producer = Producer(SETTINGS)
+        producer.list_topics(timeout=60)
+        for topic, partition in waiting:
+            producer.produce(topic, b"", partition=partition)
+        assert producer.flush(60) == 0, f"{self.kind} takes no records"
+
+        values: Counter[int] = Counter()
+        with closing(Consumer(SETTINGS | {"group.id": "audit", "enable.auto.commit": False})) as consumer:
+            consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for topic, partition in waiting])
+            while waiting:
+                record = consumer.poll(60)
+                assert record is not None, f"{self.kind} does not return the end of {waiting}"
+                assert not record.error(), record.error()
+                if value := record.value():
+                    values[int(value)] += 1
+                else:
+                    waiting -= {(record.topic(), record.partition())}
+        return values

@@ -1,0 +1,87 @@
+"""One run of a row on one cluster, with new topics, groups and clients."""
+
+import time
+from collections.abc import Callable
+from dataclasses import replace
+
+from harness import eventually
+
+from everyday.applications import LIBRARIES, PRODUCERS, Applications
+from everyday.cluster import BROKERS, DefaultCluster, client_port, name_group, rotate
+from everyday.history import PARTITIONS, History
+from everyday.verdict import Outcome
+
+RECOVERY_S = 30
+
+
+class Run:
+    """Klamm and Kafka elect different controllers, so victims, leaders and coordinators are chosen by role.
+
+    `brokers` and `controllers` end with the active controller. Each broker leads one partition of each topic. The first
+    coordinates the groups that rebalance, and the last those that start during the disturbance.
+    """
+
+    def __init__(self, cluster: DefaultCluster, name: str) -> None:
+        self.cluster = cluster
+        active = cluster.active_controller()
+        self.brokers = sorted(BROKERS, key=lambda node: node == active)
+        self.controllers = sorted(cluster.controllers, key=lambda node: node == active)
+
+        self.topics = {library: f"{name}-{library}" for library in LIBRARIES}
+        self.groups = {library: name_group(f"{name}-{library}", self.brokers) for library in LIBRARIES}
+        self.new_groups = {one: name_group(f"{name}-{one}-new", rotate(self.brokers, -1)) for one in LIBRARIES}
+        self.applications = Applications(cluster.folder / name, self.topics)
+
+    def warm_up(self) -> None:
+        self.cluster.create_topics(self.topics.values(), [rotate(self.brokers, index) for index in PARTITIONS], {})
+        self.applications.start(",".join(f"127.0.0.1:{client_port(node)}" for node in self.brokers))
+        self.applications.join("first", self.groups)
+
+        def is_warm(history: History) -> bool:
+            assert not (stalled := history.find_stalled(0)), stalled
+            return history.is_answered(time.monotonic() - 2)
+
+        eventually(f"the clients of {self.cluster.kind} read and write", lambda: self.applications.ask(is_warm))
+
+    def check_placement(self) -> None:
+        """A busy machine can cause a failover during the warm-up. The measurement begins after this step."""
+        self.cluster.settle()
+        self.began = time.monotonic()
+        assert self.cluster.coordinators(self.groups.values()) == {self.brokers[0]}
+
+    def rebalance(self) -> None:
+        self.applications.join("second", self.groups)
+
+    def start_new_groups(self) -> None:
+        self.applications.join("new", self.new_groups)
+
+    def wait_at_most(self, deadline: float, condition: Callable[[History], bool]) -> None:
+        while not self.applications.ask(condition) and time.monotonic() < deadline:
+            time.sleep(0.1)
+
+    def measure(self, disturb: Callable[["Run"], None]) -> Outcome:
+        applications = self.applications
+        applications.note(f"the disturbance begins, with brokers {self.brokers} and controllers {self.controllers}")
+        disturb(self)
+        applications.note("the disturbance has ended")
+        ended = time.monotonic()
+
+        self.wait_at_most(ended + RECOVERY_S, lambda history: not history.find_stalled(ended))
+        stalled = applications.ask(lambda history: history.find_stalled(ended))
+
+        applications.stop_sending.set()
+        self.wait_at_most(time.monotonic() + RECOVERY_S, lambda history: history.is_answered(time.monotonic()))
+        closed = time.monotonic()
+        applications.close()
+
+        self.cluster.settle(elect=False)
+        stored = self.cluster.count_values(self.topics.values())
+        self.cluster.delete_topics(self.topics.values())
+
+        return {
+            client: replace(
+                applications.history.assess(client, stored, self.began, closed),
+                stalled=tuple(text for one, text in stalled if one == client),
+            )
+            for client in PRODUCERS
+        }
