@@ -27,8 +27,14 @@ from harness import eventually, install
 from everyday.history import PARTITIONS, History, Member, Record
 
 SOURCES = Path(__file__).parents[2] / "clients/everyday"
-JAVA_OPTIONS = ["-Xms32M", "-Xmx384M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
-JAVA_OPTIONS += [f"-Dlog4j2.configurationFile={SOURCES.parent}/java/log4j2.yaml"]
+JAVA_OPTIONS = ["-Xms256M", "-Xmx384M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+# A JVM starts much faster without the verifier and the core of Log4j.
+JAVA_OPTIONS += [
+    "-Xverify:none",
+    "-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
+    "-Dlog4j2.simplelogLevel=WARN",
+    "-Dlog4j2.simplelogShowdatetime=true",
+]
 
 # The program of each library.
 LIBRARIES = {

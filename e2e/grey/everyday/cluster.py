@@ -82,7 +82,7 @@ class DefaultCluster:
             folder = self.folder / f"node-{node}"
             command = [LAUNCHER, "format", self.kind, folder, str(node), *map(member, ids)]
             command += ["--more", f"log.dirs={self.data / str(node)}"]
-            subprocess.run(command, env=os.environ | env | {"JDK_JAVA_OPTIONS": "-XX:TieredStopAtLevel=1"}, check=True)
+            subprocess.run(command, env=os.environ | env | {"JDK_JAVA_OPTIONS": " ".join(JAVA_OPTIONS)}, check=True)
 
             command = [LAUNCHER, "start", self.kind, folder, "--", *JAVA_OPTIONS]
             self.nodes[node] = Process(command, folder / "broker.log", env)

@@ -24,6 +24,8 @@ class Member:
     first_read: float = 0
     # For each partition, the time at which the newest record that it has read was sent.
     newest: dict[int, float] = field(default_factory=dict)
+    # For each partition, the time at which it has read that record.
+    advanced: dict[int, float] = field(default_factory=dict)
     errors: list[tuple[float, str]] = field(default_factory=list)
 
 
@@ -47,22 +49,28 @@ class History:
                 member = self.members[name]
                 record = self.records[int(value)]
                 member.first_read = member.first_read or now
-                member.newest[record.partition] = max(record.sent, member.newest.get(record.partition, 0))
+                if record.sent > member.newest.get(record.partition, 0):
+                    member.newest[record.partition] = record.sent
+                    member.advanced[record.partition] = now
             case _:
                 raise ValueError(f"an application has printed {line!r}")
 
     def is_answered(self, until: float) -> bool:
         return all(record.answered for record in self.records if record.sent <= until)
 
-    def find_stalled(self, since: float) -> list[tuple[str, str]]:
-        """The client and a description of each consumer that has read no record that was sent after `since`."""
+    def find_stalled(self, since: float, may_lag: bool = False) -> list[tuple[str, str]]:
+        """The client and a description of each consumer that has read no record that was sent after `since`.
+
+        With `may_lag`, it is enough to have advanced through older records since then.
+        """
         stalled = []
         for client, group in dict.fromkeys((one.client, one.group) for one in self.members.values()):
             members = {name: one for name, one in self.members.items() if one.group == group}
 
             # Reads before the last member has joined do not show that the others have survived the rebalance.
             fresh = max(since, *(one.first_read for one in members.values()))
-            read = {name: {at for at, sent in one.newest.items() if sent > fresh} for name, one in members.items()}
+            times = {name: one.advanced if may_lag else one.newest for name, one in members.items()}
+            read = {name: {partition for partition, at in times[name].items() if at > fresh} for name in members}
 
             idle = [(client, f"{name} reads nothing") for name in members if not read[name]]
             unread = sorted(set(PARTITIONS).difference(*read.values()))

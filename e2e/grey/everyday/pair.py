@@ -6,8 +6,9 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
+from threading import Barrier
 from typing import TypeVar
 
 from everyday.cluster import DefaultCluster
@@ -39,13 +40,22 @@ class Pair:
         self.folder = folder
         self.clusters: list[DefaultCluster] = []
         self.threads: list[ThreadPoolExecutor] = []
+        self.barrier = Barrier(len(KINDS))
 
     def both(self, step: Callable[[S], T], subjects: Sequence[S]) -> list[T]:
         futures = [thread.submit(step, subject) for thread, subject in zip(self.threads, subjects, strict=True)]
-        wait(futures)
+        errors = []
+        for future in as_completed(futures):
+            if error := future.exception():
+                errors.append(error)
+                self.barrier.abort()
+
+        if errors:
+            raise errors[0]
         return [future.result() for future in futures]
 
     def start(self) -> None:
+        self.barrier = Barrier(len(KINDS))
         self.threads = [ThreadPoolExecutor(1, kind, enter_own_network) for kind in KINDS]
         for kind in KINDS:
             data = Path(tempfile.mkdtemp(prefix="klamm-everyday-", dir="/dev/shm"))
@@ -53,6 +63,7 @@ class Pair:
         self.both(DefaultCluster.create, self.clusters)
 
     def close(self) -> None:
+        self.barrier.abort()
         for cluster in self.clusters:
             cluster.kill()
             shutil.rmtree(cluster.data)
@@ -66,7 +77,7 @@ class Pair:
             if not self.clusters:
                 self.start()
 
-            runs = self.both(lambda cluster: Run(cluster, name), self.clusters)
+            runs = self.both(lambda cluster: Run(cluster, name, self.barrier), self.clusters)
             self.both(Run.warm_up, runs)
             self.both(Run.check_placement, runs)
             return self.both(lambda run: run.measure(disturb), runs)

@@ -14,6 +14,7 @@ from everyday.run import Run
 DEGRADED_S = 10
 # New groups start after two thirds of this time, when a broker's session of 9 s has expired.
 OUTAGE_S = 15
+BETWEEN_STEPS_S = 2
 CPU_LIMIT = 0.02
 
 
@@ -46,36 +47,31 @@ def lose_quorum(run: Run) -> None:
 
 
 def three_steps(run: Run) -> Iterator[int]:
-    run.rebalance()
-    yield 0
-    run.start_new_groups()
-    yield 1
-    yield 2
+    """Both sides begin each step together. Otherwise the faster broker's clients would get less time to recover."""
+    for step, start_consumers in enumerate((run.rebalance, run.start_new_groups, None)):
+        if step:
+            time.sleep(BETWEEN_STEPS_S)
+        run.both_sides.wait()
+
+        if start_consumers:
+            start_consumers()
+        yield step
 
 
 def elect_preferred(run: Run) -> None:
     """Each leader and coordinator moves three times, and ends where it began."""
     for _ in three_steps(run):
-        began = time.monotonic()
         run.cluster.reassign({key: rotate(replicas, 1) for key, replicas in run.cluster.placement.items()})
         run.cluster.settle()
-        keep_pace(began)
 
 
 def reassign(run: Run) -> None:
     """Each partition loses its leader's replica, then moves the new leader's, and then gets its third replica back."""
     before = {key: replicas for key, replicas in run.cluster.placement.items() if key[0] != OFFSETS}
     for step in three_steps(run):
-        began = time.monotonic()
         kept = [(1, 2), (2, 0), (2, 0, 1)][step]
         run.cluster.reassign({key: [replicas[index] for index in kept] for key, replicas in before.items()})
         run.cluster.settle(elect=False)
-        keep_pace(began)
-
-
-def keep_pace(step_began: float) -> None:
-    """Without it, the faster broker's clients would get several leader changes within one series of retries."""
-    time.sleep(max(step_began + 4 - time.monotonic(), 0))
 
 
 def restart_all(run: Run) -> None:
@@ -89,9 +85,7 @@ def restart_all(run: Run) -> None:
             restart(node)
 
     for step in three_steps(run):
-        began = time.monotonic()
         restart(run.brokers[step])
-        keep_pace(began)
 
 
 ROWS: dict[str, Callable[[Run], None]] = {

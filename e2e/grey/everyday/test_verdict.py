@@ -60,3 +60,14 @@ def test_harm_counts_from_the_end_of_the_warm_up():
 def test_each_member_and_partition_must_be_read_after_the_rebalance(first, second, stalled):
     history = History(members={"a": Member("Java", "g", 1, first), "b": Member("Java", "g", 12, second)})
     assert history.find_stalled(since=10) == [("Java", text) for text in stalled]
+
+
+def test_a_consumer_with_a_backlog_reads_unless_it_repeats_itself():
+    history = History([Record("Java", partition, 1) for partition in (0, 0, 1, 2)], {"a": Member("Java", "g")})
+    history.records[1].sent = 2
+    for value, now in ((0, 5), (1, 20), (2, 20), (3, 20), (1, 40), (2, 40), (3, 40)):
+        history.apply(f"read a {value}", now)
+
+    assert history.find_stalled(since=10)
+    assert not history.find_stalled(since=10, may_lag=True)
+    assert history.find_stalled(since=30, may_lag=True)
