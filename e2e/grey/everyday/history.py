@@ -68,7 +68,8 @@ class History:
             members = {name: one for name, one in self.members.items() if one.group == group}
 
             # Reads before the last member has joined do not show that the others have survived the rebalance.
-            fresh = max(since, *(one.first_read for one in members.values()))
+            # `may_lag` is for the deadline, after which they have no time to show it.
+            fresh = since if may_lag else max(since, *(one.first_read for one in members.values()))
             times = {name: one.advanced if may_lag else one.newest for name, one in members.items()}
             read = {name: {partition for partition, at in times[name].items() if at > fresh} for name in members}
 
