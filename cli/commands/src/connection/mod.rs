@@ -151,7 +151,10 @@ impl Connection {
 
 /// True if a command has failed because nothing listens at the bootstrap addresses, which are those of `klamm up`.
 pub fn lacks_local_cluster(error: &anyhow::Error) -> bool {
-    let cause = error.chain().find_map(|cause| cause.downcast_ref::<ClientError>());
+    let cause = error.chain().find_map(|cause| match cause.downcast_ref() {
+        Some(klamm_registry_client::Error::Kafka(error)) => Some(error),
+        _ => cause.downcast_ref::<ClientError>(),
+    });
     let Some(ClientError::Unreachable { brokers, error }) = cause else { return false };
     let ClientError::Io { error, .. } = error.as_ref() else { return false };
 
