@@ -164,6 +164,13 @@ impl BrokerSessions {
         }
     }
 
+    /// Returns true if a broker is not fenced yet, but its heartbeats are overdue.
+    pub(super) fn is_silent(&self, id: BrokerId) -> bool {
+        let now = self.now();
+        let state = self.state();
+        state.image.broker(id).is_some_and(|one| !one.fenced) && !state.sessions.may_have_lease(now, id)
+    }
+
     pub(super) fn knows_its_moves(&self, heartbeat: &Heartbeat) -> bool {
         self.state().sessions.knows_its_moves(heartbeat.id, heartbeat.applied)
     }

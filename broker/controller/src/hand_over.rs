@@ -15,7 +15,7 @@ use crate::mutants;
 use futures::{StreamExt, stream::FuturesUnordered};
 use klamm_client::ClientError;
 use klamm_metadata::{
-    Endpoint,
+    Endpoint, Record,
     decide::{LedPartition, Rules, hand_overs},
     sessions::SessionEvent,
 };
@@ -38,6 +38,16 @@ const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 /// The interval at which the controller repeats its requests until the election is committed. Each one extends the
 /// leader's pause to at least twice [`HAND_OVER_MAX`]: the leader cannot know how long the voters' disks take.
 const RENEWAL: Duration = Duration::from_millis(500);
+
+/// The interval at which the controller looks whether a silent successor is back.
+const SILENCE_CHECK: Duration = Duration::from_millis(100);
+
+/// What a decision that moves leaders must wait for.
+enum Obstacle {
+    HandOvers(BTreeMap<BrokerId, Vec<LedPartition>>),
+    /// A paused replica stays in the ISR for its session, but lacks the records with `acks=1` of that time.
+    SilentSuccessor(BrokerId),
+}
 
 type LedPartitions = BTreeMap<BrokerId, BTreeSet<LedPartition>>;
 
@@ -98,17 +108,32 @@ impl Controller {
                 let image = rules.image;
                 let Decision { records, answer } = decision(rules);
                 let affected = hand_overs(image, &records);
+                if !affected.is_empty()
+                    && !mutants::MoveToSilentReplica.active()
+                    && let Some(id) = new_leaders(&records).into_iter().find(|id| sessions.is_silent(*id))
+                {
+                    return Decision { records: Vec::new(), answer: Err(Obstacle::SilentSuccessor(id)) };
+                }
+
                 let is_known = |leader, led| known.get(leader).is_some_and(|known| known.contains(led));
                 if affected.iter().all(|(leader, led)| led.iter().all(|led| is_known(leader, led))) {
                     let at = image.offset().plus(records.len() as i64);
                     affected.keys().for_each(|id| sessions.apply_event(SessionEvent::Moved { id: *id, at }));
                     return Decision { records, answer: Ok(answer) };
                 }
-                Decision { records: Vec::new(), answer: Err(affected) }
+                Decision { records: Vec::new(), answer: Err(Obstacle::HandOvers(affected)) }
             });
             match self.renew_during(&requested, decided).await? {
                 Ok(answer) => return Ok(answer),
-                Err(affected) => {
+                Err(Obstacle::SilentSuccessor(id)) => {
+                    // The leaders go on meanwhile, and hand over again. The wait ends with the session at the latest.
+                    requested.clear();
+                    moves.clear();
+                    while self.leadership().active && self.context.broker_sessions.is_silent(id) {
+                        self.context.hand_over_client.world.sleep(SILENCE_CHECK).await;
+                    }
+                }
+                Err(Obstacle::HandOvers(affected)) => {
                     for (leader, led) in &affected {
                         moves.push(Move::begin(&self.context.broker_sessions, *leader));
                         requested.entry(*leader).or_default().extend(led.iter().cloned());
@@ -203,6 +228,14 @@ impl HandOverClient {
             })??;
         connection.with_timeout(limit + self.world.clock.now().mono.since(began)).call(request).await
     }
+}
+
+fn new_leaders(records: &[Record]) -> BTreeSet<BrokerId> {
+    let leaders = records.iter().filter_map(|record| match record {
+        Record::PartitionChange(change) if change.leader >= 0 => Some(BrokerId(change.leader)),
+        _ => None,
+    });
+    leaders.collect()
 }
 
 fn request(cluster_id: Str, leader: BrokerId, led: Vec<LedPartition>) -> EndQuorumEpochRequest {

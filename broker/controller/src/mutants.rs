@@ -1,6 +1,8 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// A planned election chooses a paused replica, which lacks the last records.
+    MoveToSilentReplica,
     /// A leader without a controller listener is replaced without a hand-over.
     SkipHandOverOrders,
     /// A new active controller fences brokers that are no voters while they still search for it.

@@ -1,6 +1,8 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// A broker without a lease asks the others only whether it is fenced, and not who leads.
+    IgnoreReportedSuccessors,
     /// A topic takes records between its last restore point and its deletion.
     AcknowledgeBeforeDeletion,
     /// A demoted replica stays out of an ISR that is too small without it.

@@ -73,7 +73,7 @@ impl Call {
             || self.is_granted_on_cluster(Operation::ClusterAction)
     }
 
-    /// Closes the connection in place of the response. Every client retries after that.
+    /// Closes the connection in place of the response. Consumers retry after that.
     pub fn hang_up(&self, reason: &'static str) {
         self.connection.hang_up.get_or_init(|| reason);
     }

@@ -9,10 +9,12 @@ use klamm_broker_controller::wire::endpoint_on;
 use klamm_client::ClientError;
 use klamm_metadata::isolation::{Contact, ProbeResult, Probes};
 use klamm_net::ShutdownSignal;
-use klamm_protocol::{ApiVersionsRequest, MetadataRequest};
+use klamm_protocol::{
+    ApiVersionsRequest, MetadataRequest, MetadataResponse, metadata_request::MetadataRequestTopic,
+};
 use klamm_quorum::Voter;
 use klamm_settings::{elements, keys};
-use klamm_types::{BrokerId, Mono, Str};
+use klamm_types::{BrokerId, Mono, PartitionIndex, Str};
 use parking_lot::Mutex;
 use std::{future::pending, io::ErrorKind, sync::Arc, time::Duration};
 
@@ -241,14 +243,40 @@ async fn probe_broker(broker: &Broker, peer: BrokerId, deadline: Mono) -> Result
         return Ok(ProbeResult::Heard);
     }
 
-    let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
+    let led = image.topics().filter(|topic| topic.partitions.iter().any(|one| one.leader == broker.node.id));
+    let topics =
+        led.map(|topic| MetadataRequestTopic { name: Some(topic.name.clone()), ..Default::default() });
+    let request = MetadataRequest {
+        topics: Some(topics.collect()),
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
     let Ok(response) = broker.links.request(broker, peer, &request, deadline).await else {
         return Ok(ProbeResult::Heard);
     };
 
+    if names_successor(broker, &response) && !mutants::IgnoreReportedSuccessors.active() {
+        broker.session.note_fencing();
+    }
+
     // A broker that starts lists nobody.
     let lists = |id: BrokerId| response.brokers.iter().any(|one| one.node_id == id.0);
     Ok(if lists(peer) && !lists(broker.node.id) { ProbeResult::ReportsFencing } else { ProbeResult::Heard })
+}
+
+/// A leader that has slept through its hand-over is replaced without being fenced.
+fn names_successor(broker: &Broker, response: &MetadataResponse) -> bool {
+    let image = broker.metadata.image();
+
+    response.topics.iter().any(|topic| {
+        topic.partitions.iter().any(|theirs| {
+            let ours = image
+                .partition(topic.name.as_deref().unwrap_or_default(), PartitionIndex(theirs.partition_index));
+            ours.is_some_and(|ours| {
+                ours.leader == broker.node.id && ours.leader_epoch.0 < theirs.leader_epoch
+            })
+        })
+    })
 }
 
 /// Expired certificates or a wrong password can hit all nodes at once, and must not isolate them all.

@@ -18,7 +18,7 @@ pub struct BrokerSession {
     end: AtomicU64,
     lease_end: AtomicU64,
     is_revoked: AtomicBool,
-    /// Another node has said so since the last extension.
+    /// Another node has said so, or has named a successor, since the last extension.
     is_fenced: AtomicBool,
     changes: Arc<Notify>,
     contact: RwLock<Contact>,

@@ -1,8 +1,11 @@
 //! OffsetFetch: the committed offsets of groups. Versions up to 7 return those of one group.
 
-use crate::api::{call::Call, limits::remove_repeated};
+use crate::{
+    api::{call::Call, limits::remove_repeated},
+    group::Groups,
+};
 use klamm_group::Request;
-use klamm_metadata::Image;
+use klamm_metadata::{Image, decide::CONSUMER_OFFSETS};
 use klamm_protocol::{
     ErrorCode, OffsetFetchRequest, OffsetFetchResponse,
     offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics},
@@ -13,7 +16,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_types::{Str, TopicId, Uuid};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// The first version with an error code for the group.
 const GROUP_ERROR_FROM: i16 = 2;
@@ -21,6 +24,8 @@ const GROUP_ERROR_FROM: i16 = 2;
 const BATCHED_FROM: i16 = 8;
 /// The first version with topic ids (KIP-848).
 const TOPIC_IDS_FROM: i16 = 10;
+
+const FORWARD_MAX: Duration = Duration::from_secs(2);
 
 pub async fn handle(call: Arc<Call>, mut request: OffsetFetchRequest) -> OffsetFetchResponse {
     if call.version < BATCHED_FROM {
@@ -61,18 +66,7 @@ async fn fetch(
             allowed.is_ok()
         });
     }
-    let mut response: OffsetFetchResponseGroup =
-        call.ask_group(&id, Request::FetchOffsets { group, require_stable }).await;
-
-    // librdkafka does not repeat the request after these errors, and its consumer then never fetches the partitions.
-    let is_temporary = matches!(
-        ErrorCode::from_code(response.error_code),
-        Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable)
-    );
-    if is_temporary && call.connection.is_librdkafka() {
-        call.hang_up("the offsets of a group are not available here");
-    }
-
+    let mut response = ask_coordinator(call, group, require_stable).await;
     if lists_all {
         response.topics.retain(|topic| call.check_topic(Operation::Describe, &topic.name).is_ok());
     }
@@ -84,6 +78,54 @@ async fn fetch(
         response.topics.extend(refused);
     }
     response
+}
+
+/// librdkafka takes two temporary errors for final: its consumer never fetches the partitions, and its admin client
+/// crashes. So it gets the offsets from the right broker, or else a closed connection.
+async fn ask_coordinator(
+    call: &Call,
+    group: OffsetFetchRequestGroup,
+    require_stable: bool,
+) -> OffsetFetchResponseGroup {
+    let id = group.group_id.clone();
+    let copy = call.connection.is_librdkafka().then(|| group.clone());
+    let response: OffsetFetchResponseGroup =
+        call.ask_group(&id, Request::FetchOffsets { group, require_stable }).await;
+
+    let is_temporary = matches!(
+        ErrorCode::from_code(response.error_code),
+        Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable)
+    );
+    let Some(group) = copy.filter(|_| is_temporary) else { return response };
+
+    let node = &call.broker.node;
+    let forwarding = Box::pin(forward(call, group, require_stable));
+    match node.world.deadline(node.now().plus(FORWARD_MAX), forwarding).await {
+        Ok(Some(forwarded)) if forwarded.error_code == 0 => forwarded,
+        _ => {
+            call.hang_up("the offsets of a group are not available");
+            response
+        }
+    }
+}
+
+/// Asks with the broker's identity, so the caller checks the client's permissions. The request is not forwarded again,
+/// because a broker is not librdkafka.
+async fn forward(
+    call: &Call,
+    group: OffsetFetchRequestGroup,
+    require_stable: bool,
+) -> Option<OffsetFetchResponseGroup> {
+    let image = call.broker.metadata.image();
+    let coordinator =
+        image.partition(CONSUMER_OFFSETS, Groups::partition_of(&image, &group.group_id)?)?.leader;
+    if coordinator == call.broker.node.id {
+        return None;
+    }
+
+    let request = OffsetFetchRequest { groups: vec![group], require_stable, ..Default::default() };
+    let mut connection = call.broker.connect_to(coordinator).await.ok()?;
+    connection.call_with_max_version(&request, TOPIC_IDS_FROM - 1, FORWARD_MAX).await.ok()?.groups.pop()
 }
 
 /// Sets the name of a topic that the request names by id, or the other way round.

@@ -65,7 +65,7 @@ async fn create_topic(setup: &Setup, replicas: [i32; 3]) {
 
 /// Makes the first replica the preferred leader, and elects it.
 async fn elect(setup: &Setup, (topic, partition_index): (&str, i32), replicas: [i32; 3]) {
-    let via = setup.node(replicas[0]);
+    let via = setup.node(replicas[2]);
     let partitions = vec![ReassignablePartition { partition_index, replicas: Some(replicas.to_vec()) }];
     let topics = vec![ReassignableTopic { name: topic.into(), partitions }];
 
@@ -208,6 +208,52 @@ fn a_broker_without_a_controller_listener_hands_over() {
     check_seeds(preferred_leader_is_elected, mutants::SkipHandOverOrders, 0..3);
 }
 
+async fn paused_replica_is_preferred(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start_dedicated(&simulation).await;
+    let mut client = connect(&setup, setup.node(2)).await;
+    let successor = setup.node(3);
+
+    successor.host.pause();
+    for value in ["<on its way>", "<last>"] {
+        send(&setup, &mut client, value).await;
+        assert!(is_acknowledged(&mut client).await);
+        simulation.sleep(SECOND / 10).await;
+    }
+    let resuming = async {
+        simulation.sleep(5 * SECOND).await;
+        successor.host.resume();
+    };
+    tokio::join!(elect(&setup, (TOPIC, 0), [3, 2, 4]), resuming);
+
+    simulation.sleep(2 * SECOND).await;
+    require(setup.leader(successor).await.id == 3, "the election is dropped")?;
+    require(has_record(successor, "<last>"), "a planned leader change has lost a record")
+}
+
+#[test]
+fn a_planned_election_waits_for_a_paused_successor() {
+    check_seeds(paused_replica_is_preferred, mutants::MoveToSilentReplica, 0..2);
+}
+
+async fn controller_dies_after_a_missed_hand_over(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start_dedicated(&simulation).await;
+    let mut client = connect(&setup, setup.node(2)).await;
+
+    setup.node(2).host.pause();
+    elect(&setup, (TOPIC, 0), [3, 2, 4]).await;
+    simulation.sleep(SECOND).await;
+    setup.node(1).host.kill();
+    setup.node(2).host.resume();
+
+    send(&setup, &mut client, "<late>").await;
+    require(!is_acknowledged(&mut client).await, "a replaced leader acknowledges a record")
+}
+
+#[test]
+fn a_leader_learns_of_its_successor_from_other_brokers() {
+    check_seeds(controller_dies_after_a_missed_hand_over, mutants::IgnoreReportedSuccessors, 0..2);
+}
+
 /// Its stalled disk keeps the coordinator from reading of the election, while its heartbeats are answered.
 async fn coordinator_sleeps_through_its_hand_over(simulation: Simulation) -> Result<(), Violation> {
     let setup = start_dedicated(&simulation).await;
@@ -280,7 +326,7 @@ fn a_coordinator_without_a_proof_holds_the_request_and_closes_the_connection() {
 async fn offsets_are_fetched_from_another_broker(simulation: Simulation) -> Result<(), Violation> {
     let setup = start_dedicated(&simulation).await;
 
-    for (name, expected) in [("apache-kafka-java", Some(ErrorCode::NotCoordinator)), ("librdkafka", None)] {
+    let ask_as = async |name: &str| {
         let mut client = connect(&setup, setup.node(3)).await;
         let request = ApiVersionsRequest {
             client_software_name: name.into(),
@@ -288,9 +334,13 @@ async fn offsets_are_fetched_from_another_broker(simulation: Simulation) -> Resu
             ..Default::default()
         };
         client.call(3, &request).await.unwrap();
-        require(fetch_offsets(&mut client, GROUP).await.ok() == expected, name)?;
-    }
-    Ok(())
+        fetch_offsets(&mut client, GROUP).await.ok()
+    };
+    require(ask_as("apache-kafka-java").await == Some(ErrorCode::NotCoordinator), "Java gets another error")?;
+    require(ask_as("librdkafka").await == Some(ErrorCode::None), "the request is not forwarded")?;
+
+    setup.node(2).host.pause();
+    require(ask_as("librdkafka").await.is_none(), "librdkafka gets an error")
 }
 
 #[test]
