@@ -140,7 +140,7 @@ spec:
         severity: critical
       annotations:
         summary: "The metadata quorum has no leader"
-        description: "No partition gets a new leader, and no replica leaves the ISR, so producers fail. The brokers show the state from before the outage."
+        description: "No partition gets a new leader, and no replica leaves the ISR. Producers and consumers go on, but acks=all, consumer groups and transactions wait where a replica is down. The brokers show the state from before the outage."
         runbook: "Start the controllers that are down, until a majority of the voters runs. If they run, check their disk space and the network between them. `klamm doctor` names them. If only one node raises the alert, that node is cut off."
     - alert: KlammReplicaStalled
       expr: "klamm_health{check=\"replica-stalled\",severity=\"critical\"} == 1"
@@ -251,14 +251,14 @@ spec:
         description: "These clients can neither produce nor consume."
         runbook: "The log has the address and the reason. Look for an old password, an expired client certificate, or a client that does not trust the CA."
     - alert: KlammClockSkew
-      expr: "klamm_clock_skew_seconds > 2 or klamm_clock_skew_seconds < -2"
+      expr: "klamm_clock_skew_seconds > 2 or klamm_clock_skew_seconds < -2 or klamm_clock_skewed_controllers > 0"
       for: 5m
       labels:
         severity: warning
       annotations:
         summary: "A broker's clock may be wrong"
         description: "Time by which the system clock is ahead of most other nodes; negative if it is behind. The value is {{ $value | humanize }}."
-        runbook: "Check NTP on that machine."
+        runbook: "Check NTP on the machines that `klamm doctor` names."
     - alert: KlammClusterStalled
       expr: "klamm_operator_cluster_stalled > 0"
       for: 5m
@@ -365,7 +365,7 @@ spec:
         severity: warning
       annotations:
         summary: "A disk hangs, or is far slower than those of other brokers"
-        description: "Log directories whose replicas stay out of the ISRs. The value is {{ $value | humanize }}."
+        description: "Log directories that are demoted, including their probation. The value is {{ $value | humanize }}."
         runbook: "Check its IOPS and throughput limits, or replace it. It returns by itself."
     - alert: KlammDiskFillingUp
       expr: "klamm_health{check=\"disk-space\",severity=\"warning\"} == 1"

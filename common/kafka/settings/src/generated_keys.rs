@@ -900,6 +900,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(SSL_TRUSTSTORE_TYPE);
     let _ = settings.read(SUPER_USERS);
     let _ = settings.read(TELEMETRY_MAX_BYTES);
+    let _ = settings.read(TRANSACTION_ABORT_TIMED_OUT_TRANSACTION_CLEANUP_INTERVAL_MS);
     let _ = settings.read(TRANSACTION_MAX_TIMEOUT_MS);
     let _ = settings.read(TRANSACTION_PARTITION_VERIFICATION_ENABLE);
     let _ = settings.read(TRANSACTION_STATE_LOG_LOAD_BUFFER_SIZE);
