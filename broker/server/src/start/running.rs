@@ -23,6 +23,10 @@ use tokio::sync::mpsc;
 /// the ISR.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
+/// The further wait if they lack records with `acks=1`. A paused follower is back or fenced by then, with the default
+/// session. Until that it could be elected.
+const PAUSED_FOLLOWER_MAX: Duration = Duration::from_secs(9);
+
 /// The longest wait for a step in which other brokers take over partitions of this one.
 const HAND_OVER_MAX: Duration = Duration::from_secs(10);
 
@@ -112,8 +116,14 @@ async fn hand_over(broker: &Broker, registration: &mut RegistrationHandle) {
     let mut deadline = now.plus(broker.controller.stretch(HAND_OVER_MAX) + catch_up_max - CATCH_UP_MAX);
 
     // After this every in-sync replica can lead at once, and no acknowledged record is lost.
-    let drain = broker.drain(|_| true, now.plus(DRAIN_FOR));
-    let drained = broker.node.world.deadline(now.plus(catch_up_max), drain).await;
+    let mut drain = std::pin::pin!(broker.drain(|_| true, now.plus(DRAIN_FOR)));
+    let mut drained = broker.node.world.deadline(now.plus(catch_up_max), &mut drain).await;
+
+    let can_be_replaced = !broker.session.has_expired(broker.node.now());
+    if drained.is_err() && can_be_replaced && broker.shards.dirs().count_unreplicated() > 0 {
+        drained = broker.node.world.deadline(now.plus(catch_up_max + PAUSED_FOLLOWER_MAX), drain).await;
+        deadline = deadline.plus(PAUSED_FOLLOWER_MAX);
+    }
     if drained != Ok(true) {
         tracing::warn!(
             "some in-sync replicas lack records: those that only this broker has acknowledged may be lost"

@@ -208,7 +208,7 @@ fn a_broker_without_a_controller_listener_hands_over() {
     check_seeds(preferred_leader_is_elected, mutants::SkipHandOverOrders, 0..3);
 }
 
-async fn paused_replica_is_preferred(simulation: Simulation) -> Result<(), Violation> {
+async fn successor_is_paused(simulation: Simulation, is_shutdown: bool) -> Result<(), Violation> {
     let setup = start_dedicated(&simulation).await;
     let mut client = connect(&setup, setup.node(2)).await;
     let successor = setup.node(3);
@@ -223,7 +223,9 @@ async fn paused_replica_is_preferred(simulation: Simulation) -> Result<(), Viola
         simulation.sleep(5 * SECOND).await;
         successor.host.resume();
     };
-    tokio::join!(elect(&setup, (TOPIC, 0), [3, 2, 4]), resuming);
+    let moving =
+        async { if is_shutdown { setup.node(2).stop() } else { elect(&setup, (TOPIC, 0), [3, 2, 4]).await } };
+    tokio::join!(moving, resuming);
 
     simulation.sleep(2 * SECOND).await;
     require(setup.leader(successor).await.id == 3, "the election is dropped")?;
@@ -232,7 +234,12 @@ async fn paused_replica_is_preferred(simulation: Simulation) -> Result<(), Viola
 
 #[test]
 fn a_planned_election_waits_for_a_paused_successor() {
-    check_seeds(paused_replica_is_preferred, mutants::MoveToSilentReplica, 0..2);
+    check_seeds(|simulation| successor_is_paused(simulation, false), mutants::MoveToSilentReplica, 0..2);
+}
+
+#[test]
+fn a_shutdown_waits_for_a_paused_successor() {
+    assert_eq!(crate::run_once(0, |simulation| successor_is_paused(simulation, true), false).result, Ok(()));
 }
 
 async fn controller_dies_after_a_missed_hand_over(simulation: Simulation) -> Result<(), Violation> {
