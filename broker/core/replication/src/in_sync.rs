@@ -136,7 +136,8 @@ impl InSync {
         let knows_start =
             follower.log_start >= committed.start || mutants::JoinIsrWithDeletedRecords.active();
         let keeps_up = self.committed.len() >= self.needed(settings.min_in_sync)
-            || follower.is_caught_up(now, leader_end, settings.lag_max);
+            || follower.is_caught_up(now, leader_end, settings.lag_max)
+            || mutants::JoinIsrBeforeEpochStart.active(); // a follower that has caught up is past that start
         let joins = !self.committed.contains(&id)
             && follower.end >= committed.end
             && past_start

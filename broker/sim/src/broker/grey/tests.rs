@@ -122,6 +122,25 @@ fn a_controller_with_a_bad_disk_is_replaced() {
         }
         Ok(())
     };
+    check(script, &[]);
+}
+
+#[test]
+fn a_controller_that_hangs_in_a_commit_has_its_successor_fence_it() {
+    let script = |simulation: Simulation| async move {
+        let grey = GreyCluster::of_three(&simulation).await?;
+        let mut client = grey.client().await;
+        let topic = CreatableTopic {
+            name: "new".into(),
+            num_partitions: 1,
+            replication_factor: 3,
+            ..Default::default()
+        };
+
+        grey.inject(grey.node(true), HangingDisk(LOG_DIRECTORY), SECOND * 12);
+        client.send(5, &CreateTopicsRequest { topics: vec![topic], ..Default::default() }).await.unwrap();
+        grey.watch(SECOND * 10, SECOND * 8).await
+    };
     check(script, &[mutants::AskOnlyKnownControllerToFence]);
 }
 

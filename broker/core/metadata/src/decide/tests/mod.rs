@@ -169,7 +169,7 @@ fn fenced_brokers_get_replicas_only_if_the_others_do_not_suffice() {
     refused(
         create(&alone, DEFAULTS, &wanted("a", 1, 1)),
         ErrorCode::InvalidReplicationFactor,
-        "1 of them fenced",
+        "All brokers are currently fenced",
     );
 }
 
@@ -256,7 +256,7 @@ fn topics_are_deleted_by_name_or_id() {
     let delete = |name, id| delete_topic(&image, name, id);
     refused(delete(Some("b"), none), ErrorCode::UnknownTopicOrPartition, "no topic b");
     refused(delete(None, TopicId(Uuid([9; 16]))), ErrorCode::UnknownTopicId, "no topic with id");
-    refused(delete(Some("a"), id), ErrorCode::InvalidRequest, "either a name or an id");
+    refused(delete(Some("a"), id), ErrorCode::InvalidRequest, "both topic name and topic id");
     refused(check_deletion_is_enabled(false), ErrorCode::TopicDeletionDisabled, "delete.topic.enable");
 }
 

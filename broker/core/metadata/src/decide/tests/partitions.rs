@@ -447,7 +447,8 @@ fn a_refused_election_names_the_preferred_leader() {
     let mut cluster = Cluster::new(true);
     cluster.step(Fence(1)).expect("it can be done");
 
-    let text = "broker 1, the preferred leader of a-0, is not in sync or not available";
+    let text = "The preferred leader was not available. Broker 1, the preferred leader of a-0, is not in sync or \
+                not available.";
     assert_eq!(cluster.step(Prefer), Err(Refused::new(ErrorCode::PreferredLeaderNotAvailable, text)));
 }
 

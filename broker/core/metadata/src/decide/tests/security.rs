@@ -84,7 +84,7 @@ fn a_deletion_of_acls_is_bounded_as_a_whole() {
     let exact = |acl: &Acl| AclFilter { name: Some(acl.pattern.name.clone()), ..AclFilter::default() };
     let filters: Vec<_> = acls.iter().map(exact).collect();
     assert_eq!(outcome(&filters[1..]), Ok(10_000));
-    assert!(outcome(&filters).unwrap_err().contains("at most 10000 ACLs"));
+    assert!(outcome(&filters).unwrap_err().contains("more than 10000 acls"));
     assert!(outcome(&vec![AclFilter::default(); 100]).unwrap_err().contains("at most 100000 ACLs"));
     let none = AclFilter { resource_type: Some(ResourceType::Group), ..AclFilter::default() };
     assert!(outcome(&vec![none; 1100]).unwrap_err().contains("comparisons"));

@@ -236,8 +236,10 @@ async fn ask_through_a_broker_that_is_cut_off(simulation: Simulation) -> Result<
     let (cluster, coordinator) = connect_to_coordinator(&stage).await;
 
     stage.cut_off(coordinator).await;
-    let offsets = cluster.committed_offsets(&GROUP).await;
-    let offsets = offsets.map_err(|_| Violation("the command fails".to_owned()))?;
+    let began = simulation.elapsed();
+    let offsets =
+        cluster.committed_offsets(&GROUP).await.ok().filter(|_| simulation.elapsed() - began < 2 * SECOND);
+    let offsets = offsets.ok_or_else(|| Violation("the command waits".to_owned()))?;
 
     assert_eq!(offsets, [(FIRST, Offset(0))].into());
     Ok(())
@@ -245,7 +247,7 @@ async fn ask_through_a_broker_that_is_cut_off(simulation: Simulation) -> Result<
 
 #[test]
 fn a_command_leaves_a_broker_that_is_cut_off() {
-    check_with_mutant(ask_through_a_broker_that_is_cut_off, mutants::KeepSuspectedEntry, "the command fails");
+    check_with_mutant(ask_through_a_broker_that_is_cut_off, mutants::KeepSuspectedEntry, "the command waits");
 }
 
 /// The clients know the old leader, and are idle during the cut.
