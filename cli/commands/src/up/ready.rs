@@ -143,7 +143,7 @@ mod tests {
     fn readme_has_the_same_commands() {
         let readme = include_str!("../../../../README.md");
         for command in
-            commands("klamm", "localhost:9092", "", "hello").lines().filter(|line| !line.is_empty())
+            commands("klamm", "127.0.0.1:9092", "", "hello").lines().filter(|line| !line.is_empty())
         {
             assert!(readme.contains(&format!("$ {}\n", command.trim())), "{command}");
         }
