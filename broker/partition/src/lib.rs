@@ -286,7 +286,7 @@ impl Shard {
             self.open_now(id);
             let partition = self.partitions.get_mut(&id).filter(|one| one.check_epoch(epoch).is_ok());
             let Some(partition) = partition.filter(|_| !self.is_closed) else {
-                work.pending.complete(slot, Err(ErrorCode::NotLeaderOrFollower.into()));
+                work.pending.refuse(slot, ErrorCode::NotLeaderOrFollower.into());
                 continue;
             };
             let first = partition.enqueue(

@@ -55,6 +55,7 @@ struct State {
     /// True for the partitions whose batch is in the log or was refused.
     written: Vec<bool>,
     unwritten: usize,
+    unappended: Vec<usize>,
     /// The slots that were passed to log threads.
     threads: Vec<(usize, Arc<Stall>)>,
     waker: Option<Waker>,
@@ -93,6 +94,7 @@ impl PendingProduce {
             left: partitions,
             written: vec![false; partitions],
             unwritten: partitions,
+            unappended: Vec::new(),
             threads: Vec::new(),
             waker: None,
         };
@@ -126,6 +128,18 @@ impl PendingProduce {
             state.mark_written(slot);
             state.wake();
         }
+    }
+
+    /// Fails a batch that has not reached the log, and never will. After other errors it may be stored.
+    pub fn refuse(&self, slot: usize, error: ProduceError) {
+        self.state.lock().unappended.push(slot);
+        self.complete(slot, Err(error));
+    }
+
+    /// The slots that were passed to [`Self::refuse`].
+    #[must_use]
+    pub fn unappended(&self) -> Vec<usize> {
+        self.state.lock().unappended.clone()
     }
 
     /// Notes that the batch of the partition at `slot` is in the log and waits for its followers.

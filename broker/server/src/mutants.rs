@@ -1,6 +1,10 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// A broker stops while producers with `acks=0` still take it for the leader.
+    StopBeforeMetadataRefresh,
+    /// A former leader forwards a batch with `acks=0` before its successor knows of the election.
+    ForwardToUnawareLeader,
     /// A broker without a lease asks the others only whether it is fenced, and not who leads.
     IgnoreReportedSuccessors,
     /// A topic takes records between its last restore point and its deletion.

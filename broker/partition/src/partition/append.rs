@@ -78,7 +78,7 @@ impl Partition {
 
     fn refuse(&mut self, now: Now, queued: &QueuedBatch, error: ProduceError) {
         self.gap.record_delay(now.mono, now.mono);
-        queued.pending.complete(queued.slot, Err(error));
+        queued.pending.refuse(queued.slot, error);
     }
 
     /// Appends the queued batches. Batches with acks=1 are acknowledged at once.
@@ -163,7 +163,8 @@ impl Partition {
             Ok(appended) => appended,
             Err(error) => {
                 let error = self.produce_error(now, queued, &error);
-                return self.refuse(now, queued, error);
+                self.gap.record_delay(now.mono, now.mono);
+                return queued.pending.complete(queued.slot, Err(error));
             }
         };
         self.sequence_refusals.remove(queued.header().producer_id);

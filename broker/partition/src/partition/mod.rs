@@ -186,7 +186,7 @@ impl Partition {
     pub(super) fn reject_unwritten(&mut self) {
         let queued = std::mem::take(&mut self.queued).into_iter().chain(std::mem::take(&mut self.held));
         for queued in queued {
-            queued.pending.complete(queued.slot, Err(ErrorCode::NotLeaderOrFollower.into()));
+            queued.pending.refuse(queued.slot, ErrorCode::NotLeaderOrFollower.into());
         }
     }
 

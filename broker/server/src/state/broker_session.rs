@@ -113,8 +113,8 @@ impl BrokerSession {
         Mono(self.end.load(Ordering::Relaxed))
     }
 
-    /// Stops counting on session and lease until the next lease. The controller does not wait for its end if it takes this
-    /// broker for dead, which it can as soon as it has no connection with heartbeats.
+    /// Stops counting on session and lease until the next lease. The controller does not wait for its end if it takes
+    /// this broker for dead, which it can as soon as it has no connection with heartbeats.
     pub(crate) fn revoke(&self) {
         self.is_revoked.store(!mutants::TrustBrokenSession.active(), Ordering::Relaxed);
         self.changes.notify_waiters();

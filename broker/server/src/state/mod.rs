@@ -10,6 +10,7 @@ mod cluster_clock;
 pub mod demotions;
 pub mod history;
 pub(crate) mod host_info;
+pub(crate) mod linger;
 mod links;
 pub(crate) mod log_moves;
 pub(crate) mod loggers;

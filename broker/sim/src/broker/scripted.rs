@@ -129,12 +129,18 @@ impl Setup {
 }
 
 fn has_record(node: &Node, value: &str) -> bool {
+    read_log(node).contains(value)
+}
+
+/// The segments of partition 0, as text.
+fn read_log(node: &Node) -> String {
     let folder = Path::new(LOG_DIRECTORY).join(format!("{TOPIC}-0"));
-    let mut segments =
-        node.host.list_directory(&folder).unwrap().into_iter().filter(|name| name.ends_with(".log"));
-    segments.any(|name| {
-        String::from_utf8_lossy(&node.host.read_file(&folder.join(name)).unwrap()).contains(value)
-    })
+    let mut segments = node.host.list_directory(&folder).unwrap();
+    segments.retain(|name| name.ends_with(".log"));
+    segments.sort();
+
+    let read = |name| String::from_utf8_lossy(&node.host.read_file(&folder.join(name)).unwrap()).into_owned();
+    segments.into_iter().map(read).collect()
 }
 
 fn require(condition: bool, violation: &str) -> Result<(), Violation> {

@@ -12,5 +12,6 @@ pub mod produce;
 mod produce_activity;
 mod produce_checks;
 pub mod produce_connection;
+pub mod produce_forward;
 mod produce_trace;
 mod produce_transaction;

@@ -5,6 +5,7 @@ use super::{
     produce_activity::ProduceActivity,
     produce_checks::{Submission, UncheckedBatch},
     produce_connection::TopicRules,
+    produce_forward::KeptBatches,
     produce_trace::ProduceTrace,
     produce_transaction::{ProduceTransaction, error_for_version},
 };
@@ -50,6 +51,8 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
     let mut trace = ProduceTrace::start(&call, &request);
     let mut activity = ProduceActivity::start(&call);
     let validated_at = call.broker.metadata.image().position;
+    let reservation = Arc::new(reservation);
+    let kept = KeptBatches::of(&call, &request, &reservation);
     let pending = submit(&call, &request, reservation, trace.as_deref_mut(), &mut activity);
     // the batches are passed on, and the waiting request must not keep their memory
     for topic in &mut request.topic_data {
@@ -65,6 +68,10 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
         let outcomes = pending.outcomes_or(ErrorCode::RequestTimedOut).into_iter();
         let mut outcomes: Vec<_> =
             outcomes.map(|one| one.map_err(|error| error_for_version(error, call.version))).collect();
+        if let Some(kept) = kept {
+            Box::pin(kept.forward(&call, &pending, &mut outcomes)).await;
+        }
+
         let image = call.broker.metadata.image();
         if image.position != validated_at {
             refuse_closed(&image, &request, &mut outcomes);
@@ -100,7 +107,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
 fn submit(
     call: &Call,
     request: &ProduceRequest,
-    reservation: Reservation,
+    reservation: Arc<Reservation>,
     mut trace: Option<&mut ProduceTrace>,
     activity: &mut ProduceActivity,
 ) -> PendingProduce {
@@ -123,10 +130,10 @@ fn submit(
                 activity.add(call, request.acks, slot, local.id.topic, batch.batch());
                 batches.push_back(UncheckedBatch { slot, local, batch, rules, guard: None });
             }
-            Err(error) => pending.complete(slot, Err(error)),
+            Err(error) => pending.refuse(slot, error),
         }
     }
-    let (wait_for_all, reservation) = (request.acks == -1, Arc::new(reservation));
+    let wait_for_all = request.acks == -1;
     Submission { batches, transaction, wait_for_all, pending: pending.clone(), reservation }
         .start(&call.broker, &call.connection.produces);
     pending

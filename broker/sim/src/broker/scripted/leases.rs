@@ -2,7 +2,7 @@
 
 use super::{
     Client, Durability, Layout, Node, SETTLE, Setup, TOPIC, check_seeds, coordinator, fetch_offsets,
-    has_record, produce_request, require,
+    has_record, produce_request, read_log, require,
 };
 use crate::{
     Simulation, Violation,
@@ -87,9 +87,13 @@ async fn connect(setup: &Setup, node: &Node) -> Client {
 }
 
 async fn send(setup: &Setup, client: &mut Client, value: &str) {
+    send_with_acks(setup, client, value, 1).await.unwrap();
+}
+
+async fn send_with_acks(setup: &Setup, client: &mut Client, value: &str, acks: i16) -> Result<(), Violation> {
     let mut batch = BatchBuilder::new(Offset(0), Compression::None);
     batch.push(setup.world.clock.now().wall, None, Some(value.as_bytes()), &[]);
-    client.send(9, &produce_request(0, batch, 1)).await.unwrap();
+    require(client.send(9, &produce_request(0, batch, acks)).await.is_ok(), "a producer is disconnected")
 }
 
 async fn is_acknowledged(client: &mut Client) -> bool {
@@ -206,6 +210,52 @@ async fn preferred_leader_is_elected(simulation: Simulation) -> Result<(), Viola
 #[test]
 fn a_broker_without_a_controller_listener_hands_over() {
     check_seeds(preferred_leader_is_elected, mutants::SkipHandOverOrders, 0..3);
+}
+
+/// Like kafka-go, the producer stays with the old leader for 6 s. The successor learns of its election late.
+async fn leader_moves_under_acks_0(simulation: Simulation, is_shutdown: bool) -> Result<(), Violation> {
+    let setup = start_dedicated(&simulation).await;
+    let mut client = connect(&setup, setup.node(2)).await;
+    simulation.slow_link(&setup.node(1).host, &setup.node(3).host, SECOND / 5);
+
+    let values: Vec<_> = (0..600).map(|number| format!("<sent {number:03}>")).collect();
+    let writing = async {
+        for value in &values {
+            send_with_acks(&setup, &mut client, value, 0).await?;
+            simulation.sleep(SECOND / 100).await;
+        }
+        Ok::<(), Violation>(())
+    };
+    let moving = async {
+        simulation.sleep(SECOND / 5).await;
+        if is_shutdown { setup.node(2).stop() } else { elect(&setup, (TOPIC, 0), [3, 2, 4]).await }
+    };
+    tokio::join!(writing, moving).0?;
+
+    simulation.sleep(SETTLE).await;
+    require(setup.leader(setup.node(3)).await.id == 3, "the leader has not moved")?;
+    let log = read_log(setup.node(3));
+    let stored: Vec<_> = log.match_indices("<sent ").map(|(at, _)| &log[at..at + values[0].len()]).collect();
+    require(stored == values, "records with acks=0 are lost, repeated or reordered")?;
+
+    // Other clients refresh their metadata only when they are disconnected.
+    let is_connected =
+        send_with_acks(&setup, &mut client, "<late>", 0).await.is_ok() && client.metadata().await.is_ok();
+    require(!is_connected, "the forwarding does not end")
+}
+
+#[test]
+fn a_former_leader_forwards_records_with_acks_0() {
+    check_seeds(
+        |simulation| leader_moves_under_acks_0(simulation, false),
+        mutants::ForwardToUnawareLeader,
+        0..3,
+    );
+    check_seeds(
+        |simulation| leader_moves_under_acks_0(simulation, true),
+        mutants::StopBeforeMetadataRefresh,
+        0..3,
+    );
 }
 
 async fn successor_is_paused(simulation: Simulation, is_shutdown: bool) -> Result<(), Violation> {
