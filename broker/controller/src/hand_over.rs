@@ -10,7 +10,7 @@
 
 use super::{BrokerSessions, Controller, Decision, NotController};
 use crate::Peers;
-use crate::hand_over_orders::{Order, Orders};
+use crate::hand_over_orders::Orders;
 use crate::mutants;
 use futures::{StreamExt, stream::FuturesUnordered};
 use klamm_client::ClientError;
@@ -19,6 +19,7 @@ use klamm_metadata::{
     decide::{LedPartition, Rules, hand_overs},
     sessions::SessionEvent,
 };
+use klamm_private::HandOverOrder;
 use klamm_protocol::{
     EndQuorumEpochRequest, EndQuorumEpochResponse,
     end_quorum_epoch_request::{PartitionData, TopicData},
@@ -180,7 +181,7 @@ impl Controller {
         }
 
         let ticket = client.world.random_u64().to_string().into();
-        let report = client.orders.post(leader, Order { ticket, partitions });
+        let report = client.orders.post(leader, HandOverOrder { ticket, partitions });
         client.world.deadline(deadline, report).await.is_ok()
     }
 

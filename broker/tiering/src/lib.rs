@@ -51,8 +51,7 @@ pub use error::BucketError;
 pub use host::Host;
 pub use metrics::{BucketRequests, MethodLabel};
 pub use points::{
-    CommitGate, HOLD_RESOURCE_TYPE, back_up_before_deletion, complete_backup, hold_point, release_hold,
-    serve_poll,
+    CommitGate, back_up_before_deletion, complete_backup, hold_point, release_hold, serve_poll,
 };
 pub use reads::{ArchivedRecords, READ_AHEAD_BLOCKS, find_offset, read};
 pub use repairs::report_repairs;

@@ -4,9 +4,10 @@ use crate::{
     connection::Connection,
     output::{self, Format},
 };
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 use clap::{Args, value_parser};
-use klamm_protocol::{DescribeConfigsRequest, ErrorCode, describe_configs_request::DescribeConfigsResource};
+use klamm_private::{Failure, PrivateRequest};
+use klamm_protocol::ErrorCode;
 use klamm_trace::{BatchTrace, Stage, TraceQuery, TraceReport};
 use klamm_types::BrokerId;
 use serde_json::Value;
@@ -64,25 +65,19 @@ async fn record(
     broker: BrokerId,
     query: &TraceQuery,
 ) -> anyhow::Result<TraceReport> {
-    let resource = DescribeConfigsResource {
-        resource_type: TraceQuery::RESOURCE_TYPE,
-        resource_name: serde_json::to_string(query)?.into(),
-        ..Default::default()
-    };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let request = query.to_carrier();
     let wait = Duration::from_secs(query.seconds);
     let response =
         connection.cluster()?.ask_broker_with_max_version(broker, &request, i16::MAX, wait).await?;
-    let result = response.results.first().context("the response is empty")?;
-    match ErrorCode::from_code(result.error_code).unwrap_or(ErrorCode::UnknownServerError) {
-        ErrorCode::None => {
-            TraceReport::decode(result.configs.iter().filter_map(|entry| entry.value.as_deref()))
-                .context("the report is malformed")
-        }
-        ErrorCode::InvalidRequest => {
+    match TraceQuery::read_response(response) {
+        Ok(report) => Ok(report),
+        Err(Failure::Unsupported) => {
             bail!("it has no traces; Apache Kafka and older versions of Klamm lack them")
         }
-        code => bail!("{} ({})", code.name(), result.error_message.as_deref().unwrap_or(code.message())),
+        Err(Failure::Malformed) => bail!("the report is malformed"),
+        Err(Failure::Refused(code, message)) => {
+            bail!("{} ({})", code.name(), message.as_deref().unwrap_or(code.message()))
+        }
     }
 }
 

@@ -7,7 +7,7 @@
 //! | `WRITE` | the topic's id | a command in JSON | the response for the client |
 
 use crate::{Leader, LogChunk, Position, Registry};
-use klamm_client::{Connection, RegistryCall, RegistryReply};
+use klamm_client::{Connection, RegistryCall, RegistryReply, required};
 use klamm_protocol::ErrorCode;
 use klamm_registry_core::{Code, Command};
 use klamm_types::{BrokerId, Buf, Bytes, LeaderEpoch, Offset};
@@ -117,7 +117,8 @@ impl Registry {
             None => self.host.connect(leader.id).await.map_err(Failure::not_done)?,
         };
         let call = RegistryCall { method: method.to_owned(), target: leader.topic.to_string(), body };
-        let reply = connection.call_registry(&call).await;
+        let reply = connection.call_private(&call).await;
+        let reply = reply.and_then(|outcome| required(outcome, "a request to the schema registry"));
         let mut pool = self.state.peers.0.lock();
         // the other connections have probably ended too
         let reply = reply.inspect_err(|_| pool.clear()).map_err(Failure::maybe_done)?;

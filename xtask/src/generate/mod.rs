@@ -9,6 +9,7 @@ mod crds;
 mod custom_resources;
 mod dashboards;
 mod metrics;
+mod private_requests;
 pub mod protocol;
 mod settings;
 
@@ -50,6 +51,7 @@ const GENERATORS: &[(&str, Generator)] = &[
     ("custom-resources", custom_resources::generate),
     ("dashboards", dashboards::generate),
     ("metrics", metrics::generate),
+    ("private-requests", private_requests::generate),
     ("protocol", protocol::generate),
     ("protocol-json", protocol::generate_json),
     ("protocol-page", protocol::docs::generate),

@@ -15,6 +15,7 @@ mod groups;
 mod isolation;
 mod limits;
 mod memory;
+mod private;
 mod records;
 mod sasl;
 mod security;

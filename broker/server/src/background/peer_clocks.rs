@@ -1,25 +1,12 @@
 //! Nodes sample each other's system clocks (`docs/internals/clocks.md`).
-//!
-//! The request is DescribeConfigs for the defaults of all brokers, with [`KEY`] as its only key. The value in the
-//! response is the Unix time in milliseconds. Apache Kafka and earlier versions respond without a value.
 
-use crate::state::Broker;
-use klamm_broker_controller::wire::endpoint_on;
+use crate::state::{Broker, Peer};
 use klamm_client::ClientError;
 use klamm_log::ClusterTime;
-use klamm_metadata::ResourceKind;
 use klamm_net::ShutdownSignal;
-use klamm_protocol::{
-    DescribeConfigsRequest, DescribeConfigsResponse,
-    describe_configs_request::DescribeConfigsResource,
-    describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
-};
-use klamm_quorum::Endpoint;
-use klamm_settings::{elements, keys};
-use klamm_types::{BrokerId, Str, Wall};
+use klamm_private::Clock;
+use klamm_types::Wall;
 use std::{sync::Arc, time::Duration};
-
-const KEY: &str = "klamm.clock";
 
 /// With the own clock these are five, so one can be wrong while two others have never responded.
 const PEERS_MIN: usize = 4;
@@ -29,12 +16,6 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The longest delay of a start. The broker may already lead partitions, and their clients wait.
 const START_DELAY_MAX: Duration = Duration::from_millis(500);
-
-struct Peer {
-    id: BrokerId,
-    /// The controller listener of a voter. Other peers are reached on the inter-broker listener.
-    controller: Option<Endpoint>,
-}
 
 /// Starts the sampling. It ends with the shutdown signal.
 pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
@@ -66,8 +47,8 @@ fn refresh_peers(broker: &Broker) -> Vec<Peer> {
     let Some(mut peers) = choose_peers(broker) else { return Vec::new() };
 
     broker.node.clock.update(|time, now| {
-        time.set_peers(now, peers.iter().map(|peer| peer.id));
-        peers.retain(|peer| time.is_due(now, peer.id));
+        time.set_peers(now, peers.iter().map(Peer::id));
+        peers.retain(|peer| time.is_due(now, peer.id()));
     });
     peers
 }
@@ -82,22 +63,20 @@ fn choose_peers(broker: &Broker) -> Option<Vec<Peer>> {
         return None;
     }
 
-    let listeners = node.settings.read(keys::CONTROLLER_LISTENER_NAMES);
-    let listener = elements(&listeners).next().unwrap_or_default();
     let mut peers = Vec::new();
-    for voter in voters.iter().filter(|voter| !image.is_kafka_controller(voter.key.id)) {
-        let endpoint = endpoint_on(&voter.endpoints, listener);
-        peers.push(Peer { id: voter.key.id, controller: endpoint.cloned() });
+    for voter in voters.iter().copied().filter(|voter| !image.is_kafka_controller(voter.key.id)) {
+        let has_address = !voter.endpoints.is_empty();
+        peers.push(if has_address { Peer::Voter(voter.clone()) } else { Peer::Broker(voter.key.id) });
     }
 
     // a dedicated controller has no credentials for the inter-broker listener
     if node.settings.is_broker() {
         let brokers = image.brokers().filter(|one| !one.fenced && !one.program().is_kafka());
         let others = brokers.filter(|one| voters.iter().all(|voter| voter.key.id != one.id));
-        peers.extend(others.map(|one| Peer { id: one.id, controller: None }));
+        peers.extend(others.map(|one| Peer::Broker(one.id)));
     }
 
-    peers.retain(|peer| peer.id != node.id);
+    peers.retain(|peer| peer.id() != node.id);
 
     // Dedicated controllers often share their time source, so enough brokers are asked to outvote them.
     let dedicated = voters.iter().filter(|voter| image.broker(voter.key.id).is_none()).count();
@@ -110,48 +89,17 @@ async fn sample_all(broker: &Broker, peers: &[Peer]) {
 
     for (peer, result) in peers.iter().zip(results) {
         if let Err(error) = result {
-            tracing::debug!(peer = %peer.id, %error, "the clock of a node cannot be sampled");
+            tracing::debug!(peer = %peer.id(), %error, "the clock of a node cannot be sampled");
         }
     }
 }
 
 async fn sample(broker: &Broker, peer: &Peer) -> Result<(), ClientError> {
     let node = &broker.node;
-    let connection = match &peer.controller {
-        Some(endpoint) => node.peers.connect(&endpoint.listener, &endpoint.host, endpoint.port).await?,
-        None => broker.connect_to(peer.id).await?,
-    };
-    let resource = DescribeConfigsResource {
-        resource_type: ResourceKind::Broker.wire(),
-        resource_name: Str::default(),
-        configuration_keys: Some(vec![KEY.into()]),
-    };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let mut connection = peer.connect(broker).await?.with_timeout(ClusterTime::ROUND_TRIP_MAX);
 
     let sent = node.clock.system_now();
-    let response = connection.with_timeout(ClusterTime::ROUND_TRIP_MAX).call(&request).await?;
-    node.clock.update(|time, now| time.record(now, peer.id, sent, parse_time(&response)));
+    let reported = connection.call_private(&Clock).await?.ok().map(Wall);
+    node.clock.update(|time, now| time.record(now, peer.id(), sent, reported));
     Ok(())
-}
-
-fn parse_time(response: &DescribeConfigsResponse) -> Option<Wall> {
-    let entry = response.results.first()?.configs.iter().find(|entry| entry.name == KEY)?;
-    entry.value.as_deref()?.parse().ok().map(Wall)
-}
-
-pub fn is_query(request: &DescribeConfigsRequest) -> bool {
-    let [resource] = &request.resources[..] else { return false };
-
-    resource.resource_type == ResourceKind::Broker.wire()
-        && matches!(resource.configuration_keys.as_deref(), Some([key]) if *key == KEY)
-}
-
-/// Reports the uncorrected time, so that no clock counts twice. The caller checks the permission.
-pub fn answer(broker: &Broker) -> DescribeConfigsResponse {
-    let value = Some(broker.node.world.clock.system_time().0.to_string().into());
-    let configs = vec![DescribeConfigsResourceResult { name: KEY.into(), value, ..Default::default() }];
-
-    let result =
-        DescribeConfigsResult { resource_type: ResourceKind::Broker.wire(), configs, ..Default::default() };
-    DescribeConfigsResponse { results: vec![result], ..Default::default() }
 }

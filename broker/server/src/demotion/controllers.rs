@@ -51,11 +51,10 @@ pub(super) async fn request_fence(broker: &Broker) {
     };
     let deadline = broker.node.now().plus(questions::time_limit(broker, FENCE_RESPONSE_MAX));
 
+    let voters = broker.other_voters();
     let mut requests = Vec::new();
-    for voter in broker.controller.quorum().voters().iter() {
-        if voter.key.id != broker.node.id {
-            requests.push(questions::ask_voter(broker, voter.key.id, &request, deadline));
-        }
+    for voter in &voters {
+        requests.push(voter.ask(broker, &request, deadline));
     }
 
     let responses = join_all(requests).await;

@@ -1,138 +1,26 @@
 //! The questions of a node that doubts itself, and the answers of its peers.
-//!
-//! A question is the only key of a DescribeConfigs request, so a broker that does not know it answers without a value.
 
-use crate::{mutants, state::Broker};
-use klamm_broker_controller::wire::endpoint_on;
-use klamm_metadata::ResourceKind;
+use crate::{
+    mutants,
+    state::{Broker, Peer},
+};
 use klamm_partition::ANY_REPLICA;
+use klamm_private::{ConnectTo, Demoted, LastFetchOf, Outcome, PrivateRequest};
 use klamm_protocol::{
-    DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode, FetchRequest, Request,
-    describe_configs_request::DescribeConfigsResource,
-    describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
+    ErrorCode, FetchRequest,
     fetch_request::{FetchPartition, FetchTopic, ReplicaState},
 };
 use klamm_quorum::Role;
 use klamm_replication::{EpochEnd, demotion::DiskLatency};
-use klamm_settings::{elements, keys};
-use klamm_types::{BrokerId, LeaderEpoch, Mono, PartitionIndex, Str, TopicId, TopicIdPartition};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, PartitionIndex, TopicId, TopicIdPartition};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-/// The value is the typical and the worst latency of the peer's slowest disk, in microseconds.
-const DISK_LATENCY: &str = "klamm.disk.latency";
-
-/// Followed by the id of a broker. The value says whether the peer can connect to it.
-const CONNECT_TO: &str = "klamm.connect.to.";
-
-/// Followed by the id of a node. The value is the time of its last fetch of the metadata log, in nanoseconds of the
-/// active controller's monotonic clock.
-const LAST_FETCH_OF: &str = "klamm.last.fetch.of.";
-
-/// Followed by the id of the sender, which tells the active controller that it is demoted. There is no value.
-const DEMOTED: &str = "klamm.demoted.";
-
 /// Both are lengthened by [`time_limit`].
 const CONNECT_MAX: Duration = Duration::from_millis(1500);
 const ANSWER_MAX: Duration = Duration::from_secs(1);
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Question {
-    DiskLatency,
-    ConnectTo(BrokerId),
-    LastFetchOf(BrokerId),
-    Demoted(BrokerId),
-}
-
-impl Question {
-    pub(crate) fn of(request: &DescribeConfigsRequest) -> Option<Self> {
-        let [resource] = &request.resources[..] else { return None };
-        let [key] = resource.configuration_keys.as_deref()? else { return None };
-        let id_after = |prefix: &str| key.as_str().strip_prefix(prefix)?.parse().ok().map(BrokerId);
-
-        match key.as_str() {
-            _ if resource.resource_type != ResourceKind::Broker.wire() => None,
-            DISK_LATENCY => Some(Self::DiskLatency),
-            _ => id_after(CONNECT_TO)
-                .map(Self::ConnectTo)
-                .or_else(|| id_after(LAST_FETCH_OF).map(Self::LastFetchOf))
-                .or_else(|| id_after(DEMOTED).map(Self::Demoted)),
-        }
-    }
-
-    fn key(self) -> Str {
-        match self {
-            Self::DiskLatency => Str::from_static(DISK_LATENCY),
-            Self::ConnectTo(id) => format!("{CONNECT_TO}{id}").into(),
-            Self::LastFetchOf(id) => format!("{LAST_FETCH_OF}{id}").into(),
-            Self::Demoted(id) => format!("{DEMOTED}{id}").into(),
-        }
-    }
-
-    /// The caller checks the permission.
-    pub(crate) async fn answer(self, broker: &Broker) -> DescribeConfigsResponse {
-        let value = match self {
-            Self::DiskLatency => slowest_disk(broker)
-                .map(|latency| format!("{} {}", latency.typical.as_micros(), latency.worst.as_micros())),
-            Self::ConnectTo(id) => can_connect(broker, id).await.map(|can| can.to_string()),
-            Self::LastFetchOf(id) => last_metadata_fetch(broker, id).map(|time| time.0.to_string()),
-            Self::Demoted(id) => {
-                broker.controller.note_demoted(id);
-                None
-            }
-        };
-
-        let entry = DescribeConfigsResourceResult {
-            name: self.key(),
-            value: value.map(Str::from),
-            ..Default::default()
-        };
-        let resource_type = ResourceKind::Broker.wire();
-        let result = DescribeConfigsResult { resource_type, configs: vec![entry], ..Default::default() };
-        DescribeConfigsResponse { results: vec![result], ..Default::default() }
-    }
-
-    fn request(self) -> DescribeConfigsRequest {
-        let resource = DescribeConfigsResource {
-            resource_type: ResourceKind::Broker.wire(),
-            resource_name: Str::default(),
-            configuration_keys: Some(vec![self.key()]),
-        };
-        DescribeConfigsRequest { resources: vec![resource], ..Default::default() }
-    }
-
-    fn value_in(self, response: DescribeConfigsResponse) -> Option<Str> {
-        let mut entries = response.results.into_iter().flat_map(|result| result.configs);
-        entries.find(|entry| entry.name == self.key())?.value
-    }
-
-    /// `None` if there is no response. The text is empty if the peer does not know the answer.
-    async fn ask(self, broker: &Broker, peer: BrokerId, limit: Duration) -> Option<Str> {
-        let request = self.request();
-        let deadline = broker.node.now().plus(limit);
-
-        let response = if broker.node.settings.is_broker() {
-            broker.links.request(broker, peer, &request, deadline).await.ok()?
-        } else {
-            ask_voter(broker, peer, &request, deadline).await?
-        };
-        Some(self.value_in(response).unwrap_or_default())
-    }
-
-    async fn ask_active_controller(self, broker: &Broker) -> Option<Str> {
-        let leadership = broker.controller.leadership();
-        let deadline = broker.node.now().plus(time_limit(broker, ANSWER_MAX));
-
-        let response = if leadership.active {
-            self.answer(broker).await
-        } else {
-            broker.channel.ask(&leadership, &self.request(), deadline).await.ok()?
-        };
-        self.value_in(response)
-    }
-}
 
 /// Lengthens a limit on a slow cluster. A past outage must not, because producers wait for the demotion.
 pub(crate) fn time_limit(broker: &Broker, on_fast_cluster: Duration) -> Duration {
@@ -143,30 +31,31 @@ pub(crate) fn time_limit(broker: &Broker, on_fast_cluster: Duration) -> Duration
     broker.controller.stretch_by_lasting_delay(on_fast_cluster)
 }
 
-pub(super) async fn ask_voter<R: Request>(
+/// `None` if there is no response.
+async fn ask<R: PrivateRequest>(
     broker: &Broker,
     id: BrokerId,
     request: &R,
-    deadline: Mono,
-) -> Option<R::Response> {
-    let names = broker.node.settings.read(keys::CONTROLLER_LISTENER_NAMES);
-    let listener = elements(&names).next().unwrap_or_default();
-    let endpoint = endpoint_on(&broker.controller.quorum().voters().get(id)?.endpoints, listener)?.clone();
-
-    let asking = async {
-        let mut connection =
-            broker.node.peers.connect(&endpoint.listener, &endpoint.host, endpoint.port).await?;
-        connection.call(request).await
+    limit: Duration,
+) -> Option<Outcome<R::Response>> {
+    let peer = if broker.node.settings.is_broker() {
+        Peer::Broker(id)
+    } else {
+        Peer::Voter(broker.controller.quorum().voters().get(id)?.clone())
     };
-    broker.node.world.deadline(deadline, asking).await.ok()?.ok()
+    peer.call(broker, request, broker.node.now().plus(limit)).await
+}
+
+fn answer_deadline(broker: &Broker) -> Mono {
+    broker.node.now().plus(time_limit(broker, ANSWER_MAX))
 }
 
 /// `None` if a pause of this process has used up the time.
-async fn can_connect(broker: &Broker, id: BrokerId) -> Option<bool> {
+pub(crate) async fn can_connect(broker: &Broker, id: BrokerId) -> Option<bool> {
     let began = broker.node.now();
     let deadline = began.plus(time_limit(broker, CONNECT_MAX));
 
-    match broker.node.world.deadline(deadline, broker.connect_to(id)).await {
+    match broker.node.world.deadline(deadline, Peer::Broker(id).connect(broker)).await {
         Ok(Ok(_)) => Some(true),
         _ if broker.demotions.has_paused_since(began, broker.node.now()) => None,
         _ => Some(false),
@@ -174,7 +63,7 @@ async fn can_connect(broker: &Broker, id: BrokerId) -> Option<bool> {
 }
 
 /// `None` unless this node leads the quorum. It does not fetch itself, but its answer shows that it runs.
-fn last_metadata_fetch(broker: &Broker, id: BrokerId) -> Option<Mono> {
+pub(crate) fn last_metadata_fetch(broker: &Broker, id: BrokerId) -> Option<Mono> {
     let quorum = broker.controller.quorum();
     let Role::Leader(leader) = quorum.role() else { return None };
     if id == broker.node.id {
@@ -186,7 +75,7 @@ fn last_metadata_fetch(broker: &Broker, id: BrokerId) -> Option<Mono> {
 }
 
 /// Demoted disks count only if the node has no other one for partitions, because they take over no work.
-fn slowest_disk(broker: &Broker) -> Option<DiskLatency> {
+pub(crate) fn slowest_disk(broker: &Broker) -> Option<DiskLatency> {
     let now = broker.node.now();
     let disks = broker.demotions.disks.lock();
     let for_partitions = broker.shards.dirs().for_partitions().len();
@@ -202,27 +91,34 @@ fn slowest_disk(broker: &Broker) -> Option<DiskLatency> {
 }
 
 pub(super) async fn ask_disk_latency(broker: &Broker, peer: BrokerId) -> Option<DiskLatency> {
-    let answer = Question::DiskLatency.ask(broker, peer, time_limit(broker, ANSWER_MAX)).await?;
-    let mut values = answer.split(' ').map_while(|micros| micros.parse().ok()).map(Duration::from_micros);
+    let limit = time_limit(broker, ANSWER_MAX);
+    let (typical, worst) = ask(broker, peer, &klamm_private::DiskLatency, limit).await?.ok()??;
 
-    Some(DiskLatency { typical: values.next()?, worst: values.next()? })
+    Some(DiskLatency { typical, worst })
 }
 
 /// Returns false if the peer cannot connect to this broker, and `None` if it does not respond.
 pub(super) async fn ask_to_connect(broker: &Broker, peer: BrokerId) -> Option<bool> {
     let limit = time_limit(broker, CONNECT_MAX) + time_limit(broker, ANSWER_MAX);
-    let answer = Question::ConnectTo(broker.node.id).ask(broker, peer, limit).await?;
+    let answer = ask(broker, peer, &ConnectTo(broker.node.id.0), limit).await?;
 
-    Some(answer != "false")
+    Some(answer != Ok(Some(false)))
 }
 
 /// The time is by the clock of the active controller, so it only shows whether there was another fetch.
 pub(super) async fn ask_last_fetch(broker: &Broker, peer: BrokerId) -> Option<Mono> {
-    Question::LastFetchOf(peer).ask_active_controller(broker).await?.parse().ok().map(Mono)
+    if broker.controller.leadership().active {
+        return last_metadata_fetch(broker, peer);
+    }
+    broker.call_controller(&LastFetchOf(peer.0), answer_deadline(broker)).await?.map(Mono)
 }
 
 pub(super) async fn report_demotion(broker: &Broker) {
-    Question::Demoted(broker.node.id).ask_active_controller(broker).await;
+    if broker.controller.leadership().active {
+        broker.controller.note_demoted(broker.node.id);
+    } else {
+        broker.call_controller(&Demoted(broker.node.id.0), answer_deadline(broker)).await;
+    }
 }
 
 /// Returns the partitions that `follower` has up to the given end, in the given leader epoch.
@@ -250,7 +146,7 @@ pub(super) async fn ask_for_log_ends(
         topics: topics.into_iter().map(topic).collect(),
         ..Default::default()
     };
-    let deadline = broker.node.now().plus(time_limit(broker, ANSWER_MAX));
+    let deadline = answer_deadline(broker);
     let response = broker.links.request(broker, follower, &request, deadline).await.unwrap_or_default();
 
     // A shorter log answers with an error, or with the end of the last common epoch.

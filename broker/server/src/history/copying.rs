@@ -1,19 +1,18 @@
 //! Copies the events of the voters, over their controller listeners.
 
-use crate::{mutants, state::Broker};
+use crate::{
+    mutants,
+    state::{Broker, Peer},
+};
 use futures::future::join_all;
-use klamm_broker_controller::wire::endpoint_on;
 use klamm_client::{ClientError, Connection};
 use klamm_evidence::history::{
-    NO_HISTORY, Query,
+    NO_HISTORY,
     event::{Event, Level},
-    journal::Page,
 };
-use klamm_metadata::ResourceKind;
-use klamm_protocol::{DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource};
-use klamm_quorum::Endpoint;
-use klamm_settings::{elements, keys};
-use klamm_types::{BrokerId, Str};
+use klamm_private::{CopyEvents, Failure};
+use klamm_settings::keys;
+use klamm_types::BrokerId;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The most events in one response. A copy that is interrupted continues after its last page.
@@ -58,17 +57,12 @@ pub(super) async fn run(broker: Arc<Broker>) {
 pub async fn copy_all(broker: &Broker, limit: Duration) -> BTreeMap<BrokerId, Result<(), CopyError>> {
     let node = &broker.node;
     let deadline = node.now().plus(limit);
-    let listeners = node.settings.read(keys::CONTROLLER_LISTENER_NAMES);
-    let listener = elements(&listeners).next().unwrap_or_default();
 
     let mut copies = Vec::new();
-    for voter in broker.controller.quorum().voters().iter().filter(|voter| voter.key.id != node.id) {
-        let id = voter.key.id;
-        let endpoint = endpoint_on(&voter.endpoints, listener).cloned();
-
+    for voter in broker.other_voters() {
         copies.push(async move {
-            let result = node.world.deadline(deadline, copy(broker, id, endpoint)).await;
-            (id, result.unwrap_or(Err(CopyError::Silent)))
+            let result = node.world.deadline(deadline, copy(broker, &voter)).await;
+            (voter.id(), result.unwrap_or(Err(CopyError::Silent)))
         });
     }
 
@@ -77,7 +71,8 @@ pub async fn copy_all(broker: &Broker, limit: Duration) -> BTreeMap<BrokerId, Re
     results
 }
 
-async fn copy(broker: &Broker, id: BrokerId, endpoint: Option<Endpoint>) -> Result<(), CopyError> {
+async fn copy(broker: &Broker, voter: &Peer) -> Result<(), CopyError> {
+    let id = voter.id();
     if broker.metadata.image().is_kafka_controller(id) {
         return Err(CopyError::NoHistory);
     }
@@ -90,8 +85,7 @@ async fn copy(broker: &Broker, id: BrokerId, endpoint: Option<Endpoint>) -> Resu
         }
     }
 
-    let endpoint = endpoint.ok_or(CopyError::Silent)?;
-    let connection = broker.node.peers.connect(&endpoint.listener, &endpoint.host, endpoint.port).await?;
+    let connection = voter.connect(broker).await?;
     copy_over(broker, id, connection).await
 }
 
@@ -100,20 +94,10 @@ async fn copy_over(broker: &Broker, id: BrokerId, mut connection: Connection) ->
     let history = &broker.history;
     let result = loop {
         let cursor = history.sources.lock().entry(id).or_default().cursor;
-        let resource = DescribeConfigsResource {
-            resource_type: ResourceKind::Broker.wire(),
-            resource_name: Str::default(),
-            configuration_keys: Some(vec![Query::Copy(cursor).key().into()]),
-        };
-        let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-
-        let result = connection.call(&request).await?.results.pop().unwrap_or_default();
-        if result.error_code != 0 {
-            break Err(CopyError::Refused(result.error_code));
-        }
-        let Some(page) = Page::decode(result.configs.iter().filter_map(|entry| entry.value.as_deref()))
-        else {
-            break Err(CopyError::NoHistory);
+        let page = match connection.call_private(&CopyEvents(cursor)).await? {
+            Ok(page) => page,
+            Err(Failure::Refused(code, _)) => break Err(CopyError::Refused(code.code())),
+            Err(Failure::Unsupported | Failure::Malformed) => break Err(CopyError::NoHistory),
         };
 
         for event in page.items.iter().filter(|_| !mutants::KeepEventsLocal.active()) {

@@ -3,9 +3,11 @@
 //! The waits before the first decision are counted in ticks. A pause of this process costs one tick however long it is,
 //! so it never looks like the silence of others.
 
-use crate::{mutants, state::Broker};
+use crate::{
+    mutants,
+    state::{Broker, Peer},
+};
 use futures::future::{join, join_all};
-use klamm_broker_controller::wire::endpoint_on;
 use klamm_client::ClientError;
 use klamm_metadata::isolation::{Contact, ProbeResult, Probes};
 use klamm_net::ShutdownSignal;
@@ -13,7 +15,7 @@ use klamm_protocol::{
     ApiVersionsRequest, MetadataRequest, MetadataResponse, metadata_request::MetadataRequestTopic,
 };
 use klamm_quorum::Voter;
-use klamm_settings::{elements, keys};
+use klamm_settings::keys;
 use klamm_types::{BrokerId, Mono, PartitionIndex, Str};
 use parking_lot::Mutex;
 use std::{future::pending, io::ErrorKind, sync::Arc, time::Duration};
@@ -88,11 +90,11 @@ async fn probe_and_decide(broker: &Broker, brokers: &[BrokerId], end: Mono) {
 
     let mut broker_probes = Vec::new();
     for (index, id) in brokers.iter().copied().enumerate() {
-        broker_probes.push(keep_probing(broker, Target::Broker(id), &of_brokers, index));
+        broker_probes.push(keep_probing(broker, Peer::Broker(id), &of_brokers, index));
     }
     let mut voter_probes = Vec::new();
     for (index, voter) in voters.into_iter().enumerate() {
-        voter_probes.push(keep_probing(broker, Target::Voter(voter), &of_voters, index));
+        voter_probes.push(keep_probing(broker, Peer::Voter(voter), &of_voters, index));
     }
     let probing = async {
         join(join_all(broker_probes), join_all(voter_probes)).await;
@@ -188,19 +190,14 @@ fn record_contact(broker: &Broker, contact: Contact) {
     }
 }
 
-enum Target {
-    Broker(BrokerId),
-    Voter(Voter),
-}
-
-async fn keep_probing(broker: &Broker, target: Target, results: &Mutex<Vec<ProbeResult>>, index: usize) {
+async fn keep_probing(broker: &Broker, target: Peer, results: &Mutex<Vec<ProbeResult>>, index: usize) {
     loop {
         let limit = broker.controller.stretch(PROBE_MAX);
         let deadline = broker.node.now().plus(limit);
         let probe = async {
             match &target {
-                Target::Broker(id) => probe_broker(broker, *id, deadline).await,
-                Target::Voter(voter) => probe_voter(broker, voter).await,
+                Peer::Broker(id) => probe_broker(broker, *id, deadline).await,
+                Peer::Voter(_) => target.connect(broker).await.map(|_| ProbeResult::Heard),
             }
         };
         let result = match broker.node.world.deadline(deadline, probe).await {
@@ -218,15 +215,6 @@ async fn keep_probing(broker: &Broker, target: Target, results: &Mutex<Vec<Probe
         }
         broker.node.world.sleep(PROBE_INTERVAL).await;
     }
-}
-
-async fn probe_voter(broker: &Broker, voter: &Voter) -> Result<ProbeResult, ClientError> {
-    let names = broker.node.settings.read(keys::CONTROLLER_LISTENER_NAMES);
-    let listener = elements(&names).next().unwrap_or_default();
-    let Some(endpoint) = endpoint_on(&voter.endpoints, listener) else { return Ok(ProbeResult::Silent) };
-
-    broker.node.peers.connect(listener, &endpoint.host, endpoint.port).await?;
-    Ok(ProbeResult::Heard)
 }
 
 async fn probe_broker(broker: &Broker, peer: BrokerId, deadline: Mono) -> Result<ProbeResult, ClientError> {

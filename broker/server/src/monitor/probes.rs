@@ -1,7 +1,11 @@
 //! Probes this node's listeners, log threads, followers and peers. No probe writes a record.
 
 use super::listeners;
-use crate::{mutants, state::Broker, status::process_status::ProcessStatus};
+use crate::{
+    mutants,
+    state::{Broker, Peer},
+    status::process_status::ProcessStatus,
+};
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
 use klamm_evidence::{ProbeResult, ProbeTarget};
 use klamm_metadata::Image;
@@ -100,7 +104,7 @@ async fn probe_peer(broker: &Broker, peer: BrokerId) -> ProbeResult {
     }
 
     let deadline = broker.node.now().plus(broker.controller.stretch(PROBE_MAX));
-    let error = match broker.node.world.deadline(deadline, broker.connect_to(peer)).await {
+    let error = match broker.node.world.deadline(deadline, Peer::Broker(peer).connect(broker)).await {
         Ok(Ok(_)) => return ProbeResult::Passed,
         Ok(Err(error)) => error.to_string(),
         Err(_) => "the connection timed out".to_owned(),

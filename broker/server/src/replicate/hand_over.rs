@@ -1,9 +1,9 @@
 //! The hand-over of partitions before another broker leads them.
 
 use crate::{demotion::questions::time_limit, state::Broker};
-use klamm_broker_controller::hand_over_orders::{self, Order};
 use klamm_metadata::{Image, decide::LedPartition};
 use klamm_partition::Shard;
+use klamm_private::{CollectOrders, HandOverOrder};
 use klamm_replication::PartitionEpoch;
 use klamm_types::{Mono, TopicIdPartition};
 use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
@@ -13,7 +13,7 @@ const DEMOTED_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl Broker {
     /// Starts a task that executes and reports the order, if there is one, and collects the next ones.
-    pub(crate) fn serve_hand_over_order(self: &Arc<Self>, order: Option<Order>) {
+    pub(crate) fn serve_hand_over_order(self: &Arc<Self>, order: Option<HandOverOrder>) {
         let broker = Arc::clone(self);
         let task = async move {
             if let Some(order) = &order
@@ -22,12 +22,11 @@ impl Broker {
                 return; // the controller elects at its timeout
             }
 
-            let request = hand_over_orders::request(broker.node.id, order.map(|order| order.ticket));
-            let leadership = broker.controller.leadership();
+            let done = Vec::from_iter(order.map(|order| order.ticket));
+            let request = CollectOrders { sender: broker.node.id, done };
             let deadline = broker.node.now().plus(broker.controller.hand_over_max() * 2);
-            let Ok(response) = broker.channel.ask(&leadership, &request, deadline).await else { return };
 
-            for order in response.results.into_iter().filter_map(Order::decode) {
+            for order in broker.call_controller(&request, deadline).await.unwrap_or_default() {
                 broker.serve_hand_over_order(Some(order));
             }
         };

@@ -18,6 +18,7 @@ pub mod metadata_view;
 mod monitor;
 mod node;
 mod own_topics;
+mod peer;
 mod producer_ids;
 #[cfg(test)]
 pub(crate) mod samples;
@@ -30,3 +31,4 @@ pub(crate) use check_memory::CheckMemory;
 pub use cluster_clock::ClusterClock;
 pub use node::Node;
 pub use own_topics::OwnTopics;
+pub(crate) use peer::Peer;

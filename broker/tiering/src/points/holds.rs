@@ -18,9 +18,6 @@ use klamm_protocol::ErrorCode;
 use klamm_types::{Str, Wall};
 use std::time::Duration;
 
-/// Holds travel in IncrementalAlterConfigs, with a resource type that Kafka does not use.
-pub const HOLD_RESOURCE_TYPE: i8 = 91;
-
 const CONFIRMATION_MAX: Duration = Duration::from_secs(15);
 
 /// Holds the last restore point that is not after `time`.

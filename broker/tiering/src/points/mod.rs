@@ -14,7 +14,7 @@ pub(crate) use board::Board;
 pub use board::serve_poll;
 pub use commits::CommitGate;
 pub use deletion::back_up_before_deletion;
-pub use holds::{HOLD_RESOURCE_TYPE, hold_point, release_hold};
+pub use holds::{hold_point, release_hold};
 pub(crate) use member::take_part;
 pub use stop::complete_backup;
 pub(crate) use taker::{Progress, Taken, Taker};

@@ -7,12 +7,8 @@ use crate::{
 };
 use anyhow::{Context, bail};
 use clap::Subcommand;
-use klamm_protocol::{
-    ErrorCode, IncrementalAlterConfigsRequest,
-    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
-};
-use klamm_tiering::HOLD_RESOURCE_TYPE;
-use klamm_types::Wall;
+use klamm_private::{ChangeHold, Failure, ListHolds, PrivateRequest};
+use klamm_types::{Str, Wall};
 use serde_json::json;
 
 #[derive(Subcommand)]
@@ -46,22 +42,22 @@ pub enum Action {
 pub async fn run(action: Action, format: Format) -> anyhow::Result<()> {
     match action {
         Action::Hold { name, time, connection } => {
-            let value = time.map(|time| format!("@{time}").into());
-            let change = AlterableConfig { name: "hold".into(), value, ..Default::default() };
-            let held = ask(&connection, &name, Some(change)).await?.pop();
+            let time = time.map(|time| format!("@{time}").into());
+            let change = ChangeHold::Hold { name: name.as_str().into(), time };
+            let held = ask(&connection, &change).await?.pop();
             let (_, time) = held.context("the cluster has not named the restore point")?;
 
             let text = format!("restore point {time} is held until `klamm backup release {name}`");
             output::done(format, text, &json!({ "name": name, "time": time }))
         }
         Action::Release { name, connection } => {
-            let change = AlterableConfig { name: "release".into(), ..Default::default() };
-            ask(&connection, &name, Some(change)).await?;
+            let change = ChangeHold::Release { name: name.as_str().into() };
+            ask(&connection, &change).await?;
 
             output::done(format, format!("hold {name} released"), &json!({ "name": name }))
         }
         Action::Holds { connection } => {
-            let holds = ask(&connection, "", None).await?;
+            let holds = ask(&connection, &ListHolds).await?;
             let rows: Vec<_> = holds.into_iter().map(|(name, time)| vec![name.into(), time.into()]).collect();
 
             output::rows(format, &["NAME", "TIME"], &rows)
@@ -70,36 +66,16 @@ pub async fn run(action: Action, format: Format) -> anyhow::Result<()> {
 }
 
 /// Returns the names and times of the holds in the response.
-async fn ask(
+async fn ask<R: PrivateRequest<Response = Vec<(Str, Wall)>>>(
     connection: &Connection,
-    name: &str,
-    change: Option<AlterableConfig>,
+    request: &R,
 ) -> anyhow::Result<Vec<(String, String)>> {
-    let resource = AlterConfigsResource {
-        resource_type: HOLD_RESOURCE_TYPE,
-        resource_name: name.into(),
-        configs: change.into_iter().collect(),
-    };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let response =
-        connection.cluster()?.ask(&request).await?.responses.pop().context("the cluster has not answered")?;
-
-    let message = response.error_message.as_deref();
-    match ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError) {
-        ErrorCode::None => {}
-        ErrorCode::InvalidRequest => {
+    match connection.cluster()?.call(None, request).await? {
+        Ok(holds) => Ok(holds.into_iter().map(|(name, time)| (name.to_string(), iso(time))).collect()),
+        Err(Failure::Unsupported) => {
             bail!("this cluster has no holds: it is Apache Kafka, or an earlier Klamm")
         }
-        code => bail!("{}", message.unwrap_or(code.message())),
+        Err(Failure::Malformed) => bail!("the cluster's answer is malformed"),
+        Err(Failure::Refused(code, message)) => bail!("{}", message.as_deref().unwrap_or(code.message())),
     }
-
-    let parse = |line: &str| {
-        let (name, millis) = line.split_once(' ')?;
-        Some((name.to_owned(), iso(Wall(millis.parse().ok()?))))
-    };
-    message
-        .unwrap_or_default()
-        .lines()
-        .map(|line| parse(line).context("the cluster's answer is malformed"))
-        .collect()
 }

@@ -1,16 +1,16 @@
 //! Reads the state of a cluster of Kafka, of Klamm or of both, through the listeners for clients.
 
 use anyhow::Context;
-use klamm_client::{ClientError, check_error_code};
+use klamm_client::{ClientError, check_error_code, if_supported};
+use klamm_private::Migration;
 use klamm_protocol::{
     ApiVersionsRequest, DescribeConfigsRequest, ErrorCode, ListConfigResourcesRequest,
     describe_configs_request::DescribeConfigsResource,
-    describe_configs_response::DescribeConfigsResourceResult,
 };
 use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, Metadata, Quorum};
 use klamm_settings::{
     Features, METADATA_VERSION, METADATA_VERSION_4_0, Source, Values,
-    migration::{MIGRATION, Program, Stage},
+    migration::{Program, Stage},
 };
 use klamm_types::{BrokerId, Str};
 use std::{collections::BTreeMap, time::Duration};
@@ -60,7 +60,9 @@ pub async fn observe(cluster: &Cluster) -> anyhow::Result<Observed> {
     let mut running = observed.nodes.iter().filter(|(_, node)| node.program == Some(Program::Klamm));
     let mut programs = BTreeMap::new();
     if let Some((id, _)) = running.next() {
-        (observed.stage, programs) = ask_klamm(cluster, *id).await?;
+        let outcome = cluster.call(Some(*id), &Migration).await?;
+        let state = if_supported(outcome, &format!("settings of broker {id}"))?.unwrap_or_default();
+        (observed.stage, programs) = (state.stage, state.programs);
     }
     if let Some(quorum) = quorum {
         observed.add_quorum(&quorum, &programs);
@@ -148,36 +150,10 @@ impl Observed {
     }
 }
 
-/// Returns the stage, and the programs of all registered nodes.
-async fn ask_klamm(
-    cluster: &Cluster,
-    broker: BrokerId,
-) -> anyhow::Result<(Option<Stage>, BTreeMap<BrokerId, Program>)> {
-    let configs = describe(cluster, broker, Str::default(), Some(vec![Str::from_static(MIGRATION)])).await?;
-
-    let entries = || configs.iter().filter_map(|entry| Some((&entry.name, entry.value.as_ref()?)));
-    let stage = entries().find(|(name, _)| **name == MIGRATION).and_then(|(_, value)| Stage::of_name(value));
-    let programs =
-        entries().filter_map(|(id, value)| Some((BrokerId(id.parse().ok()?), Program::decode(value)?)));
-    Ok((stage, programs.collect()))
-}
-
 async fn ask_file(cluster: &Cluster, broker: BrokerId) -> anyhow::Result<Values> {
-    let configs = describe(cluster, broker, broker.to_string().into(), None).await?;
-
-    let synonyms = configs.into_iter().flat_map(|entry| entry.synonyms);
-    let of_file = synonyms.filter(|one| one.source == Source::File.wire());
-    Ok(of_file.filter_map(|one| Some((one.name, one.value?))).collect())
-}
-
-async fn describe(
-    cluster: &Cluster,
-    broker: BrokerId,
-    resource_name: Str,
-    configuration_keys: Option<Vec<Str>>,
-) -> anyhow::Result<Vec<DescribeConfigsResourceResult>> {
+    let resource_name = broker.to_string().into();
     let resources =
-        vec![DescribeConfigsResource { resource_type: BROKER, resource_name, configuration_keys }];
+        vec![DescribeConfigsResource { resource_type: BROKER, resource_name, configuration_keys: None }];
     let request = DescribeConfigsRequest { resources, include_synonyms: true, ..Default::default() };
     let mut response = cluster.ask_broker(broker, &request).await?;
 
@@ -185,5 +161,8 @@ async fn describe(
     check_error_code(result.error_code, result.error_message.as_ref(), || {
         format!("settings of broker {broker}")
     })?;
-    Ok(result.configs)
+
+    let synonyms = result.configs.into_iter().flat_map(|entry| entry.synonyms);
+    let of_file = synonyms.filter(|one| one.source == Source::File.wire());
+    Ok(of_file.filter_map(|one| Some((one.name, one.value?))).collect())
 }

@@ -10,15 +10,16 @@ mod connection;
 mod login;
 pub mod mutants;
 mod pool;
-mod registry;
+mod private;
 mod settings;
 
 pub use backlog::Backlog;
 pub use connection::pipeline::{RequestSink, ResponseStream, Sent};
 pub use connection::{ClientError, Connection, DETACHED_API_KEY, SOFTWARE_NAME, check_error_code, no_result};
 pub use klamm_net::tls::TlsConnector;
+pub use klamm_private::{RegistryCall, RegistryReply};
 pub use klamm_security::Mechanism;
 pub use login::{Login, SaslChannel, SaslClient};
 pub use pool::{Pool, RETRY_AFTER};
-pub use registry::{RegistryCall, RegistryReply};
+pub use private::{if_supported, required};
 pub use settings::Settings;

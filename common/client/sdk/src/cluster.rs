@@ -2,7 +2,8 @@
 
 use crate::{Result, Topic};
 use futures::future::join_all;
-use klamm_client::{ClientError, Pool, RegistryCall, RegistryReply, Settings};
+use klamm_client::{ClientError, Pool, RegistryCall, RegistryReply, Settings, required};
+use klamm_private::{Outcome, PrivateRequest};
 use klamm_protocol::Request;
 use klamm_types::{BrokerId, Bytes, Mono, Str};
 use klamm_world::{BoxFuture, World};
@@ -66,6 +67,18 @@ impl Cluster {
         Ok(join_all(calls).await)
     }
 
+    /// Sends a private request to this broker, or to any.
+    pub async fn call<R: PrivateRequest>(
+        &self,
+        broker: Option<BrokerId>,
+        request: &R,
+    ) -> Result<Outcome<R::Response>> {
+        self.pool
+            .exchange(broker, &request.to_carrier(), i16::MAX, Duration::ZERO)
+            .await
+            .map(R::read_response)
+    }
+
     /// Sends a request of the registry's REST API to any broker. It needs the permission `ClusterAction`.
     pub fn call_registry<'a>(
         &'a self,
@@ -76,7 +89,7 @@ impl Cluster {
         Box::pin(async move {
             let body = Bytes::copy_from_slice(body);
             let call = RegistryCall { method: method.to_owned(), target: target.to_owned(), body };
-            RegistryReply::of_response(&self.ask(&call.to_request()).await?)
+            required(self.call(None, &call).await?, "a request to the schema registry")
         })
     }
 

@@ -41,6 +41,7 @@ pub use cluster::Cluster;
 pub use configs::{ConfigEntry, ConfigResource, ConfigSource};
 pub use group_members::{GroupDescription, MemberInfo};
 pub use groups::GroupInfo;
+pub use klamm_private::RestoreOutcome;
 pub use lag::{GroupLag, Lag};
 pub use member::{Commit, Commits, GroupMember, GroupProtocol};
 pub use metadata::{Broker, Metadata, Partition, Topic};
@@ -53,7 +54,7 @@ pub use reader::{Fetched, Reader, ReaderSettings};
 pub use replicas::{Election, Reassignment};
 pub use reset::{OffsetChange, ResetTo};
 pub use reset_plan::ResetPlan;
-pub use restore::{RestoreOutcome, RestoreRequest};
+pub use restore::RestoreRequest;
 pub use topics::NewTopic;
 pub use users::UserInfo;
 

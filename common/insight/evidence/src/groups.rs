@@ -1,13 +1,7 @@
 //! The trends and the history of groups, as their coordinator reports them.
-//!
-//! The request is that of a [`Query`](crate::Query), with the key [`GroupReport::KEY`]. A second key names one group,
-//! and asks for its history too. The values of the response are consecutive pieces of one JSON document.
 
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
-
-/// A string of the protocol has less than 32 KiB.
-const PIECE_BYTES_MAX: usize = 30_000;
+use std::time::Duration;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -124,11 +118,6 @@ impl Trend {
 }
 
 impl GroupReport {
-    pub const KEY: &str = "klamm.evidence.groups";
-
-    /// Asks for the [`GroupReport::total`] of all groups, which has an empty name.
-    pub const TOTAL_KEY: &str = "klamm.evidence.groups.total";
-
     /// Sums up the lags at fixed ages, for the time that the reports cover. Each sample holds until the next known one.
     pub fn total(reports: impl Iterator<Item = Self>, covered: Duration) -> Self {
         let seconds = (0..120).step_by(5).chain((120..=5 * 3600).step_by(60));
@@ -147,25 +136,6 @@ impl GroupReport {
         let samples = sums.into_iter().rev().map(|(age, sum)| LagSample { age, lag: Some(sum), consumed: 0 });
         Self { samples: samples.collect(), ..Self::default() }
     }
-
-    #[must_use]
-    pub fn encode(reports: &BTreeMap<String, Self>) -> Vec<String> {
-        let document = serde_json::to_string(reports).expect("all keys are strings");
-
-        let mut pieces = Vec::new();
-        let mut rest = document.as_str();
-        while !rest.is_empty() {
-            let (piece, later) = rest.split_at(rest.floor_char_boundary(PIECE_BYTES_MAX));
-            pieces.push(piece.to_owned());
-            rest = later;
-        }
-        pieces
-    }
-
-    /// Returns `None` for the answer of a broker that does not know the key.
-    pub fn decode<'a>(pieces: impl Iterator<Item = &'a str>) -> Option<BTreeMap<String, Self>> {
-        serde_json::from_str(&pieces.collect::<String>()).ok()
-    }
 }
 
 #[cfg(test)]
@@ -182,15 +152,5 @@ mod tests {
 
         let total = GroupReport::total(groups.into_iter(), Duration::from_secs(12));
         assert_eq!(total, report(&[(10, Some(100)), (5, Some(103)), (0, Some(73))]));
-    }
-
-    #[test]
-    fn long_reports_fit_into_strings_of_the_protocol() {
-        let reports = BTreeMap::from([("€".repeat(30_000), GroupReport::default())]);
-        let pieces = GroupReport::encode(&reports);
-
-        assert!(pieces.iter().all(|piece| i16::try_from(piece.len()).is_ok()));
-        assert_eq!(GroupReport::decode(pieces.iter().map(String::as_str)), Some(reports));
-        assert_eq!(GroupReport::decode([].into_iter()), None);
     }
 }

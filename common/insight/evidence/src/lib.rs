@@ -1,8 +1,7 @@
 //! The report of a broker for `klamm doctor` and the console: its traffic, its clients and its machine
 //! (docs/internals/health.md).
 //!
-//! A [`Query`] is the only key in a DescribeConfigs request for the defaults of all brokers. Each value of the response
-//! is one part in JSON, because a string has at most 32 KiB. Other brokers answer without a value.
+//! Each value of the response is one part in JSON, because a string has at most 32 KiB.
 
 mod bucket_repairs;
 mod client;
@@ -28,33 +27,7 @@ pub use vitals::{Coordinators, ListenerCertificate, RecentEvents, Vitals};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Query {
-    /// The traffic of the topics that the user may describe.
-    Traffic,
-    /// The process, its disks, its clients, its quorum and its bucket. Needs the permission Describe on the cluster.
-    Broker,
-}
-
-impl Query {
-    /// Kafka's resource type of brokers.
-    pub const RESOURCE_TYPE: i8 = 4;
-
-    #[must_use]
-    pub fn key(self) -> &'static str {
-        match self {
-            Query::Traffic => "klamm.evidence.traffic",
-            Query::Broker => "klamm.evidence.broker",
-        }
-    }
-
-    #[must_use]
-    pub fn from_key(key: &str) -> Option<Self> {
-        [Query::Traffic, Query::Broker].into_iter().find(|query| query.key() == key)
-    }
-}
-
-/// The answer of a broker. The fields of the other query are empty.
+/// The answer of a broker. It has either the traffic of topics, or all else.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evidence {
     /// The version of Klamm.

@@ -45,9 +45,6 @@ enum Part {
 }
 
 impl TopicRestores {
-    /// Travels like the key of a [`crate::Query`].
-    pub const KEY: &str = "klamm.evidence.restores";
-
     #[must_use]
     pub fn encode(self) -> Vec<String> {
         let parts = std::iter::once(Part::HasBackup(self.has_backup))

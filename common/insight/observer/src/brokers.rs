@@ -3,14 +3,12 @@
 use crate::{check, now, reason, within};
 use futures::join;
 use klamm_advice::{Broker, BrokerTraffic, Counters, Disk, NO_EVIDENCE, Seen, State};
-use klamm_client::ClientError;
-use klamm_evidence::{Evidence, Query};
-use klamm_protocol::{
-    DescribeConfigsRequest, DescribeConfigsResponse, DescribeLogDirsRequest, ErrorCode,
-    describe_configs_request::DescribeConfigsResource, describe_log_dirs_response::DescribeLogDirsResult,
-};
+use klamm_client::{ClientError, if_supported};
+use klamm_evidence::Evidence;
+use klamm_private::{BrokerEvidence, PrivateRequest, Traffic};
+use klamm_protocol::{DescribeLogDirsRequest, ErrorCode, describe_log_dirs_response::DescribeLogDirsResult};
 use klamm_sdk::Cluster;
-use klamm_types::{BrokerId, Str};
+use klamm_types::BrokerId;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Most fenced brokers are dead, and must not delay an observation for long.
@@ -32,7 +30,7 @@ pub fn silence(id: i32) -> String {
 pub async fn probe(cluster: &Cluster, broker: &klamm_sdk::Broker, limit: Duration) -> (i32, Broker) {
     let id = broker.id;
     let answer =
-        within(limit, address(broker), "DescribeConfigs", evidence(cluster, id, Query::Broker)).await;
+        within(limit, address(broker), "DescribeConfigs", evidence(cluster, id, &BrokerEvidence)).await;
 
     let (unreachable, evidence) = match answer {
         Ok(found) => (None, found.ok_or_else(|| NO_EVIDENCE.to_owned())),
@@ -46,11 +44,11 @@ pub async fn probe(cluster: &Cluster, broker: &klamm_sdk::Broker, limit: Duratio
 
 /// A fenced broker may still run, and know that its disk or its network is the cause.
 pub async fn ask_fenced(cluster: &Cluster, broker: &klamm_sdk::Broker) -> Option<(i32, Evidence)> {
-    let request = evidence_request(Query::Broker);
+    let request = BrokerEvidence.to_carrier();
     let response =
         tokio::time::timeout(FENCED_ANSWER_MAX, cluster.ask_at(broker, &request)).await.ok()?.ok()?;
 
-    Some((broker.id.0, decode_evidence(response).ok()??))
+    Some((broker.id.0, BrokerEvidence::read_response(response).ok()?))
 }
 
 pub struct Answer {
@@ -89,28 +87,17 @@ impl Answer {
 }
 
 /// Returns `None` if the broker does not know the query.
-async fn evidence(cluster: &Cluster, id: BrokerId, query: Query) -> Result<Option<Evidence>, ClientError> {
-    decode_evidence(cluster.ask_broker(id, &evidence_request(query)).await?)
-}
-
-fn evidence_request(query: Query) -> DescribeConfigsRequest {
-    let resource = DescribeConfigsResource {
-        resource_type: Query::RESOURCE_TYPE,
-        resource_name: Str::default(),
-        configuration_keys: Some(vec![Str::from_static(query.key())]),
-    };
-    DescribeConfigsRequest { resources: vec![resource], ..Default::default() }
-}
-
-fn decode_evidence(mut response: DescribeConfigsResponse) -> Result<Option<Evidence>, ClientError> {
-    let Some(result) = response.results.pop() else { return Ok(None) };
-    check(result.error_code, "the evidence of a broker")?;
-    Ok(Evidence::decode(result.configs.iter().filter_map(|entry| entry.value.as_deref())))
+async fn evidence<R: PrivateRequest>(
+    cluster: &Cluster,
+    id: BrokerId,
+    query: &R,
+) -> Result<Option<R::Response>, ClientError> {
+    if_supported(cluster.call(Some(id), query).await?, "the evidence of a broker")
 }
 
 /// A broker without counters gets an empty list of end offsets.
 pub async fn traffic(cluster: &Cluster, id: BrokerId) -> Result<BrokerTraffic, ClientError> {
-    let evidence = match evidence(cluster, id, Query::Traffic).await {
+    let evidence = match evidence(cluster, id, &Traffic).await {
         // Only a broker that takes the query for a setting asks for a permission on the cluster.
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => None,
         answer => answer?,

@@ -1,16 +1,13 @@
 //! Reads what the brokers remember. It needs no controller, and names the brokers that do not answer within `limit`.
 
-use crate::{check, patience, reason, within};
+use crate::{patience, reason, within};
 use futures::future::join_all;
-use klamm_client::ClientError;
+use klamm_client::{ClientError, if_supported};
 use klamm_evidence::history::{
-    Answer, Answers, NO_HISTORY, Query, period::Period, rates::PastRates, timeline::Timeline,
-    writers::Writers,
+    Answers, NO_HISTORY, period::Period, rates::PastRates, timeline::Timeline, writers::Writers,
 };
-use klamm_protocol::{DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource};
+use klamm_private::{self as private, PrivateRequest};
 use klamm_sdk::Cluster;
-use klamm_types::{BrokerId, Str};
-use serde::{Serialize, de::DeserializeOwned};
 use std::time::Duration;
 
 /// Returns the rates of a topic, or of all that the user may describe.
@@ -21,7 +18,7 @@ pub async fn past_rates(
     limit: Duration,
 ) -> PastRates {
     let span_millis = span.as_millis() as u64;
-    let query = Query::Rates { topic: topic.map(str::to_owned), span_millis };
+    let query = private::Rates { topic: topic.map(str::to_owned), span_millis };
 
     match ask_registered(cluster, &query, limit).await {
         Ok(answers) => PastRates::merge(span_millis, &answers),
@@ -32,7 +29,7 @@ pub async fn past_rates(
 }
 
 pub async fn writers(cluster: &Cluster, limit: Duration) -> Writers {
-    match ask_live(cluster, &Query::Writers, limit).await {
+    match ask_live(cluster, &private::Writers, limit).await {
         Ok(answers) => Writers::merge(&answers),
         Err(error) => {
             Writers { gaps: vec![format!("Producers are unknown: {error}.")], ..Writers::default() }
@@ -42,16 +39,16 @@ pub async fn writers(cluster: &Cluster, limit: Duration) -> Writers {
 
 /// Fails if no broker returns the metadata.
 pub async fn timeline(cluster: &Cluster, period: Period) -> Result<Timeline, ClientError> {
-    let answers = ask_registered(cluster, &Query::Timeline(period), patience(cluster)).await?;
+    let answers = ask_registered(cluster, &private::Timeline(period), patience(cluster)).await?;
     Ok(Timeline::merge(period, &answers))
 }
 
 /// Like [`ask_live`], and names the fenced brokers as missing.
-async fn ask_registered<H: Serialize + DeserializeOwned, I: Serialize + DeserializeOwned>(
+async fn ask_registered<R: PrivateRequest>(
     cluster: &Cluster,
-    query: &Query,
+    query: &R,
     limit: Duration,
-) -> Result<Answers<Answer<H, I>>, ClientError> {
+) -> Result<Answers<R::Response>, ClientError> {
     let registered = within(2 * limit, "the cluster".to_owned(), "DescribeCluster", cluster.brokers());
     let (mut answers, registered) = futures::try_join!(ask_live(cluster, query, limit), registered)?;
 
@@ -61,11 +58,11 @@ async fn ask_registered<H: Serialize + DeserializeOwned, I: Serialize + Deserial
     Ok(answers)
 }
 
-async fn ask_live<H: Serialize + DeserializeOwned, I: Serialize + DeserializeOwned>(
+async fn ask_live<R: PrivateRequest>(
     cluster: &Cluster,
-    query: &Query,
+    query: &R,
     limit: Duration,
-) -> Result<Answers<Answer<H, I>>, ClientError> {
+) -> Result<Answers<R::Response>, ClientError> {
     let metadata =
         within(2 * limit, "the cluster".to_owned(), "Metadata", cluster.metadata(Some(&[]))).await?;
 
@@ -75,27 +72,14 @@ async fn ask_live<H: Serialize + DeserializeOwned, I: Serialize + DeserializeOwn
             limit,
             format!("broker {}", broker.id),
             "DescribeConfigs",
-            ask(cluster, broker.id, query),
+            cluster.call(Some(broker.id), query),
         ));
     }
     let responses = join_all(calls).await;
 
     let answers = responses.into_iter().map(|response| {
-        let values = response.map_err(|error| reason(&error))?;
-        Answer::decode(values.iter().map(Str::as_str)).ok_or_else(|| NO_HISTORY.to_owned())
+        let answer = response.and_then(|outcome| if_supported(outcome, "the history of a broker"));
+        answer.map_err(|error| reason(&error))?.ok_or_else(|| NO_HISTORY.to_owned())
     });
     Ok(metadata.brokers.iter().map(|broker| broker.id.0).zip(answers).collect())
-}
-
-async fn ask(cluster: &Cluster, id: BrokerId, query: &Query) -> Result<Vec<Str>, ClientError> {
-    let resource = DescribeConfigsResource {
-        resource_type: klamm_evidence::Query::RESOURCE_TYPE,
-        resource_name: Str::default(),
-        configuration_keys: Some(vec![query.key().into()]),
-    };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-
-    let result = cluster.ask_broker(id, &request).await?.results.pop().unwrap_or_default();
-    check(result.error_code, "the history of a broker")?;
-    Ok(result.configs.into_iter().filter_map(|entry| entry.value).collect())
 }

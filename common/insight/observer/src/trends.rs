@@ -3,8 +3,8 @@
 
 use crate::patience;
 use futures::future::join_all;
-use klamm_evidence::{GroupReport, Query, Trend};
-use klamm_protocol::{DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource};
+use klamm_evidence::{GroupReport, Trend};
+use klamm_private::{GroupReports, PrivateRequest, TotalLag};
 use klamm_sdk::Cluster;
 use klamm_types::{BrokerId, Str};
 use std::collections::BTreeMap;
@@ -22,14 +22,14 @@ pub async fn group_trends(cluster: &Cluster) -> BTreeMap<String, Trend> {
 
 pub async fn group_history(cluster: &Cluster, group: &Str) -> Option<GroupReport> {
     let coordinator = timeout(patience(cluster), cluster.coordinator(group)).await.ok()?.ok()?;
-    ask(cluster, coordinator, vec![GroupReport::KEY.into(), group.clone()]).await?.remove(group.as_str())
+    ask(cluster, coordinator, GroupReports(Some(group.clone()))).await?.remove(group.as_str())
 }
 
 /// Returns the past lag of all groups together, as far back as every broker remembers its part.
 pub async fn total_lag_history(cluster: &Cluster) -> Option<GroupReport> {
     let mut calls = Vec::new();
     for broker in &cluster.metadata(Some(&[])).await.ok()?.brokers {
-        calls.push(ask(cluster, broker.id, vec![GroupReport::TOTAL_KEY.into()]));
+        calls.push(ask(cluster, broker.id, TotalLag));
     }
 
     let answers = join_all(calls).await.into_iter();
@@ -41,23 +41,13 @@ pub async fn total_lag_history(cluster: &Cluster) -> Option<GroupReport> {
 pub(crate) async fn trends_of(cluster: &Cluster, brokers: &[i32]) -> BTreeMap<String, Trend> {
     let mut calls = Vec::new();
     for id in brokers {
-        calls.push(ask(cluster, BrokerId(*id), vec![GroupReport::KEY.into()]));
+        calls.push(ask(cluster, BrokerId(*id), GroupReports(None)));
     }
 
     let reports = join_all(calls).await.into_iter().flatten().flatten();
     reports.map(|(id, report)| (id, report.trend)).collect()
 }
 
-async fn ask(cluster: &Cluster, broker: BrokerId, keys: Vec<Str>) -> Option<BTreeMap<String, GroupReport>> {
-    let resource = DescribeConfigsResource {
-        resource_type: Query::RESOURCE_TYPE,
-        resource_name: Str::default(),
-        configuration_keys: Some(keys),
-    };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let response = timeout(patience(cluster), cluster.ask_broker(broker, &request)).await.ok()?.ok()?;
-
-    let entries =
-        response.results.first()?.configs.iter().filter(|entry| entry.name.as_str() == GroupReport::KEY);
-    GroupReport::decode(entries.filter_map(|entry| entry.value.as_deref()))
+async fn ask<R: PrivateRequest>(cluster: &Cluster, broker: BrokerId, request: R) -> Option<R::Response> {
+    timeout(patience(cluster), cluster.call(Some(broker), &request)).await.ok()?.ok()?.ok()
 }

@@ -15,8 +15,6 @@ pub struct TraceQuery {
 }
 
 impl TraceQuery {
-    /// Kafka's own resource types are powers of two.
-    pub const RESOURCE_TYPE: i8 = 99;
     pub const SECONDS_MAX: u64 = 600;
     pub const SLOWEST_MAX: u64 = 1000;
 

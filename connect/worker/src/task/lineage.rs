@@ -3,9 +3,12 @@
 use super::clients::{Topic, Topics};
 use crate::settings::clients::error;
 use klamm_connect_api::{Error, Log, LogId, Result};
+use klamm_private::Lineages;
 use klamm_sdk::Cluster;
 use klamm_types::{Lineage, PartitionIndex, Str};
 use std::sync::Arc;
+
+const TOPICS_PER_REQUEST: usize = 1000;
 
 /// Adds the lineage and the generation to each topic. Apache Kafka and earlier versions have neither.
 ///
@@ -24,17 +27,22 @@ pub async fn complete(cluster: &Cluster, topics: &mut Topics, known: &Topics) ->
         names.extend((epoch(known) != epoch(topic)).then(|| Str::from(&**name)));
     }
 
-    for (name, entries) in cluster.topic_configs(&names, Some(&[Lineage::KEY])).await.map_err(error)? {
-        let id = entries.iter().find(|entry| entry.name == Lineage::KEY);
-        let Some((id, topic)) = id.zip(topics.get_mut(&*name)) else { continue };
-        if id.value.as_deref() != Some(topic.log.topic.as_str()) {
+    let mut reported = Vec::new();
+    for names in names.chunks(TOPICS_PER_REQUEST) {
+        let outcome = cluster.call(None, &Lineages(names.to_vec())).await.map_err(error)?;
+        reported.extend(outcome.unwrap_or_default());
+    }
+
+    for (name, found) in reported {
+        let Some(topic) = topics.get_mut(&*name) else { continue };
+        if found.id.as_deref() != Some(topic.log.topic.as_str()) {
             return Err(Error::Retriable(format!(
                 "the brokers do not agree on the id of the topic {name} yet"
             )));
         }
 
         let lineage =
-            Lineage::decode(entries.iter().filter_map(|entry| Some((&*entry.name, entry.value.as_deref()?))));
+            Lineage::decode(found.settings.iter().map(|(key, value)| (key.as_str(), value.as_str())));
         topic.log = Arc::new(LogId { generation: Some(lineage.generation()), ..LogId::clone(&topic.log) });
         topic.lineage = Arc::new(lineage);
     }

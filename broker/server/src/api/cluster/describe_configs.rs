@@ -1,7 +1,7 @@
 //! DescribeConfigs (KIP-133, KIP-226, KIP-569): the settings of resources, with values, sources and documentation.
 
-use super::{loggers, own_questions, resource};
-use crate::api::{call::Call, limits::remove_repeated};
+use super::{loggers, resource};
+use crate::api::{call::Call, limits::remove_repeated, private};
 use klamm_metadata::{
     Image, ResourceKind,
     decide::{Refused, check_legal},
@@ -19,7 +19,7 @@ use klamm_types::{BrokerId, Str};
 use std::sync::Arc;
 
 pub async fn handle(call: Arc<Call>, mut request: DescribeConfigsRequest) -> DescribeConfigsResponse {
-    if let Some(response) = own_questions::answer(&call, &request).await {
+    if let Some(response) = private::describe_configs(&call, &request).await {
         return response;
     }
 

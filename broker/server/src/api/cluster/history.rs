@@ -1,63 +1,29 @@
-//! The keys of DescribeConfigs that ask for past rates, the writers of topics, and the timeline.
+//! The private requests that ask for past rates, the writers of topics, and the timeline.
 
 use crate::{api::call::Call, history::copying, state::history::millis};
 use klamm_broker_controller::Controller;
 use klamm_evidence::history::{
-    Answer, Query,
+    Answer,
     event::Access,
+    journal::{Cursor, Page},
     period::Period,
     rates::RatesAnswer,
     timeline::{Coverage, TimelineAnswer},
     writers::{Writer, WritersAnswer},
 };
-use klamm_metadata::ResourceKind;
-use klamm_protocol::{
-    DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
-    describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
-};
+use klamm_private::Outcome;
+use klamm_protocol::ErrorCode;
 use klamm_security::acl::Operation;
 use std::time::Duration;
 
 /// The longest wait for the newest events of the voters. A reader waits at least twice as long for this broker.
 const COPY_MAX: Duration = Duration::from_secs(2);
 
-pub fn query_of(request: &DescribeConfigsRequest) -> Option<Query> {
-    let [resource] = &request.resources[..] else { return None };
-    let [key] = resource.configuration_keys.as_deref()? else { return None };
-
-    Query::from_key(key).filter(|_| resource.resource_type == ResourceKind::Broker.wire())
+pub fn copy(call: &Call, cursor: Cursor) -> Page {
+    call.broker.history.journal.lock().page(cursor, copying::PAGE_EVENTS)
 }
 
-pub async fn handle(call: &Call, query: Query) -> DescribeConfigsResponse {
-    let entry =
-        |value: String| DescribeConfigsResourceResult { value: Some(value.into()), ..Default::default() };
-
-    let mut result =
-        DescribeConfigsResult { resource_type: ResourceKind::Broker.wire(), ..Default::default() };
-    match values(call, query).await {
-        Ok(values) => result.configs = values.into_iter().map(entry).collect(),
-        Err(code) => result.error_code = code.code(),
-    }
-    DescribeConfigsResponse { results: vec![result], ..Default::default() }
-}
-
-async fn values(call: &Call, query: Query) -> Result<Vec<String>, ErrorCode> {
-    let history = &call.broker.history;
-
-    Ok(match query {
-        _ if !history.is_enabled => Vec::new(),
-        Query::Rates { topic, span_millis } => rates(call, topic.as_deref(), span_millis)?.encode(),
-        Query::Writers => writers(call)?.encode(),
-        Query::Timeline(period) => Box::pin(timeline(call, period)).await?.encode(),
-        Query::Copy(cursor) => {
-            call.check_cluster(Operation::ClusterAction)?;
-            let page = history.journal.lock().page(cursor, copying::PAGE_EVENTS);
-            page.encode()
-        }
-    })
-}
-
-fn rates(call: &Call, topic: Option<&str>, span_millis: u64) -> Result<RatesAnswer, ErrorCode> {
+pub fn rates(call: &Call, topic: Option<&str>, span_millis: u64) -> Outcome<RatesAnswer> {
     let image = call.broker.metadata.image();
     let rates = call.broker.history.rates.lock();
     let now = millis(call.broker.node.now());
@@ -75,9 +41,7 @@ fn rates(call: &Call, topic: Option<&str>, span_millis: u64) -> Result<RatesAnsw
     }))
 }
 
-fn writers(call: &Call) -> Result<WritersAnswer, ErrorCode> {
-    call.check_cluster(Operation::Describe)?;
-
+pub fn writers(call: &Call) -> WritersAnswer {
     // Produce requests need this lock, so the ACLs are checked after it.
     let Answer { head, items } = call.broker.history.writers.lock().report(millis(call.arrived));
 
@@ -87,12 +51,10 @@ fn writers(call: &Call) -> Result<WritersAnswer, ErrorCode> {
         call.check_topic(Operation::Describe, name).ok()?;
         Some(Writer { topic: name.to_string(), ..writer })
     });
-    Ok(Answer { head, items: visible.collect() })
+    Answer { head, items: visible.collect() }
 }
 
-async fn timeline(call: &Call, period: Period) -> Result<TimelineAnswer, ErrorCode> {
-    call.check_cluster(Operation::Describe)?;
-
+pub async fn timeline(call: &Call, period: Period) -> TimelineAnswer {
     let copies = copying::copy_all(&call.broker, COPY_MAX).await;
     let voters =
         copies.into_iter().map(|(id, result)| (id.0, result.err().map(|error| error.to_string()))).collect();
@@ -104,7 +66,7 @@ async fn timeline(call: &Call, period: Period) -> Result<TimelineAnswer, ErrorCo
     drop(journal);
 
     let visible = events.into_iter().filter_map(|event| event.visible(|access| check(call, access).is_ok()));
-    Ok(Answer { head, items: visible.collect() })
+    Answer { head, items: visible.collect() }
 }
 
 fn check(call: &Call, access: &Access) -> Result<(), ErrorCode> {

@@ -1,12 +1,13 @@
 //! IncrementalAlterConfigs (KIP-339): changes single settings of a resource.
 
-use super::{backup_holds, loggers, resource};
-use crate::api::{call::Call, forward, limits::repeated};
+use super::{loggers, resource};
+use crate::api::{call::Call, forward, limits::repeated, private};
 use klamm_broker_controller::NotController;
 use klamm_metadata::{
     Image, Record,
     decide::{Alteration, Operation, Refused, alter_configs},
 };
+use klamm_private::{ChangeHold, ListHolds, PrivateRequest};
 use klamm_protocol::{
     ErrorCode, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
@@ -22,7 +23,7 @@ pub async fn handle(
     call: Arc<Call>,
     mut request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
-    if backup_holds::resource_of(&request).is_some() {
+    if ListHolds::from_carrier(&request).is_some() || ChangeHold::from_carrier(&request).is_some() {
         return forward::forward_and_wait(&call, &request, decide, error_response).await;
     }
 
@@ -59,13 +60,8 @@ pub async fn decide(
     call: Arc<Call>,
     request: IncrementalAlterConfigsRequest,
 ) -> Result<IncrementalAlterConfigsResponse, NotController> {
-    if let Some(one) = backup_holds::resource_of(&request) {
-        let response = match backup_holds::execute(&call, one).await {
-            Ok(holds) => AlterConfigsResourceResponse { error_message: Some(holds), ..response(one, None) },
-            Err(refused) if refused.code == ErrorCode::NotController => return Err(NotController),
-            Err(refused) => response(one, Some(&refused)),
-        };
-        return Ok(IncrementalAlterConfigsResponse { responses: vec![response], ..Default::default() });
+    if let Some(response) = private::alter_configs(&call, &request).await? {
+        return Ok(response);
     }
 
     let (broker, allowed) = (Arc::clone(&call.broker), Arc::clone(&call));

@@ -2,48 +2,19 @@
 
 use crate::api::{call::Call, controller::raft::change_voters};
 use klamm_broker_controller::{Decision, NotController};
-use klamm_metadata::{
-    ResourceKind,
-    decide::{FeatureChange, FeatureUpdate, Refused, finish_migration, migration_stage},
-};
-use klamm_protocol::{
-    DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
-    describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
-};
+use klamm_metadata::decide::{FeatureChange, FeatureUpdate, Refused, finish_migration, migration_stage};
+use klamm_private::MigrationState;
+use klamm_protocol::ErrorCode;
 use klamm_quorum::{Request, Role};
-use klamm_security::acl::Operation;
-use klamm_settings::migration::{MIGRATION, Stage};
-use std::collections::BTreeMap;
-
-pub(super) fn is_query(request: &DescribeConfigsRequest) -> bool {
-    let [resource] = &request.resources[..] else { return false };
-    let has_key = matches!(resource.configuration_keys.as_deref(), Some([key]) if *key == MIGRATION);
-    has_key && resource.resource_type == ResourceKind::Broker.wire() && resource.resource_name.is_empty()
-}
+use klamm_settings::migration::Stage;
 
 /// Returns the stage, and the program of each registered node. Clients cannot reach separate controllers themselves.
-pub(super) fn describe(call: &Call) -> DescribeConfigsResponse {
+pub fn describe(call: &Call) -> MigrationState {
     let image = call.broker.metadata.image();
     let controllers = image.controllers().map(|one| (one.id, one.program()));
-    let programs: BTreeMap<_, _> =
-        controllers.chain(image.brokers().map(|one| (one.id, one.program()))).collect();
+    let programs = controllers.chain(image.brokers().map(|one| (one.id, one.program()))).collect();
 
-    let stage = (MIGRATION.to_owned(), migration_stage(&image).name().to_owned());
-    let nodes = programs.into_iter().map(|(id, program)| (id.to_string(), program.encode()));
-    let entries = nodes.chain([stage]).map(|(name, value)| DescribeConfigsResourceResult {
-        name: name.into(),
-        value: Some(value.into()),
-        read_only: true,
-        ..Default::default()
-    });
-
-    let mut result =
-        DescribeConfigsResult { resource_type: ResourceKind::Broker.wire(), ..Default::default() };
-    match call.check_cluster(Operation::DescribeConfigs) {
-        Ok(()) => result.configs = entries.collect(),
-        Err(code) => result.error_code = code.code(),
-    }
-    DescribeConfigsResponse { results: vec![result], ..Default::default() }
+    MigrationState { stage: Some(migration_stage(&image)), programs }
 }
 
 pub(super) async fn finish(call: &Call, validate_only: bool) -> Result<Result<(), Refused>, NotController> {

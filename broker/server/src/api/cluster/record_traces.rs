@@ -1,41 +1,12 @@
-//! The resource of DescribeConfigs with which `klamm trace` records the slowest batches (ADR 24).
+//! The private request with which `klamm trace` records the slowest batches (ADR 24).
 
 use crate::api::call::Call;
-use klamm_protocol::{
-    DescribeConfigsResponse, ErrorCode,
-    describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult},
-};
-use klamm_security::acl::Operation;
-use klamm_trace::TraceQuery;
-use klamm_types::Str;
+use klamm_private::Outcome;
+use klamm_protocol::{ErrorCode, Refused};
+use klamm_trace::{TraceQuery, TraceReport};
 use std::time::Duration;
 
-pub async fn handle(call: &Call, query: &Str) -> DescribeConfigsResponse {
-    let mut result = DescribeConfigsResult {
-        resource_type: TraceQuery::RESOURCE_TYPE,
-        resource_name: query.clone(),
-        ..Default::default()
-    };
-    match record(call, query).await {
-        Ok(parts) => {
-            let entry = |part: String| DescribeConfigsResourceResult {
-                value: Some(part.into()),
-                ..Default::default()
-            };
-            result.configs = parts.into_iter().map(entry).collect();
-        }
-        Err((code, message)) => {
-            (result.error_code, result.error_message) = (code.code(), Some(message.into()))
-        }
-    }
-    DescribeConfigsResponse { results: vec![result], ..Default::default() }
-}
-
-async fn record(call: &Call, query: &str) -> Result<Vec<String>, (ErrorCode, String)> {
-    // The same permission shows the names and sizes of all partitions in DescribeLogDirs.
-    let denied = |code| (code, "traces need the permission Describe on the cluster".to_owned());
-    call.check_cluster(Operation::Describe).map_err(denied)?;
-    let query = TraceQuery::decode(query).map_err(|reason| (ErrorCode::InvalidRequest, reason))?;
+pub async fn record(call: &Call, query: TraceQuery) -> Outcome<TraceReport> {
     let node = &call.broker.node;
     let deadline = node.now().plus(Duration::from_secs(query.seconds));
     let end = async {
@@ -45,5 +16,5 @@ async fn record(call: &Call, query: &str) -> Result<Vec<String>, (ErrorCode, Str
         node.world.deadline(deadline, listener.shutdown.wait()).await
     };
     let report = node.tracer.record(query.clone(), end).await;
-    Ok(report.map_err(|reason| (ErrorCode::ThrottlingQuotaExceeded, reason))?.encode())
+    report.map_err(|reason| Refused::new(ErrorCode::ThrottlingQuotaExceeded, reason).into())
 }

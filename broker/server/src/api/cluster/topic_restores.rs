@@ -1,17 +1,11 @@
-//! The key of DescribeConfigs that lists the deleted topics in the backup, and the restored ones.
+//! The private request that lists the deleted topics in the backup, and the restored ones.
 
-use super::evidence::{key_of, respond};
 use crate::api::call::Call;
 use klamm_evidence::{RestorableTopic, RestoredTopic, TopicRestores};
 use klamm_metadata::decide::{DeletedTopic, GroupRestore, History, RESTORE_LOSS, RESTORE_TOKEN, restored_at};
-use klamm_protocol::{DescribeConfigsRequest, DescribeConfigsResponse};
 use klamm_security::acl::{Operation, ResourceType};
 
-pub(super) fn answer(call: &Call, request: &DescribeConfigsRequest) -> Option<DescribeConfigsResponse> {
-    (key_of(request)? == TopicRestores::KEY).then(|| respond(TopicRestores::KEY, Ok(collect(call).encode())))
-}
-
-fn collect(call: &Call) -> TopicRestores {
+pub fn collect(call: &Call) -> TopicRestores {
     let image = call.broker.metadata.image();
     let is_visible = |name: &str| call.may(Operation::Describe, ResourceType::Topic, name);
     let mut all = TopicRestores { has_backup: call.broker.bucket.has_backup(), ..TopicRestores::default() };

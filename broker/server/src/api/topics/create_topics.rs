@@ -27,13 +27,9 @@ pub async fn decide(
     mut request: CreateTopicsRequest,
 ) -> Result<CreateTopicsResponse, NotController> {
     let refused = refuse_topics(&call, &mut request);
-    if let [topic] = &request.topics[..]
-        && super::restore_topic::is_restore(topic)
-    {
-        let restored = Box::pin(super::restore_topic::restore(&call, &request, topic)).await?;
-        let mut topics = vec![restored.unwrap_or_else(|error| error_result(&topic.name, &error))];
-        topics.extend(refused);
-        return Ok(CreateTopicsResponse { topics, ..Default::default() });
+    if let Some(mut response) = crate::api::private::create_topics(&call, &request).await? {
+        response.topics.extend(refused);
+        return Ok(response);
     }
     let (new_topics, validate_only): (Vec<_>, _) =
         (request.topics.iter().map(parse).collect(), request.validate_only);

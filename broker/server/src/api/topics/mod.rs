@@ -10,4 +10,4 @@ pub mod elect_leaders;
 pub mod list_partition_reassignments;
 pub mod metadata;
 pub mod repeated;
-mod restore_topic;
+pub mod restore_topic;

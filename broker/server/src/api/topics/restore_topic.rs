@@ -1,5 +1,4 @@
-//! The form of CreateTopics that restores a topic from the bucket. The request has one topic, whose only settings are
-//! those below. Other versions and Apache Kafka refuse these as unknown.
+//! Restores a topic from the bucket.
 
 use super::create_topics::REFUSED_FROM;
 use crate::{api::call::Call, undelete::ClosedTopics};
@@ -8,83 +7,56 @@ use klamm_metadata::{
     Image,
     decide::{Refused, check_case, check_deletion_is_enabled, migration_stage},
 };
-use klamm_protocol::{
-    CreateTopicsRequest, ErrorCode,
-    create_topics_request::CreatableTopic,
-    create_topics_response::{CreatableTopicConfigs, CreatableTopicResult},
-};
+use klamm_private::{RestoreOutcome, RestoreTopic};
+use klamm_protocol::ErrorCode;
 use klamm_security::acl::{self, Authorizer, Operation, ResourceType};
 use klamm_settings::{keys, migration::Stage};
 use klamm_tiering::{TopicRequest, TopicRestore};
 use klamm_types::{Str, TopicId, Wall};
 use std::{collections::BTreeSet, str::FromStr, sync::Arc};
 
-const TOPIC: &str = "klamm.restore.topic";
-const TIME: &str = "klamm.restore.time";
-const ID: &str = "klamm.restore.id";
-const REPLACE: &str = "klamm.restore.replace";
-const ACCEPT_LOSS: &str = "klamm.restore.accept.loss";
-const OFFSETS: &str = "klamm.restore.offsets";
-const TOKEN: &str = "klamm.restore.token";
-
-/// Only in the response.
-const WARNING: &str = "klamm.restore.warning";
-
 /// The clock of a client may be ahead by this much.
 const CLOCK_TOLERANCE_MS: i64 = 60_000;
 
-/// Returns false for an ordinary topic. Its check refuses these settings beside other wishes.
-pub(super) fn is_restore(topic: &CreatableTopic) -> bool {
-    let has_shape =
-        topic.num_partitions != -1 || topic.replication_factor != -1 || !topic.assignments.is_empty();
-    let known = [TOPIC, TIME, ID, REPLACE, ACCEPT_LOSS, OFFSETS, TOKEN].map(|name| value(topic, name));
-
-    !has_shape && value(topic, TOPIC).is_some() && known.iter().flatten().count() == topic.configs.len()
-}
-
-fn value(topic: &CreatableTopic, name: &str) -> Option<Str> {
-    topic.configs.iter().find(|one| one.name == name)?.value.as_ref().map(Str::detached)
-}
-
-fn parse_value<T: FromStr>(topic: &CreatableTopic, name: &str, kind: &str) -> Result<Option<T>, Refused> {
-    let Some(text) = value(topic, name) else { return Ok(None) };
+fn parse_value<T: FromStr>(value: Option<&str>, kind: &str) -> Result<Option<T>, Refused> {
+    let Some(text) = value else { return Ok(None) };
     text.parse()
         .map(Some)
         .map_err(|_| Refused::new(ErrorCode::InvalidRequest, format!("{text:?} is not {kind}")))
 }
 
-fn parse(topic: &CreatableTopic, now: Wall) -> Result<TopicRequest, Refused> {
-    let time = value(topic, TIME).map(|text| klamm_units::parse_time(&text, now.0)).transpose();
-    let time = time.map_err(|error| Refused::new(ErrorCode::InvalidConfig, format!("{TIME}: {error}")))?;
+fn parse(topic: &RestoreTopic, now: Wall) -> Result<TopicRequest, Refused> {
+    let time = topic.time.as_ref().map(|text| klamm_units::parse_time(text, now.0)).transpose();
+    let time =
+        time.map_err(|error| Refused::new(ErrorCode::InvalidConfig, format!("klamm.restore.time: {error}")))?;
     if let Some(time) = time.filter(|time| *time > now.0 + CLOCK_TOLERANCE_MS) {
         let [time, now] = [time, now.0].map(klamm_units::time);
         let text = format!("{time} UTC is in the future: it is {now} UTC, and a time without a zone is UTC");
         return Err(Refused::new(ErrorCode::InvalidRequest, text));
     }
 
-    let deleted = parse_value(topic, ID, "a topic id")?.map(TopicId);
+    let deleted = parse_value(topic.id.as_deref(), "a topic id")?.map(TopicId);
     if deleted.is_some() && time.is_some() {
         return Err(Refused::new(ErrorCode::InvalidRequest, "give a time or a topic id, not both"));
     }
 
     Ok(TopicRequest {
-        former: value(topic, TOPIC).unwrap_or_default(),
-        name: topic.name.detached(),
+        former: topic.former.clone().unwrap_or_default(),
+        name: topic.name.clone(),
         deleted,
         time: time.map(Wall),
-        replaces: parse_value(topic, REPLACE, "a topic id")?.map(TopicId),
-        accepts_loss: parse_value(topic, ACCEPT_LOSS, "true or false")? == Some(true),
-        skips_offsets: parse_value(topic, OFFSETS, "true or false")? == Some(false),
-        token: value(topic, TOKEN),
+        replaces: parse_value(topic.replace.as_deref(), "a topic id")?.map(TopicId),
+        accepts_loss: parse_value(topic.accept_loss.as_deref(), "true or false")? == Some(true),
+        skips_offsets: parse_value(topic.offsets.as_deref(), "true or false")? == Some(false),
+        token: topic.token.clone(),
     })
 }
 
-pub(super) async fn restore(
+pub async fn restore(
     call: &Arc<Call>,
-    request: &CreateTopicsRequest,
-    topic: &CreatableTopic,
-) -> Result<Result<CreatableTopicResult, Refused>, NotController> {
-    let (mut found, replaced) = match find(call, topic).await {
+    request: &RestoreTopic,
+) -> Result<Result<RestoreOutcome, Refused>, NotController> {
+    let (mut found, replaced) = match find(call, request).await {
         Ok(found) => found,
         Err(refused) => return Ok(Err(refused)),
     };
@@ -103,7 +75,13 @@ pub(super) async fn restore(
     let world = &call.broker.node.world;
     let id = TopicId(random_id(world));
     let now = world.clock.majority_time();
-    let result = describe(&found, topic.name.detached(), id);
+    let result = RestoreOutcome {
+        id,
+        partitions: found.partition_count() as i32,
+        time: found.time(),
+        has_offsets: found.has_offsets,
+        warnings: found.warnings.clone(),
+    };
     let decide = move |image: &Image| match found.records(image, id, &backed_up, now) {
         Ok(records) if !validate_only => Decision { records, answer: Ok(result) },
         checked => Decision { records: Vec::new(), answer: checked.map(|_| result) },
@@ -111,31 +89,11 @@ pub(super) async fn restore(
     call.controller().decide(decide).await
 }
 
-fn describe(found: &TopicRestore, name: Str, id: TopicId) -> CreatableTopicResult {
-    let entry = |name: &str, value: String| CreatableTopicConfigs {
-        name: name.into(),
-        value: Some(value.into()),
-        read_only: true,
-        ..Default::default()
-    };
-    let mut configs =
-        vec![entry(TIME, format!("@{}", found.time().0)), entry(OFFSETS, found.has_offsets.to_string())];
-    configs.extend(found.warnings.iter().map(|warning| entry(WARNING, warning.clone())));
-
-    CreatableTopicResult {
-        name,
-        topic_id: id.0,
-        num_partitions: found.partition_count() as i32,
-        configs: Some(configs),
-        ..Default::default()
-    }
-}
-
 /// Also returns the name if a live topic is replaced.
 ///
 /// The records may have been deleted on purpose, or have belonged to another owner of the name. So it takes the
 /// permission with which a client could grant itself any other.
-async fn find(call: &Call, topic: &CreatableTopic) -> Result<(TopicRestore, Option<Str>), Refused> {
+async fn find(call: &Call, topic: &RestoreTopic) -> Result<(TopicRestore, Option<Str>), Refused> {
     let request = parse(topic, call.broker.node.world.clock.majority_time())?;
     let TopicRequest { name, former, .. } = &request;
     let permitted = call.check_cluster(Operation::Alter).and(call.check_topic(Operation::Read, former));

@@ -12,14 +12,12 @@ use crate::{
 };
 use klamm_archive::Delay;
 use klamm_metadata::decide::{History, TRANSACTION_STATE};
+use klamm_private::{ChangeHold, PrivateRequest};
 use klamm_protocol::{
-    AddPartitionsToTxnRequest, DeleteRecordsRequest, EndTxnRequest, IncrementalAlterConfigsRequest,
-    InitProducerIdRequest,
+    AddPartitionsToTxnRequest, DeleteRecordsRequest, EndTxnRequest, InitProducerIdRequest,
     add_partitions_to_txn_request::AddPartitionsToTxnTopic,
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
-    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
-use klamm_tiering::HOLD_RESOURCE_TYPE;
 use klamm_types::{PartitionIndex, TopicIdPartition};
 
 const OTHER: &str = "other";
@@ -159,25 +157,21 @@ async fn point_is_held(simulation: Simulation) -> Result<(), Violation> {
     simulation.sleep(SETTLE).await;
 
     let controller = setup.quorum().await.0;
-    change_hold(&setup, "hold").await;
+    change_hold(&setup, ChangeHold::Hold { name: "audit".into(), time: None }).await;
     let held = store.with_rules(|rules| *rules.points.keys().last().unwrap());
     controller.host.kill();
     controller.host.restart();
     simulation.sleep(2 * SETTLE).await;
     require(kept() <= held, "a held point has expired")?;
 
-    change_hold(&setup, "release").await;
+    change_hold(&setup, ChangeHold::Release { name: "audit".into() }).await;
     simulation.sleep(SETTLE).await;
     require(kept() > held, "a released point does not expire")?;
     store.result()
 }
 
-async fn change_hold(setup: &Setup, action: &str) {
-    let configs = vec![AlterableConfig { name: action.into(), config_operation: 0, value: None }];
-    let resource =
-        AlterConfigsResource { resource_type: HOLD_RESOURCE_TYPE, resource_name: "audit".into(), configs };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-
+async fn change_hold(setup: &Setup, change: ChangeHold) {
+    let request = change.to_carrier();
     let response = setup.call(setup.node(1), 1, &request).await.responses.remove(0);
     assert_eq!(response.error_code, 0, "{response:?}");
 }

@@ -1,6 +1,6 @@
 //! Which requests may be sent again when nobody knows whether the broker has handled them.
 
-use crate::RegistryCall;
+use klamm_private::{PrivateRequest, RegistryCall};
 use klamm_protocol::{ApiKey, DescribeConfigsRequest};
 use std::any::Any;
 
@@ -11,10 +11,7 @@ pub(super) fn is_harmless(key: ApiKey, request: &dyn Any) -> bool {
 
     // Changes of the schema registry travel in DescribeConfigs too.
     if let Some(request) = request.downcast_ref::<DescribeConfigsRequest>() {
-        return request.resources.iter().all(|resource| {
-            resource.resource_type != RegistryCall::RESOURCE_TYPE
-                || resource.resource_name.starts_with("GET ")
-        });
+        return !matches!(RegistryCall::from_carrier(request), Some(Ok(call)) if call.method != "GET");
     }
 
     let only_reads = matches!(
@@ -59,7 +56,7 @@ mod tests {
                 target: "/subjects/a".into(),
                 body: Default::default(),
             };
-            assert_eq!(is_harmless(ApiKey::DescribeConfigs, &call.to_request()), expected, "{method}");
+            assert_eq!(is_harmless(ApiKey::DescribeConfigs, &call.to_carrier()), expected, "{method}");
         }
     }
 }

@@ -1,9 +1,7 @@
 //! What a broker remembers of its last hours: rates, the writers of topics, and the timeline. Each store has a fixed
 //! limit, and allocates only what it uses.
 //!
-//! A [`Query`] is the only key in a DescribeConfigs request for the defaults of all brokers. The first value of the
-//! response is a head in JSON, and each further one an item, because a string has at most 32 KiB. Brokers without a
-//! history answer without a value.
+//! The first value of a response is a head in JSON, and each further one an item, because a string has at most 32 KiB.
 
 pub mod event;
 pub mod journal;
@@ -12,10 +10,8 @@ pub mod rates;
 pub mod timeline;
 pub mod writers;
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
-
-const KEY_PREFIX: &str = "klamm.history:";
 
 /// The time for which rates and writers are kept.
 pub const RETENTION_MILLIS: u64 = 6 * 3_600_000;
@@ -23,31 +19,6 @@ pub const RETENTION_MILLIS: u64 = 6 * 3_600_000;
 /// The reason for an answer without a value.
 pub const NO_HISTORY: &str =
     "it keeps no history (Apache Kafka, an older Klamm, or klamm.health.interval.ms=0)";
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Query {
-    /// The rates of one topic, or the sum of those that the user may describe.
-    Rates { topic: Option<String>, span_millis: u64 },
-    /// Needs Describe on the cluster.
-    Writers,
-    /// Needs Describe on the cluster.
-    Timeline(period::Period),
-    /// The next events for another node, unfiltered. Needs ClusterAction.
-    Copy(journal::Cursor),
-}
-
-impl Query {
-    #[must_use]
-    pub fn key(&self) -> String {
-        format!("{KEY_PREFIX}{}", to_json(self))
-    }
-
-    #[must_use]
-    pub fn from_key(key: &str) -> Option<Self> {
-        serde_json::from_str(key.strip_prefix(KEY_PREFIX)?).ok()
-    }
-}
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer<H, I> {

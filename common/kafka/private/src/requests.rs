@@ -1,0 +1,262 @@
+//! All private requests, with their responses, keys and permissions.
+
+use crate::{
+    Declared,
+    Key::{self, ResourceType, Setting, TopicSetting},
+    Permission::{self, Cluster, Node, NodeToController, PerResource},
+    PrivateRequest,
+    encodings::{evidence_format, groups_format, latency_format, restores_format},
+    json::{Format, JsonRequest},
+};
+use klamm_evidence::{
+    Evidence, GroupReport, TopicRestores,
+    history::{
+        journal::{Cursor, Page},
+        period::Period,
+        rates::RatesAnswer,
+        timeline::TimelineAnswer,
+        writers::WritersAnswer,
+    },
+};
+use klamm_protocol::{ApiKey, Request};
+use klamm_security::acl::Operation::{Alter, ClusterAction, Describe, DescribeConfigs};
+use klamm_settings::migration::{MIGRATION, Program, Stage};
+use klamm_trace::{TraceQuery, TraceReport};
+use klamm_types::{
+    BrokerId, Bytes, LeaderEpoch, Lineage, Offset, PartitionIndex, Str, TopicId, TopicIdPartition, Wall,
+};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, time::Duration};
+
+/// A request without a format implements [`PrivateRequest`] in `encodings/`.
+macro_rules! declare {
+    ($(#[doc = $purpose:literal] $name:ident -> $response:ty: $key:expr, $permission:expr $(, $format:expr)?;)*) => {
+        $(
+            impl Declared for $name {
+                type Response = $response;
+                const NAME: &'static str = stringify!($name);
+                const KEY: Key = $key;
+                const PERMISSION: Permission = $permission;
+            }
+
+            $(impl JsonRequest for $name {
+                fn format() -> Format<$response> {
+                    $format
+                }
+            })?
+        )*
+
+        /// The name, carrier, key, permission and purpose of each request.
+        pub const ALL: &[(&str, ApiKey, Key, Permission, &str)] = &[$(
+            ($name::NAME, <<$name as PrivateRequest>::Carrier as Request>::KEY, $key, $permission, $purpose),
+        )*];
+    };
+}
+
+declare! {
+    /// the uncorrected [system clock](internals/clocks.md) of a node, in milliseconds
+    Clock -> i64: Setting("klamm.clock"), Node, Format::json();
+    /// the typical and the worst latency of the slowest disk, for a [demotion](internals/demotion.md)
+    DiskLatency -> Option<(Duration, Duration)>: Setting("klamm.disk.latency"), Node, latency_format();
+    /// whether the peer can connect to a broker
+    ConnectTo -> Option<bool>: Setting("klamm.connect.to.*"), Node, Format::json();
+    /// a node's last fetch of the metadata log, in nanoseconds of the active controller's monotonic clock
+    LastFetchOf -> Option<u64>: Setting("klamm.last.fetch.of.*"), Node, Format::json();
+    /// tells the active controller that the sender is demoted
+    Demoted -> (): Setting("klamm.demoted.*"), Node, Format::json();
+    /// how far a replica has compacted its logs
+    CompactedEnds -> Vec<CompactedEnd>: Setting("klamm.compacted.ends"), Cluster(ClusterAction);
+    /// collects and reports hand-overs of leaders
+    CollectOrders -> Vec<HandOverOrder>: ResourceType(88), NodeToController;
+    /// reports that the group offsets of an [undeleted topic](internals/undelete.md) are restored
+    GroupsRestored -> (): ResourceType(89), NodeToController;
+    /// polls for the next step of a [restore point](internals/bucket.md)
+    BackupPoll -> Bytes: ResourceType(90), NodeToController;
+    /// the next events of a voter's timeline, unfiltered
+    CopyEvents -> Page: Setting(r#"klamm.history:{"copy":*}"#), Cluster(ClusterAction), Format::history();
+    /// a call of the [schema registry](internals/registry.md)
+    RegistryCall -> RegistryReply: ResourceType(98), Cluster(ClusterAction);
+
+    // Describe on the cluster also shows all partitions in DescribeLogDirs, and the names of users in ACLs.
+    /// records the slowest produced batches, for `klamm trace`
+    TraceQuery -> TraceReport: ResourceType(99), Cluster(Describe);
+    /// the process, disks, clients, quorum and bucket of a broker, for [health checks](internals/health.md)
+    BrokerEvidence -> Evidence: Setting("klamm.evidence.broker"), Cluster(Describe), evidence_format();
+    /// the traffic of topics
+    Traffic -> Evidence: Setting("klamm.evidence.traffic"), TOPICS, evidence_format();
+    /// the trends of a coordinator's groups, or the history of one
+    GroupReports -> BTreeMap<String, GroupReport>: Setting("klamm.evidence.groups"), GROUPS;
+    /// the past lag of a coordinator's groups together, under an empty name
+    TotalLag -> BTreeMap<String, GroupReport>: Setting("klamm.evidence.groups.total"), GROUPS, groups_format();
+    /// the past rates of one topic, or the sum of all
+    Rates -> RatesAnswer: Setting(r#"klamm.history:{"rates":*}"#), TOPICS, Format::history();
+    /// the recent producers of topics
+    Writers -> WritersAnswer: Setting(r#"klamm.history:"writers""#), Cluster(Describe), Format::history();
+    /// the events of a period
+    Timeline -> TimelineAnswer: Setting(r#"klamm.history:{"timeline":*}"#), Cluster(Describe), Format::history();
+    /// the stage of an in-place migration, and the program of each node
+    Migration -> MigrationState: Setting(MIGRATION), Cluster(DescribeConfigs);
+
+    /// the restores that topics have gone through, for sink connectors
+    Lineages -> BTreeMap<Str, TopicLineage>: TopicSetting(Lineage::KEY), TOPICS;
+    /// the deleted topics in the backup, and the restored ones
+    ListRestores -> TopicRestores: Setting("klamm.evidence.restores"), TOPICS, restores_format();
+    /// restores a topic from the backup
+    RestoreTopic -> RestoreOutcome: TopicSetting("klamm.restore.topic"), RESTORE;
+    /// the names and times of the held restore points
+    ListHolds -> Vec<(Str, Wall)>: ResourceType(91), Cluster(Describe);
+    /// holds or releases a restore point
+    ChangeHold -> Vec<(Str, Wall)>: ResourceType(91), Cluster(Alter);
+}
+
+const TOPICS: Permission = PerResource("Describe on each topic");
+const GROUPS: Permission = PerResource("Describe on each group and its topics");
+const RESTORE: Permission = PerResource("Alter on the cluster, Read on the topic, Delete on a replaced one");
+
+#[derive(Serialize, Deserialize)]
+pub struct Clock;
+
+#[derive(Serialize, Deserialize)]
+pub struct DiskLatency;
+
+#[derive(Serialize, Deserialize)]
+pub struct ConnectTo(pub i32);
+
+#[derive(Serialize, Deserialize)]
+pub struct LastFetchOf(pub i32);
+
+#[derive(Serialize, Deserialize)]
+pub struct Demoted(pub i32);
+
+pub struct CompactedEnds(pub Vec<TopicIdPartition>);
+
+pub struct CompactedEnd {
+    pub id: TopicIdPartition,
+    pub offset: Offset,
+    pub partition_epoch: i32,
+    /// The end of the backup. Only the leader reports it.
+    pub backup: Option<(Offset, LeaderEpoch)>,
+}
+
+pub struct CollectOrders {
+    pub sender: BrokerId,
+    /// The tickets of the orders that are carried out.
+    pub done: Vec<Str>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HandOverOrder {
+    /// Random, so that a report for a former controller completes no order of the next one.
+    pub ticket: Str,
+    pub partitions: Vec<(Str, PartitionIndex, LeaderEpoch)>,
+}
+
+pub struct GroupsRestored {
+    pub topic: TopicId,
+    pub sender: BrokerId,
+    /// The coordinators that are done.
+    pub done: Vec<(PartitionIndex, LeaderEpoch)>,
+}
+
+pub struct BackupPoll(pub Bytes);
+
+#[derive(Serialize, Deserialize)]
+pub struct CopyEvents(pub Cursor);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegistryCall {
+    pub method: String,
+    /// The path and the query.
+    pub target: String,
+    pub body: Bytes,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegistryReply {
+    /// The status of HTTP. It is 501 if the broker's registry is off.
+    pub status: u16,
+    pub body: Bytes,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct BrokerEvidence;
+
+#[derive(Serialize, Deserialize)]
+pub struct Traffic;
+
+pub struct GroupReports(pub Option<Str>);
+
+#[derive(Serialize, Deserialize)]
+pub struct TotalLag;
+
+#[derive(Serialize, Deserialize)]
+pub struct Rates {
+    pub topic: Option<String>,
+    pub span_millis: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Writers;
+
+#[derive(Serialize, Deserialize)]
+pub struct Timeline(pub Period);
+
+pub struct Migration;
+
+#[derive(Default)]
+pub struct MigrationState {
+    pub stage: Option<Stage>,
+    pub programs: BTreeMap<BrokerId, Program>,
+}
+
+pub struct Lineages(pub Vec<Str>);
+
+#[derive(Default)]
+pub struct TopicLineage {
+    /// `None` for a topic that is unknown or hidden.
+    pub id: Option<String>,
+    /// The input of [`Lineage::decode`].
+    pub settings: Vec<(String, String)>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct ListRestores;
+
+/// The values are text, because any Kafka client can send them as the configuration of a new topic.
+pub struct RestoreTopic {
+    pub name: Str,
+    /// The name in the backup.
+    pub former: Option<Str>,
+    pub time: Option<Str>,
+    pub id: Option<Str>,
+    pub replace: Option<Str>,
+    pub accept_loss: Option<Str>,
+    pub offsets: Option<Str>,
+    pub token: Option<Str>,
+    pub timeout_ms: i32,
+    pub validate_only: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreOutcome {
+    pub id: TopicId,
+    pub partitions: i32,
+    /// The time of the restore point.
+    pub time: Wall,
+    /// Groups get their offsets back.
+    pub has_offsets: bool,
+    pub warnings: Vec<String>,
+}
+
+pub struct ListHolds;
+
+pub enum ChangeHold {
+    /// The time is as people type it. The default is the latest restore point.
+    Hold {
+        name: Str,
+        time: Option<Str>,
+    },
+    Release {
+        name: Str,
+    },
+}
