@@ -106,8 +106,7 @@ fn troubled_topics(broker: &Broker, image: &Image) -> BTreeMap<String, Topic> {
     let mut topics = BTreeMap::new();
 
     for topic in image.topics() {
-        let troubled =
-            topic.indexed().filter(|(_, one)| !one.has_leader() || one.isr.len() < one.replicas.len());
+        let troubled = topic.indexed().filter(|(_, one)| !one.has_leader() || one.has_replica_out_of_sync());
         let partitions: BTreeMap<_, _> = troubled.map(|(index, one)| (index.0, partition(one))).collect();
         if partitions.is_empty() {
             continue;

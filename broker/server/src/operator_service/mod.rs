@@ -177,7 +177,7 @@ fn partitions(image: &Image) -> Partitions {
         reassigning: all().filter(|one| one.is_reassigned()).count() as u64,
         total: all().count() as u64,
         offline: all().filter(|one| !one.has_leader()).count() as u64,
-        under_replicated: all().filter(|one| one.isr.len() < one.replicas.len()).count() as u64,
+        under_replicated: all().filter(|one| one.has_replica_out_of_sync()).count() as u64,
     }
 }
 

@@ -89,7 +89,7 @@ fn count(snapshot: &mut Snapshot, partition: &klamm_metadata::Partition, is_lead
     let needed = usize::try_from(min_isr).unwrap_or(0).min(replicas);
     snapshot.led_partitions += 1;
     // as in Kafka, replicas that a reassignment adds are not missing
-    snapshot.under_replicated_partitions += u64::from(isr + partition.adding.len() < replicas);
+    snapshot.under_replicated_partitions += u64::from(partition.is_under_replicated());
     snapshot.min_isr_partitions.0 += u64::from(isr < needed);
     snapshot.min_isr_partitions.1 += u64::from(isr == needed);
     let is_moving = !(partition.adding.is_empty() && partition.removing.is_empty());

@@ -21,7 +21,7 @@ pub fn reasons_to_wait(observed: &Observed) -> Vec<String> {
 
     let partitions = observed.metadata.partitions();
     let lacking: Vec<_> =
-        partitions.filter(|(_, one)| one.leader.is_none() || one.isr.len() < one.replicas.len()).collect();
+        partitions.filter(|(_, one)| one.leader.is_none() || one.has_replica_out_of_sync()).collect();
     if let Some((topic, partition)) = lacking.first() {
         let count = counted(lacking.len(), "partition");
         reasons

@@ -35,7 +35,7 @@ fn summary(topic: &Topic) -> Vec<Value> {
         topic.partitions.len().into(),
         partitions().map(|one| one.replicas.len()).min().unwrap_or(0).into(),
         partitions().filter(|one| one.leader.is_none()).count().into(),
-        partitions().filter(|one| one.isr.len() < one.replicas.len()).count().into(),
+        partitions().filter(|one| one.has_replica_out_of_sync()).count().into(),
         topic.id.to_string().into(),
     ]
 }
@@ -44,7 +44,7 @@ fn colour(partitions: &[Partition]) -> Option<Colour> {
     if partitions.iter().any(|one| one.leader.is_none()) {
         return Some(Colour::Red);
     }
-    partitions.iter().any(|one| one.isr.len() < one.replicas.len()).then_some(Colour::Yellow)
+    partitions.iter().any(|one| one.has_replica_out_of_sync()).then_some(Colour::Yellow)
 }
 
 pub fn print_summaries(format: Format, topics: &[Topic]) -> anyhow::Result<()> {
@@ -74,7 +74,7 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
 
 fn print_faulty(topics: &[Topic], arguments: &Arguments, format: Format) -> anyhow::Result<()> {
     let is_wanted = |one: &&Partition| {
-        (arguments.under_replicated_partitions && one.isr.len() < one.replicas.len())
+        (arguments.under_replicated_partitions && one.has_replica_out_of_sync())
             || (arguments.unavailable_partitions && one.leader.is_none())
     };
 

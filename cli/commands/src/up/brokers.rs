@@ -125,7 +125,7 @@ pub async fn wait_until_in_sync(folder: &Folder) -> anyhow::Result<()> {
 
 async fn check_in_sync(client: &Cluster) -> anyhow::Result<()> {
     let metadata = client.metadata(None).await?;
-    let is_behind = |one: &Partition| one.leader.is_none() || one.isr.len() < one.replicas.len();
+    let is_behind = |one: &Partition| one.leader.is_none() || one.has_replica_out_of_sync();
     if let Some(topic) = metadata.topics.iter().find(|topic| topic.partitions.iter().any(is_behind)) {
         bail!("replicas of topic {} are behind", topic.name);
     }

@@ -58,6 +58,14 @@ pub struct Partition {
     pub offline: Vec<BrokerId>,
 }
 
+impl Partition {
+    /// Under-replicated as clients see it: they cannot tell which replicas a reassignment adds.
+    #[must_use]
+    pub fn has_replica_out_of_sync(&self) -> bool {
+        self.isr.len() < self.replicas.len()
+    }
+}
+
 impl Metadata {
     pub fn partitions(&self) -> impl Iterator<Item = (&Topic, &Partition)> {
         self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)))

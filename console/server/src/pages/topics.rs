@@ -144,7 +144,7 @@ pub async fn outage(visit: &Visit) -> Option<Markup> {
 
 pub fn health(topic: &Topic, is_stale: bool) -> Markup {
     let offline = topic.partitions.iter().filter(|one| one.leader.is_none()).count();
-    let behind = topic.partitions.iter().filter(|one| one.isr.len() < one.replicas.len()).count();
+    let behind = topic.partitions.iter().filter(|one| one.has_replica_out_of_sync()).count();
     match (offline, behind) {
         (0, _) if is_stale => ui::badge(Tone::Plain, "Unknown"),
         (0, 0) => ui::badge(Tone::Good, "In sync"),

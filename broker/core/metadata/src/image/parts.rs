@@ -212,6 +212,18 @@ impl Partition {
         self.leader != BrokerId::NONE
     }
 
+    /// Redundancy is lost. As in Kafka's `UnderReplicatedPartitions`, a replica that is being added is not missing.
+    #[must_use]
+    pub fn is_under_replicated(&self) -> bool {
+        self.isr.len() + self.adding.len() < self.replicas.len()
+    }
+
+    /// Also a replica that is being added counts. Clients and kafka_exporter call this under-replicated.
+    #[must_use]
+    pub fn has_replica_out_of_sync(&self) -> bool {
+        self.isr.len() < self.replicas.len()
+    }
+
     /// A reassignment is under way.
     #[must_use]
     pub fn is_reassigned(&self) -> bool {

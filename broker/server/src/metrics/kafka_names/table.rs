@@ -130,7 +130,7 @@ pub(super) const METRICS: &[KafkaMetric] = &[
     metric(
         "kafka_cluster_partition_underreplicated",
         "1 on the leader if a replica is out of sync",
-        Replica(|row| row.on_leader(row.state.isr.len() + row.state.adding.len() < row.state.replicas.len())),
+        Replica(|row| row.on_leader(row.state.is_under_replicated())),
     ),
     metric(
         "kafka_cluster_partition_underminisr",
@@ -293,7 +293,7 @@ pub(super) const METRICS: &[KafkaMetric] = &[
     metric(
         "kafka_topic_partition_under_replicated_partition",
         "1 if a replica is out of sync, also one that a reassignment adds",
-        Partition(|row| Some((row.state.isr.len() < row.state.replicas.len()).into())),
+        Partition(|row| Some(row.state.has_replica_out_of_sync().into())),
     ),
     metric("kafka_consumergroup_members", "Members of the group", GroupMembers),
     metric(
