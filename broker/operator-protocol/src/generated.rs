@@ -277,6 +277,9 @@ pub struct Partitions {
     pub under_replicated: u64,
     #[prost(uint64, tag = "4")]
     pub reassigning: u64,
+    /// Like under_replicated, but replicas that a reassignment adds are not missing. Absent in older versions.
+    #[prost(uint64, optional, tag = "5")]
+    pub degraded: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogDirectory {

@@ -175,6 +175,7 @@ fn partitions(image: &Image) -> Partitions {
     let all = || image.topics().flat_map(|topic| topic.partitions.iter());
     Partitions {
         reassigning: all().filter(|one| one.is_reassigned()).count() as u64,
+        degraded: Some(all().filter(|one| one.is_under_replicated()).count() as u64),
         total: all().count() as u64,
         offline: all().filter(|one| !one.has_leader()).count() as u64,
         under_replicated: all().filter(|one| one.has_replica_out_of_sync()).count() as u64,

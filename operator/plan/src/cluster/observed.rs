@@ -386,6 +386,8 @@ pub struct ObservedBroker {
     pub offline_partitions: u64,
     /// Number of partitions with fewer in-sync replicas than replicas.
     pub under_replicated_partitions: u64,
+    /// The same without those that lack only replicas which a move adds. `None` for older versions.
+    pub degraded_partitions: Option<u64>,
     pub reassigning_partitions: u64,
     /// Changes while this broker's replicas outside of the ISR catch up. `None` for older versions.
     pub catch_up_position: Option<u64>,

@@ -252,11 +252,15 @@ fn a_survivor_that_remembers_its_leader_is_no_quorum() {
 }
 
 #[test]
-fn a_planned_move_is_no_degradation() {
+fn a_planned_move_is_no_degradation_and_hides_none() {
     let mut fake = FakeCluster::ready(THREE);
-    for (under_replicated, expected) in [(2, "False"), (3, "True")] {
+    // Older brokers do not count the degraded partitions.
+    for (under_replicated, degraded, expected) in
+        [(2, Some(0), "False"), (2, Some(1), "True"), (2, None, "False"), (3, None, "True")]
+    {
         for broker in fake.observed.brokers.values_mut().flatten() {
             (broker.under_replicated_partitions, broker.reassigning_partitions) = (under_replicated, 2);
+            broker.degraded_partitions = degraded;
         }
         fake.settle();
         assert_eq!(fake.condition("Degraded").0, expected);
