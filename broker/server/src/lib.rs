@@ -26,6 +26,7 @@ mod publish;
 mod registry;
 mod repair;
 pub mod replicate;
+pub mod report;
 mod share_host;
 mod start;
 pub mod state;

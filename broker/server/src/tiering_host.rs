@@ -104,10 +104,4 @@ impl Broker {
     pub fn bucket_report(&self) -> Option<BucketReport> {
         klamm_tiering::report(self)
     }
-
-    /// Copies the report to the metrics, before a scrape.
-    pub(crate) fn update_bucket_metrics(&self) {
-        let report = self.bucket_report().unwrap_or_default();
-        self.node.metrics.bucket().update(&report, report.estimated_age);
-    }
 }

@@ -52,7 +52,7 @@ impl Call {
         let node = &self.broker.node;
         let is_allowed = self.may_act_as_follower();
         if !is_allowed {
-            node.metrics.count_refused_replica();
+            node.metrics.replicas_refused.inc();
             WARNING.call_once(|| {
                 tracing::warn!(
                     listener = %self.peer.listener,

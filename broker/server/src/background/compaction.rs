@@ -159,7 +159,7 @@ impl Cleaner {
     }
 
     fn metrics(&self) -> &CompactionMetrics {
-        self.broker.node.metrics.compaction()
+        &self.broker.node.metrics.compaction
     }
 
     /// Compacts one log. Returns true on success.

@@ -1,10 +1,7 @@
 //! The lag of the groups that this broker coordinates, for its metrics. It costs one request to each leader.
 
 use super::{measure_backlogs, observe_groups, shares::share_offsets};
-use crate::{
-    metrics::{GroupLags, TopicLag},
-    state::{Broker, RequiredRole},
-};
+use crate::state::{Broker, RequiredRole};
 use futures::future::join_all;
 use klamm_client::Backlog;
 use klamm_group::TopicOffsets;
@@ -22,6 +19,24 @@ const CACHE_TIME: Duration = Duration::from_secs(1);
 
 /// Topic, partition and committed offset.
 type Query = (Str, i32, Offset);
+
+/// The lag of the groups that this broker coordinates.
+#[derive(Clone, Debug, Default)]
+pub struct GroupLags {
+    pub topics: Vec<TopicLag>,
+    /// Pairs of group and topic that exceed the limits or whose lag is unknown.
+    pub omitted: usize,
+}
+
+/// The lag of one group in one topic.
+#[derive(Clone, Debug, Default)]
+pub struct TopicLag {
+    pub group: Str,
+    pub topic: Str,
+    pub messages: i64,
+    pub age: Duration,
+    pub expired: i64,
+}
 
 /// The last measurement. It limits the work that scrapes can cause.
 #[derive(Default)]

@@ -14,7 +14,7 @@ const CLIENTS_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 200;
 
 #[derive(Default)]
-pub(crate) struct RecentClients(Mutex<Periods>);
+pub struct RecentClients(Mutex<Periods>);
 
 #[derive(Default)]
 struct Periods {

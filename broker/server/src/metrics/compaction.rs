@@ -1,97 +1,47 @@
 //! Metrics of the log cleaner.
 
-use super::definitions::{Labels, MetricRegistry};
+use super::definitions::{FloatGauge, Series, metrics};
 use klamm_partition::CompactedLog;
 use klamm_storage::CompactionStats;
 use klamm_types::{BrokerId, Wall};
 use parking_lot::Mutex;
-use prometheus_client::{
-    encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
-};
-use std::{collections::BTreeMap, sync::atomic::AtomicU64, time::Duration};
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
+use std::{collections::BTreeMap, time::Duration};
 
 /// Buckets for the duration of a compaction, in seconds.
 const RUN_BUCKETS: [f64; 8] = [0.01, 0.05, 0.25, 1.0, 5.0, 30.0, 180.0, 1800.0];
 
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct ReplicaLabel {
-    replica: i32,
-}
-
-impl Labels for ReplicaLabel {
-    const NAMES: &'static [&'static str] = &["replica"];
-}
-
-pub struct CompactionMetrics {
-    dirty_bytes: Gauge,
-    dirty_ratio_max: Gauge<f64, AtomicU64>,
-    uncleanable: Gauge,
-    held_back: Family<ReplicaLabel, Gauge>,
-    /// The values of `held_back`. A replica keeps its series when it holds nothing back any more.
-    holders: Mutex<BTreeMap<BrokerId, i64>>,
-    last_check: Gauge<f64, AtomicU64>,
-    run_seconds: Histogram,
-    read_bytes: Counter,
-    written_bytes: Counter,
+metrics! {
+    pub struct CompactionMetrics {
+        /// Bytes in complete segments of compacted topics that were not compacted yet
+        dirty_bytes: Gauge = add("compaction_dirty_bytes"),
+        /// Largest share of such bytes in a log
+        #[kafka = "kafka.log:type=LogCleanerManager,name=max-dirty-percent"]
+        dirty_ratio_max: FloatGauge = add("compaction_dirty_ratio_max"),
+        /// Partitions that are not compacted because a segment is damaged
+        #[kafka = "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count"]
+        uncleanable: Gauge = add("compaction_uncleanable_partitions"),
+        /// Partitions that keep expired tombstones or transaction markers, because the broker in the label replica is
+        /// away or does not compact
+        held_back: Series<Gauge> = series("compaction_held_back_partitions", &["replica"], Gauge::default),
+        /// Unix time of the last check for dirty logs
+        #[kafka = "kafka.log:type=LogCleanerManager,name=time-since-last-run-ms"]
+        last_check: FloatGauge = add("compaction_last_check_timestamp_seconds"),
+        /// Duration of the compaction of one log
+        #[kafka = "kafka.log:type=LogCleaner,name=max-clean-time-secs"]
+        run_seconds: Histogram = histogram("compaction_run_duration_seconds", &RUN_BUCKETS),
+        /// Bytes of segments that were replaced by compacted ones
+        read_bytes: Counter = add("compaction_read_bytes"),
+        /// Bytes of compacted segments
+        #[kafka = "kafka.log:type=LogCleaner,name=cleaner-recopy-percent"]
+        written_bytes: Counter = add("compaction_written_bytes"),
+    } with {
+        /// The values of `held_back`. A replica keeps its series when it holds nothing back any more.
+        holders: Mutex<BTreeMap<BrokerId, i64>>,
+    }
 }
 
 impl CompactionMetrics {
-    pub(super) fn new(registry: &mut MetricRegistry) -> Self {
-        Self {
-            dirty_bytes: registry.add::<(), _>(
-                "compaction_dirty_bytes",
-                "Bytes in complete segments of compacted topics that were not compacted yet",
-                "",
-                Gauge::default(),
-            ),
-            dirty_ratio_max: registry.add::<(), _>(
-                "compaction_dirty_ratio_max",
-                "Largest share of such bytes in a log",
-                "kafka.log:type=LogCleanerManager,name=max-dirty-percent",
-                Gauge::default(),
-            ),
-            uncleanable: registry.add::<(), _>(
-                "compaction_uncleanable_partitions",
-                "Partitions that are not compacted because a segment is damaged",
-                "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count",
-                Gauge::default(),
-            ),
-            held_back: registry.add::<ReplicaLabel, _>(
-                "compaction_held_back_partitions",
-                "Partitions that keep expired tombstones or transaction markers, because the broker in the label \
-                 replica is away or does not compact",
-                "",
-                Family::default(),
-            ),
-            holders: Mutex::default(),
-            last_check: registry.add::<(), _>(
-                "compaction_last_check_timestamp_seconds",
-                "Unix time of the last check for dirty logs",
-                "kafka.log:type=LogCleanerManager,name=time-since-last-run-ms",
-                Gauge::default(),
-            ),
-            run_seconds: registry.add::<(), _>(
-                "compaction_run_duration_seconds",
-                "Duration of the compaction of one log",
-                "kafka.log:type=LogCleaner,name=max-clean-time-secs",
-                Histogram::new(RUN_BUCKETS),
-            ),
-            read_bytes: registry.add::<(), _>(
-                "compaction_read_bytes",
-                "Bytes of segments that were replaced by compacted ones",
-                "",
-                Counter::default(),
-            ),
-            written_bytes: registry.add::<(), _>(
-                "compaction_written_bytes",
-                "Bytes of compacted segments",
-                "kafka.log:type=LogCleaner,name=cleaner-recopy-percent",
-                Counter::default(),
-            ),
-        }
-    }
-
     /// Sets the gauges after a check for dirty logs.
     pub fn set_dirty(&self, now: Wall, logs: &[CompactedLog], uncleanable: usize) {
         self.dirty_bytes.set(logs.iter().map(|log| log.dirty.dirty_bytes as i64).sum());
@@ -114,7 +64,7 @@ impl CompactionMetrics {
         holders.values_mut().for_each(|count| *count = 0);
         replicas.for_each(|replica| *holders.entry(replica).or_default() += 1);
         for (replica, count) in holders.iter() {
-            self.held_back.get_or_create(&ReplicaLabel { replica: replica.0 }).set(*count);
+            self.held_back.at([replica.0.to_string()]).set(*count);
         }
     }
 

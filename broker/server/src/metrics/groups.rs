@@ -1,42 +1,34 @@
 //! Metrics of consumer groups. Coordinators increment the counters; the gauges are set at each scrape.
 
-use super::definitions::{Labels, MetricRegistry};
+use super::definitions::{MetricRegistry, Series, metrics, views};
 use klamm_group::{GroupStats, Phase, Tally};
-use prometheus_client::{
-    encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
-};
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
 use std::time::Duration;
 
 /// Upper bounds of the load time in seconds, from an empty partition to one that was never compacted.
 const LOAD_BUCKETS: [f64; 8] = [0.005, 0.02, 0.1, 0.5, 2.0, 10.0, 60.0, 300.0];
 
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct StateLabel {
-    state: &'static str,
-}
-
-impl Labels for StateLabel {
-    const NAMES: &'static [&'static str] = &["state"];
-}
-
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct ProtocolLabel {
-    protocol: &'static str,
-}
-
-impl Labels for ProtocolLabel {
-    const NAMES: &'static [&'static str] = &["protocol"];
-}
-
-/// Counters that all group coordinators share.
-#[derive(Clone, Debug)]
-pub struct GroupCounters {
-    rebalances: Counter,
-    commits: Counter,
-    removals: Counter,
-    load_seconds: Histogram,
-    load_failures: Counter,
+metrics! {
+    /// Counters that all group coordinators share.
+    #[derive(Clone, Debug)]
+    pub struct GroupCounters {
+        /// Rebalances: a classic group has become Stable, or another group has got a new target assignment
+        #[kafka = "kafka.server:type=group-coordinator-metrics,name=group-completed-rebalance-count"]
+        rebalances: Counter = add("group_rebalances"),
+        /// Offsets committed
+        #[kafka = "kafka.server:type=group-coordinator-metrics,name=offset-commit-count"]
+        commits: Counter = add("group_offset_commits"),
+        /// Committed offsets that were removed: expired, deleted, or of a deleted topic or group
+        #[kafka = "kafka.server:type=group-coordinator-metrics,name=offset-expiration-count and \
+                   offset-deletion-count"]
+        removals: Counter = add("group_offset_removals"),
+        /// Time from the start of a coordinator until its groups are available: it reads its partition of
+        /// __consumer_offsets and waits until all records read are committed
+        #[kafka = "kafka.server:type=group-coordinator-metrics,name=partition-load-time-max"]
+        load_seconds: Histogram = histogram("group_load_duration_seconds", &LOAD_BUCKETS),
+        /// Partitions of __consumer_offsets that could not be read; their groups are unavailable
+        load_failures: Counter = add("group_load_failures"),
+    }
 }
 
 impl GroupCounters {
@@ -58,102 +50,56 @@ impl GroupCounters {
     }
 }
 
-pub(super) struct GroupMetrics {
-    pub(super) counters: GroupCounters,
-    coordinators: Family<StateLabel, Gauge>,
-    groups: Family<StateLabel, Gauge>,
-    by_protocol: Family<ProtocolLabel, Gauge>,
-    members: Family<ProtocolLabel, Gauge>,
-    offsets: Gauge,
-}
+pub(super) fn define(registry: &mut MetricRegistry) -> GroupCounters {
+    let mut gauges = |name, help, kafka, label| -> Series<Gauge> {
+        registry.series(name, help, kafka, label, Gauge::default)
+    };
+    let coordinators = gauges(
+        "group_coordinators",
+        "Partitions of __consumer_offsets that this broker coordinates: loading, active, or failed because \
+         their log cannot be read",
+        "kafka.server:type=group-coordinator-metrics,name=num-partitions",
+        &["state"],
+    );
+    let by_state = gauges(
+        "group_count",
+        "Groups that this broker coordinates, by state: Empty, PreparingRebalance, CompletingRebalance, \
+         Stable, Dead, Assigning, Reconciling, NotReady",
+        "kafka.server:type=group-coordinator-metrics,name=group-count",
+        &["state"],
+    );
+    let by_protocol = gauges(
+        "group_protocol_count",
+        "Groups that this broker coordinates, by protocol: classic, consumer, share, streams",
+        "kafka.server:type=group-coordinator-metrics,name=group-count",
+        &["protocol"],
+    );
+    let members = gauges(
+        "group_members",
+        "Members of the groups that this broker coordinates, by the protocol of their group",
+        "",
+        &["protocol"],
+    );
 
-impl GroupMetrics {
-    pub(super) fn new(registry: &mut MetricRegistry) -> Self {
-        let coordinators = registry.add::<StateLabel, _>(
-            "group_coordinators",
-            "Partitions of __consumer_offsets that this broker coordinates: loading, active, or failed because their log cannot be read",
-            "kafka.server:type=group-coordinator-metrics,name=num-partitions",
-            Family::default(),
-        );
-        let groups = registry.add::<StateLabel, _>(
-            "group_count",
-            "Groups that this broker coordinates, by state: Empty, PreparingRebalance, CompletingRebalance, Stable, Dead, Assigning, Reconciling, NotReady",
-            "kafka.server:type=group-coordinator-metrics,name=group-count",
-            Family::default(),
-        );
-        let by_protocol = registry.add::<ProtocolLabel, _>(
-            "group_protocol_count",
-            "Groups that this broker coordinates, by protocol: classic, consumer, share, streams",
-            "kafka.server:type=group-coordinator-metrics,name=group-count",
-            Family::default(),
-        );
-        let members = registry.add::<ProtocolLabel, _>(
-            "group_members",
-            "Members of the groups that this broker coordinates, by the protocol of their group",
-            "",
-            Family::default(),
-        );
-        let offsets = registry.add::<(), _>(
-            "group_offsets",
-            "Committed offsets of the groups that this broker coordinates",
-            "kafka.coordinator.group:type=GroupMetadataManager,name=NumOffsets",
-            Gauge::default(),
-        );
-        let counters = GroupCounters {
-            rebalances: registry.add::<(), _>(
-                "group_rebalances",
-                "Rebalances: a classic group has become Stable, or another group has got a new target assignment",
-                "kafka.server:type=group-coordinator-metrics,name=group-completed-rebalance-count",
-                Counter::default(),
-            ),
-            commits: registry.add::<(), _>(
-                "group_offset_commits",
-                "Offsets committed",
-                "kafka.server:type=group-coordinator-metrics,name=offset-commit-count",
-                Counter::default(),
-            ),
-            removals: registry.add::<(), _>(
-                "group_offset_removals",
-                "Committed offsets that were removed: expired, deleted, or of a deleted topic or group",
-                "kafka.server:type=group-coordinator-metrics,name=offset-expiration-count and offset-deletion-count",
-                Counter::default(),
-            ),
-            load_seconds: registry.add::<(), _>(
-                "group_load_duration_seconds",
-                "Time from the start of a coordinator until its groups are available: it reads its partition of __consumer_offsets and waits until all records read are committed",
-                "kafka.server:type=group-coordinator-metrics,name=partition-load-time-max",
-                Histogram::new(LOAD_BUCKETS),
-            ),
-            load_failures: registry.add::<(), _>(
-                "group_load_failures",
-                "Partitions of __consumer_offsets that could not be read; their groups are unavailable",
-                "",
-                Counter::default(),
-            ),
-        };
-        Self { counters, coordinators, groups, by_protocol, members, offsets }
-    }
-
-    /// Sets the gauges from the statistics of the coordinators.
-    pub(super) fn set_gauges(&self, group_stats: &[GroupStats]) {
-        let set = |family: &Family<StateLabel, Gauge>, state, count: u64| {
-            family.get_or_create(&StateLabel { state }).set(count as i64);
-        };
+    registry.at_scrape(move |node| {
+        let all = || node.coordinators.groups.iter();
         for (state, phase) in
             [("loading", Phase::Loading), ("active", Phase::Active), ("failed", Phase::Elsewhere)]
         {
-            let count = group_stats.iter().filter(|stats| stats.phase == phase).count();
-            set(&self.coordinators, state, count as u64);
+            coordinators.at([state]).set(all().filter(|one| one.phase == phase).count() as i64);
         }
         for (slot, (state, _)) in GroupStats::default().groups.into_iter().enumerate() {
-            set(&self.groups, state, group_stats.iter().map(|stats| stats.groups[slot].1).sum());
+            by_state.at([state]).set(all().map(|one| one.groups[slot].1 as i64).sum());
         }
         for (slot, kind) in GroupStats::default().kinds.into_iter().enumerate() {
-            let (label, all) =
-                (ProtocolLabel { protocol: kind.kind }, group_stats.iter().map(|stats| stats.kinds[slot]));
-            self.by_protocol.get_or_create(&label).set(all.clone().map(|one| one.groups as i64).sum());
-            self.members.get_or_create(&label).set(all.map(|one| one.members as i64).sum());
+            by_protocol.at([kind.kind]).set(all().map(|one| one.kinds[slot].groups as i64).sum());
+            members.at([kind.kind]).set(all().map(|one| one.kinds[slot].members as i64).sum());
         }
-        self.offsets.set(group_stats.iter().map(|stats| stats.offsets as i64).sum());
+    });
+    views! { registry, node:
+        /// Committed offsets of the groups that this broker coordinates
+        #[kafka = "kafka.coordinator.group:type=GroupMetadataManager,name=NumOffsets"]
+        integer "group_offsets" = node.coordinators.groups.iter().map(|one| one.offsets as i64).sum::<i64>();
     }
+    GroupCounters::new(registry)
 }

@@ -1,21 +1,9 @@
 //! Metrics of listeners, copied from their counters at each scrape.
 
-use super::definitions::{Labels, MetricRegistry};
+use super::definitions::{MetricRegistry, Series};
 use klamm_net::Counters;
-use prometheus_client::{
-    encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family, gauge::Gauge},
-};
+use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use std::sync::atomic::{AtomicU64, Ordering};
-
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-pub(super) struct ListenerLabel {
-    pub listener: String,
-}
-
-impl Labels for ListenerLabel {
-    const NAMES: &'static [&'static str] = &["listener"];
-}
 
 /// Name, description, metric of Apache Kafka, and the counter of the listener.
 type ListenerCounter = (&'static str, &'static str, &'static str, fn(&Counters) -> &AtomicU64);
@@ -81,32 +69,26 @@ const LISTENER_COUNTERS: [ListenerCounter; 10] = [
     ),
 ];
 
-pub(super) struct ListenerMetrics {
-    open: Family<ListenerLabel, Gauge>,
-    counted: [Family<ListenerLabel, Counter>; LISTENER_COUNTERS.len()],
-}
+pub(super) fn define(registry: &mut MetricRegistry) {
+    let open: Series<Gauge> = registry.series(
+        "connections_open",
+        "Connections open",
+        "kafka.server:type=socket-server-metrics,name=connection-count",
+        &["listener"],
+        Gauge::default,
+    );
+    let counted = LISTENER_COUNTERS.map(|(name, help, kafka, read)| {
+        let series: Series<Counter> = registry.series(name, help, kafka, &["listener"], Counter::default);
+        (series, read)
+    });
 
-impl ListenerMetrics {
-    pub(super) fn new(registry: &mut MetricRegistry) -> Self {
-        let open = registry.add::<ListenerLabel, _>(
-            "connections_open",
-            "Connections open",
-            "kafka.server:type=socket-server-metrics,name=connection-count",
-            Family::default(),
-        );
-        let counted = LISTENER_COUNTERS.map(|(name, help, kafka, _)| {
-            registry.add::<ListenerLabel, _>(name, help, kafka, Family::default())
-        });
-        Self { open, counted }
-    }
-
-    /// Sets the metrics of one listener.
-    pub(super) fn set(&self, listener: &str, counters: &Counters) {
-        let label = ListenerLabel { listener: listener.to_owned() };
-        self.open.get_or_create(&label).set(counters.open.load(Ordering::Relaxed) as i64);
-        for (family, (_, _, _, counter)) in self.counted.iter().zip(LISTENER_COUNTERS) {
-            let counted = counter(counters).load(Ordering::Relaxed);
-            family.get_or_create(&label).inner().store(counted, Ordering::Relaxed);
+    registry.at_scrape(move |node| {
+        for (name, counters) in &node.report.listeners {
+            open.at([name.to_string()]).set(counters.open.load(Ordering::Relaxed) as i64);
+            for (series, read) in &counted {
+                let count = read(counters).load(Ordering::Relaxed);
+                series.at([name.to_string()]).inner().store(count, Ordering::Relaxed);
+            }
         }
-    }
+    });
 }

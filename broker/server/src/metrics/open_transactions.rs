@@ -1,36 +1,21 @@
 //! Metrics of the transactions that are open in the partitions of this leader.
 
-use super::definitions::MetricRegistry;
-use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
-use std::sync::atomic::AtomicU64;
+use super::definitions::{MetricRegistry, metrics, views};
+use prometheus_client::metrics::counter::Counter;
 
-pub struct OpenTransactionMetrics {
-    pub oldest_seconds: Gauge<f64, AtomicU64>,
-    pub orphans: Counter,
-    pub unproven: Counter,
+metrics! {
+    pub struct OpenTransactionMetrics {
+        /// Open transactions that a leader has aborted because no coordinator knew them
+        pub orphans: Counter = add("orphan_transactions_aborted"),
+        /// Checks that have left a transaction open because a coordinator may hide it from this broker
+        pub unproven: Counter = add("orphan_checks_inconclusive"),
+    }
 }
 
-impl OpenTransactionMetrics {
-    pub(super) fn new(registry: &mut MetricRegistry) -> Self {
-        Self {
-            oldest_seconds: registry.add::<(), _>(
-                "oldest_open_transaction_seconds",
-                "Age of the oldest open transaction in the partitions that this broker leads",
-                "",
-                Gauge::default(),
-            ),
-            orphans: registry.add::<(), _>(
-                "orphan_transactions_aborted",
-                "Open transactions that a leader has aborted because no coordinator knew them",
-                "",
-                Counter::default(),
-            ),
-            unproven: registry.add::<(), _>(
-                "orphan_checks_inconclusive",
-                "Checks that have left a transaction open because a coordinator may hide it from this broker",
-                "",
-                Counter::default(),
-            ),
-        }
+pub(super) fn define(registry: &mut MetricRegistry) -> OpenTransactionMetrics {
+    views! { registry, node:
+        /// Age of the oldest open transaction in the partitions that this broker leads
+        float "oldest_open_transaction_seconds" = node.logs.oldest_transaction.as_secs_f64();
     }
+    OpenTransactionMetrics::new(registry)
 }

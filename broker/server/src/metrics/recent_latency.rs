@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 const WINDOW_NANOS: u64 = 5_000_000_000;
 
 #[derive(Default)]
-pub(crate) struct RecentLatency(Mutex<Window>);
+pub struct RecentLatency(Mutex<Window>);
 
 #[derive(Default)]
 struct Window {

@@ -2,7 +2,6 @@
 
 use super::definitions::MetricRegistry;
 use klamm_registry_server::Metrics;
-use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 
 pub(super) fn define(registry: &mut MetricRegistry) -> Metrics {
     let [requests, failed_requests, refused_batches, unreadable_records] = [
@@ -11,12 +10,12 @@ pub(super) fn define(registry: &mut MetricRegistry) -> Metrics {
         ("registry_refused_batches", "Produced batches that break the contract of their topic"),
         ("registry_unreadable_records", "Records of _schemas that the schema registry has skipped"),
     ]
-    .map(|(name, help)| registry.add::<(), _>(name, help, "", Counter::default()));
+    .map(|(name, help)| registry.add(name, help, ""));
     let [subjects, schemas, offset] = [
         ("registry_subjects", "Subjects of the schema registry, including soft-deleted ones"),
         ("registry_schemas", "Schemas of the schema registry that have an id"),
         ("registry_offset", "Offset up to which the schema registry of this broker has read _schemas"),
     ]
-    .map(|(name, help)| registry.add::<(), _>(name, help, "", Gauge::default()));
+    .map(|(name, help)| registry.add(name, help, ""));
     Metrics { requests, failed_requests, refused_batches, unreadable_records, subjects, schemas, offset }
 }

@@ -1,12 +1,12 @@
 //! The encoded metrics.
 
 use super::*;
+use crate::lag::groups::{GroupLags, TopicLag};
+use klamm_partition::LogSize;
+use klamm_types::{PartitionIndex, TopicPartition};
 
 /// Encodes the metrics of a broker with one topic, one listener and one coordinator.
 fn encode(metrics: &Metrics) -> String {
-    let log_bytes = BTreeMap::from([("orders".to_owned(), 7)]);
-    let listeners = vec![(Str::from("PLAINTEXT"), Arc::new(Counters::default()))];
-    let groups = vec![GroupStats::default()];
     let lag = TopicLag {
         group: "a\"b\n".into(),
         topic: "t".into(),
@@ -16,21 +16,27 @@ fn encode(metrics: &Metrics) -> String {
     };
     let lags = GroupLags { topics: vec![lag], omitted: 0 };
     let traffic = BTreeMap::from([("orders".to_owned(), klamm_evidence::TopicTraffic::default())]);
-    metrics.compaction().set_held_back([klamm_types::BrokerId(2)].into_iter());
+    metrics.compaction.set_held_back([klamm_types::BrokerId(2)].into_iter());
     metrics.machine.set_free_bytes("/data".as_ref(), 9);
     metrics.machine.record_sync("/data".as_ref(), Duration::ZERO);
     let mut advice = klamm_advice::monitor(&Default::default(), |_| true);
     advice.failing_groups.push(("stalled-group", "g".into()));
     metrics.set_checks(&advice);
     metrics.health.set_certificate_expiry("SSL", Some(1));
-    metrics.render(&Snapshot { traffic, log_bytes, listeners, groups, lags, ..Snapshot::default() })
+
+    let mut snapshot = Snapshot { traffic, lags, ..Snapshot::default() };
+    let name = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
+    snapshot.logs.sizes.push(LogSize { name, directory: "/data".into(), bytes: 7, offsets: 1 });
+    snapshot.report.listeners.push(("PLAINTEXT".into(), Arc::default()));
+    snapshot.coordinators.groups.push(Default::default());
+    metrics.render(&snapshot)
 }
 
 #[test]
 fn encoded_metrics_match_their_definitions() {
     let metrics = Metrics::new([ApiKey::Produce].into_iter());
     let text = encode(&metrics);
-    for Definition { name, kind, labels, help, .. } in metrics.definitions() {
+    for Definition { name, kind, labels, help, .. } in &metrics.definitions() {
         let family = name.trim_end_matches("_total");
         assert!(text.contains(&format!("# HELP {family} {help}.\n")), "{family}\n{text}");
         assert!(text.contains(&format!("# TYPE {family} {kind}\n")), "{family} {kind}\n{text}");
@@ -44,7 +50,7 @@ fn encoded_metrics_match_their_definitions() {
 #[test]
 fn group_metrics_are_encoded() {
     let metrics = Metrics::new(std::iter::empty());
-    metrics.groups().add(klamm_group::Tally { rebalances: 1, replacements: 0, commits: 2, removals: 3 });
+    metrics.groups.add(klamm_group::Tally { rebalances: 1, replacements: 0, commits: 2, removals: 3 });
     let text = encode(&metrics);
     for line in [
         "klamm_group_coordinators{state=\"failed\"} 1",

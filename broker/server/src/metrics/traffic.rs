@@ -1,27 +1,11 @@
 //! Metrics of the traffic of clients: by topic, and by the settings of producers.
 
-use super::{
-    TopicLabel,
-    definitions::{Labels, MetricRegistry},
-};
+use super::definitions::{MetricRegistry, Series};
 use klamm_evidence::TopicTraffic;
 use klamm_partition::Outbox;
 use klamm_records::Compression;
-use prometheus_client::{
-    encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family},
-};
+use prometheus_client::metrics::counter::Counter;
 use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
-
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct ProducerLabels {
-    acks: &'static str,
-    compression: &'static str,
-}
-
-impl Labels for ProducerLabels {
-    const NAMES: &'static [&'static str] = &["acks", "compression"];
-}
 
 /// Name, description, metric of Apache Kafka, and the counter of the topic.
 type TopicCounter = (&'static str, &'static str, &'static str, fn(&TopicTraffic) -> u64);
@@ -59,42 +43,35 @@ const TOPIC_COUNTERS: [TopicCounter; 5] = [
     ),
 ];
 
-pub(crate) struct TrafficMetrics {
-    by_topic: [Family<TopicLabel, Counter>; TOPIC_COUNTERS.len()],
+pub struct TrafficMetrics {
     /// By `acks` plus one, and by the number of the compression.
     produced_bytes: [[Counter; Compression::ALL.len()]; 3],
 }
 
 impl TrafficMetrics {
     pub(super) fn new(registry: &mut MetricRegistry) -> Self {
-        let by_topic = TOPIC_COUNTERS.map(|(name, help, kafka, _)| {
-            registry.add::<TopicLabel, _>(name, help, kafka, Family::default())
-        });
-        let produced = registry.add::<ProducerLabels, _>(
+        for (name, help, kafka, read) in TOPIC_COUNTERS {
+            registry.view_series(name, help, kafka, &["topic"], move |node, series: &Series<Counter>| {
+                for (topic, traffic) in &node.traffic {
+                    series.at([topic.clone()]).inc_by(read(traffic));
+                }
+            });
+        }
+
+        let produced: Series<Counter, 2> = registry.series(
             "produce_received_bytes",
             "Bytes of the batches of producers, by their acks and compression",
             "",
-            Family::<ProducerLabels, Counter>::default(),
+            &["acks", "compression"],
+            Counter::default,
         );
-        let counter =
-            |acks, compression| produced.get_or_create(&ProducerLabels { acks, compression }).clone();
-        let produced_bytes =
-            ["all", "0", "1"].map(|acks| Compression::ALL.map(|one| counter(acks, one.name())));
-        Self { by_topic, produced_bytes }
+        let counters = |acks: &'static str| Compression::ALL.map(|one| produced.at([acks, one.name()]));
+        Self { produced_bytes: ["all", "0", "1"].map(counters) }
     }
 
     /// `acks` is −1, 0 or 1.
     pub fn count_produced(&self, acks: i16, compression: Compression, bytes: u64) {
         self.produced_bytes[(acks + 1) as usize][compression as usize].inc_by(bytes);
-    }
-
-    pub(super) fn set(&self, topics: &BTreeMap<String, TopicTraffic>) {
-        for (family, (_, _, _, counter)) in self.by_topic.iter().zip(TOPIC_COUNTERS) {
-            family.clear(); // removes the series of deleted topics
-            for (topic, traffic) in topics {
-                family.get_or_create(&TopicLabel { topic: topic.clone() }).inc_by(counter(traffic));
-            }
-        }
     }
 }
 

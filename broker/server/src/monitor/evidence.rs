@@ -1,8 +1,10 @@
-//! The report of this node about itself, for its own health checks and for `klamm doctor`.
+//! The view of the report for the health checks and for `klamm doctor`.
 
 use super::{interval, unless_late};
-use crate::state::{Broker, Node};
-use futures::future::join;
+use crate::{
+    report::{CoordinatorReport, Report},
+    state::Broker,
+};
 use klamm_evidence::{
     Bucket, Coordinators, Evidence, ListenerCertificate, Probe, ProbeResult, QuorumView, RecentEvents, Vitals,
 };
@@ -28,20 +30,19 @@ const FIVE_MINUTES: Duration = Duration::from_secs(300);
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// Leaves out the clients and the process, which only advice needs.
-pub(crate) async fn collect(broker: &Broker) -> Evidence {
-    let node = &broker.node;
-    let report = broker.bucket_report();
+pub(crate) async fn collect(broker: &Broker, report: &Report) -> Evidence {
+    let voters = broker.controller.quorum().voters().iter().map(|voter| voter.key.id.0).collect();
     let mut evidence = Evidence {
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        has_short_history: report.as_ref().is_some_and(|one| one.has_inherited_history),
-        bucket: Some(report.map(|report| bucket(broker, report)).unwrap_or_default()),
-        demotion: broker.demotion_report(),
-        quorum: Some(quorum(broker)),
-        clock: Some(node.clock.skew()),
-        evicted_producers: node.metrics.producers_evicted.get(),
-        disks: node.metrics.machine.recent_syncs(),
+        has_short_history: report.bucket.as_ref().is_some_and(|one| one.has_inherited_history),
+        bucket: Some(report.bucket.clone().map(|one| bucket(broker, one)).unwrap_or_default()),
+        demotion: report.demotion.clone(),
+        quorum: Some(QuorumView { voters, is_active_controller: report.leadership.active }),
+        clock: Some(report.clock),
+        evicted_producers: broker.node.metrics.producers_evicted.get(),
+        disks: broker.node.metrics.machine.recent_syncs(),
         // Before any wait: a slow log thread responds just when it has released the memory of its requests.
-        vitals: Some(Box::new(vitals(broker))),
+        vitals: Some(Box::new(vitals(broker, report))),
         ..Evidence::default()
     };
 
@@ -50,7 +51,7 @@ pub(crate) async fn collect(broker: &Broker) -> Evidence {
         evidence.name_clashes = clashes.into_iter().flatten().sum();
     }
     if let Some(vitals) = &mut evidence.vitals {
-        vitals.coordinators = unless_late(broker, coordinators(broker)).await;
+        vitals.coordinators = unless_late(broker, broker.report_coordinators()).await.map(coordinators);
     }
     evidence
 }
@@ -68,14 +69,7 @@ fn bucket(broker: &Broker, report: BucketReport) -> Bucket {
     }
 }
 
-fn quorum(broker: &Broker) -> QuorumView {
-    let controller = &broker.controller;
-    let voters = controller.quorum().voters().iter().map(|voter| voter.key.id.0).collect();
-    QuorumView { voters, is_active_controller: controller.leadership().active }
-}
-
-async fn coordinators(broker: &Broker) -> Coordinators {
-    let (groups, transactions) = join(broker.groups.group_stats(), broker.transactions.stats()).await;
+fn coordinators(CoordinatorReport { groups, transactions }: CoordinatorReport) -> Coordinators {
     let of_groups = groups.iter().filter(|one| one.phase == klamm_group::Phase::Elsewhere);
     let of_transactions = transactions.iter().filter(|one| one.phase == klamm_transaction::Phase::Unloaded);
     let used = transactions.iter().map(|one| percent(one.bytes, one.id_bytes_max));
@@ -90,13 +84,12 @@ fn percent(part: usize, whole: usize) -> u64 {
     (part as u64 * 100).div_ceil(whole.max(1) as u64)
 }
 
-fn vitals(broker: &Broker) -> Vitals {
+fn vitals(broker: &Broker, report: &Report) -> Vitals {
     let now_seconds = broker.node.world.clock.system_time().0 / 1000;
-    let compaction = broker.node.metrics.compaction();
-    let memory = broker.budget.total_bytes();
+    let compaction = &broker.node.metrics.compaction;
+    let memory = report.request_memory_bytes;
 
-    let image = broker.metadata.image();
-    let damaged = broker.shards.outbox().damaged();
+    let Report { image, damaged, .. } = report;
     let names = damaged
         .iter()
         .filter_map(|id| Some(format!("{}-{}", image.topic_by_id(id.topic)?.name, id.partition)));
@@ -106,17 +99,17 @@ fn vitals(broker: &Broker) -> Vitals {
         probes: open_probes(broker),
         certificates: certificates(broker, now_seconds),
         now_seconds,
-        skewed_controllers: broker.node.clock.skewed_controllers(&image),
-        isolation: broker.isolation_reason().map(str::to_owned),
+        skewed_controllers: report.skewed_controllers.clone(),
+        isolation: report.isolation.map(str::to_owned),
         damaged_partitions: damaged.len() as u64,
         damaged_examples: names.take(EXAMPLES_MAX).collect(),
-        bucket_repairs: klamm_tiering::report_repairs(broker),
+        bucket_repairs: report.bucket_repairs.clone(),
         uncleanable_partitions: compaction.uncleanable_partitions(),
         unopened_logs: broker.shards.unopened_count(),
         replicas_without_log: broker.shards.dirs().count_waiting_for_log() as u64,
         held_back_compactions: compaction.held_back_replicas(),
-        request_memory_percent: percent(memory.saturating_sub(broker.budget.free_bytes()), memory),
-        topics_with_ignored_flush_interval: ignored_flush_intervals(&broker.node, &image),
+        request_memory_percent: percent(memory.saturating_sub(report.free_request_memory_bytes), memory),
+        topics_with_ignored_flush_interval: ignored_flush_intervals(broker, image),
         file_forbids_periodic_flush: !allows_periodic_flush(&broker.node.settings),
         coordinators: None,
         recent: recent_events(broker),
@@ -126,12 +119,12 @@ fn vitals(broker: &Broker) -> Vitals {
 
 /// Counts the topics that sync each write only because their flush interval is not periodic, unless the settings
 /// agree on an explicit `false`.
-fn ignored_flush_intervals(node: &Node, image: &Image) -> u64 {
+fn ignored_flush_intervals(broker: &Broker, image: &Image) -> u64 {
     let key = keys::KLAMM_FLUSH_PERIODIC;
-    let layers = image.layers(node.id, node.settings.values());
+    let layers = image.layers(broker.node.id, broker.node.settings.values());
     let is_set =
         [layers.broker, layers.all_brokers, layers.file].iter().any(|one| one.contains_key(key.name));
-    let is_overruled = layers.read(key) && !allows_periodic_flush(&node.settings);
+    let is_overruled = layers.read(key) && !allows_periodic_flush(&broker.node.settings);
     if is_set && !is_overruled {
         return 0;
     }
@@ -172,8 +165,6 @@ fn certificates(broker: &Broker, now_seconds: i64) -> Vec<ListenerCertificate> {
 
 fn recent_events(broker: &Broker) -> RecentEvents {
     let metrics = &broker.node.metrics;
-    metrics.damage().update(broker.shards.outbox());
-
     let of_listeners = |counter: fn(&Counters) -> &AtomicU64| -> u64 {
         let listeners = broker.monitor.listeners.lock();
         listeners.values().map(|one| counter(&one.context.counters).load(Ordering::Relaxed)).sum()
@@ -201,9 +192,9 @@ fn recent_events(broker: &Broker) -> RecentEvents {
         refused_connections: increase("connections", of_listeners(|all| &all.refused), FIVE_MINUTES),
         produce_requests: increase("produce", produce.map_or(0, |api| api.requests.get()), FIVE_MINUTES),
         slow_produce_requests: increase("slow", produce.map_or(0, |api| api.slow.get()), FIVE_MINUTES),
-        dropped_telemetry: increase("telemetry", metrics.otlp().dropped_items(), FIVE_MINUTES),
-        repaired_segments: increase("repairs", metrics.damage().repairs.get(), HOUR),
-        truncated_records: increase("truncations", metrics.damage().cut_records.get(), HOUR),
-        orphan_transactions: increase("orphans", metrics.open_transactions().orphans.get(), HOUR),
+        dropped_telemetry: increase("telemetry", metrics.otlp.dropped_items(), FIVE_MINUTES),
+        repaired_segments: increase("repairs", metrics.damage.repairs.get(), HOUR),
+        truncated_records: increase("truncations", metrics.damage.cut_records.get(), HOUR),
+        orphan_transactions: increase("orphans", metrics.open_transactions.orphans.get(), HOUR),
     }
 }

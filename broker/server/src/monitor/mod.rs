@@ -64,7 +64,7 @@ fn interval(broker: &Broker) -> Option<Duration> {
     Some(broker.node.settings.read(keys::KLAMM_HEALTH_INTERVAL_MS)).filter(|interval| !interval.is_zero())
 }
 
-async fn run_checks(broker: &Arc<Broker>, is_serving: bool) -> Advice {
+async fn run_checks(broker: &Broker, is_serving: bool) -> Advice {
     let state = view::observe(broker, is_serving).await;
 
     // A node that starts has old metadata, and has not probed anything.

@@ -1,15 +1,19 @@
 //! The state of the cluster as this node knows it, in the form that the rules of `klamm doctor` read.
 
 use super::{evidence, unless_late};
-use crate::{lag, mutants, state::Broker, transaction};
+use crate::{
+    lag, mutants,
+    report::{DirectoryReport, LogReport, Report},
+    state::Broker,
+    transaction,
+};
 use klamm_advice::{Disk, Partition, Place, Quorum, Seen, State, Topic, TopicSettings, Transaction, Voter};
 use klamm_evidence::{ProbeResult, ProbeTarget};
 use klamm_metadata::{Image, decide::is_internal};
 use klamm_protocol::{ErrorCode, ListTransactionsRequest};
 use klamm_quorum::Role;
-use klamm_storage::Device;
 use klamm_types::{BrokerId, Str};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 /// An election takes less than these ticks. They are counted, so that a pause of this process is not taken for one.
 const ELECTION_TICKS: usize = 15;
@@ -18,20 +22,20 @@ const TICK: Duration = Duration::from_millis(200);
 /// No rule is about younger transactions.
 const TRANSACTION_AGE_MIN_MILLIS: i64 = 30_000;
 
-pub(super) async fn observe(broker: &Arc<Broker>, is_serving: bool) -> State {
+pub(super) async fn observe(broker: &Broker, is_serving: bool) -> State {
     let me = broker.node.id.0;
     let mut state =
         State { viewpoint: Some(me), quorum: quorum(broker, is_serving).await, ..State::default() };
 
-    let image = broker.metadata.image();
+    let report = broker.report();
     if is_serving {
-        add_brokers(broker, &image, &mut state);
-        state.topics = troubled_topics(broker, &image);
+        add_brokers(broker, &report.image, &mut state);
+        state.topics = troubled_topics(broker, &report.image);
         (state.groups, state.groups_missing) = lag::observe_groups(broker);
     }
 
-    let evidence = Ok(evidence::collect(broker).await);
-    let disks = disks(broker).await;
+    let evidence = Ok(evidence::collect(broker, &report).await);
+    let disks = disks(broker, &report).await;
     state
         .brokers
         .insert(me, klamm_advice::Broker { address: String::new(), unreachable: None, disks, evidence });
@@ -137,26 +141,22 @@ fn partition(partition: &klamm_metadata::Partition) -> Partition {
     }
 }
 
-async fn disks(broker: &Broker) -> Seen<Vec<Disk>> {
+async fn disks(broker: &Broker, report: &Report) -> Seen<Vec<Disk>> {
     let deadline = broker.node.now().plus(super::PART_MAX);
-    let sizes = broker.node.world.deadline(deadline, broker.ask_for_report(|shard| shard.log_sizes())).await;
-    let sizes = sizes.map_err(|_| "a log thread does not respond".to_owned())?;
+    let logs = broker.node.world.deadline(deadline, LogReport::collect(broker)).await;
+    let logs = logs.map_err(|_| "a log thread does not respond".to_owned())?;
 
-    let disk = |device: &Arc<Device>| {
-        let space = device.last_space();
-        let logs = sizes.iter().flatten().filter(|log| log.directory == device.path());
-        Disk {
-            path: device.path().display().to_string(),
-            is_offline: device.failure().is_some(),
-            free_bytes: space.map(|space| space.free),
-            total_bytes: space.map(|space| space.total),
-            log_bytes: logs.map(|log| log.bytes).sum(),
-        }
+    let disk = |one: &DirectoryReport| Disk {
+        path: one.path.display().to_string(),
+        is_offline: one.is_offline,
+        free_bytes: one.free_bytes,
+        total_bytes: one.total_bytes,
+        log_bytes: logs.sizes.iter().filter(|log| log.directory == one.path).map(|log| log.bytes).sum(),
     };
-    Ok(broker.shards.dirs().devices().map(disk).collect())
+    Ok(report.directories.iter().map(disk).collect())
 }
 
-async fn transactions(broker: &Arc<Broker>) -> Option<Vec<Transaction>> {
+async fn transactions(broker: &Broker) -> Option<Vec<Transaction>> {
     let request = ListTransactionsRequest {
         state_filters: Transaction::OPEN_STATES.map(Str::from_static).to_vec(),
         duration_filter: TRANSACTION_AGE_MIN_MILLIS,

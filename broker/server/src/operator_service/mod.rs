@@ -1,28 +1,27 @@
 //! The control service for the operator (gRPC with mutual TLS): it reports the broker's state and carries out the operator's steps.
 
 mod operations;
-mod progress;
 #[cfg(test)]
 mod tests;
 
 use crate::{
+    report::{DirectoryReport, PartitionCounts, Report},
     state::Broker,
     status::process_status::{ProcessStatus, Stage},
 };
 use klamm_auth::tls::Members;
-use klamm_broker_controller::{self as controller, Controller, InitialVoters};
+use klamm_broker_controller::{self as controller, InitialVoters};
 use klamm_control::{
     FailingCheck, FormatRequest, Health, IdentifyRequest, Identity, LogDirectory, OperateRequest,
     OperateResponse, Partitions, Quorum, Recovery, State, TrafficRequest, TrafficResponse,
     control_server::{Control, ControlServer},
 };
-use klamm_metadata::Image;
 use klamm_net::{
     Duplex, ShutdownSignal,
     tls::{ClientNames, TlsAcceptor},
 };
 use klamm_settings::{Settings, keys};
-use klamm_storage::{Device, LogDir};
+use klamm_storage::LogDir;
 use klamm_world::{Connection, Listener, World};
 use std::{
     io,
@@ -43,6 +42,9 @@ use tonic::{
 /// The maximum number of connections that have finished their TLS handshake and wait for the gRPC server.
 const WAITING_MAX: usize = 16;
 
+/// Number of lost topics that a node names.
+const LOST_TOPICS_MAX: usize = 10;
+
 /// The longest TLS handshake.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
@@ -61,12 +63,12 @@ impl ControlService {
         Self { world, settings, status, formatted }
     }
 
-    fn bucket(&self) -> Option<klamm_control::Bucket> {
-        let Some(broker) = self.status.broker() else {
+    fn bucket(&self, report: Option<&Report>) -> Option<klamm_control::Bucket> {
+        let Some(Report { bucket, image, .. }) = report else {
             let may_restore = self.settings.read(keys::KLAMM_RESTORE_URL).is_some();
             return may_restore.then(|| klamm_control::Bucket { is_restoring: true, ..Default::default() });
         };
-        broker.bucket_report().map(|report| klamm_control::Bucket {
+        bucket.clone().map(|report| klamm_control::Bucket {
             backup_age_millis: report.backup_age.map(|age| age.as_millis() as u64),
             backup_bytes: report.bytes,
             error: report.error.unwrap_or_default(),
@@ -81,11 +83,12 @@ impl ControlService {
             }),
             earliest_millis: report.points.map(|(earliest, _)| earliest.0),
             latest_millis: report.points.map(|(_, latest)| latest.0),
-            is_read: Some(klamm_metadata::decide::reads_bucket(&broker.metadata.image())),
+            is_read: Some(klamm_metadata::decide::reads_bucket(image)),
         })
     }
 
-    pub(crate) fn identity(&self) -> Result<Identity, Status> {
+    /// Also returns the report from which the identity is made, once there is a broker.
+    fn identity(&self) -> Result<(Identity, Option<Report>), Status> {
         let path = controller::metadata_directory(&self.settings);
         let meta =
             LogDir::identity(self.world.disk.as_ref(), &path).map_err(|e| Status::internal(e.to_string()))?;
@@ -95,24 +98,16 @@ impl ControlService {
             (Some(_), _) => State::Formatted,
         };
         let recovery = self.status.recovery().filter(|_| state == State::Formatted);
-        let serving = self.status.broker().filter(|_| state == State::Serving);
-        let mut certificates = self.status.node_certificate.in_use();
-        certificates.extend(serving.into_iter().flat_map(|broker| broker.certificates.in_use()));
-        Ok(Identity {
-            certificates,
-            catch_up_position: None, // only the log threads know it
-            lost_topics: serving
-                .map(|broker| progress::lost_topics(&broker.metadata.image()))
-                .unwrap_or_default(),
-            is_active_controller: self
-                .status
-                .broker()
-                .is_some_and(|broker| broker.controller.leadership().active),
-            bucket: self.bucket(),
-            metadata: self.status.broker().map(|broker| operations::metadata_state(broker)),
-            health: self.status.broker().and_then(|broker| health(broker)),
-            damage: serving.map(|broker| operations::damage(broker)),
-            disruption: serving.and_then(|broker| operations::disruption(broker)),
+        let broker = self.status.broker();
+        let report = broker.map(|broker| broker.report());
+        let serving = broker.zip(report.as_ref()).filter(|_| state == State::Serving);
+
+        let mut identity = Identity {
+            certificates: self.status.node_certificate.in_use(),
+            is_active_controller: report.as_ref().is_some_and(|report| report.leadership.active),
+            bucket: self.bucket(report.as_ref()),
+            metadata: broker.map(|broker| operations::metadata_state(broker)),
+            health: broker.and_then(|broker| health(broker)),
             advertised_listeners: self
                 .settings
                 .read(keys::ADVERTISED_LISTENERS)
@@ -124,10 +119,20 @@ impl ControlService {
             directory_id: meta.map(|meta| meta.directory_id.to_string()).unwrap_or_default(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             recovery: recovery.map(|logs| Recovery { logs_done: logs.done, logs_total: logs.total }),
-            quorum: serving.map(|broker| quorum(&broker.controller)),
-            partitions: serving.map(|broker| partitions(&broker.metadata.image())),
-            log_directories: serving.map(|broker| log_directories(broker)).unwrap_or_default(),
-        })
+            ..Identity::default()
+        };
+
+        if let Some((broker, report)) = serving {
+            let lost_topics = report.partitions.lost_topics.iter().take(LOST_TOPICS_MAX);
+            identity.certificates.extend(broker.certificates.in_use());
+            identity.lost_topics = lost_topics.map(ToString::to_string).collect();
+            identity.damage = Some(operations::damage(broker, report));
+            identity.disruption = operations::disruption(broker);
+            identity.quorum = Some(quorum(report));
+            identity.partitions = Some(partitions(report.partitions.cluster));
+            identity.log_directories = report.directories.iter().map(log_directory).collect();
+        }
+        Ok((identity, report))
     }
 
     fn started_broker(&self) -> Result<&Arc<Broker>, Status> {
@@ -149,13 +154,12 @@ impl ControlService {
         let formatted = controller::format(&self.world, &self.settings, &request.cluster_id, &initial);
         formatted.map_err(|error| Status::failed_precondition(error.to_string()))?;
         self.formatted.notify_one();
-        self.identity()
+        Ok(self.identity()?.0)
     }
 }
 
 /// The leader that this node knows. The operator asks every broker: one that knows no leader is not healthy.
-fn quorum(controller: &Controller) -> Quorum {
-    let leadership = controller.leadership();
+fn quorum(Report { leadership, .. }: &Report) -> Quorum {
     Quorum { leader_id: leadership.leader.map_or(-1, |id| id.0), epoch: leadership.epoch.0 }
 }
 
@@ -171,36 +175,27 @@ fn health(broker: &Broker) -> Option<Health> {
     Some(Health { failing: report.failing.into_iter().map(check).collect(), unknown: report.unknown })
 }
 
-fn partitions(image: &Image) -> Partitions {
-    let all = || image.topics().flat_map(|topic| topic.partitions.iter());
+fn partitions(counts: PartitionCounts) -> Partitions {
     Partitions {
-        reassigning: all().filter(|one| one.is_reassigned()).count() as u64,
-        degraded: Some(all().filter(|one| one.is_under_replicated()).count() as u64),
-        total: all().count() as u64,
-        offline: all().filter(|one| !one.has_leader()).count() as u64,
-        under_replicated: all().filter(|one| one.has_replica_out_of_sync()).count() as u64,
+        total: counts.total,
+        offline: counts.offline,
+        under_replicated: counts.with_replica_out_of_sync,
+        reassigning: counts.reassigning,
+        degraded: Some(counts.under_replicated),
     }
 }
 
-fn log_directories(broker: &Broker) -> Vec<LogDirectory> {
-    let directory = |device: &Arc<Device>| {
-        let space = device.last_space();
-        LogDirectory {
-            path: device.path().display().to_string(),
-            free_bytes: space.map(|space| space.free),
-            total_bytes: space.map(|space| space.total),
-            refuses_producers: device.is_low(),
-        }
-    };
-    broker.shards.dirs().devices().map(directory).collect()
+fn log_directory(directory: &DirectoryReport) -> LogDirectory {
+    let DirectoryReport { free_bytes, total_bytes, refuses_producers, .. } = *directory;
+    LogDirectory { path: directory.path.display().to_string(), free_bytes, total_bytes, refuses_producers }
 }
 
 #[tonic::async_trait]
 impl Control for ControlService {
     async fn identify(&self, _: Request<IdentifyRequest>) -> Result<Response<Identity>, Status> {
-        let mut identity = self.identity()?;
-        if let Some(broker) = self.status.broker() {
-            identity.catch_up_position = Some(progress::catch_up_position(broker).await);
+        let (mut identity, report) = self.identity()?;
+        if let Some((broker, report)) = self.status.broker().zip(report) {
+            identity.catch_up_position = Some(operations::catch_up_position(broker, &report).await);
         }
 
         Ok(Response::new(identity))

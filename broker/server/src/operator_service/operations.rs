@@ -1,6 +1,6 @@
 //! The messages of the control service for restarts, upgrades, scaling and balancing.
 
-use crate::state::Broker;
+use crate::{report::Report, state::Broker};
 use klamm_control::{
     Damage, DamagedPartition, Disruption, MetadataState, PartitionTraffic, Ticket, TrafficResponse,
     operate_request::Operation,
@@ -10,6 +10,10 @@ use klamm_metadata::decide::{
 };
 use klamm_partition::Shard;
 use klamm_types::{BrokerId, TopicIdPartition};
+use std::{collections::BTreeSet, time::Duration};
+
+/// The operator waits two seconds for the whole answer.
+const LOG_THREADS_MAX: Duration = Duration::from_millis(500);
 
 /// Number of damaged partitions that a broker names, and of offsets for each.
 const EXAMPLES_MAX: usize = 5;
@@ -78,9 +82,25 @@ pub(super) fn disruption(broker: &Broker) -> Option<Disruption> {
     })
 }
 
-pub(super) fn damage(broker: &Broker) -> Damage {
-    let (image, metrics) = (broker.metadata.image(), broker.node.metrics.damage());
-    let (damaged, unavailable) = (broker.shards.outbox().damaged(), metrics.unavailable.lock());
+/// Returns the sum of the log end offsets of the replicas outside of the ISR, or 0 if the log threads do not answer.
+/// By it the operator tells a slow change from one that cannot end.
+pub(super) async fn catch_up_position(broker: &Broker, report: &Report) -> u64 {
+    let lagging: BTreeSet<_> = report.partitions.lagging.iter().copied().collect();
+    if lagging.is_empty() {
+        return 0;
+    }
+
+    let deadline = broker.node.now().plus(LOG_THREADS_MAX);
+    let answers = broker.ask_for_report(|shard| shard.log_bounds());
+    let answers = broker.node.world.deadline(deadline, answers).await.unwrap_or_default();
+
+    let logs = answers.into_iter().flatten().filter(|(id, _)| lagging.contains(id));
+    logs.map(|(_, bounds)| bounds.end.0.unsigned_abs()).fold(0, u64::wrapping_add)
+}
+
+pub(super) fn damage(broker: &Broker, Report { image, damaged, .. }: &Report) -> Damage {
+    let metrics = &broker.node.metrics.damage;
+    let unavailable = metrics.unavailable.lock();
     let describe = |id: &TopicIdPartition| {
         let ranges = unavailable.get(id).into_iter().flatten().take(EXAMPLES_MAX);
         Some(DamagedPartition {

@@ -83,7 +83,7 @@ async fn the_status_contains_the_number_of_open_logs() {
         }
         let service =
             ControlService::new(home.1.clone(), settings.clone(), Arc::clone(status), Arc::default());
-        let reported = service.identity().expect("it is formatted").recovery;
+        let reported = service.identity().expect("it is formatted").0.recovery;
         assert_eq!(reported.map(|reported| (reported.logs_done, reported.logs_total)), recovery);
     };
     check(&ProcessStatus::new(BrokerId(1)), "starting, logs are being opened", None);

@@ -63,7 +63,7 @@ async fn abort_if_orphan(
         Standing::Orphan => {}
         Standing::Live => return Ok(()),
         Standing::Unproven(coordinator) => {
-            broker.node.metrics.open_transactions().unproven.inc();
+            broker.node.metrics.open_transactions.unproven.inc();
             tracing::warn!(
                 %topic, %partition, %producer, %offset, %coordinator,
                 "no coordinator shows an open transaction, but ACLs may hide it: it stays open"
@@ -77,7 +77,7 @@ async fn abort_if_orphan(
     let appended = append_marker(broker, local(broker, id)?, (open.producer, open.epoch), marker, rule);
     let committed = broker.node.world.deadline(broker.node.now().plus(COMMIT_MAX), appended).await;
     committed.unwrap_or(Err(ErrorCode::RequestTimedOut))?;
-    broker.node.metrics.open_transactions().orphans.inc();
+    broker.node.metrics.open_transactions.orphans.inc();
     tracing::warn!(%topic, %partition, %producer, %offset, "aborted a transaction that no coordinator knows");
     Ok(())
 }

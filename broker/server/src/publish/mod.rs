@@ -200,7 +200,8 @@ impl Publisher {
                     let lacks = |isr: &[BrokerId], one: &&BrokerId| !isr.contains(*one);
                     let left = old.isr.iter().filter(|one| lacks(&new.isr, one)).count();
                     let joined = new.isr.iter().filter(|one| lacks(&old.isr, one)).count();
-                    self.broker.node.metrics.isr_changed(left as u64, joined as u64);
+                    self.broker.node.metrics.isr_shrinks.inc_by(left as u64);
+                    self.broker.node.metrics.isr_expands.inc_by(joined as u64);
 
                     let is_unplanned = |id: &BrokerId| {
                         new.replicas.contains(id)

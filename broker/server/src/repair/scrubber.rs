@@ -53,7 +53,7 @@ async fn scrub_all(broker: &Broker) {
         scrub_log(broker, id, Pace::Background).await;
     }
     if rate(broker) > 0 {
-        broker.node.metrics.damage().finish_round(broker.node.world.clock.now().wall);
+        broker.node.metrics.damage.finish_round(broker.node.world.clock.now().wall);
     }
 }
 
@@ -70,7 +70,7 @@ async fn scrub_log(broker: &Broker, id: TopicIdPartition, pace: Pace) {
 
 /// Checks a whole log at once. Returns true if it needs a repair, which has then begun.
 pub async fn find_damage(broker: &Broker, id: TopicIdPartition) -> bool {
-    let repairs = || broker.node.metrics.damage().repairs.get();
+    let repairs = || broker.node.metrics.damage.repairs.get();
     let before = repairs();
     scrub_log(broker, id, Pace::Urgent).await;
     ask(broker, id, move |shard| shard.has_damage(id)).await == Some(true) || repairs() > before
@@ -110,7 +110,7 @@ pub(super) async fn step(broker: &Broker, mut scrub: Scrub, bytes: u64) -> Optio
     let stepped = broker.node.world.blocking(move || scrub.step(bytes).map(|bytes| (scrub, bytes))).await;
     let (scrub, bytes) =
         stepped.inspect_err(|error| tracing::debug!(%error, "a segment cannot be checked")).ok()?;
-    broker.node.metrics.damage().scrubbed_bytes.inc_by(bytes);
+    broker.node.metrics.damage.scrubbed_bytes.inc_by(bytes);
     Some((scrub, bytes))
 }
 

@@ -61,7 +61,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
                 damaged.insert(id, attempts);
             }
         }
-        *broker.node.metrics.damage().unavailable.lock() =
+        *broker.node.metrics.damage.unavailable.lock() =
             damaged.iter().map(|(id, attempts)| (*id, attempts.reported.clone())).collect();
     }
 }
@@ -106,7 +106,7 @@ async fn repair_log(
         let partition = &job.name;
         match result {
             Ok(()) => {
-                broker.node.metrics.damage().repairs.inc();
+                broker.node.metrics.damage.repairs.inc();
                 tracing::warn!(%partition, %segment, "a damaged segment is repaired; check the disk");
             }
             Err(Failure::Unavailable(offsets)) if reported.contains(&offsets) => {}

@@ -34,6 +34,6 @@ impl Accounts for Broker {
     }
 
     fn count_failed_login(&self) {
-        self.node.metrics.count_failed_login();
+        self.node.metrics.failed_logins.inc();
     }
 }

@@ -90,7 +90,7 @@ pub enum RequiredRole {
 }
 
 fn new_bucket(node: &Node, stores: Stores) -> Bucket {
-    Bucket::new(&node.world, &node.settings, stores, &node.metrics.bucket().requests)
+    Bucket::new(&node.world, &node.settings, stores, &node.metrics.bucket)
 }
 
 /// The rules of `authorizer.class.name`.
@@ -132,9 +132,9 @@ impl Broker {
             session: BrokerSession::default(),
             linger: super::linger::Linger::default(),
             channel: ControllerChannel::new(world.clone(), settings, controller.clone(), node.peers.clone()),
-            groups: Groups::new(world.clone(), settings, node.metrics.groups()),
-            transactions: Transactions::new(world.clone(), settings, node.metrics.transactions()),
-            shares: Shares::new(world.clone(), settings, node.metrics.shares()),
+            groups: Groups::new(world.clone(), settings, node.metrics.groups.clone()),
+            transactions: Transactions::new(world.clone(), settings, node.metrics.transactions.clone()),
+            shares: Shares::new(world.clone(), settings, node.metrics.shares.clone()),
             history: Arc::new(super::history::History::new(world, settings)),
             links: Links::default(),
             certificates: listener_certificates(settings, &listeners, &node.peers),

@@ -16,6 +16,7 @@ pub struct Monitor {
     /// The time of each follower's last fetch.
     pub(crate) fetches: Mutex<BTreeMap<BrokerId, Mono>>,
     pub(crate) counts: Mutex<BTreeMap<&'static str, RecentCount>>,
+    pub(crate) lags: crate::lag::LagCache,
     pub(crate) last_denial: Mutex<Option<String>>,
 }
 

@@ -18,7 +18,7 @@ pub fn traffic(call: &Call) -> Evidence {
 
 pub async fn of_broker(call: &Call) -> Evidence {
     let node = &call.broker.node;
-    let mut evidence = monitor::evidence::collect(&call.broker).await;
+    let mut evidence = monitor::evidence::collect(&call.broker, &call.broker.report()).await;
     evidence.clients = node.metrics.clients.report(node.now());
     evidence.process = node.world.usage().await.map(|usage| Process {
         cores: usage.cores,

@@ -73,5 +73,5 @@ fn reserve_memory(call: &Call, batches: usize) -> Option<OwnedSemaphorePermit> {
     let node = &call.broker.node;
     let bytes = u32::try_from(call.frame_bytes + batches * BATCH_OVERHEAD_BYTES).unwrap_or(u32::MAX);
     let memory = Arc::clone(&node.tracer.span_input()?.memory).try_acquire_many_owned(bytes);
-    memory.inspect_err(|_| node.metrics.otlp().count_skipped_batches(batches)).ok()
+    memory.inspect_err(|_| node.metrics.otlp.count_skipped_batches(batches)).ok()
 }

@@ -10,25 +10,24 @@ mod scrape;
 mod source;
 mod table;
 
+pub(super) use partitions::ExporterRole;
 pub(crate) use produce_errors::count_produce_error;
 
 use super::Snapshot;
 use crate::state::Broker;
-use klamm_settings::keys;
 use scrape::Scrape;
 use std::{fmt::Write, sync::Arc};
 
 const END_MARK: &str = "# EOF\n";
 
-/// Adds the metrics to a page of OpenMetrics text, if `klamm.metrics.kafka.names` is set.
-pub(crate) async fn extend_page(broker: &Arc<Broker>, snapshot: Snapshot, mut page: String) -> String {
-    let node = &broker.node;
-    let image = broker.metadata.image();
-    if !image.layers(node.id, node.settings.values()).read(keys::KLAMM_METRICS_KAFKA_NAMES) {
-        return page;
-    }
-
-    let scrape = Scrape::collect(broker, &image, snapshot).await;
+/// Adds the metrics to a page of OpenMetrics text.
+pub(super) async fn extend_page(
+    broker: &Arc<Broker>,
+    role: ExporterRole,
+    snapshot: Snapshot,
+    mut page: String,
+) -> String {
+    let scrape = Scrape::collect(broker, role, snapshot).await;
     // The text for thousands of partitions would delay the other tasks of a worker.
     let encode = move || {
         page.truncate(page.trim_end_matches(END_MARK).len());
@@ -37,7 +36,7 @@ pub(crate) async fn extend_page(broker: &Arc<Broker>, snapshot: Snapshot, mut pa
         }
         page + END_MARK
     };
-    node.world.blocking(encode).await
+    broker.node.world.blocking(encode).await
 }
 
 /// The tables of `docs/reference/kafka-metrics.md`.

@@ -1,15 +1,15 @@
 //! The partitions of a scrape, and which broker reports each of them in kafka_exporter's place.
 
-use crate::state::Broker;
+use crate::{report::Report, state::Broker};
 use klamm_metadata::{Image, Partition};
 use klamm_partition::LogBounds;
-use klamm_settings::migration::Program;
+use klamm_settings::{keys, migration::Program};
 use klamm_types::{BrokerId, Str, TopicIdPartition};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// This node's part of kafka_exporter's series. Dashboards sum them, so each must come from exactly one broker.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum ExporterRole {
+pub(crate) enum ExporterRole {
     Nothing,
     /// The partitions that it leads, and the groups that it coordinates.
     Own,
@@ -18,17 +18,23 @@ pub(super) enum ExporterRole {
 }
 
 impl ExporterRole {
-    pub fn of(broker: &Broker, image: &Image) -> Self {
+    /// `None` unless `klamm.metrics.kafka.names` is set.
+    pub fn of(broker: &Broker, Report { image, isolation, .. }: &Report) -> Option<Self> {
+        if !image.layers(broker.node.id, broker.node.settings.values()).read(keys::KLAMM_METRICS_KAFKA_NAMES)
+        {
+            return None;
+        }
+
         let unfenced = || image.brokers().filter(|one| !one.fenced);
         // Kafka's brokers would not report their part, so the real kafka_exporter has to run as long as they do.
         let has_kafka = unfenced().any(|one| matches!(one.program(), Program::Kafka(_)));
         // An isolated broker does not learn that others have taken over its part.
-        if has_kafka || !broker.node.settings.is_broker() || broker.isolation_reason().is_some() {
-            return Self::Nothing;
+        if has_kafka || !broker.node.settings.is_broker() || isolation.is_some() {
+            return Some(Self::Nothing);
         }
 
         let is_first = unfenced().map(|one| one.id).min() == Some(broker.node.id);
-        if is_first { Self::OwnAndCluster } else { Self::Own }
+        Some(if is_first { Self::OwnAndCluster } else { Self::Own })
     }
 
     fn reports(self, me: BrokerId, partition: &Partition) -> bool {

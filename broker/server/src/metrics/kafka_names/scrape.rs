@@ -1,4 +1,4 @@
-//! Everything that the rows of the table read, collected once for each scrape.
+//! The snapshot of a scrape, with the details that only the rows of the table read.
 
 use super::{
     groups::{self, GroupRows},
@@ -6,7 +6,6 @@ use super::{
 };
 use crate::{metrics::Snapshot, state::Broker};
 use klamm_broker_controller::QuorumActivity;
-use klamm_metadata::{Image, Partition};
 use klamm_partition::RequestTotals;
 use klamm_quorum::{Quorum, Role};
 use klamm_types::{BrokerId, TopicId};
@@ -15,7 +14,6 @@ use std::{collections::BTreeMap, sync::Arc};
 
 pub(super) struct Scrape {
     pub broker: Arc<Broker>,
-    pub image: Image,
     pub snapshot: Snapshot,
     pub quorum: Quorum,
     pub activity: QuorumActivity,
@@ -28,8 +26,8 @@ pub(super) struct Scrape {
 }
 
 impl Scrape {
-    pub async fn collect(broker: &Arc<Broker>, image: &Image, snapshot: Snapshot) -> Self {
-        let role = ExporterRole::of(broker, image);
+    pub async fn collect(broker: &Arc<Broker>, role: ExporterRole, snapshot: Snapshot) -> Self {
+        let image = &snapshot.report.image;
         let groups = async {
             match role {
                 ExporterRole::Nothing => GroupRows::default(),
@@ -40,7 +38,6 @@ impl Scrape {
 
         Self {
             broker: Arc::clone(broker),
-            image: image.clone(),
             snapshot,
             quorum: broker.controller.quorum(),
             activity: broker.controller.activity(),
@@ -52,13 +49,8 @@ impl Scrape {
         }
     }
 
-    /// Counts partitions of the whole cluster.
-    pub fn count_partitions(&self, matches: fn(&Partition) -> bool) -> usize {
-        self.image.topics().flat_map(|topic| topic.indexed()).filter(|(_, one)| matches(one)).count()
-    }
-
-    pub fn count_brokers(&self, fenced: bool) -> usize {
-        self.image.brokers().filter(|one| one.fenced == fenced).count()
+    pub fn count_brokers(&self, fenced: bool) -> u64 {
+        self.snapshot.report.image.brokers().filter(|one| one.fenced == fenced).count() as u64
     }
 
     /// A field of proc_pid_io(5). `None` if the kernel does not account for I/O, and on a dedicated controller.

@@ -24,7 +24,7 @@ pub(super) struct KafkaMetric {
 pub(super) enum Source {
     Node(fn(&Scrape) -> Option<f64>),
     Broker(fn(&Scrape) -> u64),
-    Controller(fn(&Scrape) -> usize),
+    Controller(fn(&Scrape) -> u64),
     QuorumState,
     Listener(fn(&Counters) -> &AtomicU64),
     Requests(fn(&RequestTotals) -> u64),
@@ -75,19 +75,19 @@ impl Source {
     }
 
     fn write_series(self, scrape: &Scrape, out: &mut SeriesWriter<'_>) {
+        let image = &scrape.snapshot.report.image;
         match self {
             Self::Node(read) => out.write(&[], read(scrape)),
-            Self::Broker(read) => out.write(&[], Some(read(scrape))),
-            Self::Controller(read) => out.write(&[], Some(read(scrape))),
+            Self::Broker(read) | Self::Controller(read) => out.write(&[], Some(read(scrape))),
             Self::QuorumState => out.write(&[&scrape.quorum_state()], Some(1)),
             Self::Listener(read) => {
-                for (name, counters) in &scrape.snapshot.listeners {
+                for (name, counters) in &scrape.snapshot.report.listeners {
                     out.write(&[&Escaped(name)], Some(read(counters).load(Relaxed)));
                 }
             }
             Self::Requests(read) => {
                 out.write(&[], scrape.requests.get(&None).map(read));
-                for topic in scrape.image.topics() {
+                for topic in image.topics() {
                     out.write(&[&topic.name], scrape.requests.get(&Some(topic.id)).map(read));
                 }
             }
@@ -99,12 +99,13 @@ impl Source {
             Self::BrokerCount => out.write(&[], Some(scrape.count_brokers(false))),
             Self::BrokerInfo => {
                 let listener = scrape.broker.node.peers.inter_broker_listener();
-                for one in scrape.broker.metadata.broker_addresses(&listener) {
-                    out.write(&[&one.id, &Escaped(&format!("{}:{}", one.host, one.port))], Some(1));
+                for one in image.brokers().filter(|one| !one.fenced) {
+                    let Some(address) = one.endpoint(&listener) else { continue };
+                    out.write(&[&one.id, &Escaped(&format!("{}:{}", address.host, address.port))], Some(1));
                 }
             }
             Self::TopicPartitions => {
-                for topic in scrape.image.topics() {
+                for topic in image.topics() {
                     out.write(&[&topic.name], Some(topic.partitions.len()));
                 }
             }

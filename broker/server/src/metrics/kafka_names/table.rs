@@ -10,27 +10,27 @@ pub(super) const METRICS: &[KafkaMetric] = &[
     metric(
         "kafka_controller_kafkacontroller_activecontrollercount",
         "1 on the active controller",
-        Controller(|node| node.broker.controller.leadership().active.into()),
+        Controller(|node| node.snapshot.report.leadership.active.into()),
     ),
     metric(
         "kafka_controller_kafkacontroller_offlinepartitionscount",
         "Partitions of the cluster without a leader",
-        Controller(|node| node.count_partitions(|one| !one.has_leader())),
+        Controller(|node| node.snapshot.report.partitions.cluster.offline),
     ),
     metric(
         "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
         "Partitions of the cluster that their first replica does not lead",
-        Controller(|node| node.count_partitions(|one| one.replicas.first() != Some(&one.leader))),
+        Controller(|node| node.snapshot.report.partitions.cluster.without_preferred_leader),
     ),
     metric(
         "kafka_controller_kafkacontroller_globalpartitioncount",
         "Partitions of the cluster",
-        Controller(|node| node.count_partitions(|_| true)),
+        Controller(|node| node.snapshot.report.partitions.cluster.total),
     ),
     metric(
         "kafka_controller_kafkacontroller_globaltopiccount",
         "Topics of the cluster",
-        Controller(|node| node.image.topic_count()),
+        Controller(|node| node.snapshot.report.image.topic_count() as u64),
     ),
     metric(
         "kafka_controller_kafkacontroller_activebrokercount",
@@ -45,37 +45,37 @@ pub(super) const METRICS: &[KafkaMetric] = &[
     metric(
         "kafka_controller_controllerstats_uncleanleaderelections_total",
         "Unclean leader elections in the cluster",
-        Controller(|node| node.activity.unclean_elections as usize),
+        Controller(|node| node.activity.unclean_elections),
     ),
     metric(
         "kafka_server_replicamanager_leadercount",
         "Partitions that the broker leads",
-        Broker(|node| node.snapshot.led_partitions),
+        Broker(|node| node.snapshot.report.partitions.led.total),
     ),
     metric(
         "kafka_server_replicamanager_partitioncount",
         "Replicas on the broker",
-        Broker(|node| node.snapshot.partitions),
+        Broker(|node| node.snapshot.report.partitions.hosted),
     ),
     metric(
         "kafka_server_replicamanager_underreplicatedpartitions",
         "Led partitions with a replica that is out of sync",
-        Broker(|node| node.snapshot.under_replicated_partitions),
+        Broker(|node| node.snapshot.report.partitions.led.under_replicated),
     ),
     metric(
         "kafka_server_replicamanager_underminisrpartitioncount",
         "Led partitions below min.insync.replicas",
-        Broker(|node| node.snapshot.min_isr_partitions.0),
+        Broker(|node| node.snapshot.under_min_isr),
     ),
     metric(
         "kafka_server_replicamanager_atminisrpartitioncount",
         "Led partitions at exactly min.insync.replicas",
-        Broker(|node| node.snapshot.min_isr_partitions.1),
+        Broker(|node| node.snapshot.at_min_isr),
     ),
     metric(
         "kafka_server_replicamanager_reassigningpartitions",
         "Led partitions that are being reassigned",
-        Broker(|node| node.snapshot.reassigning_partitions),
+        Broker(|node| node.snapshot.report.partitions.led.reassigning),
     ),
     metric(
         "kafka_server_replicamanager_isrshrinks_total",
@@ -148,7 +148,7 @@ pub(super) const METRICS: &[KafkaMetric] = &[
     metric(
         "kafka_log_logmanager_offlinelogdirectorycount",
         "Failed log directories",
-        Broker(|node| node.snapshot.offline_log_directories),
+        Broker(|node| node.snapshot.report.directories.iter().filter(|one| one.is_offline).count() as u64),
     ),
     metric(
         "kafka_server_socket_server_metrics_connection_count",

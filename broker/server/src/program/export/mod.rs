@@ -7,7 +7,7 @@ mod variables;
 
 pub use logs::LogLayer;
 
-use crate::{start::running::Running, state::Broker, status::health::BrokerHealth};
+use crate::{start::running::Running, state::Broker};
 use klamm_otlp::{Exporter, Signal};
 use klamm_partition::trace::SpanInput;
 use klamm_settings::Settings;
@@ -64,7 +64,7 @@ impl Export {
     }
 
     /// Starts the export of metrics and spans.
-    pub fn attach(&self, Running { broker, status, .. }: &Running) {
+    pub fn attach(&self, Running { broker, .. }: &Running) {
         if self.exporter.has(Signal::Traces) {
             let (requests, receiver) = mpsc::unbounded_channel();
             broker.node.tracer.export_spans(SpanInput { memory: Arc::clone(&self.retained), requests });
@@ -77,8 +77,7 @@ impl Export {
                 Box::new(move |metrics, attributes| exporter.add_client_metrics(metrics, attributes))
             });
         }
-        let health = BrokerHealth::new(Arc::clone(status));
-        let task = export_metrics(Arc::clone(broker), Arc::clone(&self.exporter), health, self.interval);
+        let task = export_metrics(Arc::clone(broker), Arc::clone(&self.exporter), self.interval);
         self.world.spawn.spawn("otlp metrics", Box::pin(task));
     }
 
@@ -96,20 +95,15 @@ impl Export {
     }
 }
 
-async fn export_metrics(
-    broker: Arc<Broker>,
-    exporter: Arc<Exporter>,
-    health: BrokerHealth,
-    interval: Duration,
-) {
+async fn export_metrics(broker: Arc<Broker>, exporter: Arc<Exporter>, interval: Duration) {
     let node = &broker.node;
     loop {
         let next = node.now().plus(interval);
         for signal in Signal::ALL {
-            node.metrics.otlp().add(signal, exporter.take_counts(signal));
+            node.metrics.otlp.add(signal, exporter.take_counts(signal));
         }
         if exporter.has(Signal::Metrics) {
-            let values = node.metrics.values(&health.snapshot(&broker).await);
+            let values = crate::metrics::read_values(&broker).await;
             exporter.send_metrics(values, next).await;
         }
         node.world.clock.sleep_until(next).await;

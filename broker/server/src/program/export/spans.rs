@@ -39,7 +39,7 @@ pub async fn run(
 fn export(node: &Node, exporter: &Exporter, request: &RetainedRequest) {
     for (trace, batch) in &request.batches {
         let Ok(records) = batch.records(DECOMPRESSED_BYTES_MAX) else {
-            node.metrics.otlp().count_skipped_batches(1);
+            node.metrics.otlp.count_skipped_batches(1);
             continue;
         };
         let mut parents = BTreeSet::new();

@@ -1,0 +1,59 @@
+//! The facts of one scrape: all parts of the report, and the figures that only the metrics need.
+
+use super::topic_traffic;
+use crate::{
+    lag::GroupLags,
+    report::{CoordinatorReport, LogReport, Report},
+    state::Broker,
+};
+use klamm_evidence::TopicTraffic;
+use klamm_types::Wall;
+use klamm_world::Usage;
+use std::{collections::BTreeMap, sync::Arc};
+
+#[derive(Default)]
+pub struct Snapshot {
+    pub(super) report: Report,
+    pub(super) logs: LogReport,
+    pub(super) coordinators: CoordinatorReport,
+    pub(super) now: Wall,
+    pub(super) traffic: BTreeMap<String, TopicTraffic>,
+    pub(super) usage: Usage,
+    pub(super) lags: GroupLags,
+    /// Numbers of led partitions. They need the settings of each topic, which would make every report expensive.
+    pub(super) under_min_isr: u64,
+    pub(super) at_min_isr: u64,
+}
+
+impl Snapshot {
+    pub(super) async fn collect(host: &Arc<Broker>, report: Report) -> Self {
+        let broker = &**host;
+        let mut snapshot = Self {
+            report,
+            traffic: topic_traffic(broker.shards.outbox()),
+            usage: broker.node.world.usage().await.unwrap_or_default(),
+            logs: LogReport::collect(broker).await,
+            coordinators: broker.report_coordinators().await,
+            now: broker.node.world.clock.now().wall,
+            ..Self::default()
+        };
+        snapshot.count_min_isr(broker);
+        snapshot.lags = broker.unless_disk_hangs(broker.monitor.lags.get(host)).await.unwrap_or_default();
+
+        // A scrape that has given up on a disk must show that the disk hangs.
+        snapshot.report.demotion = broker.demotion_report();
+        snapshot
+    }
+
+    fn count_min_isr(&mut self, broker: &Broker) {
+        let me = broker.node.id;
+        for topic in self.report.image.topics() {
+            let min_isr = broker.node.topic_settings(&self.report.image, topic).min_insync_replicas;
+            for led in topic.partitions.iter().filter(|one| one.leader == me) {
+                let needed = usize::try_from(min_isr).unwrap_or(0).min(led.replicas.len());
+                self.under_min_isr += u64::from(led.isr.len() < needed);
+                self.at_min_isr += u64::from(led.isr.len() == needed);
+            }
+        }
+    }
+}
