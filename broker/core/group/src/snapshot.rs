@@ -11,7 +11,7 @@ use crate::{
     modern::Cluster,
     stats::Tally,
 };
-use klamm_types::{Mono, Now, Offset, Str, Wall};
+use klamm_types::{Mono, Now, Str, Wall};
 use std::collections::BTreeSet;
 
 /// The topics and partitions of each member.
@@ -40,8 +40,6 @@ pub struct GroupSnapshot {
     pub assignments: Assignments,
     /// Of any one member. It tells which kind of application reads.
     pub client_id: Option<Str>,
-    /// Those of a share group are with the share coordinators instead.
-    pub offsets: Vec<(Str, i32, Offset)>,
     pub turnover: Turnover,
     /// The last join or commit.
     pub used_at: Option<Wall>,
@@ -112,7 +110,6 @@ impl Group {
 
     fn snapshot(&self, cluster: &dyn Cluster) -> GroupSnapshot {
         let summary = self.summary();
-        let offsets = self.offsets.committed().filter(|(_, _, one)| one.offset.0 >= 0);
         let committed_at = self.offsets.committed().map(|(_, _, one)| one.committed_at).max();
 
         GroupSnapshot {
@@ -121,7 +118,6 @@ impl Group {
             state: summary.state,
             assignments: self.kind.assignments(cluster),
             client_id: self.kind.any_client_id().cloned(),
-            offsets: offsets.map(|(topic, index, one)| (topic.clone(), index, one.offset)).collect(),
             turnover: self.turnover.clone(),
             used_at: committed_at.max(self.turnover.joined_at),
         }

@@ -11,7 +11,7 @@ use klamm_advice::GroupHistories;
 use klamm_coordinator_runtime::{CoordinatorLog, Coordinators, Service};
 use klamm_group::{
     Assignor, Cluster, Context, GroupConfig, GroupCoordinator, GroupStats, Notice, Request, Response,
-    TopicOffsets, partition_for,
+    partition_for,
 };
 use klamm_metadata::{
     Delta, Image,
@@ -186,11 +186,6 @@ impl Groups {
             .into_iter()
             .flatten()
             .collect()
-    }
-
-    /// The committed offsets of one coordinator's groups.
-    pub async fn topic_offsets(&self, index: PartitionIndex) -> Vec<TopicOffsets> {
-        self.coordinators.inspect(index, GroupCoordinator::topic_offsets).await.unwrap_or_default()
     }
 
     /// The partitions of `__consumer_offsets` that this broker coordinates.

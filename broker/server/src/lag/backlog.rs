@@ -16,7 +16,7 @@ const QUERY_BYTES_MAX: usize = 1 << 20;
 const REQUEST_BYTES_MAX: usize = 16 << 20;
 
 /// Returns the backlog from each offset on.
-pub(crate) async fn measure_backlogs(
+pub async fn measure_backlogs(
     broker: &Broker,
     queries: Vec<(Result<LocalPartition, ErrorCode>, Offset)>,
 ) -> Vec<Result<Backlog, ErrorCode>> {

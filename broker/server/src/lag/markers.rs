@@ -2,21 +2,17 @@
 //! they must not make it look stuck. A count may read the log, and is therefore kept while the offset stays.
 
 use super::{
-    groups::{LEADER_TIMEOUT, ask_leader},
-    sample::{Logs, Sample},
+    leaders::{Commit, read_backlogs},
+    progress::{GroupSample, Logs},
 };
 use crate::state::Broker;
-use futures::future::join_all;
 use klamm_advice::LAG_MIN;
-use klamm_types::{BrokerId, Mono, Offset, TopicIdPartition};
+use klamm_types::Mono;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Longer than the default commit interval, and shorter than the first wait that a rule reports.
 const STANDSTILL_MIN: Duration = Duration::from_secs(8);
 const QUERIES_PER_ROUND: usize = 256;
-
-/// A partition and a committed offset.
-type Key = (TopicIdPartition, i64);
 
 #[derive(Clone, Copy)]
 struct Count {
@@ -35,16 +31,21 @@ impl Count {
 }
 
 #[derive(Default)]
-pub(super) struct MarkerCounts(BTreeMap<Key, Count>);
+pub(super) struct MarkerCounts(BTreeMap<Commit, Count>);
 
 impl MarkerCounts {
-    pub async fn count(&mut self, broker: &Broker, samples: &[Sample], logs: &Logs) -> BTreeMap<Key, i64> {
+    pub async fn count(
+        &mut self,
+        broker: &Broker,
+        samples: &[GroupSample],
+        logs: &Logs,
+    ) -> BTreeMap<Commit, i64> {
         let now = broker.node.now();
         let due = self.select_due(now, samples, logs);
 
-        for (key, messages) in count_messages(broker, due).await {
+        for (key, backlog) in read_backlogs(broker, &due).await {
             let offsets = logs.offsets[&key.0].offsets_after(key.1);
-            self.0.insert(key, Count { since: now, offsets, markers: (offsets - messages).max(0) });
+            self.0.insert(key, Count { since: now, offsets, markers: (offsets - backlog.messages).max(0) });
         }
         self.0
             .iter()
@@ -54,7 +55,7 @@ impl MarkerCounts {
     }
 
     /// Forgets the offsets that have moved. Returns those to ask for, of groups with members first.
-    fn select_due(&mut self, now: Mono, samples: &[Sample], logs: &Logs) -> Vec<Key> {
+    fn select_due(&mut self, now: Mono, samples: &[GroupSample], logs: &Logs) -> Vec<Commit> {
         let known = std::mem::take(&mut self.0);
         let mut due = Vec::new();
         for sample in samples {
@@ -89,25 +90,4 @@ impl MarkerCounts {
         }
         due.into_iter().map(|(.., key)| key).collect()
     }
-}
-
-async fn count_messages(broker: &Broker, keys: Vec<Key>) -> Vec<(Key, i64)> {
-    let image = broker.metadata.image();
-    let mut leaders: BTreeMap<BrokerId, (Vec<_>, Vec<_>)> = BTreeMap::new();
-    for key @ (id, committed) in keys {
-        let Some(topic) = image.topic_by_id(id.topic) else { continue };
-        let Some(partition) = topic.partition(id.partition) else { continue };
-
-        let (keys, queries) = leaders.entry(partition.leader).or_default();
-        keys.push(key);
-        queries.push((topic.name.clone(), id.partition.0, Offset(committed)));
-    }
-
-    let deadline = broker.node.now().plus(LEADER_TIMEOUT);
-    let requests = leaders.into_iter().map(|(leader, (keys, queries))| async move {
-        let results = broker.node.world.deadline(deadline, ask_leader(broker, leader, queries)).await;
-        keys.into_iter().zip(results.ok().flatten().unwrap_or_default())
-    });
-    let answers = join_all(requests).await.into_iter().flatten();
-    answers.filter_map(|(key, backlog)| Some((key, backlog.ok()?.messages))).collect()
 }

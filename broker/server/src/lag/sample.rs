@@ -1,180 +1,108 @@
-//! Joins the snapshot of a group with the offsets of its logs.
+//! The commits of the groups that this broker coordinates.
 
-use klamm_advice::{CoordinatorFacts, Group, GroupSize, Member, Progress, TopicFacts};
-use klamm_group::{GroupSnapshot, TopicOffsets};
-use klamm_metadata::Image;
-use klamm_types::{PartitionIndex, Str, TopicId, TopicIdPartition};
-use std::collections::BTreeMap;
+use crate::state::Broker;
+use futures::future::join_all;
+use klamm_group::{GroupCoordinator, GroupSnapshot, SharedTopic, TopicOffsets};
+use klamm_share::Operation;
+use klamm_share_runtime::ask_until;
+use klamm_types::{Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition};
+use std::sync::Arc;
 
-#[derive(Clone, Copy, Debug)]
-pub(super) struct LogOffsets {
-    pub start: i64,
-    pub stable: i64,
-    pub end: i64,
-    /// A group may be before the start, and the topic is not compacted.
-    pub has_expired_unread: bool,
-}
+const GROUP_ID_BYTES_MAX: usize = 255;
 
-impl LogOffsets {
-    /// A consumer that is past the last stable offset reads uncommitted records.
-    pub fn readable_end(self, committed: i64) -> i64 {
-        if committed <= self.stable { self.stable } else { self.end }
-    }
+/// The start offsets of a share group in a topic, each with the number of finished records after it. It has neither if
+/// a share coordinator does not answer in time.
+pub(super) type ShareStarts = (TopicOffsets, Option<Vec<i64>>);
 
-    pub fn offsets_after(self, committed: i64) -> i64 {
-        (self.readable_end(committed) - committed.max(self.start)).max(0)
-    }
-}
-
-pub(super) struct Logs {
-    /// Without the partitions whose leader has not answered.
-    pub offsets: BTreeMap<TopicIdPartition, LogOffsets>,
-    /// The markers and aborted records after a committed offset, where they were counted.
-    pub markers: BTreeMap<(TopicIdPartition, i64), i64>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Position {
-    /// A share group may have `finished` records after its offset.
-    At {
-        offset: i64,
-        finished: i64,
-    },
-    Uncommitted,
-    /// The share coordinator has not answered.
-    Unknown,
-}
-
-impl Position {
-    pub fn committed(self) -> Option<i64> {
-        if let Position::At { offset, .. } = self { Some(offset) } else { None }
-    }
-}
-
-pub(super) struct Sample {
-    pub snapshot: GroupSnapshot,
-    /// Only topics and partitions that exist.
-    topics: BTreeMap<Str, (TopicId, BTreeMap<i32, Position>)>,
+#[derive(Default)]
+pub struct Sample {
+    pub(super) members: Vec<(Str, usize)>,
+    pub(super) commits: Vec<TopicOffsets>,
+    shared: Vec<SharedTopic>,
+    /// Only from [`Sample::with_snapshots`], because assignments have to be decoded for them.
+    pub(super) snapshots: Vec<GroupSnapshot>,
+    /// A coordinator has stopped, or has given no snapshots because it is loading.
+    pub(super) is_partial: bool,
 }
 
 impl Sample {
-    pub fn new(image: &Image, mut snapshot: GroupSnapshot) -> Self {
-        let offsets = std::mem::take(&mut snapshot.offsets);
-        let assigned = &mut snapshot.turnover.topics;
-        assigned.extend(snapshot.assignments.iter().flatten().map(|(topic, _)| topic.clone()));
-        assigned.sort();
-        assigned.dedup();
-        assigned.shrink_to_fit();
-
-        let mut sample = Self { snapshot, topics: BTreeMap::new() };
-        if sample.snapshot.kind != "share" {
-            for topic in sample.snapshot.turnover.topics.clone() {
-                sample.set_all(image, &topic, Position::Uncommitted);
-            }
-        }
-        for (topic, index, offset) in offsets {
-            sample.set(image, &topic, index, Position::At { offset: offset.0, finished: 0 });
-        }
-        sample
-    }
-
-    pub fn add_share_offsets(&mut self, image: &Image, starts: &TopicOffsets, finished: Option<Vec<i64>>) {
-        let Some(finished) = finished else { return self.set_all(image, &starts.topic, Position::Unknown) };
-
-        for ((index, offset), finished) in starts.offsets.iter().zip(finished) {
-            self.set(image, &starts.topic, *index, Position::At { offset: offset.0, finished });
+    pub(crate) fn of(coordinator: &GroupCoordinator) -> Self {
+        Self {
+            members: coordinator.member_counts(),
+            commits: coordinator.topic_offsets(),
+            shared: coordinator.shared_topics(),
+            ..Self::default()
         }
     }
 
-    fn set_all(&mut self, image: &Image, name: &str, position: Position) {
-        if let Some(topic) = image.topic(name) {
-            let positions = (0..topic.partitions.len() as i32).map(|index| (index, position));
-            self.topics.insert(topic.name.clone(), (topic.id, positions.collect()));
+    pub(super) fn with_snapshots(coordinator: &GroupCoordinator) -> Self {
+        let snapshots = coordinator.snapshots();
+        Self {
+            is_partial: snapshots.is_none(),
+            snapshots: snapshots.unwrap_or_default(),
+            ..Self::of(coordinator)
         }
     }
 
-    fn set(&mut self, image: &Image, name: &str, index: i32, position: Position) {
-        if let Some(topic) =
-            image.topic(name).filter(|topic| topic.partition(PartitionIndex(index)).is_some())
-        {
-            let (_, positions) = self.topics.entry(topic.name.clone()).or_insert((topic.id, BTreeMap::new()));
-            positions.insert(index, position);
+    /// Joins the samples that `read` takes of each coordinator.
+    pub(crate) async fn take(broker: &Broker, read: fn(&GroupCoordinator) -> Self) -> Self {
+        let mut all = Self::default();
+        for index in broker.groups.partitions() {
+            let one = broker.groups.coordinators.inspect(index, read).await;
+            let one = one.unwrap_or(Self { is_partial: true, ..Self::default() });
+
+            all.members.extend(one.members);
+            all.commits.extend(one.commits);
+            all.shared.extend(one.shared);
+            all.snapshots.extend(one.snapshots);
+            all.is_partial |= one.is_partial;
+        }
+        all
+    }
+
+    /// Share groups have their offsets with the share coordinators, which may be other brokers.
+    pub(super) async fn read_share_starts(&self, host: &Arc<Broker>, deadline: Mono) -> Vec<ShareStarts> {
+        let mut requests = Vec::new();
+        for topic in &self.shared {
+            requests.push(start_offsets(host, topic.clone(), deadline));
+        }
+        join_all(requests).await
+    }
+}
+
+async fn start_offsets(host: &Arc<Broker>, topic: SharedTopic, deadline: Mono) -> ShareStarts {
+    let SharedTopic { group, topic, has_members, partitions } = topic;
+    let id = |(topic, index): &(_, i32)| TopicIdPartition {
+        topic: TopicId(*topic),
+        partition: PartitionIndex(*index),
+    };
+    let items = partitions.iter().map(|partition| (id(partition), Operation::Summarize)).collect();
+    let states: Result<Vec<_>, _> =
+        ask_until(host.clone(), &group, items, deadline).await.into_iter().collect();
+    let is_known = states.is_ok();
+    let mut offsets = Vec::new();
+    let mut finished = Vec::new();
+    for ((_, index), state) in partitions.into_iter().zip(states.unwrap_or_default()) {
+        if state.progress.start != Offset::NONE {
+            offsets.push((index, state.progress.start));
+            finished.push(i64::from(state.progress.finished.max(0)));
         }
     }
+    (TopicOffsets { group, topic, has_members, offsets }, is_known.then_some(finished))
+}
 
-    fn partitions(&self) -> impl Iterator<Item = (&Str, TopicIdPartition, Position)> {
-        self.topics.iter().flat_map(|(name, (topic, positions))| {
-            positions.iter().map(move |(index, position)| {
-                (name, TopicIdPartition { topic: *topic, partition: PartitionIndex(*index) }, *position)
-            })
-        })
-    }
-
-    pub fn positions(&self) -> impl Iterator<Item = (TopicIdPartition, Position)> {
-        self.partitions().map(|(_, id, position)| (id, position))
-    }
-
-    pub fn size(&self) -> GroupSize {
-        let names = || self.partitions().map(|(name, ..)| name.len());
-        GroupSize { partitions: names().count(), name_bytes: names().sum() }
-    }
-
-    pub fn facts(&self) -> CoordinatorFacts<'_> {
-        let turnover = &self.snapshot.turnover;
-        let topics = self.topics.iter().map(|(name, (id, _))| {
-            (
-                name.as_str(),
-                TopicFacts { id: id.0.0, was_assigned: turnover.topics.binary_search(name).is_ok() },
-            )
-        });
-
-        CoordinatorFacts {
-            incarnation: turnover.since.0,
-            joins: turnover.joins,
-            leaves: turnover.leaves,
-            rebalances: turnover.rebalances,
-            topics: topics.collect(),
+/// Keeps the first items that fit, and returns the size of the others. `measure` returns an item's group id and size.
+pub(super) fn apply_limit<T>(items: &mut Vec<T>, mut room: usize, measure: fn(&T) -> (&Str, usize)) -> usize {
+    let mut omitted = 0;
+    items.retain(|item| {
+        let (group, size) = measure(item);
+        let fits = group.len() <= GROUP_ID_BYTES_MAX && size <= room;
+        if fits {
+            room -= size;
+        } else {
+            omitted += size;
         }
-    }
-
-    pub fn to_group(&self, logs: &Logs) -> Group {
-        let member = |assigned: &Vec<(Str, i32)>| Member {
-            partitions: assigned.iter().map(|(topic, index)| (topic.as_str().to_owned(), *index)).collect(),
-            ..Member::default()
-        };
-        let mut group = Group {
-            kind: self.snapshot.kind.to_owned(),
-            state: self.snapshot.state.to_owned(),
-            members: self.snapshot.assignments.iter().map(member).collect(),
-            ..Group::default()
-        };
-        if let (Some(member), Some(client_id)) = (group.members.first_mut(), &self.snapshot.client_id) {
-            member.client_id = client_id.as_str().to_owned();
-        }
-
-        for (topic, id, position) in self.partitions() {
-            let name = (topic.as_str().to_owned(), id.partition.0);
-            match (position, logs.offsets.get(&id)) {
-                (Position::At { offset, finished }, Some(log)) => {
-                    let markers = logs.markers.get(&(id, offset)).unwrap_or(&0);
-                    let progress = Progress {
-                        committed: offset,
-                        start: log.has_expired_unread.then_some(log.start),
-                        end: log.end,
-                        lag: (log.offsets_after(offset) - markers - finished).max(0),
-                        held: log.end - log.readable_end(offset),
-                        age: None,
-                    };
-                    group.progress.insert(name, progress);
-                }
-                (Position::Uncommitted, Some(log)) => {
-                    group.uncommitted.insert(name, log.start..log.stable);
-                }
-                (Position::Unknown, _) | (_, None) => {
-                    group.unknown.insert(name);
-                }
-            }
-        }
-        group
-    }
+        fits
+    });
+    omitted
 }

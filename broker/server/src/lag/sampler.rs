@@ -7,17 +7,17 @@
 //! 4. The history records each group.
 
 use super::{
+    Sample,
+    leaders::{EARLIEST, LAST_STABLE, LATEST, ask_leaders},
     markers::MarkerCounts,
-    sample::{LogOffsets, Logs, Sample},
-    shares::{EARLIEST, LAST_STABLE, LATEST, ask_leaders, share_offsets},
+    progress::{GroupSample, LogOffsets, Logs},
 };
 use crate::state::Broker;
-use futures::future::{join, join_all};
+use futures::future::join;
 use klamm_advice::Group;
-use klamm_group::GroupCoordinator;
 use klamm_net::ShutdownSignal;
 use klamm_settings::keys;
-use klamm_types::{Mono, PartitionIndex, TopicIdPartition};
+use klamm_types::{Mono, TopicIdPartition};
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
 const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Starts the sampling, unless the health checks are switched off. It ends with the shutdown signal.
-pub(crate) fn start_sampling(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
+pub fn start_sampling(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     let interval = broker.node.settings.read(keys::KLAMM_HEALTH_INTERVAL_MS);
     if !interval.is_zero() {
         broker.spawn_until("group history", shutdown, move |broker| run(broker, interval));
@@ -57,53 +57,31 @@ async fn run(broker: Arc<Broker>, interval: Duration) {
     }
 }
 
-async fn sample_all(broker: &Arc<Broker>, markers: &mut MarkerCounts) {
+async fn sample_all(host: &Arc<Broker>, markers: &mut MarkerCounts) {
+    let broker = &**host;
     let deadline = broker.node.now().plus(COORDINATOR_TIMEOUT);
     let partitions = broker.groups.partitions();
     broker.groups.history.lock().begin_round(broker.node.now(), &partitions);
 
-    let mut calls = Vec::new();
-    for index in partitions {
-        calls.push(list_groups(broker, index, deadline));
-    }
-
-    let lists = join_all(calls).await;
-    let unloaded =
-        lists.iter().any(Option::is_none).then(|| "a coordinator has not loaded its groups".to_owned());
-    let mut samples: Vec<Sample> = lists.into_iter().flatten().flatten().collect();
+    let sample = Sample::take(broker, Sample::with_snapshots).await;
+    let shares = sample.read_share_starts(host, deadline).await;
+    let unloaded = sample.is_partial.then(|| "a coordinator has not loaded its groups".to_owned());
+    let mut samples = GroupSample::split(&broker.metadata.image(), sample, shares);
     let omitted = admit(broker, &mut samples);
 
     let mut silent = None;
     let mut logs = read_logs(broker, &samples).await;
     logs.markers = markers.count(broker, &samples, &logs).await;
     if !samples.is_empty() {
-        let owner = Arc::clone(broker);
+        let owner = Arc::clone(host);
         silent = broker.node.world.blocking(move || record(&owner, &samples, &logs)).await;
     }
 
     broker.groups.history.lock().missing = omitted.or(unloaded).or(silent);
 }
 
-async fn list_groups(broker: &Arc<Broker>, index: PartitionIndex, deadline: Mono) -> Option<Vec<Sample>> {
-    let snapshots = broker.groups.coordinators.inspect(index, GroupCoordinator::snapshots).await??;
-    let has_shares = snapshots.iter().any(|group| group.kind == "share");
-    let shares = if has_shares { share_offsets(broker, index, deadline).await } else { Vec::new() };
-
-    let image = broker.metadata.image();
-    let mut samples = BTreeMap::new();
-    for snapshot in snapshots {
-        samples.insert(snapshot.id.clone(), Sample::new(&image, snapshot));
-    }
-    for (offsets, finished) in shares {
-        if let Some(sample) = samples.get_mut(&offsets.group) {
-            sample.add_share_offsets(&image, &offsets, finished);
-        }
-    }
-    Some(samples.into_values().collect())
-}
-
 /// Keeps the groups that fit: those with members in a stable order, then the others by their last use.
-fn admit(broker: &Broker, samples: &mut Vec<Sample>) -> Option<String> {
+fn admit(broker: &Broker, samples: &mut Vec<GroupSample>) -> Option<String> {
     samples.sort_by_key(|one| one.snapshot.assignments.is_empty().then_some(Reverse(one.snapshot.used_at)));
 
     let sizes: Vec<_> = samples.iter().map(|one| (one.snapshot.id.clone(), one.size())).collect();
@@ -115,9 +93,9 @@ fn admit(broker: &Broker, samples: &mut Vec<Sample>) -> Option<String> {
     (omitted > 0).then(|| format!("the history has no room for {omitted} groups; delete unused groups"))
 }
 
-async fn read_logs(broker: &Broker, samples: &[Sample]) -> Logs {
+async fn read_logs(broker: &Broker, samples: &[GroupSample]) -> Logs {
     let mut lowest = BTreeMap::new();
-    for (id, position) in samples.iter().flat_map(Sample::positions) {
+    for (id, position) in samples.iter().flat_map(GroupSample::positions) {
         let committed = position.committed();
         lowest.entry(id).and_modify(|lowest| *lowest = committed.min(*lowest)).or_insert(committed);
     }
@@ -145,7 +123,7 @@ async fn read_logs(broker: &Broker, samples: &[Sample]) -> Logs {
 }
 
 /// Returns the reason why a sample is incomplete.
-fn record(broker: &Broker, samples: &[Sample], logs: &Logs) -> Option<String> {
+fn record(broker: &Broker, samples: &[GroupSample], logs: &Logs) -> Option<String> {
     let now = broker.node.now().since(Mono(0));
     let mut unknown = None;
     for sample in samples {

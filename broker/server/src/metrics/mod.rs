@@ -199,7 +199,8 @@ impl Metrics {
 pub async fn scrape(broker: &Arc<Broker>) -> String {
     let report = broker.report();
     let role = ExporterRole::of(broker, &report);
-    let snapshot = Snapshot::collect(broker, report).await;
+    let is_exporter = role.is_some_and(|role| role != ExporterRole::Nothing);
+    let snapshot = Snapshot::collect(broker, report, is_exporter).await;
 
     let page = broker.node.metrics.render(&snapshot);
     match role {
@@ -210,7 +211,7 @@ pub async fn scrape(broker: &Arc<Broker>) -> String {
 
 /// Returns the values of all metrics, for the export by OTLP.
 pub async fn read_values(broker: &Arc<Broker>) -> MetricValues {
-    let snapshot = Snapshot::collect(broker, broker.report()).await;
+    let snapshot = Snapshot::collect(broker, broker.report(), false).await;
     let registry = broker.node.metrics.registry.lock();
     MetricValues::read(registry.update(&snapshot)).expect("all labels can be encoded")
 }

@@ -2,7 +2,7 @@
 
 use super::topic_traffic;
 use crate::{
-    lag::GroupLags,
+    lag::{GroupLags, Sample, exporter},
     report::{CoordinatorReport, LogReport, Report},
     state::Broker,
 };
@@ -20,13 +20,15 @@ pub struct Snapshot {
     pub(super) traffic: BTreeMap<String, TopicTraffic>,
     pub(super) usage: Usage,
     pub(super) lags: GroupLags,
+    pub(super) groups: exporter::GroupRows,
     /// Numbers of led partitions. They need the settings of each topic, which would make every report expensive.
     pub(super) under_min_isr: u64,
     pub(super) at_min_isr: u64,
 }
 
 impl Snapshot {
-    pub(super) async fn collect(host: &Arc<Broker>, report: Report) -> Self {
+    /// With `is_exporter` it also has the groups as kafka_exporter shows them.
+    pub(super) async fn collect(host: &Arc<Broker>, report: Report, is_exporter: bool) -> Self {
         let broker = &**host;
         let mut snapshot = Self {
             report,
@@ -38,7 +40,12 @@ impl Snapshot {
             ..Self::default()
         };
         snapshot.count_min_isr(broker);
-        snapshot.lags = broker.unless_disk_hangs(broker.monitor.lags.get(host)).await.unwrap_or_default();
+
+        let sample = if is_exporter { Some(Sample::take(broker, Sample::of).await) } else { None };
+        let lags = broker.unless_disk_hangs(broker.monitor.lags.get(host, sample.as_ref()));
+        let (lags, groups) = futures::future::join(lags, exporter::measure(broker, sample.as_ref())).await;
+        snapshot.lags = lags.unwrap_or_default();
+        snapshot.groups = groups;
 
         // A scrape that has given up on a disk must show that the disk hangs.
         snapshot.report.demotion = broker.demotion_report();

@@ -1,7 +1,7 @@
 //! The encoded metrics.
 
 use super::*;
-use crate::lag::groups::{GroupLags, TopicLag};
+use crate::lag::messages::{GroupLags, TopicLag};
 use klamm_partition::LogSize;
 use klamm_types::{PartitionIndex, TopicPartition};
 

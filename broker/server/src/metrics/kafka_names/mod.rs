@@ -3,7 +3,6 @@
 //! They are not in the registry, which would keep a series for each partition between the scrapes. A scrape collects
 //! a `Scrape`, and writes each row of the table straight into the page.
 
-mod groups;
 mod partitions;
 mod produce_errors;
 mod scrape;

@@ -1,9 +1,6 @@
 //! The snapshot of a scrape, with the details that only the rows of the table read.
 
-use super::{
-    groups::{self, GroupRows},
-    partitions::{self, ExporterRole, PartitionRow},
-};
+use super::partitions::{self, ExporterRole, PartitionRow};
 use crate::{metrics::Snapshot, state::Broker};
 use klamm_broker_controller::QuorumActivity;
 use klamm_partition::RequestTotals;
@@ -19,7 +16,6 @@ pub(super) struct Scrape {
     pub activity: QuorumActivity,
     pub role: ExporterRole,
     pub partitions: Vec<PartitionRow>,
-    pub groups: GroupRows,
     /// The key `None` has the totals of all topics.
     pub requests: BTreeMap<Option<TopicId>, RequestTotals>,
     process_io: String,
@@ -27,14 +23,7 @@ pub(super) struct Scrape {
 
 impl Scrape {
     pub async fn collect(broker: &Arc<Broker>, role: ExporterRole, snapshot: Snapshot) -> Self {
-        let image = &snapshot.report.image;
-        let groups = async {
-            match role {
-                ExporterRole::Nothing => GroupRows::default(),
-                _ => groups::collect(broker, image).await,
-            }
-        };
-        let (partitions, groups) = futures::join!(partitions::collect(broker, image, role), groups);
+        let partitions = partitions::collect(broker, &snapshot.report.image, role).await;
 
         Self {
             broker: Arc::clone(broker),
@@ -43,7 +32,6 @@ impl Scrape {
             activity: broker.controller.activity(),
             role,
             partitions,
-            groups,
             requests: broker.shards.outbox().topic_traffic.request_totals(),
             process_io: read_process_io(broker.node.world.disk.as_ref()).unwrap_or_default(),
         }
@@ -83,9 +71,9 @@ impl Scrape {
 
     /// What the page lacks, by reason.
     pub fn omissions(&self) -> [(&'static str, usize); 3] {
-        let positions = self.groups.topics.iter().flat_map(|row| &row.partitions);
+        let positions = self.snapshot.groups.topics.iter().flat_map(|row| &row.partitions);
         [
-            ("limit", self.groups.over_limit),
+            ("limit", self.snapshot.groups.over_limit),
             ("leader", positions.filter(|one| one.lag.is_none()).count()),
             ("disk", self.partitions.iter().filter(|row| row.is_hosted && row.log.is_none()).count()),
         ]

@@ -1,10 +1,10 @@
 //! The kinds of rows in the table: their labels, the nodes that export them, and their text.
 
 use super::{
-    groups::{GroupPosition, GroupTopicRow},
     partitions::{ExporterRole, PartitionRow},
     scrape::Scrape,
 };
+use crate::lag::exporter::{GroupPosition, GroupTopicRow};
 use klamm_net::Counters;
 use klamm_partition::RequestTotals;
 use std::{
@@ -115,17 +115,17 @@ impl Source {
                 }
             }
             Self::GroupMembers => {
-                for (group, members) in &scrape.groups.members {
+                for (group, members) in &scrape.snapshot.groups.members {
                     out.write(&[&Escaped(group)], Some(members));
                 }
             }
             Self::GroupTopic(read) => {
-                for row in &scrape.groups.topics {
+                for row in &scrape.snapshot.groups.topics {
                     out.write(&[&Escaped(&row.group), &row.topic], read(row));
                 }
             }
             Self::GroupPartition(read) => {
-                for row in &scrape.groups.topics {
+                for row in &scrape.snapshot.groups.topics {
                     for (index, position) in row.partitions.iter().enumerate() {
                         out.write(&[&Escaped(&row.group), &row.topic, &index], read(position));
                     }

@@ -1,19 +1,16 @@
-//! The figures from which the lag of a share group is computed.
+//! Asks the leaders about their logs. That costs one request to each, however many groups read a topic.
 
+use super::measure_backlogs;
 use crate::state::{Broker, RequiredRole};
 use futures::future::{join, join_all};
-use klamm_group::{GroupCoordinator, SharedTopic, TopicOffsets};
+use klamm_client::Backlog;
 use klamm_protocol::{
     ErrorCode, ListOffsetsRequest,
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
-use klamm_share::Operation;
-use klamm_share_runtime::ask_until;
 use klamm_storage::Limit;
-use klamm_types::{
-    BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition, Wall,
-};
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use klamm_types::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Str, TopicIdPartition, Wall};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 /// The timestamp and the isolation with which ListOffsets returns one end of a log.
 type Boundary = (i64, Limit);
@@ -23,10 +20,16 @@ pub(super) const LAST_STABLE: Boundary = (-1, Limit::LastStable);
 pub(super) const EARLIEST: Boundary = (-2, Limit::HighWatermark);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
-type Ends = BTreeMap<TopicIdPartition, Result<Offset, ErrorCode>>;
+/// A slow leader must not make the whole scrape fail.
+pub(super) const SCRAPE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A partition and a committed offset.
+pub(super) type Commit = (TopicIdPartition, i64);
+
+pub(super) type Ends = BTreeMap<TopicIdPartition, Result<Offset, ErrorCode>>;
 
 /// The offsets from the start of each log to its high watermark.
-pub(crate) async fn offset_ranges(
+pub async fn offset_ranges(
     broker: &Broker,
     partitions: &[TopicIdPartition],
 ) -> BTreeMap<TopicIdPartition, Result<Range<Offset>, ErrorCode>> {
@@ -35,8 +38,32 @@ pub(crate) async fn offset_ranges(
     partitions.iter().map(|id| (*id, starts[id].and_then(|start| Ok(start..ends[id]?)))).collect()
 }
 
-pub(crate) async fn high_watermarks(broker: &Broker, partitions: &[TopicIdPartition]) -> Ends {
-    ask_leaders(broker, partitions, LATEST).await
+/// Sorts items by the leaders of their partitions, and adds the names of their topics. Leaves out those without one.
+fn by_leader<T: Copy>(
+    broker: &Broker,
+    items: &[T],
+    id_of: fn(T) -> TopicIdPartition,
+) -> BTreeMap<BrokerId, Vec<(Str, T)>> {
+    let image = broker.metadata.image();
+    let mut leaders = BTreeMap::<_, Vec<_>>::new();
+    for &item in items {
+        let id = id_of(item);
+        let Some(topic) = image.topic_by_id(id.topic) else { continue };
+        if let Some(partition) = topic.partition(id.partition).filter(|one| one.has_leader()) {
+            leaders.entry(partition.leader).or_default().push((topic.name.clone(), item));
+        }
+    }
+    leaders
+}
+
+/// Leaves out the leaders that are too slow for a scrape.
+pub(super) async fn high_watermarks(broker: &Broker, partitions: &[TopicIdPartition]) -> Ends {
+    let deadline = broker.node.now().plus(SCRAPE_TIMEOUT);
+    let mut requests = Vec::new();
+    for (leader, partitions) in by_leader(broker, partitions, |id| id) {
+        requests.push(broker.node.world.deadline(deadline, ask_leader(broker, leader, partitions, LATEST)));
+    }
+    join_all(requests).await.into_iter().flatten().flatten().collect()
 }
 
 /// One end of each log. The result has all partitions.
@@ -45,15 +72,9 @@ pub(super) async fn ask_leaders(
     partitions: &[TopicIdPartition],
     boundary: Boundary,
 ) -> Ends {
-    let (image, mut by_leader) = (broker.metadata.image(), BTreeMap::<_, Vec<_>>::new());
-    for id in partitions {
-        let Some(topic) = image.topic_by_id(id.topic) else { continue };
-        let leader = topic.partition(id.partition).map_or(BrokerId::NONE, |partition| partition.leader);
-        by_leader.entry(leader).or_default().push((topic.name.clone(), *id));
-    }
     let mut ends: Ends = partitions.iter().map(|id| (*id, Err(ErrorCode::LeaderNotAvailable))).collect();
     let mut requests = Vec::new();
-    for (leader, partitions) in by_leader {
+    for (leader, partitions) in by_leader(broker, partitions, |id| id) {
         requests.push(ask_leader(broker, leader, partitions, boundary));
     }
     ends.extend(join_all(requests).await.into_iter().flatten());
@@ -109,42 +130,39 @@ async fn ask_leader(
     ends
 }
 
-/// The start offsets of the share groups of one group coordinator, each with the number of finished records behind
-/// it. A topic has neither if a share coordinator does not answer in time.
-pub(super) async fn share_offsets(
-    broker: &Arc<Broker>,
-    index: PartitionIndex,
-    deadline: Mono,
-) -> Vec<(TopicOffsets, Option<Vec<i64>>)> {
-    let topics = broker.groups.coordinators.inspect(index, GroupCoordinator::shared_topics).await;
+/// The backlog after each commit whose leader reports it in time.
+pub(super) async fn read_backlogs(broker: &Broker, commits: &[Commit]) -> BTreeMap<Commit, Backlog> {
+    let deadline = broker.node.now().plus(SCRAPE_TIMEOUT);
     let mut requests = Vec::new();
-    for topic in topics.unwrap_or_default() {
-        requests.push(start_offsets(broker, topic, deadline));
+    for (leader, commits) in by_leader(broker, commits, |(id, _)| id) {
+        requests.push(broker.node.world.deadline(deadline, ask_for_backlogs(broker, leader, commits)));
     }
-    join_all(requests).await
+    join_all(requests).await.into_iter().flatten().flatten().collect()
 }
 
-async fn start_offsets(
-    broker: &Arc<Broker>,
-    topic: SharedTopic,
-    deadline: Mono,
-) -> (TopicOffsets, Option<Vec<i64>>) {
-    let SharedTopic { group, topic, has_members, partitions } = topic;
-    let id = |(topic, index): &(_, i32)| TopicIdPartition {
-        topic: TopicId(*topic),
-        partition: PartitionIndex(*index),
-    };
-    let items = partitions.iter().map(|partition| (id(partition), Operation::Summarize)).collect();
-    let states: Result<Vec<_>, _> =
-        ask_until(broker.clone(), &group, items, deadline).await.into_iter().collect();
-    let is_known = states.is_ok();
-    let mut offsets = Vec::new();
-    let mut finished = Vec::new();
-    for ((_, index), state) in partitions.into_iter().zip(states.unwrap_or_default()) {
-        if state.progress.start != Offset::NONE {
-            offsets.push((index, state.progress.start));
-            finished.push(i64::from(state.progress.finished.max(0)));
+async fn ask_for_backlogs(
+    broker: &Broker,
+    leader: BrokerId,
+    commits: Vec<(Str, Commit)>,
+) -> Vec<(Commit, Backlog)> {
+    let results = if leader == broker.node.id {
+        let queries = commits
+            .iter()
+            .map(|(_, (id, offset))| {
+                (broker.partition_by_id(id.topic.0, id.partition, RequiredRole::Leader), Offset(*offset))
+            })
+            .collect();
+        measure_backlogs(broker, queries).await
+    } else {
+        let request = Backlog::request(
+            commits.iter().map(|(topic, (id, offset))| (topic.clone(), id.partition.0, Offset(*offset))),
+        );
+        let deadline = broker.node.now().plus(SCRAPE_TIMEOUT);
+        let response = broker.links.request(broker, leader, &request, deadline).await;
+        if let Err(error) = &response {
+            tracing::debug!(target: "klamm_server::lag::groups", %leader, %error, "the lag of groups is unknown");
         }
-    }
-    (TopicOffsets { group, topic, has_members, offsets }, is_known.then_some(finished))
+        Backlog::decode(&response.unwrap_or_default())
+    };
+    commits.into_iter().zip(results).filter_map(|((_, commit), one)| Some((commit, one.ok()?))).collect()
 }
