@@ -1,10 +1,8 @@
 //! Prints the metrics as rows of a Markdown table. `cargo xtask gen metrics` writes them to `docs/reference/metrics.md`.
 //! With the argument `kafka-names` it prints the tables of `docs/reference/kafka-metrics.md`.
 
-use klamm_server::{
-    api::SERVED,
-    metrics::{Metrics, kafka_names},
-};
+use klamm_monitor::metrics::{Metrics, kafka_names};
+use klamm_server::api::SERVED;
 
 fn main() {
     if std::env::args().any(|argument| argument == "kafka-names") {

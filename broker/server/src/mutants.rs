@@ -60,12 +60,6 @@ klamm_types::mutants! {
     ExitWithConnections,
     /// A broker that has just handed a partition over names itself as the leader (KIP-951).
     NameFormerLeader,
-    /// The health checks take a broker for reachable because it is not fenced.
-    TrustUnfencedPeers,
-    /// The health checks report a lost quorum as soon as it has no leader.
-    TakeElectionForOutage,
-    /// Events stay in the timeline of the controller that has recorded them.
-    KeepEventsLocal,
 }
 
 /// Finds a seeded bug of any crate in the broker by its name.
@@ -80,6 +74,7 @@ pub fn find(name: &str) -> Option<klamm_types::Mutant> {
         klamm_group::mutants::ALL,
         klamm_log::mutants::ALL,
         klamm_metadata::mutants::ALL,
+        klamm_monitor::mutants::ALL,
         klamm_partition::mutants::ALL,
         klamm_quorum::mutants::ALL,
         klamm_registry_server::mutants::ALL,

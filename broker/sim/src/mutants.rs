@@ -7,6 +7,7 @@ pub(crate) use klamm_coordinator::mutants::*;
 pub(crate) use klamm_group::mutants::*;
 pub(crate) use klamm_log::mutants::*;
 pub(crate) use klamm_metadata::mutants::*;
+pub(crate) use klamm_monitor::mutants::*;
 pub(crate) use klamm_partition::mutants::*;
 pub(crate) use klamm_quorum::mutants::*;
 pub(crate) use klamm_registry_server::mutants::*;

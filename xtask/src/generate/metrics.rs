@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::Generated;
 use crate::shell;
 
-const HEAD: &str = "<!-- Generated from broker/server/src/metrics by `cargo xtask gen metrics`. -->
+const HEAD: &str = "<!-- Generated from broker/monitor/src/metrics by `cargo xtask gen metrics`. -->
 # Metrics of a broker
 
 `GET /metrics` on the HTTP port returns OpenMetrics text, or Prometheus' older text format if `Accept` prefers
@@ -21,7 +21,7 @@ const HEAD: &str = "<!-- Generated from broker/server/src/metrics by `cargo xtas
 |---|---|---|---|---|
 ";
 
-const KAFKA_HEAD: &str = "<!-- Generated from broker/server/src/metrics/kafka_names by `cargo xtask gen metrics`. -->
+const KAFKA_HEAD: &str = "<!-- Generated from broker/monitor/src/metrics/kafka_names by `cargo xtask gen metrics`. -->
 # Kafka's metric names
 
 With `klamm.metrics.kafka.names=true`, `/metrics` also has these metrics of Strimzi's example JMX exporter rules and of

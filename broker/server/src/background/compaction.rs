@@ -2,9 +2,10 @@
 //! other threads, in short steps.
 
 use super::compacted_ends::{CompactedEnds, partition_of};
-use crate::{background::flush_log, metrics::CompactionMetrics, state::Broker};
+use crate::{background::flush_log, state::Broker};
 use futures::StreamExt;
 use klamm_log::{RemovalLimit, RemovalTracker};
+use klamm_monitor::metrics::CompactionMetrics;
 use klamm_net::ShutdownSignal;
 use klamm_partition::{CompactedLog, Shard, ShardHandle};
 use klamm_replication::Throttle;

@@ -5,9 +5,7 @@ mod witness;
 
 pub use witness::confirm_leadership;
 
-use crate::metrics::GroupCounters;
 use cluster::ClusterView;
-use klamm_advice::GroupHistories;
 use klamm_coordinator_runtime::{CoordinatorLog, Coordinators, Service};
 use klamm_group::{
     Assignor, Cluster, Context, GroupConfig, GroupCoordinator, GroupStats, Notice, Request, Response,
@@ -17,10 +15,11 @@ use klamm_metadata::{
     Delta, Image,
     decide::{CONSUMER_OFFSETS, GroupRestore},
 };
+use klamm_monitor::metrics::GroupCounters;
 use klamm_partition::Shards;
 use klamm_protocol::ErrorCode;
 use klamm_settings::{GroupSettings, Settings, Values, elements, keys};
-use klamm_types::{BrokerId, Mono, PartitionIndex, Str};
+use klamm_types::{BrokerId, PartitionIndex, Str};
 use klamm_world::World;
 use parking_lot::Mutex;
 use std::{
@@ -69,32 +68,9 @@ impl Service for GroupService {
     }
 }
 
-/// The results of `lag/sampler.rs`.
-#[derive(Default)]
-pub(crate) struct SampledGroups {
-    pub groups: GroupHistories,
-    /// The reason why the last round was incomplete.
-    pub missing: Option<String>,
-    /// The coordinators of the last round, and the time since which they have been the same.
-    pub coordinated: Option<(Vec<PartitionIndex>, Mono)>,
-}
-
-impl SampledGroups {
-    pub fn discard(&mut self, reason: &str) {
-        *self = Self { missing: Some(reason.to_owned()), ..Self::default() };
-    }
-
-    pub fn begin_round(&mut self, now: Mono, partitions: &[PartitionIndex]) {
-        if self.coordinated.as_ref().is_none_or(|(known, _)| known != partitions) {
-            self.coordinated = Some((partitions.to_vec(), now));
-        }
-    }
-}
-
 /// The groups that this broker coordinates.
 pub struct Groups {
     pub coordinators: Coordinators<GroupService>,
-    pub(crate) history: Mutex<SampledGroups>,
     /// A new coordinator starts with it.
     cluster: Arc<Mutex<Arc<ClusterView>>>,
     file: Values,
@@ -112,7 +88,6 @@ impl Groups {
         let load_bytes = settings.read(keys::OFFSETS_LOAD_BUFFER_SIZE);
         Self {
             coordinators: Coordinators::new(world, service, load_bytes),
-            history: Mutex::default(),
             cluster,
             file: settings.values().clone(),
             restoring: Mutex::default(),

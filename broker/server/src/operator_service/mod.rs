@@ -5,7 +5,6 @@ mod operations;
 mod tests;
 
 use crate::{
-    report::{DirectoryReport, PartitionCounts, Report},
     state::Broker,
     status::process_status::{ProcessStatus, Stage},
 };
@@ -16,6 +15,7 @@ use klamm_control::{
     OperateResponse, Partitions, Quorum, Recovery, State, TrafficRequest, TrafficResponse,
     control_server::{Control, ControlServer},
 };
+use klamm_monitor::report::{DirectoryReport, PartitionCounts, Report};
 use klamm_net::{
     Duplex, ShutdownSignal,
     tls::{ClientNames, TlsAcceptor},

@@ -1,6 +1,6 @@
 //! The messages of the control service for restarts, upgrades, scaling and balancing.
 
-use crate::{report::Report, state::Broker};
+use crate::state::Broker;
 use klamm_control::{
     Damage, DamagedPartition, Disruption, MetadataState, PartitionTraffic, Ticket, TrafficResponse,
     operate_request::Operation,
@@ -8,6 +8,7 @@ use klamm_control::{
 use klamm_metadata::decide::{
     Refused, RestartTicket, elect_surviving_replicas, newer_features, unregister_node, update_features,
 };
+use klamm_monitor::report::{Report, ask_for_report};
 use klamm_partition::Shard;
 use klamm_types::{BrokerId, TopicIdPartition};
 use std::{collections::BTreeSet, time::Duration};
@@ -91,7 +92,7 @@ pub(super) async fn catch_up_position(broker: &Broker, report: &Report) -> u64 {
     }
 
     let deadline = broker.node.now().plus(LOG_THREADS_MAX);
-    let answers = broker.ask_for_report(|shard| shard.log_bounds());
+    let answers = ask_for_report(broker, |shard| shard.log_bounds());
     let answers = broker.node.world.deadline(deadline, answers).await.unwrap_or_default();
 
     let logs = answers.into_iter().flatten().filter(|(id, _)| lagging.contains(id));
@@ -117,7 +118,7 @@ pub(super) fn damage(broker: &Broker, Report { image, damaged, .. }: &Report) ->
 
 pub(super) async fn traffic(broker: &Broker) -> TrafficResponse {
     let mut partitions = Vec::new();
-    for traffic in broker.ask_for_report(Shard::traffic).await {
+    for traffic in ask_for_report(broker, Shard::traffic).await {
         for (name, rates) in traffic {
             let (topic, index) = (name.topic.to_string(), name.partition.0);
             partitions.push(PartitionTraffic {

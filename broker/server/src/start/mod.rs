@@ -136,7 +136,8 @@ pub async fn start_with_stores(
     let broker =
         Arc::new(Broker::new(node, controller, shards, budget, contexts, &TopicRequests).with_stores(stores));
     status.set_broker(Arc::clone(&broker));
-    crate::history::start(&broker, &shutdown, &admin_shutdown);
+    let monitored: Arc<dyn klamm_monitor::Host> = broker.clone();
+    klamm_monitor::history::start(&monitored, &shutdown, &admin_shutdown);
 
     let (fail, mut failed) = mpsc::channel(1);
     let (publisher, new_fetchers) = Publisher::new(Arc::clone(&broker));
@@ -154,7 +155,7 @@ pub async fn start_with_stores(
     let (for_controllers, for_clients): (Vec<_>, Vec<_>) = bound.into_iter().partition(|one| one.controller);
     serve_listeners(&broker, for_controllers, members.clone());
     peer_clocks::start(&broker, &shutdown);
-    crate::monitor::start(&broker, &status, &shutdown);
+    klamm_monitor::checks::start(&monitored, status.clone(), &shutdown);
     let controller = &broker.controller;
     let fencing = Arc::clone(controller.broker_sessions()).run(controller.clone(), shutdown.clone());
     world.spawn.spawn("fencing", Box::pin(fencing));
@@ -187,7 +188,7 @@ pub async fn start_with_stores(
     background::start(&broker, &shutdown);
     crate::membership::isolation::start(&broker, &shutdown);
     compaction::start(&broker, &shutdown);
-    crate::lag::start_sampling(&broker, &shutdown);
+    klamm_monitor::lag::start_sampling(&monitored, &shutdown);
     crate::repair::start(&broker, &shutdown);
     start_bucket(&broker, &shutdown);
     crate::undelete::start(&broker, &shutdown);
@@ -195,7 +196,7 @@ pub async fn start_with_stores(
     crate::registry::start(&broker, registry_socket, &for_clients, members.as_ref(), &shutdown);
     serve_listeners(&broker, for_clients, members);
     crate::demotion::start(&broker, &shutdown);
-    crate::monitor::start_probes(&broker, &status, &shutdown);
+    klamm_monitor::checks::start_probes(&monitored, status.clone(), &shutdown);
     start_dynamic_listeners(&broker, host_info, &shutdown);
     status.set_stage(Stage::Serving);
     Ok(Running { broker, addresses, failed, shutdown, admin_shutdown, status, registration })

@@ -8,6 +8,7 @@ use crate::{
     status::process_status::{ProcessStatus, Stage},
 };
 use klamm_metadata::decide::RestartTicket;
+use klamm_monitor::report::unless_disk_hangs;
 use klamm_net::ShutdownSignal;
 use klamm_settings::keys;
 use klamm_types::Str;
@@ -78,7 +79,7 @@ impl Running {
         }
 
         if broker.shards.is_opening() {
-            let opened = broker.unless_disk_hangs(broker.shards.wait_until_open());
+            let opened = unless_disk_hangs(&**broker, broker.shards.wait_until_open());
             let _ = node.world.deadline(node.now().plus(OPEN_MAX), opened).await;
         }
 
@@ -98,7 +99,7 @@ impl Running {
             tracing::error!("the logs were not flushed within {FLUSH_MAX:?}: the shutdown is not clean");
             false
         });
-        crate::history::record_stop(broker, clean).await;
+        klamm_monitor::history::record_stop(&**broker, clean).await;
         if RestartTicket::of(&broker.metadata.image()).contains(node.id)
             && !mutants::ExitWithConnections.active()
         {

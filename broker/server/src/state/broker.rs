@@ -18,6 +18,7 @@ use klamm_broker_controller::{Controller, ControllerChannel, Peers};
 use klamm_client::{ClientError, Connection};
 use klamm_metadata::decide::{SCHEMAS, is_internal};
 use klamm_metadata::isolation::Contact;
+use klamm_monitor::{Monitor, history::History};
 use klamm_net::{Budget, ListenerContext, ShutdownSignal};
 use klamm_partition::{LocalPartition, Shards};
 use klamm_protocol::ErrorCode;
@@ -41,11 +42,11 @@ pub struct Broker {
     pub metadata: MetadataView,
     /// Registration and session with the active controller.
     pub session: BrokerSession,
-    pub history: Arc<super::history::History>,
+    pub history: Arc<History>,
     /// The log threads.
     pub shards: Shards,
     pub demotions: super::demotions::Demotions,
-    pub monitor: super::monitor::Monitor,
+    pub monitor: Monitor,
     /// The controller of this node.
     pub controller: Controller,
     /// Requests to the active controller.
@@ -135,7 +136,7 @@ impl Broker {
             groups: Groups::new(world.clone(), settings, node.metrics.groups.clone()),
             transactions: Transactions::new(world.clone(), settings, node.metrics.transactions.clone()),
             shares: Shares::new(world.clone(), settings, node.metrics.shares.clone()),
-            history: Arc::new(super::history::History::new(world, settings)),
+            history: Arc::new(History::new(world, settings)),
             links: Links::default(),
             certificates: listener_certificates(settings, &listeners, &node.peers),
             added_listeners: watch::Sender::default(),
@@ -173,17 +174,7 @@ impl Broker {
         shutdown: &ShutdownSignal,
         task: impl FnOnce(Arc<Self>) -> F,
     ) {
-        let task = task(Arc::clone(self));
-        let shutdown = shutdown.clone();
-        let guarded = async move {
-            tokio::select! {
-                biased;
-                () = shutdown.wait() => {}
-                () = task => {}
-            }
-        };
-
-        self.node.world.spawn.spawn(name, Box::pin(guarded));
+        shutdown.spawn(&self.node.world, name, task(Arc::clone(self)));
     }
 
     /// See `ProducerIds::next`.

@@ -10,16 +10,12 @@ use klamm_types::{BrokerId, Mono, TopicIdPartition};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
-
-/// The longest wait of a report for a part that may need a hanging disk.
-const REPORT_WAIT: Duration = Duration::from_millis(250);
 
 /// A pause of this process of this length can make the check of a working link fail.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -152,34 +148,5 @@ impl Broker {
         report.needed_replicas = kept.needed;
         report.unreplicated_partitions = kept.unreplicated;
         report
-    }
-
-    /// Gives up on a part of a report if it is late while a disk or a log thread hangs. The rest is needed most then.
-    pub(crate) async fn unless_disk_hangs<T>(&self, part: impl Future<Output = T>) -> Option<T> {
-        let mut part = pin!(part);
-        loop {
-            if let Ok(done) = self.node.world.deadline(self.node.now().plus(REPORT_WAIT), &mut part).await {
-                return Some(done);
-            }
-
-            let now = self.node.now();
-            let disk_hangs = self.demotions.disks.lock().iter().any(|disk| disk.is_hanging(now));
-            if disk_hangs || self.monitor.has_silent_log_thread() {
-                return None;
-            }
-        }
-    }
-
-    /// Runs `work` on all log threads at once, for a report. Those that wait for a hanging disk are left out.
-    pub(crate) async fn ask_for_report<T: Send + 'static>(
-        &self,
-        work: fn(&mut klamm_partition::Shard) -> T,
-    ) -> Vec<T> {
-        let mut answers = Vec::new();
-        for shard in self.shards.all() {
-            answers.push(self.unless_disk_hangs(shard.try_ask(work)));
-        }
-
-        futures::future::join_all(answers).await.into_iter().flatten().flatten().collect()
     }
 }

@@ -1,9 +1,9 @@
 //! The part of a broker that stays the same from start to end: its identity, settings and connections to the outside.
 
 use super::ClusterClock;
-use crate::metrics::Metrics;
 use klamm_broker_controller::Peers;
 use klamm_metadata::{Image, Resource, Topic, decide::allows_periodic_flush};
+use klamm_monitor::metrics::Metrics;
 use klamm_partition::trace::Tracer;
 use klamm_protocol::ApiKey;
 use klamm_settings::{Settings, TopicSettings};

@@ -1,14 +1,13 @@
 //! Health and metrics of the broker for the HTTP listener.
 
 use crate::{
-    metrics,
-    report::Report,
     state::Broker,
     status::{
         http::Health,
         process_status::{ProcessStatus, Stage},
     },
 };
+use klamm_monitor::{metrics, report::Report};
 use klamm_world::BoxFuture;
 use std::sync::Arc;
 
@@ -81,7 +80,7 @@ impl Health for BrokerHealth {
     fn metrics(&self) -> BoxFuture<'_, String> {
         Box::pin(async move {
             match self.0.broker() {
-                Some(broker) => metrics::scrape(broker).await,
+                Some(broker) => metrics::scrape(broker.clone()).await,
                 None => String::new(), // there are no metrics before the broker exists
             }
         })

@@ -2,38 +2,13 @@
 
 use crate::state::Broker;
 use klamm_auth::tls::NodeCertificate;
+pub use klamm_monitor::Stage;
 use klamm_partition::{LogDirs, OpenProgress};
 use klamm_types::BrokerId;
 use std::sync::{
     Arc, OnceLock,
     atomic::{AtomicU8, Ordering},
 };
-
-/// The stages of a broker process, in order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
-    /// The log directory is empty. The operator must format it.
-    Unformatted,
-    /// The broker opens its logs, recovers them after a crash, and registers.
-    Starting,
-    /// The broker is unfenced and serves clients.
-    Serving,
-    /// The broker shuts down.
-    Stopping,
-}
-
-impl Stage {
-    /// A description for people.
-    #[must_use]
-    pub fn text(self) -> &'static str {
-        match self {
-            Stage::Unformatted => "the log directory is empty; waiting for the operator to format it",
-            Stage::Starting => "starting, logs are being opened",
-            Stage::Serving => "serving",
-            Stage::Stopping => "stopping",
-        }
-    }
-}
 
 /// The stage of this process, and the parts of the broker that exist by then.
 pub struct ProcessStatus {
@@ -109,5 +84,16 @@ impl ProcessStatus {
     /// Sets the broker. Only the first call has an effect.
     pub fn set_broker(&self, broker: Arc<Broker>) {
         let _ = self.broker.set(broker);
+    }
+}
+
+impl klamm_monitor::Process for ProcessStatus {
+    fn stage(&self) -> Stage {
+        ProcessStatus::stage(self)
+    }
+
+    fn certificates(&self) -> Vec<Vec<u8>> {
+        let of_listeners = self.broker().map(|broker| broker.certificates.in_use());
+        [of_listeners.unwrap_or_default(), self.node_certificate.in_use()].concat()
     }
 }

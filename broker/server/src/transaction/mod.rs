@@ -11,11 +11,12 @@ pub use orphans::{Standing, confirm_complete, find_standing};
 pub use queries::{describe, list, unmarked};
 pub use verify::{Enlist, Writer, add_partitions, enlist};
 
-use crate::{group::confirm_leadership, metrics::TransactionCounters, state::Broker};
+use crate::{group::confirm_leadership, state::Broker};
 use futures::future::{Either, join_all, select};
 use klamm_coordinator_runtime::Coordinators;
 use klamm_group::partition_for;
 use klamm_metadata::{Image, decide::TRANSACTION_STATE};
+use klamm_monitor::metrics::TransactionCounters;
 use klamm_protocol::ErrorCode;
 use klamm_settings::{Settings, keys};
 use klamm_transaction::{Change, Request, Response, Stats, TransactionCoordinator};

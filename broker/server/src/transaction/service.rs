@@ -1,9 +1,10 @@
 //! Connects the machine with the rest of the broker.
 
 use super::markers;
-use crate::{metrics::TransactionCounters, state::Broker};
+use crate::state::Broker;
 use klamm_coordinator_runtime::{CoordinatorLog, Service};
 use klamm_metadata::decide::TRANSACTION_STATE;
+use klamm_monitor::metrics::TransactionCounters;
 use klamm_settings::{Settings, keys};
 use klamm_transaction::{Config, Message, Reply, TransactionCoordinator};
 use std::{

@@ -46,6 +46,15 @@ impl ShutdownSignal {
     pub fn is_closing(&self) -> bool {
         self.0.is_closed()
     }
+
+    /// Runs a task until it ends, or until the signal.
+    pub fn spawn(&self, world: &World, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        let signal = self.clone();
+        let guarded = async move {
+            select(pin!(signal.wait()), pin!(task)).await;
+        };
+        world.spawn.spawn(name, Box::pin(guarded));
+    }
 }
 
 /// The state of a listener that its connections share.

@@ -1,6 +1,7 @@
 //! DescribeLogDirs (KIP-113, KIP-827): the log directories of this broker, with the sizes of their logs.
 
 use crate::{api::call::Call, state::log_moves::LogMove};
+use klamm_monitor::report::{ask_for_report, unless_disk_hangs};
 use klamm_partition::LogSize;
 use klamm_protocol::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, ErrorCode,
@@ -18,7 +19,7 @@ use std::{
 const UNKNOWN: i64 = -1;
 
 pub async fn handle(call: Arc<Call>, request: DescribeLogDirsRequest) -> DescribeLogDirsResponse {
-    let mut sizes = call.broker.ask_for_report(|shard| shard.log_sizes()).await.concat();
+    let mut sizes = ask_for_report(&*call.broker, |shard| shard.log_sizes()).await.concat();
     // a missing list of topics requests all logs, an empty one none
     if let Some(topics) = &request.topics {
         let named =
@@ -32,7 +33,7 @@ pub async fn handle(call: Arc<Call>, request: DescribeLogDirsRequest) -> Describ
         if !call.broker.demotions.disks.lock()[dir].is_hanging(call.arrived) {
             let checked = Arc::clone(device);
             let measuring = call.broker.node.world.blocking(move || checked.measure_space());
-            let _ = call.broker.unless_disk_hangs(measuring).await;
+            let _ = unless_disk_hangs(&*call.broker, measuring).await;
         }
 
         let is_cordoned = call.broker.shards.dirs().is_cordoned(device);

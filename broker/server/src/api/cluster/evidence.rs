@@ -1,9 +1,10 @@
 //! The private requests with which `klamm doctor` and the console ask for traffic, clients and machine
 //! (docs/internals/health.md).
 
-use crate::{api::call::Call, metrics::topic_traffic, monitor};
+use crate::api::call::Call;
 use klamm_evidence::{ClientActivity, Evidence, Process};
 use klamm_metadata::decide::{SCHEMAS, is_internal};
+use klamm_monitor::{checks, metrics::topic_traffic};
 use klamm_security::acl::Operation;
 
 /// The same permission shows the end offsets of a topic.
@@ -18,7 +19,7 @@ pub fn traffic(call: &Call) -> Evidence {
 
 pub async fn of_broker(call: &Call) -> Evidence {
     let node = &call.broker.node;
-    let mut evidence = monitor::evidence::collect(&call.broker, &call.broker.report()).await;
+    let mut evidence = checks::evidence::collect(&*call.broker, &call.broker.report()).await;
     evidence.clients = node.metrics.clients.report(node.now());
     evidence.process = node.world.usage().await.map(|usage| Process {
         cores: usage.cores,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 pub fn collect(call: &Call, only: Option<&Str>) -> BTreeMap<String, GroupReport> {
     let now = call.broker.node.now().since(Mono(0));
-    let history = call.broker.groups.history.lock();
+    let history = call.broker.monitor.groups.lock();
     let groups = &history.groups;
 
     let mut reports: BTreeMap<_, _> = match only {
@@ -31,7 +31,7 @@ pub fn collect(call: &Call, only: Option<&Str>) -> BTreeMap<String, GroupReport>
 pub fn total(call: &Call) -> Option<GroupReport> {
     let visible = collect(call, None);
     let now = call.broker.node.now();
-    let history = call.broker.groups.history.lock();
+    let history = call.broker.monitor.groups.lock();
     let (_, since) = history.coordinated.as_ref().filter(|_| history.missing.is_none())?;
 
     let reports = visible.keys().filter_map(|id| history.groups.report(now.since(Mono(0)), id));

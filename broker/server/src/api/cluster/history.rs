@@ -1,6 +1,6 @@
 //! The private requests that ask for past rates, the writers of topics, and the timeline.
 
-use crate::{api::call::Call, history::copying, state::history::millis};
+use crate::api::call::Call;
 use klamm_broker_controller::Controller;
 use klamm_evidence::history::{
     Answer,
@@ -11,6 +11,7 @@ use klamm_evidence::history::{
     timeline::{Coverage, TimelineAnswer},
     writers::{Writer, WritersAnswer},
 };
+use klamm_monitor::history::{copying, millis};
 use klamm_private::Outcome;
 use klamm_protocol::ErrorCode;
 use klamm_security::acl::Operation;
@@ -55,7 +56,7 @@ pub fn writers(call: &Call) -> WritersAnswer {
 }
 
 pub async fn timeline(call: &Call, period: Period) -> TimelineAnswer {
-    let copies = copying::copy_all(&call.broker, COPY_MAX).await;
+    let copies = copying::copy_all(&*call.broker, COPY_MAX).await;
     let voters =
         copies.into_iter().map(|(id, result)| (id.0, result.err().map(|error| error.to_string()))).collect();
     let file_error = call.broker.history.file_error();

@@ -1,7 +1,8 @@
 //! ListOffsets: the offset for a timestamp, or the start or end of the log. It also measures a [`Backlog`].
 
-use crate::{api::call::Call, lag::measure_backlogs, state::RequiredRole};
+use crate::{api::call::Call, state::RequiredRole};
 use klamm_client::Backlog;
+use klamm_monitor::lag::measure_backlogs;
 use klamm_partition::{ANY_REPLICA, ArchivedRange, Shard, TimestampAndOffset};
 use klamm_protocol::{
     ErrorCode, ListOffsetsRequest, ListOffsetsResponse,
@@ -103,7 +104,7 @@ async fn list_backlogs(call: &Call, request: &ListOffsetsRequest) -> Option<List
             queries.push((local, offset));
         }
     }
-    let mut outcomes = measure_backlogs(&call.broker, queries).await.into_iter();
+    let mut outcomes = measure_backlogs(&*call.broker, queries).await.into_iter();
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().zip(outcomes.by_ref()).map(|(one, outcome)| match outcome {
             Ok(backlog) => backlog.encode(one.partition_index),

@@ -11,10 +11,10 @@ use super::{
 };
 use crate::{
     api::call::{Call, answer, body},
-    metrics::kafka_names::count_produce_error,
     state::RequiredRole,
 };
 use klamm_metadata::{Image, decide::is_closed};
+use klamm_monitor::metrics::kafka_names::count_produce_error;
 use klamm_net::{Answer, PendingAnswer, Reservation};
 use klamm_partition::{AppendInfo, LocalPartition, PendingProduce, ProduceError, ProduceResult};
 use klamm_protocol::{
@@ -79,7 +79,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
 
         for ((topic, _), outcome) in partitions(&request).zip(&outcomes) {
             if let Err(error) = outcome {
-                count_produce_error(&call.broker, topic, error.code);
+                count_produce_error(&*call.broker, topic, error.code);
             }
             call.broker.node.metrics.produce_results.count(outcome.as_ref().err().map(|error| error.code));
         }

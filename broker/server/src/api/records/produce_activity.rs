@@ -1,7 +1,8 @@
 //! Counts the batches of a produce request as evidence of its producer's settings, and of the topics that it writes.
 
-use crate::{api::call::Call, state::history::millis};
+use crate::api::call::Call;
 use klamm_evidence::ClientActivity;
+use klamm_monitor::history::millis;
 use klamm_partition::ProduceResult;
 use klamm_protocol::ErrorCode;
 use klamm_records::{Batch, Compression, HEADER_BYTES, compress};

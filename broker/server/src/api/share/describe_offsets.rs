@@ -1,11 +1,9 @@
 //! DescribeShareGroupOffsets: the start offset and the lag of a share group in each partition (KIP-1226).
 
 use super::{STORE_MAX, admit, ask_group, error_fields, partition_id, refusal};
-use crate::{
-    api::{call::Call, limits::remove_repeated},
-    lag::offset_ranges,
-};
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_group::ShareRequest;
+use klamm_monitor::lag::offset_ranges;
 use klamm_protocol::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, ErrorCode, Refused,
     describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as RequestedGroup,
@@ -103,7 +101,7 @@ async fn describe(call: &Call, group: &RequestedGroup) -> Result<Vec<Topic>, Ref
     }
     let has_lag = |progress: &Progress| progress.start != Offset::NONE && progress.finished >= 0;
     let begun = states.iter().filter(|(_, state)| has_lag(&state.progress)).map(|(id, _)| *id);
-    let ranges = offset_ranges(&call.broker, &begun.collect::<Vec<_>>()).await;
+    let ranges = offset_ranges(&*call.broker, &begun.collect::<Vec<_>>()).await;
     for topic in &mut topics {
         for partition in &mut topic.partitions {
             let id = partition_id(topic.topic_id, partition.partition_index);

@@ -103,7 +103,7 @@ async fn export_metrics(broker: Arc<Broker>, exporter: Arc<Exporter>, interval: 
             node.metrics.otlp.add(signal, exporter.take_counts(signal));
         }
         if exporter.has(Signal::Metrics) {
-            let values = crate::metrics::read_values(&broker).await;
+            let values = klamm_monitor::metrics::read_values(broker.clone()).await;
             exporter.send_metrics(values, next).await;
         }
         node.world.clock.sleep_until(next).await;

@@ -119,7 +119,8 @@ async fn lag_counts_from_the_append_also_after_a_leader_change() {
     until("a commit", async || cluster.commit(1, 1).await == ErrorCode::None).await;
 
     // broker 1 coordinates the group, and broker 2 leads the partition
-    let measure = async || crate::lag::LagCache::default().get(&cluster.node(1).broker, None).await;
+    let host: Arc<dyn klamm_monitor::Host> = cluster.node(1).broker.clone();
+    let measure = async || klamm_monitor::lag::LagCache::default().get(&host, None).await;
     until("the high watermark", async || measure().await.omitted == 0).await;
     let least = clock.now().mono.since(after).as_millis();
     let lag = measure().await.topics.remove(0);

@@ -1,0 +1,66 @@
+//! Adds to the timeline when a health check begins to fail, and when it passes again.
+
+use crate::Host;
+use klamm_advice::{Advice, Outcome, Severity, Subject};
+use std::collections::BTreeMap;
+
+/// Each node reads these from the same metadata, so only the active controller records them.
+const OF_WHOLE_CLUSTER: [&str; 4] =
+    ["broker-down", "offline-partitions", "under-min-isr", "under-replicated"];
+
+/// A check, and the group if it is about groups.
+type Key = (&'static str, Option<String>);
+
+#[derive(Default)]
+pub(super) struct FailingChecks(BTreeMap<Key, Severity>);
+
+impl FailingChecks {
+    pub fn record_changes(&mut self, broker: &dyn Host, advice: &Advice) {
+        let is_controller = broker.controller().leadership().active;
+        let is_recorded = |check| is_controller || !OF_WHOLE_CLUSTER.contains(&check);
+        let failing = list_failing(advice);
+
+        // A check that becomes unknown has not passed.
+        let has_passed =
+            |key: &Key| !failing.contains_key(key) && !advice.outcomes.contains(&(key.0, Outcome::Unknown));
+        for ((check, group), _) in self.0.extract_if(.., |key, _| has_passed(key)) {
+            if is_recorded(check) {
+                broker.history().record_check_passed(check, group.map(|id| Subject::Group(id).to_string()));
+            }
+        }
+
+        for (key, severity) in failing {
+            if self.0.insert(key.clone(), severity) != Some(severity) && is_recorded(key.0) {
+                broker.history().record_check_failed(key.0, severity, describe(advice, key));
+            }
+        }
+    }
+}
+
+fn list_failing(advice: &Advice) -> BTreeMap<Key, Severity> {
+    let mut failing = BTreeMap::new();
+    for (check, outcome) in &advice.outcomes {
+        let severity = match outcome {
+            Outcome::Critical => Severity::Critical,
+            Outcome::Warning => Severity::Warning,
+            Outcome::Passed | Outcome::Unknown => continue,
+        };
+        failing.insert((*check, None), severity);
+    }
+
+    for (check, group) in &advice.failing_groups {
+        failing.remove(&(*check, None));
+        failing.insert((*check, Some(group.clone())), Severity::Warning);
+    }
+    failing
+}
+
+fn describe(advice: &Advice, (check, group): Key) -> Option<String> {
+    let subject = group.map(Subject::Group);
+    let mut findings = advice.findings.iter().filter(|finding| finding.rule == check);
+
+    match findings.find(|finding| subject.as_ref().is_none_or(|subject| finding.subject == *subject)) {
+        Some(finding) => Some(format!("{}: {}", finding.subject, finding.evidence)),
+        None => subject.map(|subject| subject.to_string()),
+    }
+}

@@ -1,0 +1,72 @@
+//! The inputs and the latest results of the tasks in `checks/` and `lag/`.
+
+use klamm_advice::{Advice, GroupHistories};
+use klamm_evidence::{ListenerCertificate, ProbeAttempts, ProbeTarget, RecentCount};
+use klamm_net::ListenerContext;
+use klamm_types::{BrokerId, Mono, PartitionIndex};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+
+#[derive(Default)]
+pub struct Monitor {
+    pub(crate) advice: Mutex<Option<Arc<Advice>>>,
+    /// The listeners that accept connections, by name.
+    pub(crate) listeners: Mutex<BTreeMap<String, ServedListener>>,
+    pub(crate) probes: Mutex<BTreeMap<ProbeTarget, ProbeAttempts>>,
+    /// The time of each follower's last fetch.
+    pub fetches: Mutex<BTreeMap<BrokerId, Mono>>,
+    pub(crate) counts: Mutex<BTreeMap<&'static str, RecentCount>>,
+    pub(crate) lags: crate::lag::LagCache,
+    pub groups: Mutex<SampledGroups>,
+    pub last_denial: Mutex<Option<String>>,
+}
+
+#[derive(Clone)]
+pub(crate) struct ServedListener {
+    pub context: Arc<ListenerContext>,
+    /// The bound address, never the advertised one.
+    pub address: SocketAddr,
+    /// As of the last probe that got them.
+    pub certificates: Vec<ListenerCertificate>,
+}
+
+/// The results of `lag/sampler.rs`.
+#[derive(Default)]
+pub struct SampledGroups {
+    pub groups: GroupHistories,
+    /// The reason why the last round was incomplete.
+    pub missing: Option<String>,
+    /// The coordinators of the last round, and the time since which they have been the same.
+    pub coordinated: Option<(Vec<PartitionIndex>, Mono)>,
+}
+
+impl SampledGroups {
+    pub fn discard(&mut self, reason: &str) {
+        *self = Self { missing: Some(reason.to_owned()), ..Self::default() };
+    }
+
+    pub fn begin_round(&mut self, now: Mono, partitions: &[PartitionIndex]) {
+        if self.coordinated.as_ref().is_none_or(|(known, _)| known != partitions) {
+            self.coordinated = Some((partitions.to_vec(), now));
+        }
+    }
+}
+
+impl Monitor {
+    /// The health checks as this node sees them. `None` before the first round, and if they are switched off.
+    pub fn advice(&self) -> Option<Arc<Advice>> {
+        self.advice.lock().clone()
+    }
+
+    pub(crate) fn has_silent_log_thread(&self) -> bool {
+        let probes = self.probes.lock();
+        probes
+            .iter()
+            .any(|(target, attempts)| matches!(target, ProbeTarget::LogThread(_)) && attempts.is_failing())
+    }
+
+    pub fn add_listener(&self, context: &Arc<ListenerContext>, address: SocketAddr) {
+        let listener = ServedListener { context: Arc::clone(context), address, certificates: Vec::new() };
+        self.listeners.lock().insert(context.name.to_string(), listener);
+    }
+}
