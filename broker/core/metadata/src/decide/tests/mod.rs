@@ -1,6 +1,7 @@
 mod configs;
 mod features;
 mod follow_up;
+mod hidden;
 mod migration;
 mod minimum;
 mod operations;
