@@ -112,6 +112,8 @@ impl<'a> Writer<'a> {
     async fn begin(broker: &'a dyn Host, store: &'a Store) -> Result<Self> {
         let known = History::of(&broker.image());
         let checked = ownership::check(broker, store).await?;
+        let image = broker.image();
+        History::checked(&image)?; // the limit would lack a malformed hold
         let mut this = Self {
             broker,
             store,
@@ -119,7 +121,7 @@ impl<'a> Writer<'a> {
             last: checked.last.unwrap_or_default(),
             written_at: broker.now(),
             entries: 0,
-            expiry_limit: Expiry::limit(&broker.image()),
+            expiry_limit: Expiry::limit(&image),
         };
         if known.is_none() && checked.last.is_none() {
             this.history.is_inherited = if_present(store.get(names::METADATA, None).await)?.is_some();
@@ -241,7 +243,8 @@ impl<'a> Writer<'a> {
     ) -> Result<()> {
         let value = self.broker.world().random_u64();
         let decide = move |image: &Image| {
-            let answer = (History::of(image) == before).then(|| with_seal(Seal::new(image, value)));
+            let is_unchanged = History::checked(image).is_ok() && History::of(image) == before;
+            let answer = is_unchanged.then(|| with_seal(Seal::new(image, value)));
             Decision {
                 records: answer.iter().map(History::record).collect(),
                 answer: (answer, Expiry::limit(image)),

@@ -10,13 +10,14 @@ use klamm_archive::{Identity, names};
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image,
-    decide::{BucketClaim, reads_bucket},
+    decide::{BucketClaim, hidden, reads_bucket},
 };
 use klamm_types::Bytes;
 use klamm_world::When;
 
 /// Writes nothing into the prefix of another cluster.
 pub(super) async fn establish(broker: &dyn Host, store: &Store) -> Result<()> {
+    hidden::check_bucket(&broker.image())?;
     let claim = token(broker).await;
     let is_ours = is_claimed(broker, store).await?;
     let image = broker.image();

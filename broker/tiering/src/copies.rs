@@ -50,7 +50,7 @@ async fn collect(
     // a restored cluster has the same ids of topics, and equal epochs prove nothing across clusters
     claim::check(broker, &reader.store).await?;
     let is_ours = !ownership::check(broker, &reader.store).await?.needs_term;
-    let term = History::of(&broker.image()).unwrap_or_default().term;
+    let term = History::checked(&broker.image())?.term;
     let head = if_present(reader.fresh_head().await)?;
     if !is_ours || head.as_ref().is_some_and(|head| head.term() != term) {
         return Ok(());

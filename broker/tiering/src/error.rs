@@ -1,6 +1,7 @@
 //! The failures of work with a bucket.
 
 use klamm_archive::BadObject;
+use klamm_metadata::decide::hidden::Malformed;
 use klamm_protocol::ErrorCode;
 use klamm_types::Offset;
 
@@ -47,6 +48,12 @@ impl BucketError {
             Self::Missing(url) | Self::Damaged { url, .. } => Some(url),
             _ => None,
         }
+    }
+}
+
+impl From<Malformed> for BucketError {
+    fn from(error: Malformed) -> Self {
+        Self::Refused(error.to_string())
     }
 }
 

@@ -45,9 +45,10 @@ fn history_length(broker: &dyn Host, last: &Entry) -> Duration {
         .max(broker.bucket().limits.interval)
 }
 
-/// The history stands still while a topic is restored from it.
+/// The history stands still while a topic is restored from it, or a hold or a loan may be unreadable.
 fn is_in_use(image: &Image) -> bool {
-    Origin::own_restores(image).next().is_some() && !mutants::ForgetLoans.active()
+    History::checked(image).is_err()
+        || Origin::own_restores(image).next().is_some() && !mutants::ForgetLoans.active()
 }
 
 /// A topic that was deleted during its restore never gets its own copy. So the point from which it borrows expires only

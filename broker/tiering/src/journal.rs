@@ -39,7 +39,10 @@ pub(super) async fn write(broker: &dyn Host, store: &Store, backlogs: Vec<Backlo
     let mut round = Round { stored: Vec::new(), logs: Vec::new(), declined: Vec::new(), result: Ok(()) };
     let mut backlogs = backlogs.into_iter();
     while backlogs.len() > 0 {
-        let period = names::period_of(History::of(&broker.image()).unwrap_or_default().number);
+        let period = match History::checked(&broker.image()) {
+            Ok(history) => names::period_of(history.number),
+            Err(error) => return Round { result: Err(error.into()), ..round },
+        };
         let name = Dated { period, unique: broker.world().random_u64() };
         let mut object = JournalBuilder::new(broker.id(), name, limits.block_bytes());
         while object.bytes() < limits.journal_bytes()

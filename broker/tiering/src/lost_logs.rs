@@ -91,7 +91,7 @@ impl Backup {
         };
         self.ownership.get_or_init(check).await.clone()?;
 
-        let term = History::of(&broker.image()).unwrap_or_default().term;
+        let term = History::checked(&broker.image())?.term;
         match store.head(id).await? {
             Some((head, _)) if head.term() != term => Err(foreign()),
             Some((head, _)) if mutants::RecoverWithoutJournal.active() => Ok(Some(head)),
@@ -164,6 +164,9 @@ impl<'a> Recovery<'a> {
 
     async fn look_up(&mut self, backup: &Backup, log: &LostLog) -> Result<Option<Arc<Head>>> {
         let is_uploaded = self.broker.bucket().limits.backs_up(&log.view) || log.view.config.reads_bucket();
+        if is_uploaded {
+            History::checked(&self.broker.image())?; // a malformed claim must not count as none
+        }
         if !is_uploaded || BucketClaim::of(&self.broker.image()).is_none_or(|claim| !claim.is_written) {
             return Ok(None);
         }

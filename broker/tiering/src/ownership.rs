@@ -34,7 +34,7 @@ pub(super) struct Checked {
 /// # Errors
 /// `Refused` if the cluster must not write.
 pub(super) async fn check(broker: &dyn Host, store: &Store) -> Result<Checked> {
-    let before = History::of(&broker.image()).unwrap_or_default();
+    let before = History::checked(&broker.image())?;
     let last = last_entry(store).await?;
     if last.is_none() && before.number == 0 {
         check_position(broker, store).await?;
@@ -121,12 +121,12 @@ pub(super) async fn wait_for_permit(broker: &dyn Host, store: &Store) -> Option<
 /// Ends with the permit. Uploads go on without a controller, as long as nobody else continues the history.
 pub(super) async fn guard(broker: &dyn Host, store: &Store, term: u8) {
     loop {
-        let seen = History::of(&broker.image());
-        if seen.unwrap_or_default().term != term {
+        let seen = History::checked(&broker.image());
+        if !seen.as_ref().is_ok_and(|history| history.term == term) {
             return;
         }
         let deadline = broker.now().plus(SILENCE_MIN.max(3 * broker.bucket().tick));
-        if !broker.wait_for_image(deadline, &|image| History::of(image) != seen).await
+        if !broker.wait_for_image(deadline, &|image| History::checked(image) != seen).await
             && matches!(check(broker, store).await, Err(BucketError::Refused(_)))
         {
             return;

@@ -3,7 +3,7 @@
 use super::error::Result;
 use crate::Host;
 use klamm_archive::{PointRef, Stop};
-use klamm_metadata::decide::{History, Origin, RestoreStage};
+use klamm_metadata::decide::{History, Origin, RestoreStage, hidden};
 use klamm_settings::keys;
 use klamm_types::{Mono, Wall};
 use klamm_world::World;
@@ -222,6 +222,9 @@ pub fn report(broker: &dyn Host) -> Option<BucketReport> {
         stage.map_or(super::restore::is_due(broker, &image), |stage| stage < RestoreStage::Done);
     if is_restoring && bucket.source.is_none() {
         error = Some("the restore waits: this cluster still needs klamm.restore.url".to_owned());
+    }
+    if let Err(malformed) = hidden::check_bucket(&image) {
+        error = Some(format!("{}: {malformed}", Task::Claim.effect()));
     }
 
     let restore = super::restore::report(broker, &image);

@@ -5,7 +5,7 @@ use crate::state::Node;
 use klamm_log::{CleanupPolicy, LogConfig, RestoredLog, Tiering};
 use klamm_metadata::{
     Delta, Image, Partition, Resource, ResourceKind, Topic,
-    decide::{Origin, RestoredPartition, is_internal, restored_at},
+    decide::{Origin, RestoredPartition, hidden, is_internal, restored_at},
 };
 use klamm_partition::{Assignment, ReplicaSpec, Role};
 use klamm_replication::{Durability, Leadership, Member, PartitionEpoch, ReplicaSettings};
@@ -54,7 +54,7 @@ impl LocalReplicas<'_> {
         for (id, partitions) in changed {
             let Some(topic) = self.image.topic_by_id(id) else { continue };
             let settings = self.node.topic_settings(self.image, topic);
-            let config = Arc::new(self.log_config(&settings));
+            let config = Arc::new(self.keeping_records(self.log_config(&settings), topic));
             for index in partitions {
                 let is_local = |one: &&Arc<Partition>| one.replicas.contains(&self.node.id);
                 let Some(partition) = topic.partition(index).filter(is_local) else { continue };
@@ -71,6 +71,16 @@ impl LocalReplicas<'_> {
         replicas
     }
 
+    /// With a malformed hidden setting it is unknown which records are only in the bucket, and since when retention
+    /// counts. So the log deletes nothing, and keeps its start in the bucket.
+    fn keeping_records(&self, mut config: LogConfig, topic: &Topic) -> LogConfig {
+        if hidden::check_topic(self.image, &topic.name).is_err() {
+            config.cleanup_policy = CleanupPolicy { delete: false, compact: false };
+            config.tiering = Tiering { is_enabled: true, is_paused: true, ..config.tiering };
+        }
+        config
+    }
+
     /// A log that is copied to the disks forgets its restore when that has ended, so that no leader waits for the
     /// source.
     fn with_restored(&self, config: &Arc<LogConfig>, topic: &Topic, index: PartitionIndex) -> Arc<LogConfig> {
@@ -78,7 +88,8 @@ impl LocalReplicas<'_> {
         let Some(partition) = RestoredPartition::of(settings, index) else { return Arc::clone(config) };
 
         let RestoredPartition { start, end, newest, is_local, tail_end, .. } = partition;
-        let is_copying = Origin::of(self.image, topic.id).is_some();
+        let is_copying = Origin::of(self.image, topic.id).is_some()
+            || hidden::check_topic(self.image, &topic.name).is_err();
         let restored = RestoredLog { start, end, newest, is_local, tail_end, is_copying };
         let restored = (is_copying || !is_local).then_some(restored);
         Arc::new(LogConfig { restored, restored_at: restored_at(settings), ..LogConfig::clone(config) })

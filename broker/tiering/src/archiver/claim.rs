@@ -30,7 +30,7 @@ impl Step<'_> {
         self.archiver.agenda.held_from = log.stable;
 
         let mut head = before.clone().unwrap_or_else(|| Head::empty(log.start, log.own_start()));
-        let term = History::of(&self.broker.image()).unwrap_or_default().term;
+        let term = History::checked(&self.broker.image())?.term;
         if head.term() < term {
             head.begin_term(term, &log);
         }

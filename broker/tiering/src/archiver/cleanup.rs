@@ -44,7 +44,7 @@ impl Step<'_> {
     ) -> Result<()> {
         after.begin_generation();
         let generation = before.generation();
-        let entry = History::of(&self.broker.image()).unwrap_or_default().number;
+        let entry = History::checked(&self.broker.image())?.number;
         let change = Change { entry, before, after: after.clone(), strays };
 
         // An attempt that has not reached the head may have left a change. The conditions keep late puts out.
@@ -130,7 +130,7 @@ impl Step<'_> {
     }
 
     async fn may_be_needed(&self, change: &Change) -> Result<bool> {
-        let history = History::of(&self.broker.image()).unwrap_or_default();
+        let history = History::checked(&self.broker.image())?;
         let is_own = change.after.claim == self.log.epoch;
 
         self.broker

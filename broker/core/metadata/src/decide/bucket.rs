@@ -1,6 +1,6 @@
 //! The cluster's claim to its bucket, and the rules for tiered topics.
 
-use super::{Refused, RetentionDefaults, is_internal, minimum::set, restore};
+use super::{Refused, RetentionDefaults, hidden, is_internal};
 use crate::{Image, Record, Resource};
 use klamm_protocol::ErrorCode;
 use klamm_settings::{Values, elements};
@@ -9,15 +9,7 @@ use klamm_types::{Str, Uuid};
 /// A broker with `klamm.bucket.url` has this feature in its registration. It is never finalized.
 pub const BUCKET_FEATURE: &str = "klamm.bucket";
 
-/// Markers among the settings of all brokers. They are never shown.
-const TOKEN: &str = "klamm.bucket.token";
-const CLAIMED: &str = "klamm.bucket.claimed";
-
 const TIERED: &str = "remote.storage.enable";
-
-pub(super) fn is_marker(name: &str) -> bool {
-    [TOKEN, CLAIMED].contains(&name) || restore::is_marker(name) || super::history::is_marker(name)
-}
 
 /// The token is committed before it is written to the bucket, so each node can tell its own prefix from that of another
 /// cluster at any time.
@@ -31,27 +23,27 @@ pub struct BucketClaim {
 impl BucketClaim {
     #[must_use]
     pub fn of(image: &Image) -> Option<Self> {
-        let markers = image.config(&Resource::all_brokers());
-        Some(Self { token: markers.get(TOKEN)?.parse().ok()?, is_written: markers.contains_key(CLAIMED) })
+        Some(Self { token: hidden::TOKEN.of(image)?, is_written: hidden::CLAIMED.stored(image).is_some() })
     }
 
     /// Records that give the cluster a token, unless it has one.
     #[must_use]
     pub fn begin(image: &Image, token: Uuid) -> Vec<Record> {
-        let record = set(&Resource::all_brokers(), TOKEN, Some(&token.to_string().into()));
-        Self::of(image).map_or(vec![record], |_| Vec::new())
+        hidden::TOKEN.stored(image).map_or(vec![hidden::TOKEN.set(Some(&token))], |_| Vec::new())
     }
 
     #[must_use]
     pub fn confirm() -> Vec<Record> {
-        vec![set(&Resource::all_brokers(), CLAIMED, Some(&Str::from_static("true")))]
+        vec![hidden::CLAIMED.set(Some(&true))]
     }
 }
 
 /// Returns true if a topic may have records that are only in the bucket.
 #[must_use]
 pub fn reads_bucket(image: &Image) -> bool {
-    image.configs().any(|(_, values)| is_on(values, TIERED) || restore::has_records_in_bucket(values))
+    let is_restored = |values: &Values| hidden::PARTITION.all(values).any(|(_, one)| !one.is_local);
+    hidden::check_bucket(image).is_err()
+        || image.configs().any(|(_, values)| is_on(values, TIERED) || is_restored(values))
 }
 
 #[must_use]

@@ -2,9 +2,8 @@
 
 use super::{
     Refused,
+    hidden::{self, Class},
     minimum::{MIN_IN_SYNC, check_cluster_wide, clear_elr, forget_file},
-    missing_replicas::REQUESTED_FACTOR,
-    restart_ticket::TICKET,
     topic_name::check_legal,
 };
 use crate::{Image, Record, Resource, ResourceKind};
@@ -94,17 +93,11 @@ pub fn replace_configs(
     }
     let touched: Vec<Str> = values.keys().cloned().collect();
     // Clients do not see these markers, so they cannot send them back.
-    let markers = image.config(resource).iter().filter(|(name, _)| is_marker(name));
+    let markers = image.config(resource).iter().filter(|(name, _)| hidden::class(name).is_some());
     values.extend(markers.map(|(name, value)| (name.clone(), value.clone())));
+    forget_file(&mut values);
     let records = changed_to(image, resource, values, touched.iter().collect::<Vec<_>>().as_slice(), file)?;
     check_existence(image, resource).map(|()| records)
-}
-
-/// Returns true for the state that the controller keeps among the settings.
-fn is_marker(name: &str) -> bool {
-    [REQUESTED_FACTOR, TICKET].contains(&name)
-        || super::bucket::is_marker(name)
-        || super::migration::is_marker(name)
 }
 
 fn check_name(resource: &Resource) -> Result<(), Refused> {
@@ -256,13 +249,18 @@ fn changed_to(
         super::migration::check_settings(image, image.config(resource), &values)?;
     }
     for name in touched {
-        if super::migration::is_marker(name) {
+        let is_repair = image.malformed.contains(&(resource.clone(), Str::clone(name)));
+        if hidden::class(name) == Some(Class::Migration) && !is_repair {
             return Err(Refused::new(
                 ErrorCode::InvalidRequest,
                 format!("only `klamm migrate` changes {name}"),
             ));
         }
         let Some(value) = values.get(*name) else { continue };
+        if hidden::is_malformed(resource, name, value) {
+            let text = format!("{name} is an internal setting, and this value is malformed");
+            return Err(Refused::new(ErrorCode::InvalidRequest, text));
+        }
         if let Some(definition) = dynamic_definition(resource, name)? {
             definition.check(value).map_err(|error| invalid(resource, error))?;
             if definition.name == "sasl.jaas.config" {

@@ -1,8 +1,8 @@
 //! Creation of topics.
 
 use super::{
-    Load, Refused, RetentionDefaults, change::directory_of_new, check_name, is_internal,
-    missing_replicas::REQUESTED_FACTOR, request_size::check_most,
+    Load, Refused, RetentionDefaults, change::directory_of_new, check_name, hidden::REQUESTED_FACTOR,
+    is_internal, request_size::check_most,
 };
 use crate::{Image, Partition, Record, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ErrorCode, TopicRecord};
@@ -83,7 +83,7 @@ pub fn create_topic(
         && !super::migration::is_trial(image)
         && usize::from(factor.unsigned_abs()) > load.registered()
     {
-        configs.insert(Str::from_static(REQUESTED_FACTOR), factor.to_string().into());
+        configs.insert(REQUESTED_FACTOR.name().into(), factor.to_string().into());
     }
     let mut topic = Topic { name: new.name.clone(), id, partitions: Vec::new() };
     let mut records = vec![TopicRecord { name: topic.name.clone(), topic_id: id.0 }.into()];

@@ -1,6 +1,6 @@
 //! Deletion of topics.
 
-use super::Refused;
+use super::{Refused, hidden};
 use crate::{Image, Record, Topic};
 use klamm_protocol::{ErrorCode, RemoveTopicRecord};
 use klamm_types::TopicId;
@@ -20,7 +20,7 @@ pub fn check_deletion_is_enabled(enabled: bool) -> Result<(), Refused> {
 /// Deletes a topic by name or id. Returns the topic and the record.
 ///
 /// # Errors
-/// `UNKNOWN_TOPIC_OR_PARTITION`, `UNKNOWN_TOPIC_ID`, `INVALID_REQUEST`.
+/// `UNKNOWN_TOPIC_OR_PARTITION`, `UNKNOWN_TOPIC_ID`, `INVALID_REQUEST`, `POLICY_VIOLATION`.
 pub fn delete_topic(image: &Image, name: Option<&str>, id: TopicId) -> Result<(Arc<Topic>, Record), Refused> {
     let topic = match (name, id.0.is_zero()) {
         (Some(name), true) => image.topic(name).ok_or_else(|| Refused::unknown_topic(name)),
@@ -34,5 +34,8 @@ pub fn delete_topic(image: &Image, name: Option<&str>, id: TopicId) -> Result<(A
             Err(Refused::new(ErrorCode::InvalidRequest, "You may not specify both topic name and topic id."))
         }
     }?;
+
+    // The proof of the deletion needs the history, or the objects of the topic would expire at once.
+    hidden::check_bucket(image)?;
     Ok((topic.clone(), RemoveTopicRecord { topic_id: topic.id.0 }.into()))
 }

@@ -1,29 +1,17 @@
 //! What the cluster has committed about the history in its bucket. `docs/internals/bucket.md` has the protocol.
 
-use super::{BUCKET_FEATURE, BucketClaim, Origin, minimum::set};
+use super::{
+    BUCKET_FEATURE, BucketClaim, Origin,
+    hidden::{self, Malformed},
+};
 use crate::{Image, Record, Resource, Topic};
 use klamm_types::{BrokerEpoch, Str, TopicId, Wall};
-use std::str::{FromStr, Split};
-
-/// A marker among the settings of all brokers. It changes with each entry.
-const HISTORY: &str = "klamm.bucket.history";
-const DELETED_PREFIX: &str = "klamm.bucket.deleted.";
-
-/// The endings of the settings about one deleted topic. Earlier versions know only the proof.
-const PROOF: &str = "";
-const DETAILS: &str = ".details";
-const TOKEN: &str = ".token";
-const SOURCE: &str = ".source";
 
 /// The level of [`BUCKET_FEATURE`] from which a broker takes part in restore points.
 const HISTORY_LEVEL: i16 = 2;
 
 /// The level from which it knows late partitions and holds.
 pub const LATE_PARTITIONS_LEVEL: i16 = 3;
-
-pub(crate) fn is_marker(name: &str) -> bool {
-    name == HISTORY || name.starts_with(DELETED_PREFIX) || name.starts_with(super::hold::PREFIX)
-}
 
 /// A random number that is committed before an entry has it. Copies of the cluster draw other ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,36 +48,30 @@ pub struct History {
     pub is_inherited: bool,
 }
 
-fn field<T: FromStr>(fields: &mut Split<'_, char>) -> Option<T> {
-    fields.next()?.parse().ok()
+hidden::fields! {
+    Seal { value, covers }
+    History { number, last, next, term, kept, kept_period, earliest, latest, is_inherited }
+    Deletion { sequence, time, partitions, is_replaced, is_backed_up }
 }
 
 impl History {
-    /// `None` until the history has begun.
+    /// `None` until the history has begun. Code that acts on its absence uses [`Self::checked`].
     #[must_use]
     pub fn of(image: &Image) -> Option<Self> {
-        let fields = &mut image.config(&Resource::all_brokers()).get(HISTORY)?.split(',');
-        Some(Self {
-            number: field(fields)?,
-            last: Seal { value: field(fields)?, covers: BrokerEpoch(field(fields)?) },
-            next: Seal { value: field(fields)?, covers: BrokerEpoch(field(fields)?) },
-            term: field(fields)?,
-            kept: field(fields)?,
-            kept_period: field(fields)?,
-            earliest: Wall(field(fields)?),
-            latest: Wall(field(fields)?),
-            is_inherited: field(fields)?,
-        })
+        hidden::HISTORY.of(image)
+    }
+
+    /// The default until the history has begun.
+    ///
+    /// # Errors
+    /// The history, or another setting that says what the bucket must keep, is malformed.
+    pub fn checked(image: &Image) -> Result<Self, Malformed> {
+        hidden::check_bucket(image).map(|()| Self::of(image).unwrap_or_default())
     }
 
     #[must_use]
     pub fn record(&self) -> Record {
-        let Self { number, last, next, term, kept, kept_period, earliest, latest, is_inherited } = self;
-        let text = format!(
-            "{number},{},{},{},{},{term},{kept},{kept_period},{},{},{is_inherited}",
-            last.value, last.covers.0, next.value, next.covers.0, earliest.0, latest.0
-        );
-        set(&Resource::all_brokers(), HISTORY, Some(&text.into()))
+        hidden::HISTORY.set(Some(self))
     }
 
     /// Returns false while a broker of an earlier version writes to the bucket. It deletes what a history would need.
@@ -135,43 +117,16 @@ pub struct Deletion {
     pub is_backed_up: bool,
 }
 
-fn deletion_setting(id: TopicId, ending: &str) -> String {
-    format!("{DELETED_PREFIX}{}{ending}", id.0)
-}
-
-fn read_deletion<'a>(image: &'a Image, id: TopicId, ending: &str) -> Option<&'a Str> {
-    image.config(&Resource::all_brokers()).get(deletion_setting(id, ending).as_str())
-}
-
-fn write_deletion(id: TopicId, ending: &str, value: Option<&Str>) -> Record {
-    set(&Resource::all_brokers(), &deletion_setting(id, ending), value)
-}
-
-impl Deletion {
-    fn of(image: &Image, id: TopicId) -> Option<Self> {
-        let fields = &mut read_deletion(image, id, DETAILS)?.split(',');
-        Some(Self {
-            sequence: field(fields)?,
-            time: Wall(field(fields)?),
-            partitions: field(fields)?,
-            is_replaced: field(fields)?,
-            is_backed_up: field(fields)?,
-        })
-    }
-}
-
 impl DeletedTopic {
     pub fn all(image: &Image) -> impl Iterator<Item = Self> {
         let settings = image.config(&Resource::all_brokers());
-        settings.iter().filter_map(move |(key, value)| {
-            let id = TopicId(key.strip_prefix(DELETED_PREFIX)?.parse().ok()?);
-            let (entry, name) = value.split_once(',')?;
+        hidden::DELETED.all(settings).filter_map(move |(id, (entry, name))| {
             Some(Self {
-                id,
-                name: name.into(),
-                entry: entry.parse().ok()?,
-                deletion: Deletion::of(image, id),
-                source_point: read_deletion(image, id, SOURCE).cloned(),
+                id: TopicId(id.parse().ok()?),
+                name,
+                entry,
+                deletion: hidden::DELETED_DETAILS.at(id).of(image),
+                source_point: hidden::DELETED_SOURCE.at(id).of(image),
             })
         })
     }
@@ -198,17 +153,19 @@ impl DeletedTopic {
         }
 
         let entry = History::of(image).unwrap_or_default().number;
-        let proof = format!("{entry},{}", topic.name).into();
+        let partitions = topic.partitions.len() as u32;
         let details =
-            format!("{},{},{},{is_replaced},{is_backed_up}", image.offset(), now.0, topic.partitions.len())
-                .into();
+            Deletion { sequence: image.offset().0, time: now, partitions, is_replaced, is_backed_up };
         let token = image.config(&Resource::topic(topic.name.clone())).get(super::RESTORE_TOKEN);
 
-        let write = |ending: &str, value: &Str| write_deletion(topic.id, ending, Some(value));
-        let mut records = vec![write(PROOF, &proof), write(DETAILS, &details)];
-        records.extend(token.map(|token| write(TOKEN, token)));
+        let id = topic.id.0;
+        let mut records = vec![
+            hidden::DELETED.at(id).set(Some(&(entry, topic.name.clone()))),
+            hidden::DELETED_DETAILS.at(id).set(Some(&details)),
+        ];
+        records.extend(token.map(|token| hidden::DELETED_TOKEN.at(id).set(Some(token))));
         if let Some(Origin::Own { point, .. }) = Origin::of(image, topic.id) {
-            records.push(write(SOURCE, &point));
+            records.push(hidden::DELETED_SOURCE.at(id).set(Some(&point)));
         }
         records
     }
@@ -221,7 +178,7 @@ impl DeletedTopic {
             return None;
         }
 
-        let token_of = |id| read_deletion(image, id, TOKEN);
+        let token_of = |id: TopicId| hidden::DELETED_TOKEN.at(id.0).stored(image);
         let last =
             Self::newest_first(image).into_iter().find(|one| one.name == *name && token_of(one.id).is_some());
         last.filter(|one| token_of(one.id) == Some(token))
@@ -229,6 +186,11 @@ impl DeletedTopic {
 
     #[must_use]
     pub fn forget(&self) -> Vec<Record> {
-        [PROOF, DETAILS, TOKEN, SOURCE].map(|ending| write_deletion(self.id, ending, None)).into()
+        vec![
+            hidden::DELETED.at(self.id.0).set(None),
+            hidden::DELETED_DETAILS.at(self.id.0).set(None),
+            hidden::DELETED_TOKEN.at(self.id.0).set(None),
+            hidden::DELETED_SOURCE.at(self.id.0).set(None),
+        ]
     }
 }

@@ -1,11 +1,9 @@
 //! A hold keeps a restore point, and all later ones, beyond the length of the history.
 
-use super::{History, Refused, minimum::set};
+use super::{History, Refused, hidden};
 use crate::{Image, Record, Resource};
 use klamm_protocol::ErrorCode;
 use klamm_types::{Str, Wall};
-
-pub(super) const PREFIX: &str = "klamm.bucket.hold.";
 
 const HOLDS_MAX: usize = 100;
 const NAME_BYTES_MAX: usize = 63;
@@ -25,14 +23,12 @@ fn refuse(text: String) -> Result<Record, Refused> {
 
 impl Hold {
     pub fn all(image: &Image) -> impl Iterator<Item = Self> {
-        image.config(&Resource::all_brokers()).iter().filter_map(|(key, value)| {
-            let mut fields = value.split(',');
-            Some(Self {
-                name: key.strip_prefix(PREFIX)?.into(),
-                sampled: fields.next()?.parse().ok()?,
-                needed_period: fields.next()?.parse().ok()?,
-                time: Wall(fields.next()?.parse().ok()?),
-            })
+        let stored = hidden::HOLD.all(image.config(&Resource::all_brokers()));
+        stored.map(|(name, ((sampled, needed_period), time))| Self {
+            name: name.into(),
+            sampled,
+            needed_period,
+            time,
         })
     }
 
@@ -47,6 +43,7 @@ impl Hold {
     /// `POLICY_VIOLATION` if the name is invalid or holds another point, or a broker would ignore the hold.
     pub fn place(&self, image: &Image) -> Result<Record, Refused> {
         let Self { name, sampled, needed_period, time } = self;
+        hidden::check_bucket(image)?;
 
         let is_plain = name.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one));
         if !is_plain || !(1..=NAME_BYTES_MAX).contains(&name.len()) {
@@ -68,16 +65,15 @@ impl Hold {
             return refuse(format!("a cluster has at most {HOLDS_MAX} holds: release one"));
         }
 
-        let value = format!("{sampled},{needed_period},{}", time.0).into();
-        Ok(set(&Resource::all_brokers(), &format!("{PREFIX}{name}"), Some(&value)))
+        Ok(hidden::HOLD.at(name).set(Some(&((*sampled, *needed_period), *time))))
     }
 
     /// # Errors
     /// `POLICY_VIOLATION` if there is no such hold.
     pub fn release(image: &Image, name: &str) -> Result<Record, Refused> {
-        if Self::all(image).all(|hold| hold.name != name) {
+        if hidden::HOLD.at(name).stored(image).is_none() {
             return refuse("there is no such hold: `klamm backup holds` lists them".to_owned());
         }
-        Ok(set(&Resource::all_brokers(), &format!("{PREFIX}{name}"), None))
+        Ok(hidden::HOLD.at(name).set(None))
     }
 }

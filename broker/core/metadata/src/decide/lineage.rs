@@ -1,17 +1,10 @@
 //! The facts that a restore records: the lineage of each topic, what was requested, and what was lost.
 
-use super::{DeletedTopic, RestoreStage, RestoredPartition, SCHEMAS, minimum::set};
+use super::{DeletedTopic, RestoreStage, RestoredPartition, SCHEMAS, hidden, minimum::set};
 use crate::{Image, Record, Resource};
 use klamm_settings::Values;
 use klamm_types::{Fork, LeaderEpoch, Lineage, Offset, Str, TopicId, TopicIdPartition, Wall, invariant};
 use std::{collections::BTreeSet, ops::Range};
-
-// All versions hide and keep the settings below `klamm.restored.`.
-const BEGAN: &str = "klamm.restored.began";
-const URL: &str = "klamm.restored.url";
-const TIME: &str = "klamm.restored.time";
-const UNCOPIED: &str = "klamm.restored.uncopied";
-const LOST_PREFIX: &str = "klamm.restored.lost.";
 
 /// `settings` are those of the topic.
 #[must_use]
@@ -82,7 +75,7 @@ impl RestoreRequest {
     /// `None` if the cluster was not restored, or by a version that did not record it.
     #[must_use]
     pub fn began(image: &Image) -> Option<Wall> {
-        image.config(&Resource::all_brokers()).get(BEGAN)?.parse().ok().map(Wall)
+        hidden::BEGAN.of(image)
     }
 
     /// A controller that continues an import keeps the point of the first, and so its request.
@@ -92,9 +85,11 @@ impl RestoreRequest {
             return Vec::new();
         }
 
-        let began = Str::from(now.0.to_string());
-        let values = [(BEGAN, &began), (URL, &self.url), (TIME, &self.time)];
-        values.map(|(name, value)| set(&Resource::all_brokers(), name, Some(value))).into()
+        vec![
+            hidden::BEGAN.set(Some(&now)),
+            hidden::URL.set(Some(&self.url)),
+            hidden::TIME.set(Some(&self.time)),
+        ]
     }
 
     /// Returns the reason if the cluster does not have the result of this request, and never will.
@@ -104,9 +99,8 @@ impl RestoreRequest {
             return (image.topic_count() > 0).then(|| "the cluster already had topics".to_owned());
         };
 
-        let recorded = image.config(&Resource::all_brokers());
-        let url = recorded.get(URL)?;
-        let time = recorded.get(TIME)?;
+        let url = hidden::URL.stored(image)?;
+        let time = hidden::TIME.stored(image)?;
 
         // A source can move while it is needed. A wrong one then fails the copy.
         let is_other = *time != self.time || (*url != self.url && stage == RestoreStage::Done);
@@ -127,20 +121,18 @@ impl RestoreLoss {
     #[must_use]
     pub fn record(&self, image: &Image) -> Option<Record> {
         let topic = &image.topic_by_id(self.id.topic)?.name;
-        let name = Str::from(format!("{LOST_PREFIX}{}", self.id.partition));
+        let setting = hidden::LOST.at(self.id.partition);
         let value = format!("{} to {}", self.offsets.start, self.offsets.end.plus(-1));
 
-        let is_new = !image.config(&Resource::topic(topic.clone())).contains_key(&name);
-        is_new.then(|| super::create_topics::set_config(topic, &name, &value.into()))
+        let is_new = !image.config(&Resource::topic(topic.clone())).contains_key(setting.name());
+        is_new.then(|| setting.set_on(topic, Some(&value.into())))
     }
 
     /// Returns a text such as `offsets 0 to 99 of orders-2` for each partition.
     pub fn describe_all(image: &Image) -> impl Iterator<Item = String> {
         image.configs().flat_map(|(topic, settings)| {
-            settings.iter().filter_map(move |(name, offsets)| {
-                let partition = name.strip_prefix(LOST_PREFIX)?;
-                Some(format!("offsets {offsets} of {}-{partition}", topic.name))
-            })
+            let losses = hidden::LOST.all(settings);
+            losses.map(move |(partition, offsets)| format!("offsets {offsets} of {}-{partition}", topic.name))
         })
     }
 }
@@ -149,12 +141,12 @@ impl DeletedTopic {
     /// The last topic that was deleted before the restore of the cluster had copied it, while it can be undeleted.
     #[must_use]
     pub fn uncopied(image: &Image) -> Option<Self> {
-        let id = TopicId(image.config(&Resource::all_brokers()).get(UNCOPIED)?.parse().ok()?);
+        let id = hidden::UNCOPIED.of(image)?;
         Self::all(image).find(|topic| topic.id == id)
     }
 
     #[must_use]
     pub fn note_uncopied(&self) -> Record {
-        set(&Resource::all_brokers(), UNCOPIED, Some(&self.id.0.to_string().into()))
+        hidden::UNCOPIED.set(Some(&self.id))
     }
 }

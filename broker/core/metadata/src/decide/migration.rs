@@ -4,19 +4,16 @@
 //! A cluster is in its trial while a controller of Kafka is registered. The last of these registrations can be replaced
 //! only by an active controller of Klamm, which first stores a marker. So the trial outlasts Kafka's last node.
 
-use super::{Refused, apply, minimum::set, newer_features, update_features};
-use crate::{FeatureRange, Image, Record, Release, Resource};
-use klamm_protocol::{ErrorCode, UnregisterControllerRecord};
-use klamm_settings::{
-    METADATA_VERSION, METADATA_VERSION_4_4, SKIP_DAMAGED, Values,
-    migration::{MIGRATION, Stage},
+use super::{
+    Refused, apply,
+    hidden::{Fields, KAFKA_LEVELS, MIGRATION, Value},
+    newer_features, update_features,
 };
+use crate::{FeatureRange, Image, Record, Release};
+use klamm_protocol::{ErrorCode, UnregisterControllerRecord};
+use klamm_settings::{METADATA_VERSION, METADATA_VERSION_4_4, SKIP_DAMAGED, Values, migration::Stage};
 use klamm_types::{BrokerId, Str};
 use std::collections::BTreeMap;
-
-/// Marker among the settings of all brokers, beside [`MIGRATION`]: the highest feature levels that Kafka's last
-/// controllers supported, as `name=level,…`.
-const LEVELS: &str = "klamm.migration.levels";
 
 /// Settings of topics and groups that Kafka does not know. It drops them, or refuses each later change of the topic.
 const OWN_SETTINGS: [&str; 2] = ["klamm.", "confluent."];
@@ -37,13 +34,20 @@ const SETTINGS_OF_4_4: [&str; 10] = [
 
 const REMEDY: &str = "close the rollback window with `klamm migrate finish` first";
 
-pub(super) fn is_marker(name: &str) -> bool {
-    [MIGRATION, LEVELS].contains(&name)
+impl Value for Stage {
+    fn read(fields: &mut Fields<'_>) -> Option<Self> {
+        Self::of_name(fields.next()?)
+    }
+
+    fn text(&self) -> String {
+        self.name().to_owned()
+    }
 }
 
+/// A malformed stage keeps the way back to Kafka open.
 #[must_use]
 pub fn migration_stage(image: &Image) -> Stage {
-    let stored = image.config(&Resource::all_brokers()).get(MIGRATION).and_then(|name| Stage::of_name(name));
+    let stored = MIGRATION.stored(image).map(|text| Stage::from_text(text).unwrap_or(Stage::Trial));
     let is_of_kafka = image.has_kafka_controllers() || image.has_level_of_kafka();
     stored.unwrap_or(if is_of_kafka { Stage::Trial } else { Stage::None })
 }
@@ -59,23 +63,20 @@ pub fn mark_trial(image: &Image) -> Vec<Record> {
         return Vec::new();
     }
 
-    let all_brokers = Resource::all_brokers();
-    let levels: Vec<_> = kafka_levels(image).iter().map(|(name, level)| format!("{name}={level}")).collect();
-    let markers = [(MIGRATION, Str::from_static(Stage::Trial.name())), (LEVELS, Str::from(levels.join(",")))];
-    let changed = markers.iter().filter(|(name, value)| image.config(&all_brokers).get(*name) != Some(value));
-    changed.map(|(name, value)| set(&all_brokers, name, Some(value))).collect()
+    let levels = Some(kafka_levels(image));
+    let stage = MIGRATION.stored(image).is_none().then(|| MIGRATION.set(Some(&Stage::Trial)));
+    let levels = (KAFKA_LEVELS.of(image) != levels).then(|| KAFKA_LEVELS.set(levels.as_ref()));
+    stage.into_iter().chain(levels).collect()
 }
 
 /// The highest levels that all controllers of Kafka support, or that the last of them supported.
-fn kafka_levels(image: &Image) -> BTreeMap<&str, i16> {
+fn kafka_levels(image: &Image) -> BTreeMap<Str, i16> {
     let controllers: Vec<_> = image.controllers().filter(|one| one.program().is_kafka()).collect();
     let Some(first) = controllers.first() else {
-        let stored = image.config(&Resource::all_brokers()).get(LEVELS).map_or("", Str::as_str);
-        let pairs = stored.split(',').filter_map(|pair| pair.split_once('='));
-        return pairs.filter_map(|(name, level)| Some((name, level.parse().ok()?))).collect();
+        return KAFKA_LEVELS.of(image).unwrap_or_default();
     };
 
-    let mut levels: BTreeMap<_, _> = first.features.iter().map(|one| (one.name.as_str(), one.max)).collect();
+    let mut levels: BTreeMap<_, _> = first.features.iter().map(|one| (one.name.clone(), one.max)).collect();
     for controller in &controllers {
         for (name, level) in &mut levels {
             let range = controller.features.iter().find(|one| one.name == *name);
@@ -89,6 +90,7 @@ pub(super) fn check_level(image: &Image, name: &str, level: i16) -> Result<(), R
     if !is_trial(image) || level <= kafka_levels(image).get(name).copied().unwrap_or(0) {
         return Ok(());
     }
+    MIGRATION.check(image).and(KAFKA_LEVELS.check(image))?;
     let text = format!("the Apache Kafka of this cluster could not return at {name} {level}: {REMEDY}");
     Err(Refused::new(ErrorCode::InvalidUpdateVersion, text))
 }
@@ -135,6 +137,7 @@ pub fn finish_migration(
     release: &Release,
     members: &[BrokerId],
 ) -> Result<Vec<Record>, Refused> {
+    MIGRATION.check(image)?;
     let refuse = |text: String| Err(Refused::new(ErrorCode::InvalidUpdateVersion, text));
     match migration_stage(image) {
         Stage::None => return refuse("this cluster was never one of Apache Kafka".to_owned()),
@@ -158,9 +161,7 @@ pub fn finish_migration(
         records.push(UnregisterControllerRecord { controller_id: controller.id.0 }.into());
     }
 
-    let all_brokers = Resource::all_brokers();
-    records.push(set(&all_brokers, MIGRATION, Some(&Str::from_static(Stage::Finished.name()))));
-    records.push(set(&all_brokers, LEVELS, None));
+    records.extend([MIGRATION.set(Some(&Stage::Finished)), KAFKA_LEVELS.set(None)]);
 
     let mut next = image.clone();
     apply(&mut next, &records)?;

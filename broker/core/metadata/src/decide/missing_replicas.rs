@@ -1,11 +1,10 @@
 //! Topics that were created with too few brokers get their missing replicas when brokers join.
 
-use super::{CONSUMER_OFFSETS, Change, Load, Rules, TRANSACTION_STATE, minimum::set, reassign::move_to};
+use super::{
+    CONSUMER_OFFSETS, Change, Load, Rules, TRANSACTION_STATE, hidden::REQUESTED_FACTOR, reassign::move_to,
+};
 use crate::{Partition, Record, Resource, Topic};
 use klamm_settings::keys;
-
-/// Marker among a topic's settings, with the replication factor that its creator asked for. It is never shown.
-pub(super) const REQUESTED_FACTOR: &str = "klamm.replication.factor.requested";
 
 pub(super) fn add_missing_replicas(rules: Rules<'_>, load: &mut Load) -> Vec<Record> {
     let settings = [
@@ -19,10 +18,9 @@ pub(super) fn add_missing_replicas(rules: Rules<'_>, load: &mut Load) -> Vec<Rec
         grow(rules, load, topic, rules.layers().read(setting).into(), &mut records);
     }
     for topic in rules.image.topics() {
-        let resource = Resource::topic(topic.name.clone());
-        let factor = rules.image.config(&resource).get(REQUESTED_FACTOR).and_then(|text| text.parse().ok());
+        let factor = REQUESTED_FACTOR.get(rules.image.config(&Resource::topic(topic.name.clone())));
         if factor.is_some_and(|factor| grow(rules, load, topic, factor, &mut records)) {
-            records.push(set(&resource, REQUESTED_FACTOR, None)); // a user may lower the factor later
+            records.push(REQUESTED_FACTOR.set_on(&topic.name, None)); // a user may lower the factor later
         }
     }
     records

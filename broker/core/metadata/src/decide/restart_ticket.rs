@@ -1,13 +1,10 @@
 //! The permission to restart brokers (ADR 21). The metadata has at most one ticket, so two operators cannot stop brokers at the same time.
 
-use super::{Refused, Rules, minimum::set};
-use crate::{Image, Partition, Record, Resource, mutants};
+use super::{Refused, Rules, hidden::TICKET};
+use crate::{Image, Partition, Record, mutants};
 use klamm_protocol::{ErrorCode, PartitionChangeRecord};
-use klamm_types::{BrokerId, Str};
+use klamm_types::BrokerId;
 use std::collections::BTreeMap;
-
-/// Marker among the settings of all brokers, with the value `id=pod,id=pod`. It is never shown.
-pub(super) const TICKET: &str = "klamm.restart.ticket";
 
 /// Partitions accept no records during their hand-over, and a small one is short.
 const LEADERS_AT_ONCE_MAX: usize = 200;
@@ -26,9 +23,7 @@ impl RestartTicket {
     /// The granted ticket. It is empty if there is none.
     #[must_use]
     pub fn of(image: &Image) -> Self {
-        let text = image.config(&Resource::all_brokers()).get(TICKET).map_or("", Str::as_str);
-        let entries = text.split(',').filter_map(|entry| entry.split_once('='));
-        Self(entries.filter_map(|(id, pod)| Some((BrokerId(id.parse().ok()?), pod.to_owned()))).collect())
+        Self(TICKET.of(image).unwrap_or_default())
     }
 
     #[must_use]
@@ -46,6 +41,7 @@ impl RestartTicket {
         rules: Rules<'_>,
         voters: &BTreeMap<BrokerId, bool>,
     ) -> Result<Vec<Record>, Refused> {
+        TICKET.check(rules.image)?;
         let granted = Self::of(rules.image);
         let other = granted
             .0
@@ -60,8 +56,7 @@ impl RestartTicket {
         }
         let mut records = self.hand_overs(rules.image);
         if granted != *self {
-            let entries: Vec<String> = self.0.iter().map(|(id, pod)| format!("{id}={pod}")).collect();
-            records.push(set(&Resource::all_brokers(), TICKET, Some(&entries.join(",").into())));
+            records.push(TICKET.set(Some(&self.0)));
         }
         Ok(records)
     }
@@ -69,7 +64,7 @@ impl RestartTicket {
     /// Records that return some leaderships to the ticket's brokers. The last ones remove the ticket.
     #[must_use]
     pub fn release(&self, image: &Image) -> Vec<Record> {
-        if Self::of(image) != *self {
+        if Self::of(image) != *self || TICKET.check(image).is_err() {
             return Vec::new();
         }
         let mut records = change_leaders(image, |partition| {
@@ -80,7 +75,7 @@ impl RestartTicket {
                 .filter(|id| self.contains(*id) && can_take_over(image, partition, *id))
         });
         if records.len() < LEADERS_AT_ONCE_MAX {
-            records.push(set(&Resource::all_brokers(), TICKET, None));
+            records.push(TICKET.set(None));
         }
         records
     }

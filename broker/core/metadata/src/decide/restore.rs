@@ -6,24 +6,15 @@
 use super::{
     Load, Refused, TRANSACTION_STATE,
     create_topics::{new_partition, set_config},
+    hidden::{self, Class, Fields, Value},
     is_internal,
     minimum::{FROM_FILE, MIN_IN_SYNC, set},
-    missing_replicas::REQUESTED_FACTOR,
 };
 use crate::{Image, Partition, Record, Resource, ResourceKind, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ProducerIdsRecord, TopicRecord};
 use klamm_settings::{Layers, Values, broker_def, keys};
-use klamm_types::{LeaderEpoch, Lineage, Offset, PartitionIndex, Str, TopicId, Wall};
+use klamm_types::{LeaderEpoch, Offset, PartitionIndex, Str, TopicId, Wall};
 use std::collections::BTreeMap;
-
-const STAGE: &str = "klamm.restore.stage";
-const POINT: &str = "klamm.restore.point";
-const ACCEPTED_LOSS: &str = "klamm.restore.accepted.loss";
-const PARTITION_PREFIX: &str = "klamm.restored.";
-const RESTORED_AT: &str = "klamm.restored.at";
-const RESTORED_FROM: &str = "klamm.restored.from";
-/// Set when the restore of one topic has ended. The restore of its cluster may still go on.
-const COPIED: &str = "klamm.restored.copied";
 
 /// The source may have used more epochs and producer ids than its backup knows. Clients that outlive it refuse
 /// metadata with lower epochs.
@@ -36,16 +27,6 @@ const OF_THE_SOURCE: [&str; 3] = [
     "follower.replication.throttled.replicas",
     klamm_settings::SKIP_DAMAGED,
 ];
-
-pub(super) fn is_marker(name: &str) -> bool {
-    [STAGE, POINT, ACCEPTED_LOSS].contains(&name) || name.starts_with(PARTITION_PREFIX)
-}
-
-pub(super) fn has_records_in_bucket(values: &Values) -> bool {
-    values
-        .iter()
-        .any(|(name, value)| name.starts_with(PARTITION_PREFIX) && value.split(',').nth(3) == Some("bucket"))
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RestoreStage {
@@ -61,16 +42,26 @@ impl RestoreStage {
     const ALL: [(Self, &'static str); 3] =
         [(Self::Importing, "importing"), (Self::Copying, "copying"), (Self::Done, "done")];
 
-    /// `None` if the cluster was not restored.
+    /// `None` if the cluster was not restored. A malformed stage neither begins an import nor gives up the source.
     #[must_use]
     pub fn of(image: &Image) -> Option<Self> {
-        let text = image.config(&Resource::all_brokers()).get(STAGE)?;
-        Self::ALL.into_iter().find(|(_, name)| text == name).map(|(stage, _)| stage)
+        hidden::STAGE.stored(image).map(|text| Self::from_text(text).unwrap_or(Self::Copying))
     }
 
     #[must_use]
     pub fn record(self) -> Record {
-        set(&Resource::all_brokers(), STAGE, Some(&Str::from_static(Self::ALL[self as usize].1)))
+        hidden::STAGE.set(Some(&self))
+    }
+}
+
+impl Value for RestoreStage {
+    fn read(fields: &mut Fields<'_>) -> Option<Self> {
+        let text = fields.next()?;
+        Self::ALL.into_iter().find(|(_, name)| text == *name).map(|(stage, _)| stage)
+    }
+
+    fn text(&self) -> String {
+        Self::ALL[*self as usize].1.to_owned()
     }
 }
 
@@ -93,58 +84,56 @@ impl Origin {
 
     #[must_use]
     pub fn restored_point(image: &Image) -> Option<&Str> {
-        image.config(&Resource::all_brokers()).get(POINT)
+        hidden::POINT.stored(image)
     }
 
     /// What the restored point lacked, in words.
     #[must_use]
     pub fn accepted_loss(image: &Image) -> Option<&Str> {
-        image.config(&Resource::all_brokers()).get(ACCEPTED_LOSS)
+        hidden::ACCEPTED_LOSS.stored(image)
     }
 
     #[must_use]
     pub fn accept_loss(text: &str) -> Record {
-        set(&Resource::all_brokers(), ACCEPTED_LOSS, Some(&text.into()))
+        hidden::ACCEPTED_LOSS.set(Some(&text.into()))
     }
 
     /// `None` if no restore concerns the topic.
     #[must_use]
     pub fn of(image: &Image, id: TopicId) -> Option<Self> {
         let settings = image.config(&Resource::topic(image.topic_by_id(id)?.name.clone()));
-        let Some(text) = settings.get(RESTORED_FROM) else {
-            return Self::of_cluster(image).filter(|_| !settings.contains_key(COPIED));
+        let Some(text) = settings.get(hidden::RESTORED_FROM.name()) else {
+            return Self::of_cluster(image).filter(|_| !settings.contains_key(hidden::COPIED.name()));
         };
-        let (topic, point) = text.split_once(',')?;
-        Some(Self::Own { point: point.into(), topic: TopicId(topic.parse().ok()?) })
+        <(TopicId, Str)>::from_text(text).map(|(topic, point)| Self::Own { point, topic })
     }
 
     /// The topics that are being restored from the cluster's own bucket.
     pub fn own_restores(image: &Image) -> impl Iterator<Item = TopicId> {
-        let marked = image.configs().filter(|(_, values)| values.contains_key(RESTORED_FROM));
+        let marked = image.configs().filter(|(_, values)| values.contains_key(hidden::RESTORED_FROM.name()));
         marked.filter_map(|(resource, _)| Some(image.topic(&resource.name)?.id))
     }
 
     #[must_use]
     pub fn begin_cluster(point: Option<&Str>) -> Vec<Record> {
-        vec![set(&Resource::all_brokers(), POINT, point), RestoreStage::Importing.record()]
+        vec![hidden::POINT.set(point), RestoreStage::Importing.record()]
     }
 
     #[must_use]
     pub fn begin_topic(name: &Str, former: TopicId, point: &str) -> Record {
-        set(&Resource::topic(name.clone()), RESTORED_FROM, Some(&format!("{},{point}", former.0).into()))
+        hidden::RESTORED_FROM.set_on(name, Some(&(former, point.into())))
     }
 
     #[must_use]
     pub fn end_topic(topic: &Topic) -> Vec<Record> {
-        let topic = Resource::topic(topic.name.clone());
-        vec![set(&topic, RESTORED_FROM, None), set(&topic, COPIED, Some(&Str::from_static("true")))]
+        vec![hidden::RESTORED_FROM.set_on(&topic.name, None), hidden::COPIED.set_on(&topic.name, Some(&true))]
     }
 }
 
 /// The time at which the topic with these settings was restored.
 #[must_use]
 pub fn restored_at(values: &Values) -> Option<Wall> {
-    values.get(RESTORED_AT)?.parse().ok().map(Wall)
+    hidden::RESTORED_AT.get(values)
 }
 
 /// The records of a partition in a backup.
@@ -166,20 +155,24 @@ impl RestoredPartition {
     /// `values` are the settings of the topic. `None` if the partition was not restored, or was empty.
     #[must_use]
     pub fn of(values: &Values, index: PartitionIndex) -> Option<Self> {
-        let mut parts = values.get(format!("{PARTITION_PREFIX}{index}").as_str())?.split(',');
-        let mut number = || parts.next()?.parse().ok();
-        let (start, end, newest) = (Offset(number()?), Offset(number()?), Wall(number()?));
-        let is_local = parts.next()? == "local";
-        let tail_end = parts.next().and_then(|text| text.parse().ok()).map_or(end, Offset);
-        let bytes = parts.next().and_then(|text| text.parse().ok()).unwrap_or(0);
+        hidden::PARTITION.at(index).get(values)
+    }
+}
+
+impl Value for RestoredPartition {
+    fn read(fields: &mut Fields<'_>) -> Option<Self> {
+        let start = Offset::read(fields)?;
+        let end = Offset::read(fields)?;
+        let newest = Wall::read(fields)?;
+        let is_local = fields.next().filter(|place| matches!(*place, "local" | "bucket"))? == "local";
+        let tail_end = fields.next().map_or(Some(end), Offset::from_text)?;
+        let bytes = fields.next().map_or(Some(0), u64::from_text)?;
         Some(Self { start, end, newest, is_local, tail_end, bytes })
     }
 
-    fn record(self, topic: &Str, index: PartitionIndex) -> Record {
+    fn text(&self) -> String {
         let place = if self.is_local { "local" } else { "bucket" };
-        let value =
-            format!("{},{},{},{place},{},{}", self.start, self.end, self.newest.0, self.tail_end, self.bytes);
-        set_config(topic, &format!("{PARTITION_PREFIX}{index}").into(), &value.into())
+        format!("{},{},{},{place},{},{}", self.start, self.end, self.newest.0, self.tail_end, self.bytes)
     }
 }
 
@@ -283,9 +276,8 @@ impl Backup {
 /// Returns true for a setting that means the same on other machines.
 fn is_portable(resource: &Resource, name: &str, values: &Values) -> bool {
     match resource.kind {
-        ResourceKind::Topic if name == super::RESTORE_TOKEN => true,
         ResourceKind::Topic => {
-            let is_state = is_marker(name) && !name.starts_with(Lineage::KEY);
+            let is_state = hidden::class(name).is_some_and(|class| class != Class::Portable);
             resource.name != TRANSACTION_STATE && !is_state && !OF_THE_SOURCE.contains(&name)
         }
         ResourceKind::Broker => {
@@ -349,14 +341,16 @@ pub fn restore_topic(
     let topic = Topic { name: saved.name.clone(), id: saved.id, partitions: Vec::new() };
     let mut records = vec![TopicRecord { name: topic.name.clone(), topic_id: topic.id.0 }.into()];
     let mut settings = settings.clone();
-    settings.insert(RESTORED_AT.into(), now.0.to_string().into());
+    settings.insert(hidden::RESTORED_AT.name().into(), now.0.to_string().into());
     let replicas = load.usable().min(saved.replicas as usize).max(1);
     if replicas < saved.replicas as usize && !is_internal(&topic.name) {
-        settings.entry(Str::from_static(REQUESTED_FACTOR)).or_insert(saved.replicas.to_string().into());
+        settings.entry(hidden::REQUESTED_FACTOR.name().into()).or_insert(saved.replicas.to_string().into());
     }
     records.extend(settings.iter().map(|(name, value)| set_config(&topic.name, name, value)));
     for (index, (restored, epoch)) in (0..).map(PartitionIndex).zip(partitions) {
-        records.extend((restored.tail_end > Offset(0)).then(|| restored.record(&topic.name, index)));
+        if restored.tail_end > Offset(0) {
+            records.push(hidden::PARTITION.at(index).set_on(&topic.name, Some(restored)));
+        }
         let leader_epoch = LeaderEpoch(epoch.0.saturating_add(EPOCH_MARGIN));
         let partition = Partition { leader_epoch, ..new_partition(image, index, load.place(replicas)?)? };
         records.push(partition_record(&topic, index, &partition).into());

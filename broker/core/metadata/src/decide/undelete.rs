@@ -1,7 +1,11 @@
 //! The hidden settings with which a topic is deleted and restored under running clients. `docs/internals/undelete.md`
 //! has the protocol. Their prefixes are those that earlier versions also keep out of backups.
 
-use super::{CONSUMER_OFFSETS, DeletedTopic, Refused, minimum::set, restored_at};
+use super::{
+    CONSUMER_OFFSETS, DeletedTopic, Refused,
+    hidden::{self, Fields, Value},
+    restored_at,
+};
 use crate::{Image, Record, Resource, Topic};
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, LeaderEpoch, PartitionIndex, Str, TopicId};
@@ -16,8 +20,6 @@ pub const RESTORE_TOKEN: &str = "klamm.restored.token";
 /// Says what the restore of a topic is known to lack.
 pub const RESTORE_LOSS: &str = "klamm.restored.warnings";
 
-const CLOSED: &str = "klamm.restored.closed";
-
 #[must_use]
 pub fn broker_without_undelete(image: &Image) -> Option<BrokerId> {
     let lacking =
@@ -28,15 +30,14 @@ pub fn broker_without_undelete(image: &Image) -> Option<BrokerId> {
 /// Closes a topic for producers while the controller of `epoch` is active. `None` opens it again.
 #[must_use]
 pub fn set_closed(topic: &Topic, epoch: Option<LeaderEpoch>) -> Record {
-    let value = epoch.map(|epoch| Str::from(epoch.0.to_string()));
-    set(&Resource::topic(topic.name.clone()), CLOSED, value.as_ref())
+    hidden::CLOSED.set_on(&topic.name, epoch.as_ref())
 }
 
 /// The first record of the next controller opens the topic, because that one does not know of the deletion.
 #[must_use]
 pub fn is_closed(image: &Image, topic: &Topic) -> bool {
-    let epoch = image.config(&Resource::topic(topic.name.clone())).get(CLOSED);
-    epoch.and_then(|text| text.parse().ok()).is_some_and(|epoch| image.position.epoch <= LeaderEpoch(epoch))
+    let epoch = hidden::CLOSED.get(image.config(&Resource::topic(topic.name.clone())));
+    epoch.is_some_and(|epoch| image.position.epoch <= epoch)
 }
 
 /// Returns the deleted topic that a restore without a time means. `None` means the latest state of the live one.
@@ -87,22 +88,16 @@ impl GroupRestore {
 
     #[must_use]
     pub fn of(image: &Image, topic: &Str) -> Option<Self> {
-        fn numbers(list: &str) -> impl Iterator<Item = i32> {
-            list.split(',').filter_map(|number| number.trim().parse().ok())
-        }
-
         let text = image.config(&Resource::topic(topic.clone())).get(Self::SETTING)?;
-        let (coordinators, brokers) = text.split_once(';')?;
-        Some(Self {
-            coordinators: numbers(coordinators).map(PartitionIndex).collect(),
-            brokers: numbers(brokers).map(BrokerId).collect(),
-        })
+
+        // A malformed value holds all groups, which would otherwise reset their offsets and commit them.
+        let held = || Self { coordinators: BTreeSet::new(), brokers: [BrokerId::NONE].into() };
+        Some(Self::from_text(text).unwrap_or_else(held))
     }
 
     fn record(&self, topic: &Str) -> Record {
         let is_pending = !self.coordinators.is_empty() || !self.brokers.is_empty();
-        let text = Str::from(format!("{};{}", join(&self.coordinators), join(&self.brokers)));
-        set(&Resource::topic(topic.clone()), Self::SETTING, is_pending.then_some(&text))
+        hidden::GROUPS.set_on(topic, is_pending.then_some(self))
     }
 
     /// Returns true while the groups of a coordinator must neither fetch nor commit offsets of the topic.
@@ -138,7 +133,7 @@ impl GroupRestore {
         done: &[(PartitionIndex, LeaderEpoch)],
     ) -> Option<Record> {
         let name = &image.topic_by_id(topic)?.name;
-        let before = Self::of(image, name)?;
+        let before = hidden::GROUPS.get(image.config(&Resource::topic(name.clone())))?;
         let epoch_of = |index| Some(image.topic(CONSUMER_OFFSETS)?.partition(index)?.leader_epoch);
 
         let mut after = before.clone();
@@ -148,6 +143,22 @@ impl GroupRestore {
             .retain(|index| epoch_of(*index).is_some_and(|epoch| !done.contains(&(*index, epoch))));
         (after != before).then(|| after.record(name))
     }
+}
+
+impl Value for GroupRestore {
+    fn read(fields: &mut Fields<'_>) -> Option<Self> {
+        let text = Str::read(fields)?;
+        let (coordinators, brokers) = text.split_once(';')?;
+        Some(Self { coordinators: numbers(coordinators)?, brokers: numbers(brokers)? })
+    }
+
+    fn text(&self) -> String {
+        format!("{};{}", join(&self.coordinators), join(&self.brokers))
+    }
+}
+
+fn numbers<T: Value + Ord>(list: &str) -> Option<BTreeSet<T>> {
+    list.split_terminator(',').map(|number| T::from_text(number.trim())).collect()
 }
 
 fn join(numbers: &BTreeSet<impl Display>) -> String {

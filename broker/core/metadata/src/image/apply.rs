@@ -5,6 +5,7 @@ use super::{
     Topic,
 };
 use crate::Record;
+use crate::decide::hidden;
 use klamm_protocol::{
     BrokerRegistrationChangeRecord, ConfigRecord, PartitionChangeRecord, PartitionRecord,
     RegisterBrokerRecord, RegisterControllerRecord, TopicRecord,
@@ -274,7 +275,9 @@ impl Image {
     fn remove_topic(&mut self, id: TopicId, delta: &mut Delta) -> Result<(), ApplyError> {
         let topic = self.by_id.remove(&id).ok_or(ApplyError::NoTopic(id))?;
         self.by_name.remove(&topic.name);
-        self.configs.remove(&Resource::topic(topic.name.clone()));
+        let resource = Resource::topic(topic.name.clone());
+        self.configs.remove(&resource);
+        self.malformed.retain(|(owner, _)| *owner != resource);
         delta.topic_deleted(topic);
         Ok(())
     }
@@ -292,8 +295,14 @@ impl Image {
         if !values.is_empty() {
             self.configs.insert(resource.clone(), shared);
         }
+
+        self.malformed.remove(&(resource.clone(), record.name.clone()));
+        if record.value.as_ref().is_some_and(|text| hidden::is_malformed(&resource, &record.name, text)) {
+            self.malformed.insert((resource.clone(), record.name.detached()));
+        }
+
         // These change every few seconds, and a change of the brokers' settings configures all logs anew.
-        if !crate::decide::history::is_marker(&record.name) {
+        if hidden::class(&record.name) != Some(hidden::Class::History) {
             delta.configs.insert(resource);
         }
         Ok(())

@@ -18,7 +18,11 @@ pub(crate) use snapshot::partition_record;
 use crate::{Features, KRAFT_VERSION, Record, SUPPORTED_FEATURES, SharedMap};
 use klamm_settings::{Layers, Values};
 use klamm_types::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, Str, TopicId};
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+    sync::Arc,
+};
 
 pub use apply::ApplyError;
 pub use delta::Delta;
@@ -51,6 +55,8 @@ pub struct Image {
     by_name: SharedMap<Str, Arc<Topic>>,
     by_id: SharedMap<TopicId, Arc<Topic>>,
     configs: SharedMap<Resource, Arc<Values>>,
+    /// The hidden settings in `configs` whose values are malformed.
+    pub(crate) malformed: BTreeSet<(Resource, Str)>,
     security: Security,
     next_producer_id: i64,
     /// Records of a metadata transaction that has not ended (KIP-868).

@@ -1,7 +1,13 @@
 //! Hidden settings keep the names and values of b3454a48.
 
 use super::*;
-use crate::{FeatureRange, decide::minimum::set};
+use crate::{
+    FeatureRange,
+    decide::{
+        hidden::{check_bucket, check_topic},
+        minimum::set,
+    },
+};
 use klamm_types::{LeaderEpoch, TopicIdPartition, Wall};
 
 const FORMER: &str = "KDrUx6N0RKaZsquI1RFitA";
@@ -41,6 +47,7 @@ fn write(image: &mut Image, records: &[Record], expected: &[&str]) {
     });
     assert_eq!(settings.collect::<Vec<_>>(), expected);
     *image = apply_all(image, records);
+    assert!(image.malformed.is_empty());
 }
 
 fn with(image: &Image, resource: &Resource, name: &str, value: &str) -> Image {
@@ -196,4 +203,64 @@ fn the_ticket_the_minimum_and_the_trial_keep_their_bytes() {
     *image = with(image, &Resource::all_brokers(), "klamm.migration.levels", "a.version=1,b.version=2");
     let allows = |level| crate::decide::migration::check_level(image, "b.version", level).is_ok();
     assert!(allows(2) && !allows(3));
+}
+
+#[test]
+fn a_malformed_value_stops_deletions_until_it_is_repaired() {
+    let all = Resource::all_brokers();
+    let cases = [
+        (&all, "klamm.bucket.history", "11,1,1"),
+        (&all, "klamm.bucket.token", "tea"),
+        (&all, "klamm.bucket.hold.a.b", "7,x,1"),
+        (&all, "klamm.bucket.deleted.AQEBAQEBAQEBAQEBAQEBAQ", "11"),
+        (&all, "klamm.restore.stage", ""),
+        (&topic(), "klamm.restored.0", "0,8,7,elsewhere"),
+        (&topic(), "klamm.restored.groups", "0, x;"),
+        (&topic(), "klamm.restored.lineage.8.0", "10,"),
+    ];
+    for (resource, name, value) in cases {
+        let alter = |image: &Image, operation| {
+            let alteration = Alteration { name: name.into(), operation, value: Some(value.into()) };
+            alter_configs(image, resource, &[alteration], &Values::new())
+        };
+        assert!(alter(&cluster(), Operation::Set).is_err(), "{name}");
+
+        let image = with(&cluster(), resource, name, value);
+        assert!(History::checked(&image).is_err() && reads_bucket(&image), "{name}");
+        assert_eq!(check_topic(&image, &"events".into()).is_err(), *resource == topic());
+        refused(delete_topic(&image, Some("events"), TopicId::default()), ErrorCode::PolicyViolation, name);
+
+        let repaired = apply_all(&image, &alter(&image, Operation::Delete).unwrap());
+        assert_eq!(check_bucket(&repaired), Ok(()));
+    }
+}
+
+#[test]
+fn a_malformed_value_is_not_overwritten() {
+    let broken = |name: &str| with(&cluster(), &Resource::all_brokers(), name, "x");
+    assert!(BucketClaim::begin(&broken("klamm.bucket.token"), Uuid([1; 16])).is_empty());
+    assert_eq!(RestoreStage::of(&broken("klamm.restore.stage")), Some(RestoreStage::Copying));
+    assert_eq!(migration_stage(&broken("klamm.migration")).name(), "trial");
+
+    let image = broken("klamm.restart.ticket");
+    let ticket = RestartTicket([(BrokerId(1), "a".to_owned())].into());
+    refused(
+        ticket.acquire(rules(&image), &[(BrokerId(0), true)].into()),
+        ErrorCode::PolicyViolation,
+        "malformed",
+    );
+    assert_eq!(check_bucket(&image), Ok(()));
+
+    let image = with(&cluster(), &topic(), "klamm.restored.groups", "x");
+    let events = image.topic("events").unwrap();
+    assert!(GroupRestore::of(&image, &events.name).unwrap().holds_groups_of(PartitionIndex(0)));
+    assert_eq!(GroupRestore::advance(&image, events.id, BrokerId(0), &[]), None);
+}
+
+#[test]
+fn names_and_fields_of_later_versions_are_kept() {
+    let image = with(&cluster(), &topic(), "klamm.restored.later", "x");
+    let image = with(&image, &topic(), "klamm.restored.0", "0,8,7,bucket,10,141,later");
+    assert_eq!(check_bucket(&image), Ok(()));
+    assert!(replace_configs(&image, &topic(), Values::new(), &Values::new()).unwrap().is_empty());
 }
