@@ -7,6 +7,9 @@ use anyhow::{Context, Result};
 
 use crate::shell;
 
+/// `cargo xtask tidy` and `cargo xtask upgrade` compare the checkout with it.
+pub const LAST_RELEASE: &str = "b3454a48";
+
 /// Returns the folder of the source. The files get the time of the commit, so cargo reuses an earlier build.
 pub fn unpack(revision: &str) -> Result<PathBuf> {
     let source = shell::cache().join(format!("earlier-{revision}/source"));

@@ -8,6 +8,7 @@ mod leftovers;
 mod lints;
 mod members;
 mod references;
+mod released;
 mod sizes;
 mod test_targets;
 mod wording;
@@ -32,6 +33,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("import cycles", cycles::check),
     ("left-overs", leftovers::check),
     ("generated files", crate::generate::stale),
+    ("released names", released::check),
     ("licences", licences),
     ("Python, shell and Go", lints::check),
     ("workflows", workflows),
