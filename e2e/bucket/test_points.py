@@ -202,3 +202,29 @@ def test_a_history_of_84087ec0_is_restored_and_continued(tmp_path):
     klamm("backup", "verify", lake)
     assert restored("earlier", before) == [VALUES[:10]] * 3
     assert restored("latest", None) == [VALUES[5:], VALUES[:10] + [b"wrong"], VALUES[:10]]
+
+
+def test_a_lineage_and_a_hold_of_b3454a48_are_kept(tmp_path):
+    """`write_lineage_fixture.py` wrote the archive. It must never be written again."""
+    with tarfile.open(Path(__file__).parent / "lineage-b3454a48.tar.gz") as archive:
+        archive.extractall(tmp_path)
+    lake = tmp_path / "lake"
+
+    cluster = cluster_with(tmp_path / "upgraded", lake)
+    rmtree(cluster.folder / "node-1/data")
+    copytree(tmp_path / "data", cluster.folder / "node-1/data")
+    assert values(cluster.start(), "events") == VALUES[:20]
+    assert "audit" in backup(cluster, "holds").stdout
+
+    # The history has no length, so only the hold keeps the deleted topic.
+    doctor = ["doctor", "--seconds=0", "-b", cluster.bootstrap]
+    eventually("the history ends at the hold", lambda: "audit" in klamm(*doctor).stdout)
+    topics(cluster, "restore", "held")
+    assert values(cluster, "held") == VALUES[:10]
+    wait_for_backup(cluster)
+    stop(cluster)
+
+    restored = cluster_with(tmp_path / "restored", source=lake).start()
+    assert values(restored, "events") == VALUES[:20]
+    metadata = b"".join(path.read_bytes() for path in restored.folder.glob("node-1/data/__cluster_metadata-0/*.log"))
+    assert b"klamm.restored.lineage.1798921318398.0\x0310" in metadata  # the first fork ends at offset 10
