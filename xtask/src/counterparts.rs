@@ -12,6 +12,7 @@ pub const BUCKET: &str = "e2e/bucket";
 pub const EXCHANGE: &str = "e2e/exchange";
 pub const GREY: &str = "e2e/grey";
 pub const TESTING: &str = "e2e/testing";
+pub const UPGRADE: &str = "e2e/upgrade";
 
 /// The last release whose bucket has no history, and whose JDBC connectors have only the legacy mapping.
 pub const EARLIER: &str = "309b13e5";
@@ -46,6 +47,16 @@ pub fn run_connectors(args: &Args) -> Result<()> {
 
 pub fn run_bucket(args: &Args) -> Result<()> {
     run_with_earlier(BUCKET, args, "klamm-broker", EARLIER_BROKER)
+}
+
+/// `KLAMM_RELEASED_PROGRAMS` names a folder with the programs of the last release, which saves their build.
+pub fn run_upgrade(args: &Args) -> Result<()> {
+    let variable = "KLAMM_RELEASED_PROGRAMS";
+    let released = match std::env::var_os(variable) {
+        Some(given) => std::path::absolute(given)?,
+        None => revision::build(&revision::unpack(revision::LAST_RELEASE)?, &["klamm", "klamm-broker"])?,
+    };
+    shell::run(pytest(UPGRADE, args)?.env(variable, released))
 }
 
 /// The long tests include an upgrade from the program that `variable` names.

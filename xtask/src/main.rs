@@ -75,6 +75,8 @@ enum Command {
     Tidy(tidy::Args),
     /// Build and start a cluster on this machine, without Kubernetes
     Up(up::Args),
+    /// Test a rolling upgrade from the last release, and compare its metrics, health checks and JSON output
+    Upgrade(counterparts::Args),
     /// Build the programs for Windows, and test them under Wine (needs root)
     Windows(cross::Args),
 }
@@ -105,6 +107,7 @@ fn main() -> anyhow::Result<()> {
         Command::Test(args) => test::run(&args),
         Command::Tidy(args) => tidy::run(&args),
         Command::Up(args) => up::run(&args),
+        Command::Upgrade(args) => counterparts::run_upgrade(&args),
         Command::Windows(args) => cross::test_windows(&args),
     }
 }

@@ -114,6 +114,7 @@ fn python_complaints(files: &[String], commands: &[Vec<&str>]) -> Vec<String> {
         ("exchange", counterparts::EXCHANGE),
         ("grey", counterparts::GREY),
         ("temporary", counterparts::TESTING),
+        ("upgrade", counterparts::UPGRADE),
         ("soak", soak::DIRECTORY),
         ("windows", cross::WINDOWS_TESTS),
     ];
