@@ -3,12 +3,12 @@
 //! Values reach the database only as parameters, and names only through `Dialect::quote`.
 
 mod database;
+mod legacy;
+mod mapping;
 mod rest;
 mod sink;
 mod source;
-mod style;
 mod time;
-mod upgrade;
 
 use klamm_connect_api::Plugin;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! JDBC URLs. They may contain a password, so no message repeats one.
 
 use super::{Dialect, PASSWORD, TIME_ZONE, URL, USER, parameters};
-use crate::{style::Style, time::Zone};
+use crate::{mapping::Mapping, time::Zone};
 use klamm_connect_core::{Problem, Settings, nearest};
 use percent_encoding::percent_decode_str;
 
@@ -98,12 +98,11 @@ impl Address {
     }
 
     /// The zone of values, if one is named. In Java that of the URL converts nothing.
-    pub fn zone(&self, style: Style) -> Option<Zone> {
-        let in_url = self.url_zone().filter(|name| style == Style::Legacy && !name.is_empty());
-        self.zone.clone().or_else(|| Zone::named(in_url?))
+    pub fn zone(&self, mapping: Mapping) -> Option<Zone> {
+        self.zone.clone().or_else(|| (mapping.default_zone)(self))
     }
 
-    pub(super) fn url_zone(&self) -> Option<&str> {
+    pub fn url_zone(&self) -> Option<&str> {
         self.parameter("connectionTimeZone").or(self.parameter("serverTimezone"))
     }
 

@@ -1,7 +1,7 @@
 //! One connection to either database.
 
 use super::{Address, Cause, Dialect, Failure, TableName};
-use crate::style::Style;
+use crate::mapping::Mapping;
 use bigdecimal::BigDecimal;
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use sqlx::{
@@ -97,7 +97,8 @@ pub struct Connection {
     pub(super) patience: Patience,
     /// The zone in which MySQL's session began.
     pub server_zone: String,
-    style: Style,
+    /// The zone that a mapping has set instead.
+    session_zone: Option<&'static str>,
     /// Behind a pool, a statement must be prepared and run in one transaction, and only that keeps a setting.
     is_pooled: bool,
     search_path: Option<String>,
@@ -140,20 +141,19 @@ impl Connection {
             dialect: address.dialect,
             patience,
             server_zone: String::new(),
-            style: Style::Java,
+            session_zone: None,
             is_pooled: address.is_pooled(),
             search_path: address.parameter("currentSchema").map(str::to_owned),
             is_in_transaction: false,
         }
     }
 
-    /// MySQL's session has the server's zone for Java, and UTC for the legacy mapping.
-    pub async fn set_style(&mut self, style: Style) -> Result<(), Failure> {
-        if self.dialect == Dialect::MySql && style != self.style {
-            let zone = if style == Style::Java { self.server_zone.clone() } else { "+00:00".to_owned() };
+    pub async fn set_mapping(&mut self, mapping: Mapping) -> Result<(), Failure> {
+        if self.dialect == Dialect::MySql && mapping.session_zone != self.session_zone {
+            let zone = mapping.session_zone.unwrap_or(&self.server_zone).to_owned();
             self.set_zone(&zone).await?;
         }
-        self.style = style;
+        self.session_zone = mapping.session_zone;
         Ok(())
     }
 

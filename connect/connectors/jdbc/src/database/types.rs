@@ -95,18 +95,15 @@ impl SqlType {
         }
     }
 
-    /// The legacy mapping tells fewer types apart.
-    pub(super) fn legacy(self) -> Self {
-        match self {
-            Self::Flag { is_unsigned } => Self::Integer(if is_unsigned { 16 } else { 8 }),
-            Self::UnsignedMedium => Self::Integer(32),
-            Self::BitString(_) | Self::Number | Self::Money | Self::ZonedTime | Self::Other => Self::Text,
-            kind => kind,
-        }
-    }
-
     pub fn is_integer(self) -> bool {
-        matches!(self.legacy(), Self::Integer(_) | Self::Unsigned | Self::Decimal { scale: 0, .. })
+        matches!(
+            self,
+            Self::Integer(_)
+                | Self::Flag { .. }
+                | Self::UnsignedMedium
+                | Self::Unsigned
+                | Self::Decimal { scale: 0, .. }
+        )
     }
 }
 

@@ -3,7 +3,7 @@
 
 use crate::{
     database::{Column, Dialect, SqlType},
-    style::Times,
+    mapping::Times,
     time,
 };
 use klamm_connect_core::{

@@ -1,8 +1,7 @@
 //! Writes records to tables.
 
-mod cell;
+pub mod cell;
 mod definition;
-mod doubt;
 mod evolve;
 mod fit;
 mod histories;
@@ -17,9 +16,9 @@ mod table;
 mod task;
 mod transaction;
 
-use crate::database::{Address, Database, Failure, MAPPING, PARAMETERS, TIME_ZONE, java_only, list_names};
-use crate::style::{Style, Times};
-use crate::upgrade::{self, predecessor};
+use crate::database::{Address, Database, Failure, PARAMETERS, java_only, list_names};
+use crate::legacy::{self, predecessor};
+use crate::mapping::{Mapping, Times};
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
 use klamm_connect_core::{Key, Problem, Properties, Settings};
 
@@ -42,7 +41,9 @@ impl Plugin for Sink {
 
     fn check(&self, settings: &Settings) -> Vec<Problem> {
         let mut problems = Address::check(settings);
-        problems.extend(Address::of(settings).ok().and_then(|address| check_zone(settings, &address)));
+        problems.extend(Address::of(settings).ok().and_then(|address| {
+            legacy::sink::check_zone(settings, &address).or(check_zone(settings, &address))
+        }));
         let mut refuse = |key: &Key, why: &str| problems.push(Problem::error(key.name, why));
         let (pk_mode, insert_mode) = (settings.choice(&keys::PK_MODE), settings.choice(&keys::INSERT_MODE));
         if pk_mode == "none" && matches!(insert_mode, "upsert" | "update") {
@@ -84,27 +85,14 @@ impl Plugin for Sink {
 
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
-        let style = upgrade::sink::find_style(settings, context).await?;
-        context.remarks.state_fact("mapping", style.map_or("unknown", Style::name));
-        let doubt = style.is_none().then(|| doubt::Doubt::new(settings, &address));
-
-        let mut settings = settings.clone();
-        if style == Some(Style::Legacy) {
-            settings.0.insert(MAPPING.name.to_owned(), Style::Legacy.name().to_owned());
-        }
+        let (settings, doubt) = legacy::sink::resolve(settings, &address, context).await?;
         Ok(Task::Sink(Box::new(task::Task::new(settings, address, doubt, context))))
     }
 }
 
-/// Warns where the Java connector, or Klamm at 309b13e5, writes other times with the same settings.
+/// Warns where the Java connector writes other dates with the same settings.
 fn check_zone(settings: &Settings, address: &Address) -> Option<Problem> {
-    let [java, legacy] =
-        [Style::Java, Style::Legacy].map(|style| Times::of(settings, address, style).zone.to_local(0));
-
-    if java != legacy && Style::given(settings).is_none() {
-        let why = "is missing, so timestamps are written in UTC. The zone of the URL converts nothing.";
-        return Some(Problem::warning(TIME_ZONE.name, why));
-    }
+    let java = Times::of(settings, address, Mapping::JAVA).zone.to_local(0);
     let why = "is missing, so a date keeps its day. In this zone the Java connector writes the day before.";
     (java < 0 && settings.get(&keys::DATE_ZONE).is_none())
         .then(|| Problem::warning(keys::DATE_ZONE.name, why))

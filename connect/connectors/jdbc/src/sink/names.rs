@@ -6,7 +6,7 @@
 use super::keys;
 use crate::{
     database::{Column, Connection, Dialect, Failure, Statement, TableName},
-    style::Style,
+    mapping::Mapping,
 };
 use klamm_connect_core::Settings;
 
@@ -39,11 +39,12 @@ pub async fn find_table(
     let java_parts = split(dialect, &format.replace(TOPIC, &topic)).unwrap_or_default();
     if let Some(qualified) = qualified(connection, &java_parts).await?.filter(|table| *table != whole) {
         let own = connection.columns(&qualified).await?;
+        let chosen = Mapping::given(settings).map(|mapping| mapping.splits_topics);
         // In MySQL, Java takes no name with a database.
-        let style = if dialect == Dialect::MySql { Some(Style::Legacy) } else { Style::given(settings) };
-        match (!columns.is_empty(), !own.is_empty(), style) {
+        let splits = if dialect == Dialect::MySql { Some(false) } else { chosen };
+        match (!columns.is_empty(), !own.is_empty(), splits) {
             (true, true, None) => return Err(ambiguous(dialect, &whole, &qualified)),
-            (false, true, _) | (false, false, None) | (_, _, Some(Style::Java)) => {
+            (false, true, _) | (false, false, None) | (_, _, Some(true)) => {
                 return Ok((qualified, own));
             }
             _ => {}

@@ -2,7 +2,6 @@
 
 use super::{
     cell::Encoder,
-    doubt::Doubt,
     evolve::Named,
     fit, keys,
     layout::Part,
@@ -12,6 +11,7 @@ use super::{
 };
 use crate::{
     database::{Cause, Column, Failure, TableName, list_names},
+    legacy::doubt::Doubt,
     rest::Rest,
 };
 use klamm_connect_api::SinkRecord;

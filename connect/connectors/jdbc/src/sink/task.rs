@@ -10,7 +10,6 @@
 
 use super::{
     cell::Encoder,
-    doubt::Doubt,
     keys,
     planner::Planner,
     statement::Target,
@@ -18,7 +17,8 @@ use super::{
 };
 use crate::{
     database::{Address, Cause, Connection, Database, Dialect, Failure},
-    style::Style,
+    legacy::doubt::Doubt,
+    mapping::Mapping,
 };
 use klamm_connect_api::{
     Context, Error, Misfit, Rejected, Remarks, Result, SinkRecord, SinkTask, async_trait,
@@ -81,7 +81,7 @@ impl SinkTask for Task {
 
 impl Task {
     pub fn new(settings: Settings, address: Address, doubt: Option<Doubt>, context: &Context) -> Self {
-        let encoder = Encoder::new(&settings, &address, Style::given(&settings).unwrap_or(Style::Java));
+        let encoder = Encoder::new(&settings, &address, Mapping::given(&settings).unwrap_or(Mapping::JAVA));
         Self {
             planner: Planner::new(settings.clone(), context),
             remarks: context.remarks.clone(),
@@ -203,9 +203,10 @@ impl Task {
         const POSTGRES: usize = 1 << 29;
         if self.largest_request.is_none() && self.encoder.dialect == Dialect::MySql {
             let connection = self.database.connection().await?;
-            if self.encoder.times.style == Style::Legacy {
-                connection.set_style(Style::Legacy).await?;
-                connection.command("SET sql_mode = CONCAT(@@sql_mode, ',NO_AUTO_VALUE_ON_ZERO')").await?;
+            let mapping = self.encoder.times.mapping;
+            connection.set_mapping(mapping).await?;
+            if let Some(mode) = mapping.sql_mode {
+                connection.command(&format!("SET sql_mode = CONCAT(@@sql_mode, ',{mode}')")).await?;
             }
             if let Some(doubt) = &mut self.doubt {
                 doubt.read_server_zone(connection).await?;

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     database::{Cause, Connection, Dialect, Failure},
-    style::Style,
+    mapping::Mapping,
 };
 use klamm_connect_api::{Rejected, SinkRecord};
 use klamm_connect_core::{DataError, Settings, common};
@@ -144,7 +144,6 @@ pub struct Rejects<'a> {
     records: &'a [SinkRecord],
     is_tolerant: bool,
     /// As in Java, a row is left out only if it leaves a trace. One missing column would drop all rows.
-    /// The legacy mapping is content with the worker's count and its sample in the log.
     is_reported: bool,
     pub rejected: Vec<Rejected>,
 }
@@ -155,7 +154,7 @@ impl<'a> Rejects<'a> {
             records,
             is_tolerant: settings.choice(&common::TOLERANCE) == "all",
             is_reported: settings.flag(&common::LOG_ENABLE)
-                || Style::given(settings) == Some(Style::Legacy)
+                || Mapping::given(settings).is_some_and(|mapping| mapping.skips_unreported)
                 || !settings.text(&common::DEAD_LETTER_TOPIC).is_empty(),
             rejected: Vec::new(),
         }

@@ -6,7 +6,6 @@
 use super::scan::{Axis, Scan};
 use crate::{
     database::{Address, Connection, Dialect, Failure, Statement},
-    style::Style,
     time::{self, HOUR},
 };
 
@@ -29,8 +28,9 @@ pub async fn earliest(
     instant: i64,
 ) -> Result<i64, Failure> {
     // A DATETIME with the default NOW() has the server's zone.
+    let mapping = scan.mapping();
     let follows_server = address.dialect == Dialect::MySql
-        && (scan.style() == Style::Java || address.zone(Style::Legacy).is_none());
+        && (mapping.session_zone.is_none() || address.zone(mapping).is_none());
 
     match scan.axis() {
         // In the second pass, MySQL's NOW() gives a TIMESTAMP the instant of the first.

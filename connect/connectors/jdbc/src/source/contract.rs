@@ -5,21 +5,21 @@
 
 use super::{
     alterations::{Alteration, KnownColumns},
-    cursor::{Cursor, Mode},
+    cursor::Cursor,
     keys,
-    resume::{Resume, mark_of},
+    resume::mark_of,
     scan::Scan,
     sql,
     tables::Input,
 };
 use crate::{
     database::{Connection, Dialect, Failure},
-    style::Style,
-    upgrade::{
+    legacy::{
         history::History,
-        predecessor,
-        source::{Decision, Inheritance, decide},
+        resume::Resume,
+        source::{Decision, Inheritance, decide, read_inheritance},
     },
+    mapping::Mapping,
 };
 use klamm_connect_api::{Context, Notes, Position, Remarks, Result};
 use klamm_connect_core::{Settings, evolution::Generation};
@@ -77,8 +77,8 @@ impl Contract {
 
         // A mark that differs from the note is from a worker that keeps no notes, and so is newer.
         let noted = note.as_ref().and_then(read_decision);
-        let marked = mark_of(offset).filter(|mark| noted.is_none_or(|noted| noted.style != *mark));
-        let mut decision = Style::given(settings).or(marked).map(Decision::from).or(noted);
+        let marked = mark_of(offset).filter(|mark| noted.is_none_or(|noted| noted.mapping != *mark));
+        let mut decision = Mapping::given(settings).or(marked).map(Decision::from).or(noted);
 
         // Whoever has written the records of `history` has stored the topic's note before them.
         if decision.is_none() && (offset.is_none() || inheritance != Inheritance::Progress) {
@@ -86,7 +86,7 @@ impl Contract {
         }
         let decision = decision.or(inherited_mark.map(Decision::from));
 
-        let has_same_style = decision.map(|decision| decision.style) == noted.map(|noted| noted.style);
+        let has_same_mapping = decision.map(|decision| decision.mapping) == noted.map(|noted| noted.mapping);
         Ok(Self {
             notes: notes.clone(),
             remarks: context.remarks.clone(),
@@ -98,7 +98,7 @@ impl Contract {
             inheritance,
             has_unmarked_past: inheritance == Inheritance::Progress && inherited_mark.is_none(),
             decision,
-            columns: note.as_ref().filter(|_| has_same_style).and_then(read_columns),
+            columns: note.as_ref().filter(|_| has_same_mapping).and_then(read_columns),
             known: note.as_ref().map(KnownColumns::read).unwrap_or_default(),
             generations: note.as_ref().and_then(read_generations).unwrap_or_default(),
         })
@@ -164,7 +164,7 @@ impl Contract {
         let columns: Columns = fields.map(|field| (field.name.clone(), !field.schema.optional)).collect();
 
         let mut note = Position::new();
-        note.insert("mapping".to_owned(), json!(decision.style.name()));
+        note.insert("mapping".to_owned(), json!(decision.mapping.name));
         note.insert("is_assumed".to_owned(), json!(decision.is_assumed));
         self.notes.put(self.topic_key.clone(), note.clone()).await?;
 
@@ -197,7 +197,7 @@ impl Contract {
 
     fn show(&self, decision: Decision) {
         let subject = format!("mapping of {}", self.topic);
-        let name = decision.style.name();
+        let name = decision.mapping.name;
         self.remarks.state_fact(&subject, name);
 
         if decision.is_assumed {
@@ -217,42 +217,15 @@ fn may_become_null(scan: &Scan, index: usize) -> bool {
         return false;
     }
 
-    match (&scan.input, scan.mapping.dialect) {
+    match (&scan.input, scan.decoder.dialect) {
         (Input::Query(query), Dialect::Postgres) => sql::may_add_nulls(&format!("{query}\n{}", scan.suffix)),
-        _ => scan.mapping.expects_zero_dates(&scan.columns[index]),
+        _ => scan.decoder.expects_zero_dates(&scan.columns[index]),
     }
-}
-
-/// Also returns the mark of the inherited offset.
-async fn read_inheritance(
-    settings: &Settings,
-    context: &Context,
-    partitions: &[Position],
-    offset: Option<&Position>,
-) -> Result<(Inheritance, Option<Style>)> {
-    let Context { notes, connector, .. } = context;
-    let is_inherited = notes.is_inherited(connector).await?;
-    if is_inherited {
-        for partition in partitions {
-            if let Some(offset) = notes.inherited_offset(connector, partition).await? {
-                return Ok((Inheritance::Progress, mark_of(Some(&offset))));
-            }
-        }
-    }
-
-    // While a group is upgraded, an earlier worker can still start a connector after the stamp.
-    let is_bulk = Mode::of(settings) == Mode::Bulk;
-    let inheritance = match predecessor::of_task(&settings.0) {
-        Some(_) if offset.is_some() || (is_bulk && Style::given(settings).is_none()) => Inheritance::Progress,
-        _ if is_inherited && is_bulk => Inheritance::Connector,
-        _ => Inheritance::Nothing,
-    };
-    Ok((inheritance, None))
 }
 
 fn read_decision(note: &Position) -> Option<Decision> {
-    let style = Style::named(note.get("mapping")?.as_str()?)?;
-    Some(Decision { style, is_assumed: note.get("is_assumed")?.as_bool()? })
+    let mapping = Mapping::named(note.get("mapping")?.as_str()?)?;
+    Some(Decision { mapping, is_assumed: note.get("is_assumed")?.as_bool()? })
 }
 
 fn read_columns(note: &Position) -> Option<Columns> {

@@ -3,34 +3,56 @@
 use super::keys;
 use crate::{
     database::{Address, Column, Dialect, SqlType},
+    mapping::{Mapping, Times},
     rest::{self, Rest},
-    style::{Style, Times},
     time::{self, DAY},
 };
 use bigdecimal::BigDecimal;
-use klamm_connect_core::{Kind, Logical, Schema, Settings, Value, calendar::Calendar};
+use klamm_connect_core::{Field, Kind, Logical, Schema, Settings, Value, calendar::Calendar};
 
 /// The handling of a date of MySQL that is not in the calendar.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ZeroDate {
+pub enum ZeroDate {
     Null,
     Round,
     Fail,
 }
 
+impl ZeroDate {
+    pub fn given(address: &Address) -> Option<Self> {
+        Some(match address.parameter("zeroDateTimeBehavior")?.to_lowercase().as_str() {
+            "round" => Self::Round,
+            "exception" => Self::Fail,
+            _ => Self::Null,
+        })
+    }
+}
+
+pub fn numeric_mapping(settings: &Settings) -> &'static str {
+    match settings.choice(&keys::NUMERIC) {
+        "" if settings.flag(&keys::NUMERIC_PRECISION) => "precision_only",
+        choice => choice,
+    }
+}
+
 #[derive(Clone)]
-pub struct Mapping {
+pub struct Decoder {
     pub dialect: Dialect,
     pub times: Times,
-    is_mariadb: bool,
+    pub is_mariadb: bool,
     /// The driver takes `TINYINT(1)` for a bit, and a bit for a boolean.
     is_flag_a_bit: bool,
     is_bit_a_boolean: bool,
-    numeric: &'static str,
+    pub numeric: &'static str,
     granularity: &'static str,
     is_unsigned_precise: bool,
     is_year_a_date: bool,
-    zero_date: ZeroDate,
+    /// The integer for a `YEAR` that is no date.
+    pub year_bits: u8,
+    pub zero_date: ZeroDate,
+    pub parse_date: fn(&str, Calendar) -> Option<i64>,
+    /// The time 24:00 does not wrap around to 00:00.
+    pub keeps_end_of_day: bool,
     /// The user has chosen what these values become.
     pub has_chosen_zero_dates: bool,
     pub has_chosen_unsigned: bool,
@@ -38,25 +60,20 @@ pub struct Mapping {
 
 type Decoded = (Value, Option<Rest>);
 
-impl Mapping {
-    pub fn of(settings: &Settings, address: &Address, style: Style) -> Self {
-        let numeric = match settings.choice(&keys::NUMERIC) {
-            // It applies to JDBC's NUMERIC, and MySQL's drivers report DECIMAL.
-            _ if style == Style::Java && address.dialect == Dialect::MySql => "none",
-            "" if settings.flag(&keys::NUMERIC_PRECISION) => "precision_only",
-            choice => choice,
+impl Decoder {
+    pub fn of(settings: &Settings, address: &Address, mapping: Mapping) -> Self {
+        // It applies to JDBC's NUMERIC, and MySQL's drivers report DECIMAL.
+        let numeric = if address.dialect == Dialect::MySql { "none" } else { numeric_mapping(settings) };
+        // MariaDB's driver does not have the parameter.
+        let zero_date = if address.is_mariadb {
+            ZeroDate::Null
+        } else {
+            ZeroDate::given(address).unwrap_or(ZeroDate::Fail)
         };
-        let zero_date = match address.parameter("zeroDateTimeBehavior").map(str::to_lowercase).as_deref() {
-            // MariaDB's driver does not have the parameter.
-            _ if style == Style::Java && address.is_mariadb => ZeroDate::Null,
-            None if style == Style::Java => ZeroDate::Fail,
-            Some("round") => ZeroDate::Round,
-            Some("exception") => ZeroDate::Fail,
-            _ => ZeroDate::Null,
-        };
-        Self {
+
+        let mut decoder = Self {
             dialect: address.dialect,
-            times: Times::of(settings, address, style),
+            times: Times::of(settings, address, mapping),
             is_mariadb: address.is_mariadb,
             is_flag_a_bit: address.flag("tinyInt1isBit") != Some(false),
             is_bit_a_boolean: address.flag("transformedBitIsBoolean").unwrap_or(address.is_mariadb),
@@ -64,13 +81,18 @@ impl Mapping {
             granularity: settings.choice(&keys::GRANULARITY),
             is_unsigned_precise: settings.choice(&keys::UNSIGNED) == "precise",
             is_year_a_date: address.flag("yearIsDateType") != Some(false),
+            year_bits: 32,
             zero_date,
+            parse_date: time::parse_date_leniently,
+            keeps_end_of_day: true,
             has_chosen_zero_dates: address.parameter("zeroDateTimeBehavior").is_some(),
             has_chosen_unsigned: settings.given(&keys::UNSIGNED).is_some(),
-        }
+        };
+        (mapping.adjust_decoder)(&mut decoder, settings, address);
+        decoder
     }
 
-    /// The SQL that selects a column as [`Mapping::decode`] reads it.
+    /// The SQL that selects a column as [`Decoder::decode`] reads it.
     pub fn expression(&self, column: &Column) -> String {
         let name = self.dialect.quote(&column.name);
         match (self.dialect, column.kind) {
@@ -92,14 +114,14 @@ impl Mapping {
     }
 
     /// The types on which the drivers and their parameters have a say.
-    fn java_kind(&self, kind: SqlType) -> SqlType {
+    fn driver_kind(&self, kind: SqlType) -> SqlType {
         let bit = if self.is_bit_a_boolean { SqlType::Boolean } else { SqlType::Integer(8) };
         match kind {
             SqlType::Flag { is_unsigned } if self.is_flag_a_bit && (self.is_mariadb || !is_unsigned) => bit,
             SqlType::Flag { is_unsigned } => SqlType::Integer(if is_unsigned { 16 } else { 8 }),
             SqlType::Bits(1) if self.is_mariadb => bit,
             SqlType::UnsignedMedium => SqlType::Integer(64),
-            SqlType::Year if !self.is_year_a_date => SqlType::Integer(32),
+            SqlType::Year if !self.is_year_a_date => SqlType::Integer(self.year_bits),
             // The driver reads the digits as a decimal number, or as text.
             SqlType::BitString(..=1) => SqlType::Boolean,
             SqlType::BitString(2..=8) => SqlType::Integer(8),
@@ -110,10 +132,6 @@ impl Mapping {
             SqlType::Number => SqlType::Decimal { precision: 0, scale: rest::ANY_SCALE },
             kind => kind,
         }
-    }
-
-    fn is_java(&self) -> bool {
-        self.times.style == Style::Java
     }
 
     /// The value of [`rest::TYPE_PARAMETER`].
@@ -129,14 +147,12 @@ impl Mapping {
     /// The type after the settings that choose another.
     pub fn kind(&self, column: &Column) -> SqlType {
         let is_fitted = self.numeric.starts_with("best_fit");
-        let kind = if self.is_java() { self.java_kind(column.kind) } else { column.kind };
-        match kind {
+        match self.driver_kind(column.kind) {
             SqlType::Unsigned | SqlType::Bits(64) if self.is_unsigned_precise => {
                 SqlType::Decimal { precision: 20, scale: 0 }
             }
             SqlType::Bits(64) => SqlType::Unsigned,
             SqlType::Bits(width) => SqlType::Integer(if width < 8 { 8 } else { 64 }),
-            SqlType::Year if !self.is_year_a_date => SqlType::Integer(16),
             SqlType::Decimal { precision, scale: 0 } if is_fitted || self.numeric == "precision_only" => {
                 match precision {
                     ..=2 => SqlType::Integer(8),
@@ -155,12 +171,7 @@ impl Mapping {
     }
 
     pub fn schema(&self, column: &Column) -> Schema {
-        let with = |mut schema: Schema, name: &str, value: &str| {
-            schema.parameters.insert(name.to_owned(), value.to_owned());
-            schema
-        };
-        let kind = self.kind(column);
-        let mut schema = match kind {
+        match self.kind(column) {
             SqlType::Boolean => Schema::of(Kind::Boolean),
             SqlType::Integer(8) => Schema::of(Kind::Int8),
             SqlType::Integer(16) => Schema::of(Kind::Int16),
@@ -168,11 +179,11 @@ impl Mapping {
             SqlType::Integer(_) | SqlType::Unsigned => Schema::of(Kind::Int64),
             SqlType::Float32 => Schema::of(Kind::Float32),
             SqlType::Float64 => Schema::of(Kind::Float64),
-            SqlType::Decimal { precision, scale } => with(
-                Schema::of_logical(Logical::Decimal { scale }),
-                Schema::PRECISION,
-                &precision.to_string(),
-            ),
+            SqlType::Decimal { precision, scale } => {
+                let mut schema = Schema::of_logical(Logical::Decimal { scale });
+                schema.parameters.insert(Schema::PRECISION.to_owned(), precision.to_string());
+                schema
+            }
             SqlType::Date | SqlType::Year => Schema::of_logical(Logical::Date),
             SqlType::Time | SqlType::ZonedTime | SqlType::Duration => Schema::of_logical(Logical::Time),
             SqlType::Local | SqlType::Instant => match self.granularity {
@@ -182,19 +193,25 @@ impl Mapping {
             },
             SqlType::Bytes => Schema::of(Kind::Bytes),
             _ => Schema::of(Kind::String),
-        };
-        if self.is_java() {
-            // Java has no such field, and a registry takes a new one only if it is optional.
-            return schema.optional(column.is_nullable || matches!(kind, SqlType::Array | SqlType::Other));
         }
-
-        if let Some(origin) = self.origin(column) {
-            schema = with(schema, rest::TYPE_PARAMETER, origin);
-        }
-        schema.optional(column.is_nullable || self.turns_zero_to_null(column))
     }
 
-    fn turns_zero_to_null(&self, column: &Column) -> bool {
+    pub fn row_schema(&self, columns: &[Column]) -> Schema {
+        let field = |column: &Column| {
+            // Java has no such field, and a registry takes a new one only if it is optional.
+            let is_extra = matches!(self.kind(column), SqlType::Array | SqlType::Other);
+            let schema = self.schema(column).optional(column.is_nullable || is_extra);
+            Field { name: column.name.clone(), schema: schema.shared() }
+        };
+        let origin =
+            |column: &Column| Some((rest::type_parameter(&column.name), self.origin(column)?.to_owned()));
+
+        let mut schema = Schema::of(Kind::Struct(columns.iter().map(field).collect()));
+        schema.parameters.extend(columns.iter().filter_map(origin));
+        schema
+    }
+
+    pub fn turns_zero_to_null(&self, column: &Column) -> bool {
         self.dialect == Dialect::MySql
             && self.zero_date == ZeroDate::Null
             && matches!(column.kind, SqlType::Date | SqlType::Local | SqlType::Instant)
@@ -205,7 +222,7 @@ impl Mapping {
         self.has_chosen_zero_dates && self.turns_zero_to_null(column)
     }
 
-    /// `kind` is the result of [`Mapping::kind`]. Returns `None` for a value that its field cannot hold.
+    /// `kind` is the result of [`Decoder::kind`]. Returns `None` for a value that its field cannot hold.
     pub fn decode(&self, column: &Column, kind: SqlType, bytes: &[u8]) -> Option<Decoded> {
         let value = match (self.dialect, column.kind) {
             _ if kind == SqlType::Bytes => Value::Bytes(bytes.to_vec().into()),
@@ -237,7 +254,7 @@ impl Mapping {
             SqlType::Year => {
                 Value::Date(self.times.calendar.days(text.parse().ok()?, 1, 1)?.try_into().ok()?)
             }
-            SqlType::Date => match (text, self.days(text, self.times.calendar)) {
+            SqlType::Date => match (text, (self.parse_date)(text, self.times.calendar)) {
                 ("infinity", _) => Value::Date(i32::MAX),
                 ("-infinity", _) => Value::Date(i32::MIN),
                 (_, Some(days)) => Value::Date(days.try_into().ok()?),
@@ -251,18 +268,10 @@ impl Mapping {
         Some((value, None))
     }
 
-    fn days(&self, text: &str, calendar: Calendar) -> Option<i64> {
-        if self.is_java() {
-            time::parse_date_leniently(text, calendar)
-        } else {
-            time::parse_date(text, calendar)
-        }
-    }
-
     /// The rest has the whole days and the microseconds.
     fn time(&self, text: &str, offset: i64) -> Option<Decoded> {
         let micros = time::parse_time(text)?;
-        if self.is_java() && micros == DAY && offset == 0 {
+        if self.keeps_end_of_day && micros == DAY && offset == 0 {
             return Some((Value::Time((DAY / 1000).try_into().ok()?), None));
         }
 
@@ -273,7 +282,8 @@ impl Mapping {
 
     fn timestamp(&self, kind: SqlType, text: &str) -> Option<Decoded> {
         let calendar = self.times.calendar;
-        let micros = match (text, self.days(text, calendar).and_then(|days| time::add_clock(days, text))) {
+        let shown = (self.parse_date)(text, calendar).and_then(|days| time::add_clock(days, text));
+        let micros = match (text, shown) {
             (_, Some(shown)) => self.times.to_instant(kind, shown),
             ("infinity" | "-infinity", _) if self.granularity == "connect_logical" => {
                 let millis = if text == "infinity" { time::INFINITY } else { time::MINUS_INFINITY };
@@ -312,7 +322,7 @@ fn decimal(text: &str, scale: i32) -> Option<BigDecimal> {
     Some(number.with_scale(scale.into())).filter(|scaled| *scaled == number)
 }
 
-/// What a user can do about a value that [`Mapping::decode`] refuses.
+/// What a user can do about a value that [`Decoder::decode`] refuses.
 pub fn remedy(dialect: Dialect, kind: SqlType) -> &'static str {
     match (dialect, kind) {
         (Dialect::MySql, SqlType::Date | SqlType::Local | SqlType::Instant) => {

@@ -5,7 +5,7 @@ mod check;
 pub mod clock;
 mod contract;
 mod cursor;
-mod fields;
+pub mod fields;
 mod keys;
 mod order;
 pub mod resume;
@@ -17,15 +17,15 @@ mod tables;
 mod task;
 mod unread;
 
-pub use cursor::Mode;
-pub use scan::OPTIONAL_PARAMETER;
+pub use cursor::{Cursor, Mode};
+pub use scan::{OPTIONAL_PARAMETER, Scan};
+pub use tables::Input;
 
 use crate::database::{Address, Database, PARAMETERS, java_only};
-use crate::upgrade::predecessor;
+use crate::legacy::predecessor;
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
 use klamm_connect_core::{Problem, Properties, Settings};
 use std::time::Duration;
-use tables::Input;
 
 pub struct Source;
 

@@ -2,16 +2,16 @@
 
 use super::{
     cursor::{Cursor, Mode},
-    fields::{Mapping, remedy},
+    fields::{Decoder, remedy},
     keys,
     order::Order,
     resume::MARK,
     tables::Input,
 };
 use crate::{
-    database::{Address, Column, Dialect, Failure, Row, SqlType},
-    rest::{self, Rest},
-    style::Style,
+    database::{Address, Column, Failure, Row, SqlType},
+    mapping::Mapping,
+    rest::Rest,
     time::{self, Zone},
 };
 use klamm_connect_api::{Misfit, Position, Remarks};
@@ -48,11 +48,11 @@ pub enum Axis {
 
 pub struct Scan {
     pub input: Input,
-    /// With the types of the style.
+    /// With the types of the mapping.
     pub columns: Vec<Column>,
     pub mode: Mode,
-    pub mapping: Mapping,
-    kinds: Vec<SqlType>,
+    pub decoder: Decoder,
+    pub kinds: Vec<SqlType>,
     pub schema: SchemaRef,
     /// That of the last row that had NULL in a required field.
     widened: SchemaRef,
@@ -68,44 +68,33 @@ impl Scan {
         address: &Address,
         input: &Input,
         columns: &[Column],
-        style: Style,
+        mapping: Mapping,
     ) -> Result<Self, Vec<Problem>> {
         let mode = Mode::of(settings);
-        let mapping = Mapping::of(settings, address, style);
-        let mut columns = columns.to_vec();
-        for column in columns.iter_mut().filter(|_| style == Style::Legacy) {
-            column.kind = column.legacy_kind;
-            column.is_nullable = column.is_legacy_nullable;
-        }
+        let decoder = Decoder::of(settings, address, mapping);
+        let columns: Vec<Column> = columns.iter().map(mapping.source_column).collect();
 
         let order = Order { settings, address, input, columns: &columns };
         let (times, id) = match (order.times(mode), order.id(mode)) {
             (Ok(times), Ok(id)) => (times, id),
             (times, id) => return Err(times.err().into_iter().chain(id.err()).collect()),
         };
-        let field =
-            |column: &Column| Field { name: column.name.clone(), schema: mapping.schema(column).shared() };
-        let mut schema = Schema::of(Kind::Struct(columns.iter().map(field).collect()));
+        let mut schema = (mapping.row_schema)(&decoder, &columns);
         if let Input::Table(table) = input {
             schema = schema.named(&table.name);
-        }
-        for column in columns.iter().filter(|_| style == Style::Java) {
-            schema.parameters.extend(
-                mapping.origin(column).map(|origin| (rest::type_parameter(&column.name), origin.to_owned())),
-            );
         }
 
         let schema = schema.shared();
         Ok(Self {
             input: input.clone(),
             mode,
-            kinds: columns.iter().map(|column| mapping.kind(column)).collect(),
+            kinds: columns.iter().map(|column| decoder.kind(column)).collect(),
             widened: schema.clone(),
             schema,
             suffix: settings.text(&keys::SUFFIX).trim_end_matches(';').to_owned(),
             times,
             id,
-            mapping,
+            decoder,
             columns,
         })
     }
@@ -145,14 +134,14 @@ impl Scan {
         Schema { kind: Kind::Struct(fields.collect()), ..Schema::clone(&self.schema) }
     }
 
-    pub fn style(&self) -> Style {
-        self.mapping.times.style
+    pub fn mapping(&self) -> Mapping {
+        self.decoder.times.mapping
     }
 
     pub fn axis(&self) -> Axis {
         if self.times.first().is_some_and(|index| self.columns[*index].kind == SqlType::Local) {
             Axis::Clock
-        } else if self.times.is_empty() || !self.mapping.times.is_zoned(SqlType::Instant) {
+        } else if self.times.is_empty() || !self.decoder.times.is_zoned(SqlType::Instant) {
             Axis::Utc
         } else if self.has_mixed_times() {
             Axis::Clock
@@ -167,23 +156,13 @@ impl Scan {
 
     /// The zone in which an offset takes the time that the session shows.
     pub fn zone(&self) -> Zone {
-        if self.axis() == Axis::Utc { Zone::UTC } else { self.mapping.times.zone.clone() }
-    }
-
-    /// False if each row has the same record in both. Times depend on the style, and so can a query in MySQL.
-    pub fn may_differ_from(&self, other: &Self) -> bool {
-        let is_time = |kind: &SqlType| {
-            matches!(kind, SqlType::Date | SqlType::Time | SqlType::Local | SqlType::Instant)
-        };
-        self.schema != other.schema
-            || self.kinds.iter().any(is_time)
-            || (self.mapping.dialect == Dialect::MySql && matches!(self.input, Input::Query(_)))
+        if self.axis() == Axis::Utc { Zone::UTC } else { self.decoder.times.zone.clone() }
     }
 
     /// The time of `cursor` is as the session shows it.
     pub fn offset(&self, cursor: Cursor) -> Position {
         let mut offset = cursor.offset(self.mode, &self.zone());
-        offset.insert(MARK.to_owned(), self.style().name().into());
+        offset.insert(MARK.to_owned(), self.mapping().name.into());
         offset
     }
 
@@ -222,17 +201,17 @@ impl Scan {
                 values.push(Value::Null);
                 continue;
             };
-            let (value, rest) = self.mapping.decode(column, self.kinds[index], bytes).ok_or_else(|| {
+            let (value, rest) = self.decoder.decode(column, self.kinds[index], bytes).ok_or_else(|| {
                 let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(40)]);
                 let name = &column.name;
-                let remedy = remedy(self.mapping.dialect, column.kind);
+                let remedy = remedy(self.decoder.dialect, column.kind);
                 Failure::other(format!(
                     "the column {name} has the value {shown:?}, which its field cannot hold. {remedy}"
                 ))
             })?;
             let misfit = match (&value, rest) {
-                (Value::Null, _) if !self.mapping.has_chosen_zero_dates => Some(ZERO_DATE),
-                (_, Some(Rest::Unsigned)) if !self.mapping.has_chosen_unsigned => Some(UNSIGNED),
+                (Value::Null, _) if !self.decoder.has_chosen_zero_dates => Some(ZERO_DATE),
+                (_, Some(Rest::Unsigned)) if !self.decoder.has_chosen_unsigned => Some(UNSIGNED),
                 _ => None,
             };
             if let Some(misfit) = misfit {

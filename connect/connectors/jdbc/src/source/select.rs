@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     database::{Dialect, Parameter, Statement},
-    time,
+    legacy, time,
 };
 use bigdecimal::BigDecimal;
 
@@ -27,7 +27,7 @@ impl Scan {
 
         let mut conditions = Vec::from_iter(id.as_ref().map(|id| format!("{id} IS NOT NULL")));
         let mut expressions: Vec<String> =
-            self.columns.iter().map(|column| self.mapping.expression(column)).collect();
+            self.columns.iter().map(|column| self.decoder.expression(column)).collect();
         if is_hidden && let (Some(shown), Some(time)) = (&shown, &time) {
             conditions.push(format!("{shown} >= {}", bound.time(least_shown.unwrap_or(FIRST_TIME))));
             expressions.push(format!("CAST(CAST({time} * 1000000 AS SIGNED) AS CHAR)"));
@@ -120,7 +120,7 @@ impl Scan {
 
     fn source(&self) -> String {
         match &self.input {
-            Input::Table(table) => format!("{} q", table.quoted(self.mapping.dialect)),
+            Input::Table(table) => format!("{} q", table.quoted(self.decoder.dialect)),
             Input::Query(query) => format!("({query}\n) q"),
         }
     }
@@ -128,10 +128,8 @@ impl Scan {
     /// As in Java, the suffix continues the user's own statement.
     fn all_rows(&self) -> String {
         let suffix = &self.suffix;
-        let dialect = self.mapping.dialect;
-        // Klamm at 309b13e5 put the suffix behind a condition on `q`, and files rely on that.
-        let words = words(suffix);
-        if words.first().is_some_and(|word| word == "and") || words.iter().any(|word| word == "q") {
+        let dialect = self.decoder.dialect;
+        if legacy::continues_condition(&words(suffix)) {
             return format!("{} WHERE TRUE {suffix}", self.source());
         }
 
@@ -147,7 +145,7 @@ impl Scan {
     }
 
     fn name(&self, index: usize) -> String {
-        format!("q.{}", self.mapping.dialect.quote(&self.columns[index].name))
+        format!("q.{}", self.decoder.dialect.quote(&self.columns[index].name))
     }
 
     /// The first timestamp column that is not NULL, as the argument of `function`.
@@ -158,7 +156,7 @@ impl Scan {
     }
 
     fn bound(&self) -> Bound {
-        Bound { dialect: self.mapping.dialect, axis: self.axis(), parameters: Vec::new() }
+        Bound { dialect: self.decoder.dialect, axis: self.axis(), parameters: Vec::new() }
     }
 }
 

@@ -4,17 +4,16 @@ use super::{
     clock,
     contract::Contract,
     cursor::{Cursor, Mode},
-    keys,
-    resume::{self, Resume},
+    keys, resume,
     scan::{Axis, Scan},
     tables::Input,
     unread::UnreadRows,
 };
 use crate::{
     database::{Address, Column, Connection, Failure},
-    style::Style,
+    legacy::{resume::Resume, source::Decision},
+    mapping::Mapping,
     time::SECOND,
-    upgrade::source::Decision,
 };
 use klamm_connect_api::{Context, MemoryShare, Position, Remarks, Result, SourceOffsets, SourceRecord};
 use klamm_connect_core::{Record, Settings, Value};
@@ -123,8 +122,8 @@ impl Table {
         let mut progress = match &self.progress {
             None => self.resume(settings, address, connection, columns).await?,
             Some(old) if old.columns != columns => {
-                let scan = self.scan(settings, address, &columns, old.scan.style())?;
-                connection.set_style(scan.style()).await?;
+                let scan = self.scan(settings, address, &columns, old.scan.mapping())?;
+                connection.set_mapping(scan.mapping()).await?;
                 let cursor = resume::carry_over(connection, old.cursor, &old.scan, &scan).await?;
 
                 Progress { columns, decision: old.decision, scan, cursor }
@@ -163,7 +162,7 @@ impl Table {
 
         // The mark gives the offset one meaning, also for workers that read no notes.
         let needs_mark = self.progress.is_none() && (self.offset.is_some() || scan.mode == Mode::Bulk);
-        if needs_mark && resume::mark_of(self.offset.as_ref()) != Some(decision.style) {
+        if needs_mark && resume::mark_of(self.offset.as_ref()) != Some(decision.mapping) {
             let mut marked = self.offset.clone().unwrap_or_default();
             marked.extend(scan.offset(resume::shown(connection, scan, *cursor).await?));
             self.offsets.put(self.partition.clone(), marked).await?;
@@ -178,9 +177,9 @@ impl Table {
         settings: &Settings,
         address: &Address,
         columns: &[Column],
-        style: Style,
+        mapping: Mapping,
     ) -> Result<Scan, Failure> {
-        Scan::new(settings, address, &self.input, columns, style).map_err(|problems| {
+        Scan::new(settings, address, &self.input, columns, mapping).map_err(|problems| {
             Failure::other(problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
         })
     }
@@ -192,8 +191,8 @@ impl Table {
         connection: &mut Connection,
         columns: Vec<Column>,
     ) -> Result<Progress, Failure> {
-        let java = self.scan(settings, address, &columns, Style::Java)?;
-        let legacy = self.scan(settings, address, &columns, Style::Legacy).ok();
+        let java = self.scan(settings, address, &columns, Mapping::JAVA)?;
+        let legacy = self.scan(settings, address, &columns, Mapping::LEGACY).ok();
         let resume = Resume {
             settings,
             address,
@@ -206,8 +205,8 @@ impl Table {
         };
 
         let decision = self.contract.decide(&resume, connection).await?;
-        let scan = self.scan(settings, address, &columns, decision.style)?;
-        connection.set_style(decision.style).await?;
+        let scan = self.scan(settings, address, &columns, decision.mapping)?;
+        connection.set_mapping(decision.mapping).await?;
 
         let cursor = resume.cursor(connection, &scan).await?;
         Ok(Progress { columns, decision, scan, cursor })
@@ -224,7 +223,7 @@ impl Table {
             self.progress.as_mut().expect("the poll has set it");
         let mode = scan.mode;
         let mut cursor = *sent;
-        connection.set_style(scan.style()).await?;
+        connection.set_mapping(scan.mapping()).await?;
 
         let mut end = 0;
         if mode.has_time() {

@@ -5,7 +5,7 @@
 //! first, so a commit can lose its members, and cannot get those of an earlier worker. An idle sink commits nothing,
 //! so the next members count for such a commit: they have run the sink as it is now.
 
-use crate::style::Style;
+use crate::mapping::Mapping;
 use klamm_connect_api::{COMMIT_MARK, INSTANCE_MARK};
 use klamm_connect_core::java;
 use klamm_protocol::{
@@ -20,11 +20,11 @@ const TOPIC: &str = "__consumer_offsets";
 /// A longer log must not keep the sink from starting.
 const READ_MAX: Duration = Duration::from_secs(60);
 
-pub async fn find_style(cluster: &Cluster, group: &str) -> Result<Option<Style>> {
+pub async fn find_mapping(cluster: &Cluster, group: &str) -> Result<Option<Mapping>> {
     tokio::time::timeout(READ_MAX, read(cluster, group)).await.unwrap_or(Ok(None))
 }
 
-async fn read(cluster: &Cluster, group: &str) -> Result<Option<Style>> {
+async fn read(cluster: &Cluster, group: &str) -> Result<Option<Mapping>> {
     let metadata = cluster.metadata(Some(&[Str::from(TOPIC)])).await?;
     let Some(topic) = metadata.topics.first() else { return Ok(None) };
     let partitions = [(Str::from(TOPIC), partition_of(group, topic.partitions.len()))];
@@ -48,7 +48,7 @@ async fn read(cluster: &Cluster, group: &str) -> Result<Option<Style>> {
 
     // Compaction keeps the last record about members. Without one, a user has set the offsets of a new sink.
     let is_new = history.has_plain_commit && !history.has_had_members;
-    Ok(history.committer.or(is_new.then_some(Style::Java)))
+    Ok(history.committer.or(is_new.then_some(Mapping::JAVA)))
 }
 
 /// The brokers choose it by Java's hash of the name.
@@ -59,11 +59,11 @@ fn partition_of(group: &str, count: usize) -> PartitionIndex {
 
 #[derive(Default)]
 struct History {
-    members: Option<Style>,
+    members: Option<Mapping>,
     has_had_members: bool,
     /// The last commit is from Java or from 309b13e5.
     has_plain_commit: bool,
-    committer: Option<Style>,
+    committer: Option<Mapping>,
 }
 
 impl History {
@@ -71,7 +71,7 @@ impl History {
         if key_of::<GroupMetadataKey>(&key).is_some_and(|key| key.group == *group) {
             self.has_had_members = decode_value::<GroupMetadataValue>(value.clone())
                 .is_ok_and(|group| !group.protocol_type.is_empty());
-            self.members = style_of_members(value);
+            self.members = mapping_of_members(value);
             if self.has_plain_commit {
                 self.committer = self.committer.or(self.members);
             }
@@ -91,7 +91,7 @@ fn key_of<K: Coordinator>(key: &Bytes) -> Option<K> {
 
 /// A native task is a static member whose subscription has version 0. Java's has a later one since Kafka 2.4.
 /// A task of this version proves nothing.
-fn style_of_members(value: Bytes) -> Option<Style> {
+fn mapping_of_members(value: Bytes) -> Option<Mapping> {
     let group: GroupMetadataValue = decode_value(value).ok()?;
     let member =
         group.members.first().filter(|member| member.client_id.starts_with("connector-consumer-"))?;
@@ -101,7 +101,7 @@ fn style_of_members(value: Bytes) -> Option<Style> {
     }
 
     let is_native = member.group_instance_id.is_some() && member.subscription.starts_with(&[0, 0]);
-    Some(if is_native { Style::Legacy } else { Style::Java })
+    Some(if is_native { Mapping::LEGACY } else { Mapping::JAVA })
 }
 
 #[cfg(test)]
@@ -134,16 +134,16 @@ mod tests {
         let mut history = History::default();
         for ((key, value), expected) in [
             (members(&[(None, 3)]), None),
-            (commit("g", ""), Some(Style::Java)),
-            (members(&[(Some("i"), 0)]), Some(Style::Java)),
-            (commit("h", ""), Some(Style::Java)),
+            (commit("g", ""), Some(Mapping::JAVA)),
+            (members(&[(Some("i"), 0)]), Some(Mapping::JAVA)),
+            (commit("h", ""), Some(Mapping::JAVA)),
             (commit("g", "klamm:t:c"), None),
-            (commit("g", ""), Some(Style::Legacy)),
-            (members(&[]), Some(Style::Legacy)),
+            (commit("g", ""), Some(Mapping::LEGACY)),
+            (members(&[]), Some(Mapping::LEGACY)),
             (commit("g", ""), None),
             (members(&[(Some("i.klamm"), 0)]), None),
-            (members(&[(None, 3)]), Some(Style::Java)),
-            (members(&[(Some("i"), 0)]), Some(Style::Java)),
+            (members(&[(None, 3)]), Some(Mapping::JAVA)),
+            (members(&[(Some("i"), 0)]), Some(Mapping::JAVA)),
         ] {
             history.apply("g", key, value);
             assert_eq!(history.committer, expected);

@@ -3,11 +3,11 @@
 //! Stored tasks or its consumer group tell whether the Java connector or Klamm at 309b13e5 has written its rows.
 //! Otherwise it goes on as long as both would write the same, and stops at the first value for which they differ.
 
-use super::cell::Encoder;
 use crate::{
     database::{Address, Column, Connection, Dialect, Failure, Parameter, SqlType},
+    mapping::Mapping,
+    sink::cell::Encoder,
     source::clock,
-    style::Style,
     time::DAY,
 };
 use klamm_connect_core::{Settings, Value};
@@ -21,7 +21,8 @@ pub struct Doubt {
 
 impl Doubt {
     pub fn new(settings: &Settings, address: &Address) -> Self {
-        let [java, legacy] = [Style::Java, Style::Legacy].map(|style| Encoder::new(settings, address, style));
+        let [java, legacy] =
+            [Mapping::JAVA, Mapping::LEGACY].map(|mapping| Encoder::new(settings, address, mapping));
         Self { java, legacy, shifts_instants: false }
     }
 

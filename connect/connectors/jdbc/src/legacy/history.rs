@@ -3,7 +3,7 @@
 //! The Java connector and Klamm at 309b13e5 wrote offsets with the same bytes. Their records differ in two ways: only
 //! Java has certain required fields, and only its batches are [foreign](is_foreign).
 
-use crate::{source::OPTIONAL_PARAMETER, style::Style};
+use crate::{mapping::Mapping, source::OPTIONAL_PARAMETER};
 use klamm_connect_api::{Context, Error, Result, is_foreign};
 use klamm_connect_core::Schema;
 use klamm_sdk::{Cluster, Position, Reader, ReaderSettings};
@@ -33,7 +33,7 @@ impl Fields {
 pub struct LastRecord {
     /// As `JsonConverter` describes them. Other formats give none.
     fields: Fields,
-    producer: Style,
+    producer: Mapping,
 }
 
 #[derive(Debug)]
@@ -84,35 +84,35 @@ impl History {
         latest.is_some_and(|fields| fields.made_optional.iter().any(|name| name == column))
     }
 
-    /// The style that the fields of the last record show. The arguments are the table's schemas in both.
-    pub fn style_of_fields(&self, java: &Schema, legacy: &Schema) -> Option<Style> {
-        style_of(&self.last()?.fields, java, legacy)
+    /// The mapping that the fields of the last record show. The arguments are the table's schemas in both.
+    pub fn mapping_of_fields(&self, java: &Schema, legacy: &Schema) -> Option<Mapping> {
+        mapping_of(&self.last()?.fields, java, legacy)
     }
 
     /// A subject does not tell which version was used last, so all must agree.
-    pub fn style_of_subject(&self, java: &Schema, legacy: &Schema) -> Option<Style> {
-        let mut styles = self.versions().iter().filter_map(|fields| style_of(fields, java, legacy));
-        let first = styles.next()?;
-        styles.all(|style| style == first).then_some(first)
+    pub fn mapping_of_subject(&self, java: &Schema, legacy: &Schema) -> Option<Mapping> {
+        let mut mappings = self.versions().iter().filter_map(|fields| mapping_of(fields, java, legacy));
+        let first = mappings.next()?;
+        mappings.all(|mapping| mapping == first).then_some(first)
     }
 
-    pub fn style_of_producer(&self) -> Option<Style> {
+    pub fn mapping_of_producer(&self) -> Option<Mapping> {
         self.last().map(|last| last.producer)
     }
 }
 
-fn style_of(fields: &Fields, java: &Schema, legacy: &Schema) -> Option<Style> {
-    let mut style = None;
+fn mapping_of(fields: &Fields, java: &Schema, legacy: &Schema) -> Option<Mapping> {
+    let mut mapping = None;
     for (java, legacy) in java.fields().iter().zip(legacy.fields()) {
         let Some(is_optional) = fields.is_optional.get(&java.name) else { continue };
         if legacy.schema.optional && !java.schema.optional {
             if !is_optional || fields.made_optional.contains(&java.name) {
-                return Some(Style::Java);
+                return Some(Mapping::JAVA);
             }
-            style = Some(Style::Legacy);
+            mapping = Some(Mapping::LEGACY);
         }
     }
-    style
+    mapping
 }
 
 fn fields_of(schema: &Schema) -> Fields {
@@ -164,7 +164,7 @@ async fn read_last(cluster: &Cluster, topic: Str) -> klamm_sdk::Result<History> 
             let is_ours = batch.is_some_and(|batch| !is_foreign(batch));
             let last = LastRecord {
                 fields: fields_of_envelope(&value),
-                producer: if is_ours { Style::Legacy } else { Style::Java },
+                producer: if is_ours { Mapping::LEGACY } else { Mapping::JAVA },
             };
             history = History::Used { last: Some(last), versions: Vec::new() };
         }
