@@ -29,7 +29,7 @@ pub fn all_members(
     let Value::Map(entries) = whole else { return Ok(()) };
     let mut names = entries.iter().filter(|(_, value)| !value.is_null()).map(|(name, _)| name);
     match names.find(|name| !matches!(name, Value::String(name) if has_field(name))) {
-        Some(name) if !options.is_legacy() => {
+        Some(name) if !options.quirks.is_lossy => {
             let name = java::text(name).escape_debug().take(100).collect::<String>();
             bad(format!("field {name}: the registered schema lacks it; the ReplaceField SMT drops fields"))
         }
@@ -47,21 +47,20 @@ pub fn whole_number(value: &Value) -> Option<i64> {
     }
 }
 
-/// Only the legacy mapping rounds, here and in [`float`].
 pub fn double(value: &Value, options: Options) -> Option<f64> {
     match value {
         Value::Float32(number) => Some((*number).into()),
         Value::Float64(number) => Some(*number),
         _ => {
             let whole = whole_number(value)?;
-            (options.is_legacy() || whole as f64 as i128 == i128::from(whole)).then_some(whole as f64)
+            (options.quirks.is_lossy || whole as f64 as i128 == i128::from(whole)).then_some(whole as f64)
         }
     }
 }
 
 pub fn float(value: &Value, options: Options) -> Option<f32> {
     let wide = double(value, options)?;
-    if options.is_legacy() || wide.is_nan() || f64::from(wide as f32) == wide {
+    if options.quirks.is_lossy || wide.is_nan() || f64::from(wide as f32) == wide {
         return Some(wide as f32);
     }
     exact_float(&java::text(value))

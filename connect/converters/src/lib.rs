@@ -6,6 +6,7 @@ mod classes;
 mod fit;
 pub mod json;
 mod json_schema;
+mod legacy;
 mod names;
 mod options;
 mod plain;

@@ -1,6 +1,6 @@
 //! The mapping of types and values in the registry's converters. `registry::settings` has the setting of each field.
 
-use crate::json::Style;
+use crate::{json::Style, legacy::Quirks};
 use klamm_connect_core::calendar::Calendar;
 
 /// See docs/adr/0068-converter-mappings.md.
@@ -17,12 +17,12 @@ pub enum Mapping {
 #[derive(Clone, Copy, Default)]
 pub struct Options {
     pub mapping: Mapping,
+    pub quirks: Quirks,
     pub style: Style,
     pub omits_metadata: bool,
     pub marks_optional: bool,
     pub validates: bool,
     pub keeps_untyped_as_json: bool,
-    // Release 309b13e5 ignored the settings of all further fields.
     pub scrubs_names: bool,
     pub is_enhanced_avro: bool,
     pub allows_optional_keys: bool,
@@ -40,34 +40,16 @@ pub struct Options {
 }
 
 impl Options {
-    /// Returns what release 309b13e5 made of the same settings.
-    pub fn legacy(self) -> Self {
-        let Self { style, omits_metadata, marks_optional, validates, keeps_untyped_as_json, .. } = self;
-        Self {
-            mapping: Mapping::Legacy,
-            style,
-            omits_metadata,
-            marks_optional,
-            validates,
-            keeps_untyped_as_json,
-            ..Self::default()
-        }
-    }
-
-    pub fn is_legacy(self) -> bool {
-        self.mapping == Mapping::Legacy
-    }
-
     pub fn is_java(self) -> bool {
         self.mapping == Mapping::Java
     }
 
     /// Returns true if a writer replaces null by the default in the record's own schema.
     pub fn takes_own_defaults(self) -> bool {
-        self.style.defaults && !self.is_legacy()
+        self.style.defaults && !self.quirks.takes_registered_defaults
     }
 
     pub fn calendar(self) -> Calendar {
-        if self.is_legacy() { Calendar::Gregorian } else { Calendar::Hybrid }
+        if self.quirks.is_gregorian { Calendar::Gregorian } else { Calendar::Hybrid }
     }
 }

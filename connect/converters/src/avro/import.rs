@@ -53,7 +53,9 @@ impl Importer<'_> {
 
         let (wire, schema) = self.plain(one, depth + 1)?;
         let mut schema = annotated(schema, one);
-        if let Some(json) = one.property("connect.default").filter(|_| !self.options.is_legacy()) {
+        if let Some(json) =
+            one.property("connect.default").filter(|_| !self.options.quirks.omits_avro_properties)
+        {
             schema.default = default(&schema, json, self.options);
         }
 
@@ -118,7 +120,9 @@ impl Importer<'_> {
         for field in own {
             let mut node = self.node(field.of, depth)?;
             node.default = field.default.as_ref().and_then(|json| default(&node.schema, json, self.options));
-            if node.default.is_some() && (!node.schema.optional || self.options.is_legacy()) {
+            if node.default.is_some()
+                && (!node.schema.optional || self.options.quirks.takes_registered_defaults)
+            {
                 node.schema =
                     Schema { default: node.default.clone(), ..Schema::clone(&node.schema) }.shared();
             }
@@ -197,7 +201,7 @@ fn default(schema: &Schema, json: &Json, options: Options) -> Option<Value> {
                 _ => Some(Value::Bytes(bytes.into())),
             }
         }
-        (Kind::Array(of), Json::Array(items)) if items.is_empty() || !options.is_legacy() => {
+        (Kind::Array(of), Json::Array(items)) if items.is_empty() || !options.quirks.omits_array_defaults => {
             items.iter().map(|item| default(of, item, options)).collect::<Option<_>>().map(Value::Array)
         }
         (Kind::Map(..), Json::Object(_)) if json.members().is_empty() => Some(Value::Map(Vec::new())),

@@ -41,7 +41,7 @@ impl Node {
         match (&*self.wire, self.schema.logical(), value) {
             (Wire::Bytes, None, Value::Bytes(bytes)) => out.extend(bytes),
             (Wire::Bytes, Some(Logical::Decimal { scale }), Value::Decimal(number))
-                if !options.is_legacy() =>
+                if !options.quirks.prefixes_decimals =>
             {
                 let bytes = java::decimal_bytes(number, scale)?;
                 out.extend(if options.is_java() { bytes } else { pad_decimal(&bytes) });
@@ -53,8 +53,9 @@ impl Node {
 
     pub fn write(&self, value: &Value, options: Options, out: &mut Vec<u8>) -> Result<(), DataError> {
         // Only the value's own schema says that null means the default; the registered one may be another.
-        let takes_default =
-            value.is_null() && (!self.schema.optional || (options.is_legacy() && options.style.defaults));
+        let takes_default = value.is_null()
+            && (!self.schema.optional
+                || (options.quirks.takes_registered_defaults && options.style.defaults));
         let value = self.default.as_ref().filter(|_| takes_default).unwrap_or(value);
         let whole = || fit::whole_number(value).map_or_else(|| mismatch(value), Ok);
         match (&*self.wire, value) {

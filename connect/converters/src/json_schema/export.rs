@@ -5,6 +5,7 @@ use super::dialect;
 use crate::{
     bad,
     json::write::{object, text},
+    legacy,
     options::Options,
 };
 use klamm_connect_core::{DataError, Field, Kind, Schema};
@@ -12,15 +13,7 @@ use klamm_registry_formats::json::quote;
 
 pub fn export(schema: &Schema, options: Options) -> Result<String, DataError> {
     let text = nullable(schema, None, options)?;
-    if !options.is_legacy() {
-        return Ok(text);
-    }
-
-    // The legacy text has sorted members, and numbers as this library spells them.
-    let mut document: serde_json::Value =
-        text.parse().or_else(|error| bad(format!("the schema is not valid: {error}")))?;
-    document.sort_all_objects();
-    Ok(document.to_string())
+    if options.quirks.sorts_text { legacy::sort_json(&text) } else { Ok(text) }
 }
 
 /// `index` is the position of a field.
@@ -75,7 +68,7 @@ fn required(schema: &Schema, index: Option<usize>, options: Options) -> Result<S
         Kind::Map(_, values) if word == "object" => {
             members.push(("additionalProperties", nullable(values, None, options)?))
         }
-        Kind::Map(..) if options.is_legacy() => {
+        Kind::Map(..) if options.quirks.has_kafka_json => {
             return bad("the legacy mapping has only maps whose keys are strings");
         }
         Kind::Map(keys, values) => {
@@ -85,7 +78,7 @@ fn required(schema: &Schema, index: Option<usize>, options: Options) -> Result<S
             ];
             members.push(("items", object(entry)));
         }
-        Kind::Struct(fields) if options.is_legacy() || !fields.is_empty() => {
+        Kind::Struct(fields) if options.quirks.has_kafka_json || !fields.is_empty() => {
             members.push(("properties", properties(fields, options)?))
         }
         _ => {}

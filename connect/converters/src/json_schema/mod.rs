@@ -17,7 +17,7 @@ pub const UNTYPED: &str = "klamm.untyped";
 pub fn dialect(options: Options) -> Dialect {
     Dialect {
         style: options.style,
-        is_confluent: !options.is_legacy(),
+        is_confluent: !options.quirks.has_kafka_json,
         has_untyped: options.keeps_untyped_as_json,
     }
 }

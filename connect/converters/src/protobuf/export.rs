@@ -26,11 +26,11 @@ pub fn export(schema: &Schema, options: Options) -> Result<String, DataError> {
 
     let name = schema.name.as_deref().unwrap_or("ConnectDefault1");
     let mut parts: Vec<_> = name.split('.').map(|part| for_protobuf(part, options)).collect();
-    let count = usize::from(options.is_legacy() || schema.name.is_none());
+    let count = usize::from(options.quirks.generates_names || schema.name.is_none());
     let mut exporter = Exporter { options, imports: Vec::new(), count };
     let message = exporter.message(&parts.pop().unwrap_or_default(), fields)?;
 
-    if options.is_legacy() {
+    if options.quirks.sorts_text {
         exporter.imports.sort_unstable();
     } else {
         exporter.imports.sort_by_key(|file| *file == META);
@@ -116,7 +116,7 @@ impl Exporter {
             .name
             .as_deref()
             .and_then(|name| name.rsplit('.').next())
-            .filter(|_| !self.options.is_legacy());
+            .filter(|_| !self.options.quirks.generates_names);
         self.count += usize::from(own.is_none());
         let name = own
             .map_or_else(|| format!("ConnectDefault{}", self.count), |own| for_protobuf(own, self.options));

@@ -106,7 +106,7 @@ fn scalar(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef, options: Option
         (Proto::Bytes(bytes), _) => Value::Bytes(bytes.clone()),
         (Proto::EnumNumber(number), _) => Value::String(match of.kind().as_enum()?.get_value(*number) {
             Some(symbol) => symbol.name().to_owned(),
-            None if options.is_legacy() => number.to_string(),
+            None if options.quirks.reads_raw_protobuf => number.to_string(),
             None => format!("UNKNOWN_ENUM_VALUE_{}_{number}", of.kind().as_enum()?.name()),
         }),
         (Proto::Message(_) | Proto::List(_) | Proto::Map(_), _) => return None,

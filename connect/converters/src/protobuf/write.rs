@@ -45,7 +45,7 @@ pub fn message(
         let has_rival =
             one.containing_oneof().is_some_and(|oneof| oneof.fields().any(|other| message.has_field(&other)));
         match found.filter(|found| !found.is_null()) {
-            Some(_) if has_rival && !options.is_legacy() => {
+            Some(_) if has_rival && !options.quirks.is_lossy => {
                 return bad(format!("field {}: another field of its oneof has a value too", one.name()));
             }
             Some(found) => fitting(
@@ -112,9 +112,9 @@ fn item(kind: &Kind, value: &Value, options: Options, nulls: &mut Nulls) -> Resu
         (Kind::Uint64 | Kind::Fixed64, Value::Decimal(number)) => {
             java::decimal(number).parse().ok().map(Proto::U64)
         }
-        (Kind::Uint64 | Kind::Fixed64, _) => {
-            whole.filter(|one| *one >= 0 || options.is_legacy()).map(|one| Proto::U64(one.cast_unsigned()))
-        }
+        (Kind::Uint64 | Kind::Fixed64, _) => whole
+            .filter(|one| *one >= 0 || options.quirks.is_lossy)
+            .map(|one| Proto::U64(one.cast_unsigned())),
         (Kind::Float, _) => fit::float(value, options).map(Proto::F32),
         (Kind::Double, _) => fit::double(value, options).map(Proto::F64),
         (Kind::String, Value::String(text)) => Some(Proto::String(text.clone())),

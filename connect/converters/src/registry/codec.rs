@@ -1,6 +1,6 @@
 //! One registered schema, ready for records.
 
-use crate::{avro, bad, json, json_schema, options::Options, protobuf, refused};
+use crate::{avro, bad, json, json_schema, legacy::Lengths, options::Options, protobuf, refused};
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Data, DataError, SchemaRef};
 use klamm_registry_client::{Definition, Unreadable};
@@ -12,7 +12,7 @@ pub struct Codec {
     types: Types,
     /// The schema has rules of a data contract, which can demand that fields are encrypted.
     pub has_rules: bool,
-    has_warned: bool,
+    lengths: Lengths,
 }
 
 /// The schema in Connect's model.
@@ -39,7 +39,7 @@ impl Codec {
         let lists = definition.rule_set.iter().flat_map(|set| [&set["domainRules"], &set["encodingRules"]]);
         let has_rules =
             lists.filter_map(|list| list.as_array()).flatten().any(|rule| rule["disabled"] != true);
-        Ok(Self { schema: parsed.ok(), types, has_rules, has_warned: false })
+        Ok(Self { schema: parsed.ok(), types, has_rules, lengths: Lengths::default() })
     }
 
     /// Protobuf has one schema for each message.
@@ -51,29 +51,8 @@ impl Codec {
         }
     }
 
-    /// A whole decimal that begins with its length is another number for Confluent, which writes one in 256 of its own
-    /// with such bytes. Only a record that 309b13e5 can have produced is read with the length (ADR 68).
     pub fn check_length(&mut self, topic: &str, payload: &[u8], is_foreign: bool) -> Result<()> {
-        const REMEDY: &str =
-            "set the converter's klamm.mapping=java if Confluent's serializers write this topic, else legacy";
-
-        let needs_look = is_foreign || !self.has_warned;
-        if !needs_look || self.schema.as_ref().and_then(|schema| schema.other_reading(payload)).is_none() {
-            return Ok(());
-        }
-        if is_foreign {
-            return Err(Error::Fatal(format!(
-                "the record is one decimal whose first byte can be a length or a digit, and no native worker has \
-                 produced it; {REMEDY}"
-            )));
-        }
-
-        tracing::warn!(
-            topic,
-            "a record that is one decimal is read with a length, as an earlier Klamm wrote it; {REMEDY}"
-        );
-        self.has_warned = true;
-        Ok(())
+        self.lengths.check(self.schema.as_ref(), topic, payload, is_foreign)
     }
 
     pub fn read(&mut self, payload: &[u8], options: Options) -> Result<Data> {
@@ -81,7 +60,7 @@ impl Codec {
         match (&mut self.types, self.schema.as_ref().map(Schema::reader)) {
             (Types::Avro(root), Some(Reader::Avro(model))) => match avro::read(model, root, payload, options)
             {
-                Err(error) if error.fault() == Fault::Ambiguous && !options.is_legacy() => {
+                Err(error) if error.fault() == Fault::Ambiguous && !options.quirks.prefixes_decimals => {
                     Err(Error::Fatal(format!(
                         "{error}; set the converter's klamm.mapping=java if Confluent's serializers write this topic"
                     )))
@@ -140,13 +119,13 @@ mod tests {
     fn a_record_of_bytes_has_no_length_unless_it_is_a_legacy_decimal() {
         let decimal = r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#;
         let number = java::decimal_from_bytes(&[2, 7], 2).unwrap();
-        for (mapping, schema, payload, value) in [
-            (Mapping::Auto, r#""bytes""#, &[0xff; 200][..], &Value::Bytes(vec![0xff; 200].into())),
-            (Mapping::Auto, decimal, &[0, 2, 7], &number),
-            (Mapping::Java, decimal, &[2, 7], &number),
-            (Mapping::Legacy, decimal, &[4, 2, 7], &number),
+        let auto = Options::default();
+        for (options, schema, payload, value) in [
+            (auto, r#""bytes""#, &[0xff; 200][..], &Value::Bytes(vec![0xff; 200].into())),
+            (auto, decimal, &[0, 2, 7], &number),
+            (Options { mapping: Mapping::Java, ..auto }, decimal, &[2, 7], &number),
+            (auto.legacy(), decimal, &[4, 2, 7], &number),
         ] {
-            let options = Options { mapping, ..Options::default() };
             let mut codec = codec(Format::Avro, schema);
             let data = codec.read(payload, options).unwrap();
             assert_eq!(data.value, *value);

@@ -13,7 +13,7 @@
 use super::settings::{self, REGISTERS, Selection, Source, Strategy};
 use super::{Registered, client::classify};
 use crate::options::{Mapping, Options};
-use crate::{avro, bad, json_schema, protobuf};
+use crate::{avro, bad, json_schema, legacy, protobuf};
 use async_trait::async_trait;
 use bytes::Bytes;
 use klamm_connect_api::{Converter, Error, Misfit, Remarks, Result, Surroundings};
@@ -171,14 +171,9 @@ impl RegistryConverter {
     fn candidates_of_mappings(&self, schema: Option<&SchemaRef>) -> Result<Vec<Candidate>, DataError> {
         let options = self.client.options;
         let own = self.export(schema, options).map(|parsed| Candidate { parsed, may_be_legacy: false });
-        let legacy = match (options.mapping, self.part) {
-            (Mapping::Auto, Part::Key) => options.legacy(),
-            // A setting such as wrapper.for.nullables must take effect for values, even if it changes their id.
-            (Mapping::Auto, Part::Value) => Options { mapping: Mapping::Legacy, ..options },
-            _ => return Ok(vec![own?]),
-        };
+        let rival = legacy::rival(options, self.part).map(|rival| self.export(schema, rival));
 
-        let Ok(parsed) = self.export(schema, legacy) else { return Ok(vec![own?]) };
+        let Some(Ok(parsed)) = rival else { return Ok(vec![own?]) };
         let own = own.ok().filter(|own| own.parsed.text() != parsed.text());
         Ok(own.into_iter().chain([Candidate { parsed, may_be_legacy: true }]).collect())
     }
@@ -281,21 +276,20 @@ impl Converter for RegistryConverter {
 
         let Choice { id, may_be_legacy } = self.choice(topic, &data.schema).await?;
         let options = self.client.options;
-        // A key keeps its bytes. JSON keeps the maps that its schema describes.
-        let stays_legacy =
-            may_be_legacy && !options.is_java() && (self.part == Part::Key || self.format == Format::Json);
+        let written =
+            if may_be_legacy { legacy::continued(options, self.format, self.part) } else { options };
 
         let codec = match self.client.codec("", self.part, SchemaId::Id(id)).await {
             // The settings or the registry have chosen this id, and not the record.
             Err(Error::Data(DataError(cause))) => return Err(Error::Fatal(cause)),
             found => found?,
         };
-        if codec.has_rules && !options.is_legacy() {
+        if codec.has_rules && !options.quirks.ignores_java_features {
             return Err(Error::Fatal(format!("the schema {id} has rules, which only Java's worker applies")));
         }
 
         let mut out = framing::write(id, &[]);
-        let nulls = codec.write(data, if stays_legacy { options.legacy() } else { options }, &mut out)?;
+        let nulls = codec.write(data, written, &mut out)?;
 
         for field in nulls.iter().filter(|_| self.reports_nulls) {
             self.remarks.count_misfits(NULL_AS_ZERO, &format!("{topic}.{}", field.name()), 1);

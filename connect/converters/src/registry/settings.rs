@@ -214,7 +214,6 @@ pub fn is_known(name: &str) -> bool {
     is_accepted(name) || JAVA_ONLY.iter().any(|(entry, _)| matches(name, entry))
 }
 
-/// Release 309b13e5 ignored these settings, so with its mapping they are only warnings.
 pub fn java_only(settings: &Settings) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (name, value) in
@@ -223,9 +222,9 @@ pub fn java_only(settings: &Settings) -> Vec<Problem> {
         let Some((_, usual)) = JAVA_ONLY.iter().find(|(entry, _)| matches(name, entry)) else { continue };
         let word = value.trim().rsplit('.').next().unwrap_or_default();
         if !usual.iter().any(|one| one.eq_ignore_ascii_case(word)) {
-            problems.push(match options(settings).mapping {
-                Mapping::Legacy => Problem::warning(name, "has no effect with klamm.mapping=legacy"),
-                _ => Problem::needs_java(name),
+            problems.push(match options(settings).quirks.ignores_java_features {
+                true => Problem::warning(name, "has no effect with klamm.mapping=legacy"),
+                false => Problem::needs_java(name),
             });
         }
     }
@@ -245,7 +244,6 @@ pub fn options(settings: &Settings) -> Options {
     style.defaults &= !settings.flag(&KEEPS_NULL);
 
     let options = Options {
-        mapping: Mapping::Auto,
         style,
         omits_metadata: !settings.flag(&METADATA),
         marks_optional: settings.flag(&MARKS_OPTIONAL),
@@ -261,8 +259,7 @@ pub fn options(settings: &Settings) -> Options {
         omits_oneof_index: !settings.flag(&ONEOF_INDEX),
         closes_objects: !settings.flag(&OPEN_OBJECTS),
         keeps_untyped_as_json: settings.flag(&UNTYPED_AS_JSON),
-        repairs_precision: false,
-        repairs_scale: false,
+        ..Options::default()
     };
     match settings.choice(&MAPPING) {
         "java" => Options { mapping: Mapping::Java, ..options },
