@@ -1,16 +1,15 @@
 //! Finds out what the key or value of a record is, and reads it with the types of its schema.
 
 pub mod avro;
-mod decimal;
 mod json;
 mod key;
+mod legacy;
 mod micros;
 mod protobuf;
 
 pub use micros::restore_micros;
 
 use crate::{config::REGISTRY, rows::Typed};
-use decimal::Writer;
 use klamm_connect_api::Result;
 use klamm_connect_columns::{Datum, Shape, Slot, json::parse};
 use klamm_connect_converters::Registered;
@@ -22,6 +21,7 @@ use klamm_registry_formats::{
     self as formats, BadRecord, Format, Reader,
     framing::{self, Framed, Part},
 };
+use legacy::Writer;
 use prost_reflect::ReflectMessage;
 use std::{collections::HashMap, sync::Arc};
 
@@ -166,7 +166,7 @@ impl Prepared {
             Some(Reader::Avro(model)) => {
                 let has_two_readings =
                     self.schema.as_ref().is_some_and(|schema| schema.other_reading(&payload).is_some());
-                let value = decimal::read(model, &payload, has_two_readings, writer)?;
+                let value = legacy::read(model, &payload, has_two_readings, writer)?;
 
                 typed(self.shapes.entry(String::new()).or_insert_with(|| avro::shape(model)), value)
             }
