@@ -165,7 +165,7 @@ impl Connection {
     }
 }
 
-fn column(dialect: Dialect, row: &Row) -> Result<Column, Failure> {
+pub(super) fn column(dialect: Dialect, row: &Row) -> Result<Column, Failure> {
     let flag = |index| row.text(index).map(|text| text == "YES");
     let number = |index| row.text(index).map(|text| text.parse().unwrap_or(0));
     let kind = match dialect {

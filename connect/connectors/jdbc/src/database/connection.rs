@@ -69,6 +69,8 @@ impl Statement {
 pub enum Row {
     MySql(MySqlRow),
     Postgres(PgRow),
+    #[cfg(test)]
+    Recorded(Vec<Option<String>>),
 }
 
 impl Row {
@@ -76,6 +78,8 @@ impl Row {
         Ok(match self {
             Self::MySql(row) => row.try_get_unchecked(index)?,
             Self::Postgres(row) => row.try_get_unchecked(index)?,
+            #[cfg(test)]
+            Self::Recorded(cells) => cells[index].as_deref().map(str::as_bytes),
         })
     }
 

@@ -7,6 +7,8 @@ mod failure;
 mod options;
 mod parameters;
 mod query;
+#[cfg(test)]
+pub mod recorded;
 mod session;
 mod tunnel;
 mod types;

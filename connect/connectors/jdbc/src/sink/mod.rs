@@ -14,6 +14,8 @@ mod planner;
 mod statement;
 mod table;
 mod task;
+#[cfg(test)]
+mod tests;
 mod transaction;
 
 use crate::database::{Address, Database, Failure, PARAMETERS, java_only, list_names};

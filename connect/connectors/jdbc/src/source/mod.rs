@@ -15,6 +15,8 @@ mod sql;
 mod table;
 mod tables;
 mod task;
+#[cfg(test)]
+mod tests;
 mod unread;
 
 pub use cursor::{Cursor, Mode};
