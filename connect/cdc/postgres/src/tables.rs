@@ -431,3 +431,23 @@ impl Tables {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::offset::Offset;
+    use serde_json::Value;
+
+    #[test]
+    fn the_offset_and_the_definitions_of_b3454a48_open_whole() {
+        let fixture: Value = include_str!("../../core/fixtures/postgres-1.json").parse().unwrap();
+        let mut stored = fixture["offset"].as_object().unwrap().clone();
+        let offset = Offset::parse(&stored).unwrap();
+        stored.remove("klamm");
+        assert_eq!(offset.to_position(), stored);
+
+        let definitions = fixture["definitions"].as_str().unwrap();
+        let mut tables = super::Tables::new(Some(definitions)).unwrap();
+        assert_eq!(tables.state().parse::<Value>().unwrap(), definitions.parse::<Value>().unwrap());
+        assert!(tables.remembered.values().any(|table| table.former_names.contains("public.drafts")));
+    }
+}

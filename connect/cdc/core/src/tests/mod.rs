@@ -1,5 +1,6 @@
 //! The real task, on a simulated database and offset store.
 
+mod fixtures;
 mod records;
 mod server;
 mod simulation;

@@ -91,3 +91,26 @@ impl State {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::offset::Offset;
+    use serde_json::Value;
+
+    #[test]
+    fn the_offset_and_the_definitions_of_b3454a48_open_whole() {
+        let fixture: Value = include_str!("../../../core/fixtures/mariadb-1.json").parse().unwrap();
+        let mut stored = fixture["offset"].as_object().unwrap().clone();
+        let offset = Offset::parse(&stored).unwrap();
+        stored.remove("klamm");
+        assert_eq!(offset.fields(), stored);
+
+        let definitions = fixture["definitions"].as_str().unwrap();
+        let state = super::State::decode(definitions).unwrap();
+        assert_eq!(state.encode(), definitions);
+
+        let items = super::TableName { database: "test".into(), table: "items".into() };
+        let columns = &state.catalog.table(&items).unwrap().columns;
+        assert_eq!(Vec::from_iter(columns.iter().map(|column| column.name.as_str())), ["id", "note", "cost"]);
+    }
+}

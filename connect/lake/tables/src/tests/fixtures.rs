@@ -1,4 +1,5 @@
-//! Tables that released workers have written, from a topic on their own broker: 1 is 309b13e5, and 2 is 84087ec0.
+//! Tables that released workers have written, from a topic on their own broker: 1 is 309b13e5, 2 is 84087ec0, and 3 is
+//! b3454a48.
 //!
 //! The connector had `table.bucket.url=/mnt`, `table.partition.by=region` and the mode below. The topic `t` got the
 //! first [`RECORDS`] records of [`key`] and [`value`] in several steps. So each table has bad records and a column that
@@ -71,4 +72,11 @@ async fn stored_tables_are_continued() {
         check("Delta", "upsert", release).await;
         check("Hudi", "append", release).await;
     }
+}
+
+/// The index is not stored. Later records replace the rows of the fixture only if it is built right from the files.
+#[tokio::test(start_paused = true)]
+async fn the_key_index_is_rebuilt_from_a_stored_table() {
+    check("Iceberg", "upsert", 3).await;
+    check("Delta", "upsert", 3).await;
 }
