@@ -69,7 +69,7 @@ enum Command {
     Sim(sim::Args),
     /// Run all features together under faults, and compare each destination with its source
     Soak(soak::Args),
-    /// Run the suites of tests, or as many as fit a time budget, and print a table of the results
+    /// Run the suites of a gate, or as many as fit a time budget, and print a table of the results
     Test(test::Args),
     /// Check imports, licences, formatting and generated files
     Tidy(tidy::Args),

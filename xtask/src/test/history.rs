@@ -9,8 +9,9 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
 
+use super::changes::Changes;
 use super::schedule::Candidate;
-use super::suite::{Load, Suite};
+use super::suite::{Load, Suite, Tier};
 use crate::shell;
 
 const OVERDUE: &str = "overdue\n";
@@ -19,6 +20,7 @@ pub struct History {
     directory: PathBuf,
     /// The path and checksum of each file of the checkout, at the start of the run.
     files: Vec<(String, u32)>,
+    changes: Changes,
 }
 
 struct Pass {
@@ -43,7 +45,13 @@ impl History {
             listed.split('\0').filter_map(|path| Some((path.to_owned(), checksum(path)?))).collect();
         files.sort();
 
-        Ok(History { directory, files })
+        Ok(History { directory, files, changes: Changes::read(&shell::root()) })
+    }
+
+    /// Returns the history of a machine that has run nothing.
+    #[cfg(test)]
+    pub fn empty(changes: Changes) -> History {
+        History { directory: PathBuf::from("/nonexistent"), files: Vec::new(), changes }
     }
 
     pub fn candidate(&self, suite: &'static Suite) -> Candidate {
@@ -64,13 +72,20 @@ impl History {
             false => estimate(suite.name, suite.seconds),
         };
 
+        let has_changed = pass.as_ref().is_none_or(|pass| pass.checksum != self.checksum(suite.directories));
+        let rank = match suite.tier {
+            _ if is_overdue => 0,
+            Tier::Slice if has_changed => 1 + self.changes.age(suite.directories),
+            _ => 1,
+        };
+
         Candidate {
             suite,
             expected,
-            is_overdue,
+            rank,
             preparations: preparations.collect(),
             passed_at: pass.as_ref().map(|pass| pass.at),
-            has_changed: pass.is_none_or(|pass| pass.checksum != self.checksum(suite.directories)),
+            has_changed,
         }
     }
 
@@ -101,7 +116,7 @@ impl History {
         self.write(name, &line)
     }
 
-    /// Forgets the last pass of a suite that has failed, so that the next run starts with it.
+    /// Forgets the last pass of a suite that has failed, so that it counts as changed.
     pub fn forget(&self, name: &str) -> Result<()> {
         self.write(name, "")
     }
@@ -137,11 +152,13 @@ impl History {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test::suite::Tier;
+    use crate::test::suite::Gate;
 
     const SUITE: Suite = Suite {
         name: "example",
+        about: "",
         part: "unit",
+        gate: Gate::Submit,
         tier: Tier::Regular,
         load: Load::Waits,
         needs_network: false,
@@ -159,6 +176,7 @@ mod tests {
         let history = |broker, docs| History {
             directory: directory.clone(),
             files: vec![("broker/a.rs".to_owned(), broker), ("docs/a.md".to_owned(), docs)],
+            changes: Changes::default(),
         };
         let state = |history: History| {
             let candidate = history.candidate(&SUITE);
@@ -177,7 +195,9 @@ mod tests {
         history(1, 1).forget(SUITE.name).unwrap();
         assert_eq!(state(history(1, 1)), (true, false, 60));
 
+        let usual_rank = history(1, 1).candidate(&SUITE).rank;
         history(1, 1).record_overdue(SUITE.name).unwrap();
+        assert!(history(1, 1).candidate(&SUITE).rank < usual_rank);
         assert_eq!(state(history(1, 1)), (true, false, 600), "it needs room for its time limit");
 
         fs::remove_dir_all(&directory).unwrap();

@@ -1,8 +1,9 @@
 //! `cargo xtask test`: runs the suites of [`table`], and prints a table of the results.
 //!
-//! A suite that cannot run on this machine counts as failed. One that was not selected, or did not fit the budget, is
-//! listed as not run and never counts as passed.
+//! A suite that cannot run on this machine counts as failed. A suite of the gate that was not selected, or did not fit
+//! the budget, is listed as not run and never counts as passed.
 
+mod changes;
 mod history;
 mod launch;
 mod outcome;
@@ -20,31 +21,37 @@ use launch::Launcher;
 use outcome::Outcome;
 use running::Running;
 use schedule::Schedule;
-use suite::{Suite, Tier};
+use suite::{Gate, Suite, Tier};
 use table::SUITES;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Suites or parts to run, as in --list, or `core`; all by default
+    /// Suites or parts to run, as in --list, or `core`; the whole gate by default
     names: Vec<String>,
+    /// The gate to run; submit by default. A suite that is named runs whatever its gate is
+    #[arg(long)]
+    gate: Option<Gate>,
     /// A suite or part to leave out
     #[arg(long, value_name = "NAME")]
     without: Vec<String>,
-    /// Also run the long suites
-    #[arg(long)]
+    /// The same as --gate release
+    #[arg(long, conflicts_with = "gate")]
     long: bool,
-    /// Run the core, and then other suites while they fit, long ones included: first those whose directories have
-    /// changed, then those that have waited longest
+    /// Run the core, and then the gate's other suites while they fit, starting with the slices of changed areas
     #[arg(long, value_name = "MINUTES")]
     budget: Option<u32>,
-    /// Print the table of suites, and run nothing
+    /// Describe all suites, or those of --gate, and run nothing
     #[arg(long)]
     list: bool,
 }
 
 impl Args {
+    fn gate(&self) -> Gate {
+        self.gate.unwrap_or(if self.long { Gate::Release } else { Gate::Submit })
+    }
+
     fn selects(&self, suite: &Suite) -> bool {
         if self.without.iter().any(|name| suite.has_name(name)) {
             return false;
@@ -55,7 +62,7 @@ impl Args {
         }
 
         let is_in_part = self.names.is_empty() || self.names.iter().any(|name| suite.has_name(name));
-        is_in_part && (suite.tier != Tier::Long || self.long || self.budget.is_some())
+        is_in_part && self.gate().includes(suite)
     }
 }
 
@@ -73,16 +80,24 @@ pub fn run(args: &Args) -> Result<()> {
 
     let history = History::open()?;
     if args.list {
-        list(&history);
+        list(args.gate.unwrap_or(Gate::Release), &history);
         return Ok(());
     }
 
     let selected = SUITES.iter().filter(|suite| args.selects(suite));
-    let candidates = selected.map(|suite| history.candidate(suite)).collect();
+    let candidates: Vec<_> = selected.map(|suite| history.candidate(suite)).collect();
+    ensure!(
+        !candidates.is_empty(),
+        "no suite of this gate is selected; `cargo xtask test --list` prints the gates"
+    );
+
     let budget = args.budget.map(|minutes| Duration::from_secs(u64::from(minutes) * 60));
 
     let verdicts = run_suites(candidates, budget, &history)?;
-    if !report(&verdicts) {
+    let (text, has_passed) = report(args.gate(), &verdicts, &history);
+    println!("{text}");
+
+    if !has_passed {
         std::process::exit(1); // without an error message, because CI reads the counts from the last line
     }
 
@@ -136,8 +151,8 @@ fn run_suites(
     Ok(verdicts)
 }
 
-/// Prints the failures, a line for each suite of the table, and the counts. Returns true if nothing has failed.
-fn report(verdicts: &[(&Suite, Verdict)]) -> bool {
+/// Returns the failures, a line for each suite of the gate, and the counts; and true if nothing has failed.
+fn report(gate: Gate, verdicts: &[(&'static Suite, Verdict)], history: &History) -> (String, bool) {
     let mut total = Outcome::default();
     let mut ran = Vec::new();
     let mut not_run = Vec::new();
@@ -151,26 +166,47 @@ fn report(verdicts: &[(&Suite, Verdict)]) -> bool {
                 total.add(outcome);
             }
             Some(Verdict::NotRun(why)) => not_run.push(format!("{name:<24}not run: {why}")),
-            None => not_run.push(format!("{name:<24}not run: not selected")),
+            None if gate.includes(suite) => not_run.push(format!("{name:<24}not run: not selected")),
+            None => {}
         }
     }
 
-    for lines in [&total.messages, &not_run, &ran].into_iter().filter(|lines| !lines.is_empty()) {
-        println!("\n{}", lines.join("\n"));
-    }
+    let unreached = unreached_slices(verdicts, history);
+    let sections =
+        [&total.messages, &not_run, &ran, &unreached].into_iter().filter(|lines| !lines.is_empty());
+    let sections: Vec<String> = sections.map(|lines| lines.join("\n")).collect();
 
     let failed = total.failed + total.skipped;
-    println!("{} passed, {failed} failed", total.passed);
-
-    failed == 0
+    (format!("\n{}\n{} passed, {failed} failed", sections.join("\n\n"), total.passed), failed == 0)
 }
 
-fn list(history: &History) {
-    println!("{:<24}{:<14}{:<9}{:>8}  {:<26}COMMANDS", "SUITE", "PART", "TIER", "MINUTES", "LAST PASS");
+/// Returns lines about the slices that the budget has left out, unless their directories have passed as they are.
+fn unreached_slices(verdicts: &[(&'static Suite, Verdict)], history: &History) -> Vec<String> {
+    let not_run = verdicts.iter().filter(|(_, verdict)| matches!(verdict, Verdict::NotRun(_)));
+    let slices: Vec<&Suite> = not_run
+        .map(|(suite, _)| *suite)
+        .filter(|suite| suite.tier == Tier::Slice && history.candidate(suite).has_changed)
+        .collect();
+    if slices.is_empty() {
+        return Vec::new();
+    }
 
-    for suite in SUITES {
+    let mut lines = vec!["INCOMPLETE: the budget did not reach the slices of these directories:".to_owned()];
+    lines.extend(slices.iter().map(|slice| format!("{:<24}{}", slice.name, slice.directories.join(" "))));
+
+    let names: Vec<&str> = slices.iter().map(|slice| slice.name).collect();
+    lines.push(format!("Run them with: cargo xtask test {}", names.join(" ")));
+
+    lines
+}
+
+fn list(gate: Gate, history: &History) {
+    println!("{:<24}{:<14}{:<9}{:<9}{:>8}  LAST PASS", "SUITE", "PART", "GATE", "TIER", "MINUTES");
+
+    for suite in SUITES.iter().filter(|suite| gate.includes(suite)) {
         let candidate = history.candidate(suite);
         let minutes = candidate.expected.as_secs_f64() / 60.0;
+        let gate = format!("{:?}", suite.gate).to_lowercase();
         let tier = format!("{:?}", suite.tier).to_lowercase();
 
         let last_pass = match history.age_of_last_pass(suite) {
@@ -181,8 +217,16 @@ fn list(history: &History) {
             }
         };
 
-        let commands = suite.commands.join("; ");
-        println!("{:<24}{:<14}{tier:<9}{minutes:>8.1}  {last_pass:<26}{commands}", suite.name, suite.part);
+        println!("\n{:<24}{:<14}{gate:<9}{tier:<9}{minutes:>8.1}  {last_pass}", suite.name, suite.part);
+        println!("  {}", suite.about);
+
+        if suite.tier == Tier::Slice {
+            println!("  Watches {}", suite.directories.join(" "));
+        }
+
+        for command in suite.commands {
+            println!("  $ {command}");
+        }
     }
 }
 
@@ -204,14 +248,35 @@ mod tests {
     }
 
     #[test]
-    fn long_suites_need_their_name_the_flag_or_a_budget() {
-        for line in ["", "simulation", "core"] {
-            assert!(!selects(line, "seeded-bugs"), "{line}");
+    fn a_run_has_the_suites_of_its_gate_and_those_that_are_named() {
+        let check = |line: &str, expected: [bool; 3]| {
+            let selected = ["sweeps", "seeded-bugs", "more-seeds"].map(|name| selects(line, name));
+            assert_eq!(selected, expected, "{line}");
+        };
+
+        for line in ["", "--gate submit", "simulation", "--budget 70"] {
+            check(line, [true, false, false]);
         }
 
-        for line in ["seeded-bugs", "--long", "simulation --long", "--budget 70"] {
-            assert!(selects(line, "seeded-bugs"), "{line}");
+        for line in ["--gate release", "--long", "simulation --long"] {
+            check(line, [true, true, true]);
         }
+
+        check("--gate nightly", [false, true, false]);
+        check("core more-seeds", [false, false, true]);
+    }
+
+    #[test]
+    fn a_report_names_only_what_its_gate_lacks() {
+        let slice = SUITES.iter().find(|suite| suite.name == "cdc-slice").unwrap();
+        let history = History::empty(changes::Changes::default());
+        let (text, _) = report(Gate::Submit, &[(slice, Verdict::NotRun("too late"))], &history);
+
+        assert!(text.contains("sweeps") && !text.contains("cdc-long"), "{text}");
+        assert!(
+            text.ends_with("connect/cdc/\nRun them with: cargo xtask test cdc-slice\n0 passed, 0 failed"),
+            "{text}"
+        );
     }
 
     #[test]

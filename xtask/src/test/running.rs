@@ -18,6 +18,9 @@ use crate::shell;
 /// Number of lines that are repeated of a command that fails without naming a test.
 const LAST_LINES: usize = 30;
 
+/// In a run without the core, even a short preparation may have to compile the workspace. That is no hang.
+const FIRST_BUILD_SECONDS: u64 = 600;
+
 pub struct Running {
     pub suite: &'static Suite,
     began: Instant,
@@ -55,7 +58,8 @@ impl Running {
         let mut steps = VecDeque::new();
 
         for preparation in preparations {
-            let limit = history.time_limit(preparation.name, preparation.seconds, Load::Computes);
+            let seconds = preparation.seconds.max(FIRST_BUILD_SECONDS);
+            let limit = history.time_limit(preparation.name, seconds, Load::Computes);
             steps.push_back(Step { line: preparation.command, preparation: Some(preparation), limit });
         }
 

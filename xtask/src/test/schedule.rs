@@ -1,12 +1,11 @@
 //! Decides which suite starts next. It has no clock and no I/O.
 //!
-//! 1. The core comes first. With a budget, the suites whose directories have changed follow, and then the others,
-//!    by the age of their last pass. Without one, the order is that of the table.
+//! 1. The core comes first. With a budget, the changed slices follow, then the other changed suites, and then the
+//!    rest. Without one, the order is that of the table.
 //! 2. A suite outside of the core starts only if it is expected to end within the budget, with the preparations that
 //!    it still needs. It is stopped when the budget ends.
 //! 3. A suite starts when its [`Load`] goes with the running ones. It overtakes a suite that has to wait only if the
 //!    two could run together. So a stream of small suites cannot hold back one that needs the machine for itself.
-//! 4. No long suite starts beside a regular one at idle priority, which it could starve until the budget ends.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -25,8 +24,8 @@ pub struct Candidate {
     pub passed_at: Option<SystemTime>,
     /// True if its directories differ from those of its last pass, or if it has none.
     pub has_changed: bool,
-    /// True if a budget has stopped its last run after it should have ended. It may hang, so it follows the core.
-    pub is_overdue: bool,
+    /// Orders the changed suites of a tier, lowest first. The age of the last pass decides between equals.
+    pub rank: usize,
 }
 
 pub struct Schedule {
@@ -41,14 +40,12 @@ impl Schedule {
     /// Without `can_isolate`, suites share the machine's ports, so only one runs in real time.
     pub fn new(mut candidates: Vec<Candidate>, budget: Option<Duration>, can_isolate: bool) -> Schedule {
         // The sort is stable, so the table decides between equals.
-        candidates.sort_by_key(|one| match one.suite.tier {
-            Tier::Core => (0, None),
-            _ if budget.is_none() => (1, None),
-            _ if one.is_overdue => (1, None),
-            Tier::Regular if one.has_changed => (2, one.passed_at),
-            Tier::Long if one.has_changed => (3, one.passed_at),
-            _ => (4, one.passed_at),
-        });
+        if budget.is_some() {
+            candidates.sort_by_key(|one| {
+                let tier = one.suite.tier;
+                (tier != Tier::Core).then_some((!one.has_changed, tier, one.rank, one.passed_at))
+            });
+        }
 
         Schedule { waiting: candidates, running: Vec::new(), prepared: BTreeSet::new(), budget, can_isolate }
     }
@@ -109,10 +106,7 @@ impl Schedule {
         let waiting_suites = self.running.iter().filter(|one| one.load == Load::Waits).count();
         let is_third = suite.load == Load::Waits && waiting_suites >= 2;
 
-        let would_starve =
-            |one: &Suite| suite.tier == Tier::Long && one.tier != Tier::Long && one.load == Load::Computes;
-        !is_third
-            && self.running.iter().all(|one| self.go_together(one.load, suite.load) && !would_starve(one))
+        !is_third && self.running.iter().all(|one| self.go_together(one.load, suite.load))
     }
 
     fn go_together(&self, one: Load, other: Load) -> bool {
@@ -127,8 +121,9 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test::suite::Gate;
     use Load::{Alone, Busy, Computes, Waits};
-    use Tier::{Core, Long, Regular};
+    use Tier::{Core, Regular, Slice};
 
     const BUILD: Preparation = Preparation { name: "build", seconds: 0, command: "" };
 
@@ -139,7 +134,9 @@ mod tests {
     fn new(name: &'static str, tier: Tier, load: Load, expected_minutes: u64) -> Candidate {
         let suite = Suite {
             name,
+            about: "",
             part: "",
+            gate: Gate::Submit,
             tier,
             load,
             needs_network: false,
@@ -155,7 +152,7 @@ mod tests {
             preparations: Vec::new(),
             passed_at: None,
             has_changed: true,
-            is_overdue: false,
+            rank: 0,
         }
     }
 
@@ -191,25 +188,20 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_goes_to_changed_suites_and_then_to_those_that_have_waited_longest() {
+    fn a_budget_goes_to_changed_slices_and_then_to_changed_suites_that_have_waited_longest() {
         let suites = || {
             vec![
-                passed(new("fresh", Regular, Alone, 1), 9, false),
-                passed(new("old-long", Long, Alone, 1), 1, false),
-                new("new-long", Long, Alone, 1),
-                passed(new("changed", Regular, Alone, 1), 8, true),
-                passed(new("changed-older", Regular, Alone, 1), 7, true),
                 passed(new("core", Core, Alone, 1), 9, false),
+                passed(new("same", Slice, Alone, 1), 1, false),
+                passed(new("changed", Regular, Alone, 1), 8, true),
+                passed(new("older", Regular, Alone, 1), 7, true),
+                Candidate { rank: 5, ..new("second", Slice, Alone, 1) },
+                Candidate { rank: 2, ..passed(new("first", Slice, Alone, 1), 9, true) },
             ]
         };
 
-        check(
-            suites(),
-            Some(70),
-            true,
-            "core@0, changed-older@1, changed@2, new-long@3, old-long@4, fresh@5",
-        );
-        check(suites(), None, true, "core@0, fresh@1, old-long@2, new-long@3, changed@4, changed-older@5");
+        check(suites(), Some(70), true, "core@0, first@1, second@2, older@3, changed@4, same@5");
+        check(suites(), None, true, "core@0, same@1, changed@2, older@3, second@4, first@5");
     }
 
     #[test]
@@ -256,21 +248,6 @@ mod tests {
         let suites = loads.map(|(name, load)| new(name, Regular, load, 1)).into();
 
         check(suites, None, true, "a@0, x@0, busy@1, b@2, alone@3, c@4");
-    }
-
-    #[test]
-    fn an_overdue_suite_follows_the_core() {
-        let overdue = Candidate { is_overdue: true, ..new("overdue", Long, Alone, 1) };
-        let suites = vec![new("core", Core, Alone, 1), new("new", Regular, Alone, 1), overdue];
-
-        check(suites, Some(70), true, "core@0, overdue@1, new@2");
-    }
-
-    #[test]
-    fn a_long_suite_does_not_starve_a_regular_one() {
-        let suites =
-            vec![new("x", Regular, Computes, 5), new("a", Regular, Busy, 1), new("long", Long, Busy, 1)];
-        check(suites, Some(70), true, "x@0, a@0, long@5");
     }
 
     #[test]

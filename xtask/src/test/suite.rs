@@ -3,8 +3,11 @@
 /// Tests that run, pass and are remembered together.
 pub struct Suite {
     pub name: &'static str,
+    /// One line for `--list`: the subject, and the real software that it is tested with.
+    pub about: &'static str,
     /// A name for several suites.
     pub part: &'static str,
+    pub gate: Gate,
     pub tier: Tier,
     pub load: Load,
     /// Its tests download, so it stays in the machine's network namespace. Only one suite that waits may do that.
@@ -25,13 +28,30 @@ impl Suite {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
+pub enum Gate {
+    /// For each change: the core, a slice of each area, and the short suites
+    Submit,
+    /// About two hours of further suites, without their builds
+    Nightly,
+    /// All suites, also those of the other gates
+    Release,
+}
+
+impl Gate {
+    pub fn includes(self, suite: &Suite) -> bool {
+        self == suite.gate || self == Gate::Release
+    }
+}
+
+/// The rank of a suite in a run with a budget.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tier {
     /// Runs whatever the budget is.
     Core,
+    /// Tests one area against its real counterpart, in about three minutes.
+    Slice,
     Regular,
-    /// Runs with `--long`, or in the rest of a budget.
-    Long,
 }
 
 /// The use that a suite makes of the machine. It decides which suites run at the same time.
@@ -50,7 +70,7 @@ pub enum Load {
 /// A build or installation that several suites share. It runs once, before the first of them.
 pub struct Preparation {
     pub name: &'static str,
-    /// Duration on two cores with empty caches.
+    /// Duration on two cores, after the core has run with empty caches.
     pub seconds: u64,
     pub command: &'static str,
 }
