@@ -1,1 +1,1 @@
-"""The table of everyday disturbances, which e2e/README.md describes."""
+"""The table of everyday disturbances, which e2e/grey/README.md describes."""

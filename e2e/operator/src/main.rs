@@ -1,4 +1,5 @@
-//! `local-kubernetes` runs a real Kubernetes on this machine, for tests and for manual use. See `e2e/README.md`.
+//! `local-kubernetes` runs a real Kubernetes on this machine, for tests and for manual use.
+//! See `e2e/operator/README.md`.
 
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;

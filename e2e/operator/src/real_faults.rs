@@ -1,4 +1,5 @@
-//! `real-faults` runs three brokers as processes, with load and faults. See `e2e/README.md`.
+//! `real-faults` runs three brokers as processes, with load and faults.
+//! See `e2e/operator/README.md`.
 
 use std::path::PathBuf;
 use std::time::Duration;
