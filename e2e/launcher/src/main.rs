@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use clap::Parser;
-use klamm_launcher::{Kind, Member, Node, Topology, unused_port};
+use klamm_launcher::{Kind, Member, Node, Topology, clock, disk, unused_port};
 
 #[derive(Parser)]
 #[command(name = "launch-broker", about = "Configures, formats and starts a broker of Klamm or Apache Kafka")]
@@ -32,6 +32,20 @@ enum Command {
         /// Options of Kafka's JVM
         #[arg(last = true)]
         java_options: Vec<String>,
+    },
+    /// Delay each write and sync of a broker, or those of some files, from the output "attached" until SIGTERM
+    DelayWrites { pid: i32, seconds: u32, files: Vec<PathBuf> },
+    /// Block all writes to a file system on a loop device, from the first line of output until the input closes
+    FreezeDisk { mount: PathBuf },
+    /// Take all free space of a file system
+    FillDisk { mount: PathBuf },
+    /// Free the space that fill-disk has taken
+    FreeDisk { mount: PathBuf },
+    /// Set the offset of a node's wall clock, such as +8d, and print the variables that the node must start with
+    SetClock {
+        folder: PathBuf,
+        #[arg(allow_hyphen_values = true)]
+        offset: String,
     },
 }
 
@@ -110,6 +124,17 @@ fn main() -> Result<()> {
             let mut command = node.start_command()?;
             let child = if detach { command.spawn() } else { Err(command.exec()) };
             println!("{}", child.with_context(|| format!("cannot start {command:?}"))?.id());
+            Ok(())
+        }
+        Command::DelayWrites { pid, seconds, files } => {
+            Err(disk::delay_command(pid, seconds, &files).exec()).context("cannot start strace")
+        }
+        Command::FreezeDisk { mount } => Err(disk::freeze_command(&mount)?.exec()).context("cannot start sh"),
+        Command::FillDisk { mount } => disk::fill(&mount),
+        Command::FreeDisk { mount } => disk::free(&mount),
+        Command::SetClock { folder, offset } => {
+            clock::set_offset(&folder, &offset)?;
+            println!("{}", clock::variables(&std::path::absolute(folder)?, &clock::WALL_ONLY).join("\n"));
             Ok(())
         }
     }

@@ -2,10 +2,12 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use rustix::process::Signal;
 
 use crate::{Kind, Process, Topology};
@@ -39,6 +41,12 @@ impl Node {
     /// The log directory, unless the settings name another one.
     pub fn data(&self) -> PathBuf {
         self.folder.join("data")
+    }
+
+    /// The output of the broker, from all its starts.
+    pub fn log(&self) -> String {
+        let bytes = fs::read(self.folder.join("broker.log")).expect("the broker has started");
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
     fn config(&self) -> PathBuf {
@@ -93,6 +101,34 @@ impl Node {
     /// Returns the exit status if the broker has ended without `stop`.
     pub fn ended(&mut self) -> Result<Option<ExitStatus>> {
         self.process.as_mut().map_or(Ok(None), Process::ended)
+    }
+
+    /// Polls until a condition holds. Fails at once if the broker ends.
+    pub fn wait_until(
+        &mut self,
+        what: &str,
+        limit: Duration,
+        mut condition: impl FnMut() -> Result<bool>,
+    ) -> Result<()> {
+        let began = Instant::now();
+        let log = self.folder.join("broker.log");
+
+        while !condition()? {
+            if let Some(status) = self.ended()? {
+                bail!("the broker ended with {status} before {what}:\n{}", self.log());
+            }
+            ensure!(began.elapsed() < limit, "not after {limit:?}: {what}; see {}", log.display());
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        Ok(())
+    }
+
+    pub fn wait_for_listener(&mut self, address: &str, limit: Duration) -> Result<()> {
+        self.wait_until("it listens", limit, || Ok(TcpStream::connect(address).is_ok()))
+    }
+
+    pub fn signal(&mut self, signal: Signal) -> Result<()> {
+        self.process()?.signal(signal).with_context(|| format!("see {}/broker.log", self.folder.display()))
     }
 
     /// Sends a signal and waits until the broker has ended.

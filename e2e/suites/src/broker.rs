@@ -1,12 +1,12 @@
 //! One broker process on loopback with its own folder: Klamm or Apache Kafka, both with the same configuration file.
 
 use crate::shell;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use klamm_launcher::{Kind, Member, Node, Signal, Topology, unused_port};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A broker that has not answered after this time hangs.
 const HANGS_AFTER: Duration = Duration::from_secs(180);
@@ -112,18 +112,11 @@ impl Broker {
 
     /// Waits until kcat lists the broker as a member of its cluster.
     fn wait_until_it_answers(&mut self) -> Result<()> {
-        let (began, log) = (Instant::now(), self.node.folder().join("broker.log"));
-        while began.elapsed() < HANGS_AFTER {
-            if let Some(status) = self.node.ended()? {
-                bail!("the broker ended with {status}; see {}", log.display());
-            }
-            let answer = Command::new("kcat").args(["-L", "-m", "2", "-b", &self.bootstrap()]).output()?;
-            if String::from_utf8_lossy(&answer.stdout).contains("broker 1 at") {
-                return Ok(());
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        bail!("the broker did not answer within {HANGS_AFTER:?}; see {}", log.display())
+        let mut kcat = Command::new("kcat");
+        kcat.args(["-L", "-m", "2", "-b", &self.bootstrap()]);
+
+        let is_listed = || Ok(String::from_utf8_lossy(&kcat.output()?.stdout).contains("broker 1 at"));
+        self.node.wait_until("it answers", HANGS_AFTER, is_listed)
     }
 }
 

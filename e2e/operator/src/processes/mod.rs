@@ -13,8 +13,6 @@
 
 mod brokers;
 mod client;
-mod clock;
-mod disk;
 mod network;
 mod run;
 mod schedule;

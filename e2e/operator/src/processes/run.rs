@@ -7,11 +7,10 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use klamm_launcher::Prometheus;
+use klamm_launcher::{Prometheus, clock};
 
 use super::brokers::Brokers;
 use super::client::{Client, Topic};
-use super::clock;
 use super::schedule::{BROKERS, Step, schedule};
 use super::share::ShareGroup;
 use super::summary::Summary;
@@ -93,7 +92,7 @@ pub fn run(plan: &Plan) -> Result<()> {
 
 /// Starts everything, injects the faults and checks the result.
 fn test(plan: &Plan, brokers: &mut Brokers) -> Result<()> {
-    BROKERS.iter().try_for_each(|id| brokers.start(*id))?;
+    brokers.cluster.start()?;
     let nodes = Prometheus::job("nodes", &BROKERS.map(Brokers::http_address));
     let prometheus = Prometheus::start(&plan.folder, &[nodes])?;
     let topic = Topic { bootstrap: Brokers::bootstrap(), name: "events".into(), partitions: PARTITIONS };
@@ -123,7 +122,7 @@ fn test(plan: &Plan, brokers: &mut Brokers) -> Result<()> {
     if steps.iter().any(Step::outlasts_scrapes) {
         prometheus.check_past_alert("KlammBrokerDown", began);
     }
-    brokers.stop()?;
+    brokers.cluster.stop()?;
 
     let history: Vec<Operation> =
         clients.producers.iter().chain(&clients.readers).flat_map(|client| client.history.clone()).collect();

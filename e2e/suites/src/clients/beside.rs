@@ -1,5 +1,4 @@
 //! The suite `beside`: clusters with brokers of Klamm and of Apache Kafka, first under Kafka's controller, then under Klamm's.
-//! `mixed.rs` starts and stops the processes.
 
 use super::mixed::{Mixed, Role};
 use super::{Run, Summary};
@@ -98,7 +97,7 @@ impl Checks<'_> {
             let script = format!(
                 "kafka-console-consumer --bootstrap-server {} --topic {TOPIC} --group {group} --from-beginning \
                  --max-messages {} --timeout-ms 15000 | sort -u | wc -l",
-                self.cluster.address(through),
+                self.cluster.nodes.address(through),
                 self.written
             );
             let count = self.cluster.shell(&script)?;
@@ -107,7 +106,7 @@ impl Checks<'_> {
         for through in [KAFKA, KLAMM] {
             let script = format!(
                 "kafka-consumer-groups --bootstrap-server {} --describe --group a --group b",
-                self.cluster.address(through)
+                self.cluster.nodes.address(through)
             );
             let told = self.cluster.shell(&script)?;
             // GROUP TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET LAG …
@@ -125,7 +124,7 @@ impl Checks<'_> {
     /// Each broker coordinates one of the ids, and leads one of the partitions. kcat adds its partitions itself, and the
     /// leaders add those of the Java client (KIP-890).
     fn transactions(&mut self) -> Result<()> {
-        let (topic, address) = ("in-transactions", self.cluster.address(KLAMM));
+        let (topic, address) = ("in-transactions", self.cluster.nodes.address(KLAMM));
         self.cluster.create(KLAMM, topic, "1:2,2:1", &[KAFKA, KLAMM])?;
         for id in ["a", "b"] {
             self.cluster.shell(&format!(
@@ -156,7 +155,7 @@ impl Checks<'_> {
             );
             let tool = format!(
                 "kafka-reassign-partitions --bootstrap-server {} --reassignment-json-file <(echo '{plan}')",
-                self.cluster.address(KLAMM)
+                self.cluster.nodes.address(KLAMM)
             );
             self.cluster.shell(&format!("{tool} --execute --throttle 50000000"))?;
             self.cluster.until("the tool calls the move complete", || {
@@ -168,7 +167,7 @@ impl Checks<'_> {
                 "records are missing on {to}"
             );
         }
-        let topics = format!("kafka-topics --bootstrap-server {}", self.cluster.address(KLAMM));
+        let topics = format!("kafka-topics --bootstrap-server {}", self.cluster.nodes.address(KLAMM));
         self.cluster.shell(&format!("{topics} --delete --topic {topic}"))?;
         self.cluster.until("the topic is gone", || {
             Ok(!self.cluster.shell(&format!("{topics} --list"))?.contains(topic))
@@ -177,10 +176,10 @@ impl Checks<'_> {
 
     /// Stops and restarts one broker while the other leads.
     fn goes(&mut self, who: i32, other: i32, signal: Signal) -> Result<()> {
-        self.cluster.stop(who, signal)?;
+        self.cluster.nodes[who].stop(signal)?;
         self.cluster.until_in_sync(other, TOPIC, &[other])?;
         self.write(other)?;
-        self.cluster.start_again(who)?;
+        self.cluster.nodes[who].start()?;
         self.cluster.until_in_sync(other, TOPIC, &[KAFKA, KLAMM])?;
         self.read(who)?;
         self.cluster.same_files(TOPIC, &[KAFKA, KLAMM], 2)
@@ -191,18 +190,18 @@ impl Checks<'_> {
         let topic = format!("cut-{leader}");
         self.cluster.create(leader, &topic, &format!("{leader}:{follower}"), &[KAFKA, KLAMM])?;
         self.cluster.write(leader, &topic, 1..=100, "all")?;
-        self.cluster.signal(follower, Signal::STOP)?;
+        self.cluster.nodes[follower].signal(Signal::STOP)?;
         // The first batch answers the follower's waiting fetch and may still reach it. The second stays on the leader.
         let lonely = self
             .cluster
             .write(leader, &topic, 101..=101, "1")
             .and_then(|()| self.cluster.write(leader, &topic, 102..=200, "1"))
-            .and_then(|()| self.cluster.stop(leader, Signal::KILL));
-        self.cluster.signal(follower, Signal::CONT)?;
+            .and_then(|()| self.cluster.nodes[leader].stop(Signal::KILL));
+        self.cluster.nodes[follower].signal(Signal::CONT)?;
         lonely?;
         self.cluster.until_in_sync(follower, &topic, &[follower])?;
         self.cluster.write(follower, &topic, 201..=300, "all")?;
-        self.cluster.start_again(leader)?;
+        self.cluster.nodes[leader].start()?;
         self.cluster.until_in_sync(follower, &topic, &[KAFKA, KLAMM])?;
         let read = self.cluster.read(leader, &topic)?;
         let acknowledged = (1..=100).chain(201..=300);

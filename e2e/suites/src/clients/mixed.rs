@@ -2,7 +2,7 @@
 
 use super::beside::PATIENCE;
 use anyhow::{Context, Result, bail, ensure};
-use klamm_launcher::{Kind, Member, Node, Signal, Topology, unused_address};
+use klamm_launcher::{Cluster, Kind, Member, Topology, unused_address};
 use std::collections::BTreeMap;
 use std::fs;
 use std::ops::RangeInclusive;
@@ -36,9 +36,7 @@ pub enum Role {
 /// A running cluster. Dropping it stops the processes.
 pub struct Mixed {
     bin: PathBuf,
-    nodes: BTreeMap<i32, Node>,
-    /// The client addresses of the brokers.
-    addresses: BTreeMap<i32, String>,
+    pub nodes: Cluster,
 }
 
 impl Mixed {
@@ -51,39 +49,12 @@ impl Mixed {
             let controllers = votes.then(unused_address).transpose()?;
             topology.members.push(Member { id: *id, clients, controllers, votes });
         }
-        let addresses =
-            topology.members.iter().filter_map(|one| Some((one.id, one.clients.clone()?))).collect();
-        let mut cluster = Mixed { bin: bin.to_owned(), nodes: BTreeMap::new(), addresses };
-        for (id, kind, _) in nodes {
-            let node = Node::new(kind, &folder.join(id.to_string()))?;
-            node.format(&topology, id, SETTINGS, &["--release-version", "4.3"])?;
-            cluster.nodes.insert(id, node);
-        }
-        cluster.nodes.values_mut().try_for_each(Node::start)?;
-        Ok(cluster)
-    }
+        let kinds: BTreeMap<i32, Kind> = nodes.into_iter().map(|(id, kind, _)| (id, kind)).collect();
 
-    /// The client address of node `id`.
-    pub fn address(&self, id: i32) -> String {
-        self.addresses[&id].clone()
-    }
-
-    fn node(&mut self, id: i32) -> Result<&mut Node> {
-        self.nodes.get_mut(&id).with_context(|| format!("there is no node {id}"))
-    }
-
-    /// Stops a node with a signal.
-    pub fn stop(&mut self, id: i32, signal: Signal) -> Result<()> {
-        self.node(id)?.stop(signal).map(drop)
-    }
-
-    /// Starts a stopped node.
-    pub fn start_again(&mut self, id: i32) -> Result<()> {
-        self.node(id)?.start()
-    }
-
-    pub fn signal(&mut self, id: i32, signal: Signal) -> Result<()> {
-        self.node(id)?.process()?.signal(signal)
+        let mut nodes = Cluster::new(folder, topology, |id| kinds[&id].clone())?;
+        nodes.format(&["--release-version", "4.3"], |_| SETTINGS.to_owned())?;
+        nodes.start()?;
+        Ok(Mixed { bin: bin.to_owned(), nodes })
     }
 
     /// Polls until the condition holds.
@@ -98,7 +69,7 @@ impl Mixed {
 
     /// Returns true if the metadata of node `id` lists these brokers.
     pub fn lists(&self, id: i32, brokers: &[i32]) -> bool {
-        let told = self.shell(&format!("kcat -L -m 2 -b {}", self.address(id))).unwrap_or_default();
+        let told = self.shell(&format!("kcat -L -m 2 -b {}", self.nodes.address(id))).unwrap_or_default();
         brokers.iter().all(|one| told.contains(&format!("broker {one} at")))
     }
 
@@ -106,7 +77,7 @@ impl Mixed {
     pub fn until_in_sync(&self, through: i32, topic: &str, members: &[i32]) -> Result<()> {
         let mut told = String::new();
         let settled = self.until("the in-sync replicas", || {
-            let script = format!("kcat -L -m 2 -t {topic} -b {}", self.address(through));
+            let script = format!("kcat -L -m 2 -t {topic} -b {}", self.nodes.address(through));
             told = self.shell(&script).unwrap_or_default();
             // partition 0, leader 1, replicas: 1,2, isrs: 1,2
             let partitions: Vec<&str> =
@@ -124,7 +95,7 @@ impl Mixed {
 
     /// Creates a topic with a replica assignment such as `1:2,2:1`, and waits until its partitions are in sync.
     pub fn create(&self, through: i32, topic: &str, assignment: &str, brokers: &[i32]) -> Result<()> {
-        let address = self.address(through);
+        let address = self.nodes.address(through);
         self.shell(&format!(
             "kafka-topics --bootstrap-server {address} --create --topic {topic} --replica-assignment {assignment}"
         ))?;
@@ -137,7 +108,7 @@ impl Mixed {
         self.shell(&format!(
             "seq {first} {last} | sed 's/.*/&:&/' | kcat -P -b {} -t {topic} -K: -X acks={acks} \
              -X enable.idempotence={} -X topic.partitioner=murmur2_random",
-            self.address(through),
+            self.nodes.address(through),
             acks == "all"
         ))?;
         Ok(())
@@ -145,7 +116,7 @@ impl Mixed {
 
     /// Returns the numbers in a topic, sorted.
     pub fn read(&self, through: i32, topic: &str) -> Result<Vec<u32>> {
-        let script = format!("kcat -C -b {} -t {topic} -o beginning -e -q", self.address(through));
+        let script = format!("kcat -C -b {} -t {topic} -o beginning -e -q", self.nodes.address(through));
         let mut numbers: Vec<u32> = self.shell(&script)?.lines().map(str::parse).collect::<Result<_, _>>()?;
         numbers.sort_unstable();
         Ok(numbers)
@@ -156,7 +127,7 @@ impl Mixed {
         for partition in 0..partitions {
             let file = format!("data/{topic}-{partition}/00000000000000000000.log");
             self.until(&format!("{file} is equal on {nodes:?}"), || {
-                let logs = nodes.iter().map(|id| Ok(fs::read(self.nodes[id].folder().join(&file))?));
+                let logs = nodes.iter().map(|id| Ok(fs::read(self.nodes[*id].folder().join(&file))?));
                 let logs: Vec<Vec<u8>> = logs.collect::<Result<_>>()?;
                 Ok(!logs[0].is_empty() && logs.windows(2).all(|pair| pair[0] == pair[1]))
             })?;

@@ -3,21 +3,19 @@
 use crate::prometheus::{Prometheus, alerts_of};
 use klamm_advice::Severity;
 use klamm_client::{Login, Settings};
-use klamm_launcher::{Kind, Member, Node, Topology, unused_address, unused_port};
+use klamm_launcher::{Member, Topology, program, unused_address, unused_port};
 use klamm_protocol::{
     CreateTopicsRequest,
     create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig},
 };
 use klamm_sdk::{Cluster, NewRecord, NewTopic, Producer, ProducerSettings};
-use klamm_tools::shell;
 use klamm_types::PartitionIndex;
 use serde_json::Value;
 use std::{
     collections::BTreeSet,
-    net::{TcpListener, TcpStream},
-    path::PathBuf,
+    net::TcpListener,
+    ops::{Deref, DerefMut},
     process::{Command, Output},
-    sync::Once,
     time::{Duration, Instant},
 };
 
@@ -30,13 +28,6 @@ pub const UNWRAPPED: &str = r#"exec "$@""#;
 /// The name of a rule, and that of its subject.
 pub type Expected = &'static [(&'static str, &'static str)];
 
-/// Cargo builds only the programs of a test's own package by itself.
-fn program(name: &str) -> PathBuf {
-    static BUILD: Once = Once::new();
-    BUILD.call_once(|| shell::build(&["--bin", "klamm", "--bin", "klamm-broker"]).unwrap());
-    shell::program("debug", name)
-}
-
 /// A broker that is also a controller.
 pub fn voter(id: i32) -> Member {
     Member::voter(id, unused_address().unwrap(), unused_address().unwrap())
@@ -47,10 +38,9 @@ pub fn broker_only(id: i32) -> Member {
 }
 
 pub struct Patient {
-    pub folder: PathBuf,
+    /// It has no nodes if `klamm up` runs them.
+    launched: klamm_launcher::Cluster,
     pub address: String,
-    /// Broker 1 is the first.
-    pub nodes: Vec<Node>,
     /// The addresses of the nodes that are brokers.
     pub brokers: Vec<String>,
     /// The address for a Connect worker, if the test starts one.
@@ -59,14 +49,13 @@ pub struct Patient {
 }
 
 impl Patient {
-    fn in_folder(name: &str, address: String) -> Self {
-        let folder = std::env::temp_dir().join(format!("klamm-doctor-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
+    fn new(name: &str, address: String, members: Vec<Member>) -> Self {
+        let brokers = members.iter().filter_map(|member| member.clients.clone()).collect();
+        let topology = Topology { members, static_quorum: false };
         Self {
-            folder,
+            launched: klamm_launcher::Cluster::temporary(&format!("doctor-{name}"), topology).unwrap(),
             address,
-            nodes: Vec::new(),
-            brokers: Vec::new(),
+            brokers,
             worker: unused_address().unwrap(),
             prometheus: None,
         }
@@ -79,11 +68,9 @@ impl Patient {
 
     /// Like [`Patient::start`], for nodes with the ids from 1 on. The first is a broker.
     pub fn with_members(name: &str, members: Vec<Member>, settings: &str, wrapper: &str) -> Self {
-        let topology = Topology { members, static_quorum: false };
-        let mut patient = Self::in_folder(name, topology.members[0].clients.clone().unwrap());
-        patient.brokers = topology.members.iter().filter_map(|member| member.clients.clone()).collect();
+        let mut patient = Self::new(name, members[0].clients.clone().unwrap(), members);
 
-        let endpoints: Vec<_> = topology.members.iter().map(|_| unused_address().unwrap()).collect();
+        let endpoints: Vec<_> = patient.nodes.iter().map(|_| unused_address().unwrap()).collect();
         patient.prometheus = Some(Prometheus::start(&patient.folder, &endpoints, &patient.worker));
 
         // A busy machine fences no broker, and the first findings need no wait.
@@ -91,21 +78,18 @@ impl Patient {
             "broker.session.timeout.ms=60000\ngroup.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=3\n\
              replica.high.watermark.checkpoint.interval.ms=500\nklamm.health.interval.ms=1000\n{settings}"
         );
-        for (id, endpoint) in (1..).zip(endpoints) {
-            let settings = format!("klamm.http.listener={endpoint}\n{settings}");
-            let folder = patient.folder.join(id.to_string());
-            let mut node = Node::new(Kind::Klamm(program("klamm-broker")), &folder).unwrap();
-            node.format(&topology, id, &settings.replace("FOLDER", folder.to_str().unwrap()), &[]).unwrap();
+        let launched = &mut patient.launched;
+        let settings_of = |id: i32| {
+            let settings = settings.replace("FOLDER", launched[id].folder().to_str().unwrap());
+            format!("klamm.http.listener={}\n{settings}", endpoints[id as usize - 1])
+        };
+        launched.format(&[], settings_of).unwrap();
+
+        for node in &mut launched.nodes {
             node.wrapper = ["sh", "-ec", wrapper, "sh"].map(String::from).into();
-            node.start().unwrap();
-            patient.nodes.push(node);
         }
-        let began = Instant::now();
-        while TcpStream::connect(&patient.address).is_err() {
-            let has_ended = patient.nodes[0].ended().unwrap().is_some();
-            assert!(!has_ended && began.elapsed() < SOON, "no broker; see {}", patient.folder.display());
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        launched.start().unwrap();
+        launched[1].wait_for_listener(&patient.address, SOON).unwrap();
         patient
     }
 
@@ -132,7 +116,7 @@ impl Patient {
         let mut ports =
             std::iter::repeat_with(|| unused_port().unwrap()).filter(is_free).map(|port| port.to_string());
         let (port, registry) = (ports.next().unwrap(), ports.next().unwrap());
-        let mut patient = Self::in_folder(name, format!("localhost:{port}"));
+        let mut patient = Self::new(name, format!("localhost:{port}"), Vec::new());
         let quickstart = include_str!("../../../../manifests/examples/quickstart.yaml");
         let manifest =
             quickstart.replace("9092", &port).replace("  config:\n", &format!("  config:\n{config}"));
@@ -249,14 +233,25 @@ impl Patient {
     }
 }
 
+impl Deref for Patient {
+    type Target = klamm_launcher::Cluster;
+
+    fn deref(&self) -> &Self::Target {
+        &self.launched
+    }
+}
+
+impl DerefMut for Patient {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.launched
+    }
+}
+
 impl Drop for Patient {
     fn drop(&mut self) {
         self.prometheus = None;
-        if std::mem::take(&mut self.nodes).is_empty() {
+        if self.nodes.is_empty() {
             let _ = self.command(&["down"]).output();
-        }
-        if !std::thread::panicking() {
-            let _ = std::fs::remove_dir_all(&self.folder);
         }
     }
 }

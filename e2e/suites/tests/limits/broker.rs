@@ -1,18 +1,16 @@
 //! A broker under a limit of the operating system, and blocking connections to it.
 
-use klamm_launcher::{Kind, Member, Node, Signal, Topology, unused_address};
+use klamm_launcher::{Cluster, Member, Topology, unused_address};
 use klamm_protocol::{
     ApiKey, CreateTopicsRequest, MetadataRequest, Request, Response, create_topics_request::CreatableTopic,
     decode_response,
 };
-use klamm_tools::shell;
 use klamm_types::{Bytes, Uuid};
 use std::{
     fs,
     io::{self, Read, Write},
     net::TcpStream,
-    sync::Once,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 /// A timeout that no test reaches, even on a busy machine.
@@ -22,7 +20,7 @@ pub const SOON: Duration = Duration::from_secs(240);
 const ID: i32 = 1_000_001;
 
 pub struct Broker {
-    node: Node,
+    cluster: Cluster,
     pub clients: String,
     pub controllers: String,
 }
@@ -30,34 +28,26 @@ pub struct Broker {
 impl Broker {
     /// Starts a broker with these arguments of `ulimit`, and additional lines of settings.
     pub fn start(name: &str, limit: &str, more: &str) -> Self {
-        static BUILD: Once = Once::new();
-        BUILD.call_once(|| shell::build(&["--bin", "klamm-broker"]).expect("the broker compiles"));
-        let folder = std::env::temp_dir().join(format!("klamm-limits-{name}-{}", std::process::id()));
         let [clients, controllers] = [(); 2].map(|()| unused_address().expect("a port is free"));
         let members = vec![Member::voter(ID, clients.clone(), controllers.clone())];
-        let kind = Kind::Klamm(shell::program("debug", "klamm-broker"));
-        let mut node = Node::new(kind, &folder).expect("the disk is writable");
-        node.format(&Topology { members, static_quorum: false }, ID, more, &[])
-            .expect("the settings are valid");
-        node.wrapper = ["sh", "-c", &format!("ulimit {limit} && exec \"$@\""), "sh"].map(String::from).into();
-        let mut broker = Self { node, clients, controllers };
+        let topology = Topology { members, static_quorum: false };
+        let mut cluster =
+            Cluster::temporary(&format!("limits-{name}"), topology).expect("the disk is writable");
+        cluster.format(&[], |_| more.to_owned()).expect("the settings are valid");
+        cluster[ID].wrapper =
+            ["sh", "-c", &format!("ulimit {limit} && exec \"$@\""), "sh"].map(String::from).into();
+        let mut broker = Self { cluster, clients, controllers };
         broker.launch();
         broker
     }
 
     fn launch(&mut self) {
-        self.node.start().expect("the program exists");
-        let began = Instant::now();
-        while TcpStream::connect(&self.clients).is_err() {
-            let has_ended = self.node.ended().expect("the process is a child").is_some();
-            assert!(!has_ended && began.elapsed() < SOON, "the broker does not listen:\n{}", self.log());
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        self.cluster.start().expect("the program exists");
+        self.cluster[ID].wait_for_listener(&self.clients, SOON).expect("the broker starts");
     }
 
     pub fn stop(&mut self) {
-        let status = self.node.stop(Signal::TERM).expect("the broker is running");
-        assert!(status.success(), "{status}:\n{}", self.log());
+        self.cluster.stop().expect("the broker stops cleanly");
     }
 
     /// Returns when the broker leads all partitions again. It listens before that if their election takes several
@@ -67,26 +57,22 @@ impl Broker {
         self.launch();
 
         let mut socket = Socket::connect(&self.clients);
-        let began = Instant::now();
-
-        while !socket.leads_all_partitions() {
-            assert!(began.elapsed() < SOON, "a partition has no leader:\n{}", self.log());
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        let leads = || Ok(socket.leads_all_partitions());
+        self.cluster[ID].wait_until("it leads all partitions", SOON, leads).expect("the broker recovers");
     }
 
     pub fn log(&self) -> String {
-        fs::read_to_string(self.node.folder().join("broker.log")).expect("the broker has started")
+        self.cluster[ID].log()
     }
 
     /// Counts the files of a partition that have this suffix.
     pub fn count_files(&self, partition: &str, suffix: &str) -> usize {
-        let entries = fs::read_dir(self.node.data().join(partition)).expect("the partition exists");
+        let entries = fs::read_dir(self.cluster[ID].data().join(partition)).expect("the partition exists");
         entries.flatten().filter(|entry| entry.file_name().to_string_lossy().ends_with(suffix)).count()
     }
 
     fn process_folder(&mut self) -> String {
-        format!("/proc/{}", self.node.process().expect("it has started").pid().as_raw_nonzero())
+        format!("/proc/{}", self.cluster[ID].process().expect("it has started").pid().as_raw_nonzero())
     }
 
     pub fn open_files(&mut self) -> usize {
@@ -98,17 +84,6 @@ impl Broker {
         let status = fs::read_to_string(self.process_folder() + "/status").expect("the broker is running");
         let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next());
         kib.and_then(|kib| kib.parse::<u64>().ok()).expect("the broker is running") >> 10
-    }
-}
-
-impl Drop for Broker {
-    fn drop(&mut self) {
-        let _ = self.node.stop(Signal::KILL); // it may have stopped
-        if std::thread::panicking() {
-            eprintln!("the broker's files are in {}", self.node.folder().display());
-        } else {
-            let _ = fs::remove_dir_all(self.node.folder());
-        }
     }
 }
 

@@ -92,8 +92,7 @@ struct Topic {
 
 impl Topic {
     async fn filled(name: &str) -> Self {
-        let mut cluster = Cluster::new(name, SETTINGS);
-        IDS.iter().for_each(|id| cluster.start(*id));
+        let cluster = Cluster::new(name, SETTINGS);
         cluster.until_all(&IDS).await;
         let client = cluster.client(&IDS);
         let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 3, config: Default::default() };
@@ -119,15 +118,15 @@ impl Topic {
             next
         });
         let cluster = &mut self.cluster;
-        cluster.process(id).stop(Signal::TERM).expect("the broker is running");
-        change(&cluster.data(id));
-        cluster.start(id);
+        cluster.nodes[id].stop(Signal::TERM).expect("the broker is running");
+        change(&cluster.nodes[id].data());
+        cluster.nodes[id].start().expect("the program exists");
         cluster.until_all(&IDS).await;
         is_done.store(true, Ordering::Relaxed);
         self.next = load.await.expect("the producer gets no error");
         let began = cluster.now();
-        while IDS.iter().any(|id| log(&cluster.data(*id)) != log(&cluster.data(IDS[0]))) {
-            assert!(cluster.now().since(began) < SOON, "the replicas differ; logs in {:?}", cluster.path());
+        while IDS.iter().any(|id| log(&cluster.nodes[*id].data()) != log(&cluster.nodes[IDS[0]].data())) {
+            assert!(cluster.now().since(began) < SOON, "the replicas differ");
             cluster.world.sleep(Duration::from_millis(50)).await;
         }
         let client = cluster.client(&IDS);
@@ -149,7 +148,7 @@ impl Topic {
             self.restart(id, |data| kinds(data).get(kind).into_iter().for_each(|path| flip(path, choice)))
                 .await;
         }
-        let output = IDS.map(|id| self.cluster.log(id)).concat();
+        let output = IDS.map(|id| self.cluster.nodes[id].log()).concat();
         for line in ["a damaged segment is repaired", "a damaged metadata log is replaced"] {
             assert!(output.contains(line), "no broker says: {line}");
         }

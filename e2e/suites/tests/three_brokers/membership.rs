@@ -20,7 +20,7 @@ const NO_HAND_OVER: &str = "stops before the active controller has moved";
 
 /// Waits until a broker has stopped, and returns its exit code.
 fn exit_code(cluster: &mut Cluster, id: i32) -> Option<i32> {
-    cluster.process(id).wait().expect("the broker stops").code()
+    cluster.nodes[id].process().expect("it has started").wait().expect("the broker stops").code()
 }
 
 /// The active controller by the metadata of a broker.
@@ -64,8 +64,7 @@ fn others(id: i32) -> [i32; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn brokers_without_a_vote_are_observers() {
-    let mut cluster = Cluster::with_voters("observers", "", &[1]);
-    IDS.iter().for_each(|id| cluster.start(*id));
+    let cluster = Cluster::with_voters("observers", "", &[1]);
     cluster.until_all(&IDS).await;
     create(&cluster, 2, "t").await;
     // every broker forwards DescribeQuorum to the leader
@@ -88,7 +87,6 @@ async fn brokers_without_a_vote_are_observers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_cluster_survives_killed_frozen_and_stopped_brokers() {
     let mut cluster = Cluster::new("come-and-go", "min.insync.replicas=1\n");
-    IDS.iter().for_each(|id| cluster.start(*id));
     cluster.until_all(&IDS).await;
 
     // every broker forwards requests to the active controller
@@ -120,36 +118,36 @@ async fn the_cluster_survives_killed_frozen_and_stopped_brokers() {
     assert_eq!(active_controller(&cluster, victim).await, controller, "all brokers know the same controller");
 
     // a killed broker is fenced at once, and other brokers take over its partitions
-    cluster.kill(victim);
+    cluster.nodes[victim].stop(Signal::KILL).expect("the broker is running");
     cluster
         .until(witness, "the killed broker leads nothing", |metadata| is_led_by_others(metadata, victim))
         .await;
-    cluster.start(victim);
+    cluster.nodes[victim].start().expect("the program exists");
     cluster.until_all(&IDS).await;
 
     // a frozen broker keeps its session: only a closed port proves that a broker is dead
-    cluster.signal(victim, Signal::STOP);
+    cluster.nodes[victim].signal(Signal::STOP).expect("the broker is running");
     cluster.world.sleep(Duration::from_secs(3)).await;
     let metadata = cluster.metadata_of(witness).await.expect("the broker responds");
     assert!(ids(&metadata).contains(&victim), "fenced before its session has expired: {metadata:?}");
-    cluster.signal(victim, Signal::CONT);
+    cluster.nodes[victim].signal(Signal::CONT).expect("the broker is running");
     cluster.until_all(&IDS).await;
 
     // a broker that is stopped hands its partitions over first
-    cluster.signal(victim, Signal::TERM);
+    cluster.nodes[victim].signal(Signal::TERM).expect("the broker is running");
     assert_eq!(exit_code(&mut cluster, victim), Some(0), "the broker stops cleanly");
     let has_left = |metadata: &Metadata, id| !ids(metadata).contains(&id) && is_led_by_others(metadata, id);
     cluster.until(witness, "the stopped broker leads nothing", |metadata| has_left(metadata, victim)).await;
-    assert!(!cluster.log(victim).contains(NO_HAND_OVER), "{}", cluster.log(victim));
-    let mark = cluster.path().join(victim.to_string()).join("data/.kafka_cleanshutdown");
+    assert!(!cluster.nodes[victim].log().contains(NO_HAND_OVER), "{}", cluster.nodes[victim].log());
+    let mark = cluster.nodes[victim].data().join(".kafka_cleanshutdown");
     let mark = std::fs::read_to_string(mark).expect("the shutdown was clean");
     assert!(!mark.contains("-1"), "the mark contains the broker epoch: {mark}");
-    cluster.start(victim);
+    cluster.nodes[victim].start().expect("the program exists");
     cluster.until_all(&IDS).await;
 
     // when the active controller is killed, another broker takes its place and fences it
     let began = cluster.now();
-    cluster.kill(controller);
+    cluster.nodes[controller].stop(Signal::KILL).expect("the broker is running");
     // Metadata responses wait until the dead leader is replaced, for one second at most.
     let metadata = cluster.metadata_of(witness).await.expect("the broker responds");
     let waited = cluster.now().since(began);
@@ -162,23 +160,22 @@ async fn the_cluster_survives_killed_frozen_and_stopped_brokers() {
         .until(witness, "the killed controller leads nothing", |metadata| has_left(metadata, controller))
         .await;
     assert_ne!(active_controller(&cluster, witness).await, controller);
-    cluster.start(controller);
+    cluster.nodes[controller].start().expect("the program exists");
     cluster.until_all(&IDS).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_frozen_broker_is_fenced_and_all_stop_together() {
     let mut cluster = Cluster::new("frozen", "broker.session.timeout.ms=4000");
-    IDS.iter().for_each(|id| cluster.start(*id));
     cluster.until_all(&IDS).await;
     let [victim, witness] = others(active_controller(&cluster, 1).await);
-    cluster.signal(victim, Signal::STOP);
+    cluster.nodes[victim].signal(Signal::STOP).expect("the broker is running");
     cluster.until(witness, "the frozen broker is fenced", |metadata| !ids(metadata).contains(&victim)).await;
-    cluster.signal(victim, Signal::CONT);
+    cluster.nodes[victim].signal(Signal::CONT).expect("the broker is running");
     cluster.until_all(&IDS).await;
 
     // If all brokers stop together, none is left for a hand-over. The benchmark has the aim for the time.
-    IDS.iter().for_each(|id| cluster.signal(*id, Signal::TERM));
+    IDS.iter().for_each(|id| cluster.nodes[*id].signal(Signal::TERM).expect("the broker is running"));
     for id in IDS {
         assert_eq!(exit_code(&mut cluster, id), Some(0), "broker {id} stops cleanly");
     }

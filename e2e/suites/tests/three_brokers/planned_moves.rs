@@ -82,8 +82,7 @@ async fn reassign(client: &klamm_sdk::Cluster, replicas: &[i32]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn planned_leader_changes_keep_records_with_acks_1() {
-    let mut cluster = Cluster::new("moves", "auto.leader.rebalance.enable=false\n");
-    IDS.iter().for_each(|id| cluster.start(*id));
+    let cluster = Cluster::new("moves", "auto.leader.rebalance.enable=false\n");
     cluster.until_all(&IDS).await;
     let client = cluster.client(&IDS);
     let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 3, config: BTreeMap::new() };
@@ -131,7 +130,7 @@ async fn planned_leader_changes_keep_records_with_acks_1() {
         "{} of {} are lost: {lost:?}; logs in {:?}",
         lost.len(),
         acknowledged.len(),
-        cluster.path()
+        cluster.nodes.folder
     );
     println!("{} records, {} planned moves", acknowledged.len(), 3 * ROUNDS);
 }

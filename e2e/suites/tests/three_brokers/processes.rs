@@ -1,17 +1,11 @@
 //! Clusters of three brokers on this machine. Each broker is a process, and has its own rack.
 
 use klamm_client::Settings;
-use klamm_launcher::{Kind, Member, Node, Process, Signal, Topology, unused_address};
+use klamm_launcher::{Member, Topology, unused_address};
 use klamm_sdk::Metadata;
-use klamm_tools::shell;
 use klamm_types::{Mono, Str};
 use klamm_world::{World, real};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::{Path, PathBuf},
-    sync::Once,
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 /// A timeout that no test reaches, even on a busy machine.
 pub const SOON: Duration = Duration::from_secs(60);
@@ -19,88 +13,35 @@ pub const SOON: Duration = Duration::from_secs(60);
 const SESSION: Duration = Duration::from_secs(600);
 pub const IDS: [i32; 3] = [1, 2, 3];
 
-/// Returns the path of `klamm` or `klamm-broker`. Cargo builds only the programs of a test's own package by itself.
-pub fn program(name: &str) -> PathBuf {
-    static BUILD: Once = Once::new();
-    BUILD.call_once(|| {
-        shell::build(&["--bin", "klamm", "--bin", "klamm-broker"]).expect("the programs compile")
-    });
-    shell::program("debug", name)
-}
-
 pub struct Cluster {
     pub world: World,
-    path: PathBuf,
-    topology: Topology,
-    nodes: BTreeMap<i32, Node>,
+    pub nodes: klamm_launcher::Cluster,
 }
 
 impl Cluster {
-    /// Formats the brokers. All are voters. `more` are additional lines of settings.
+    /// Starts the brokers. All are voters. `more` are additional lines of settings.
     pub fn new(name: &str, more: &str) -> Self {
         Self::with_voters(name, more, &IDS)
     }
 
     /// Like [`Cluster::new`], with these voters only.
     pub fn with_voters(name: &str, more: &str, voting: &[i32]) -> Self {
-        let path = std::env::temp_dir().join(format!("klamm-three-{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&path);
         let address = || unused_address().expect("a port is free");
         let member = |id| Member { votes: voting.contains(&id), ..Member::voter(id, address(), address()) };
         let topology = Topology { members: IDS.map(member).into(), static_quorum: false };
-        let node = |id: i32| {
-            let node = Node::new(Kind::Klamm(program("klamm-broker")), &path.join(id.to_string()));
-            let node = node.expect("the disk is writable");
-            let settings = format!(
-                "broker.rack=rack-{id}\nbroker.session.timeout.ms={}\ndefault.replication.factor=3\n{more}",
-                SESSION.as_millis()
-            );
-            node.format(&topology, id, &settings, &[]).expect("the settings are valid");
-            (id, node)
-        };
-        let nodes = IDS.map(node).into();
-        Self { world: real::world(), path, topology, nodes }
+        let session = SESSION.as_millis();
+        let shared = format!("broker.session.timeout.ms={session}\ndefault.replication.factor=3\n{more}");
+
+        Self::with_topology(name, topology, |id| format!("broker.rack=rack-{id}\n{shared}"))
     }
 
-    /// The folder with the files and logs of all brokers.
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
+    pub fn with_topology(name: &str, topology: Topology, settings: impl Fn(i32) -> String) -> Self {
+        let nodes = klamm_launcher::Cluster::temporary(&format!("three-{name}"), topology);
+        let mut nodes = nodes.expect("the disk is writable");
+        nodes.format(&[], settings).expect("the settings are valid");
+        nodes.start().expect("the program exists");
 
-    /// The log directory of a broker.
-    pub fn data(&self, id: i32) -> PathBuf {
-        self.nodes[&id].data()
-    }
-
-    /// The output of a broker.
-    pub fn log(&self, id: i32) -> String {
-        std::fs::read_to_string(self.nodes[&id].folder().join("broker.log")).expect("the broker has started")
-    }
-
-    fn node(&mut self, id: i32) -> &mut Node {
-        self.nodes.get_mut(&id).expect("the broker exists")
-    }
-
-    pub fn start(&mut self, id: i32) {
-        self.node(id).start().expect("the program exists");
-    }
-
-    pub fn process(&mut self, id: i32) -> &mut Process {
-        self.node(id).process().expect("the broker has started")
-    }
-
-    pub fn signal(&mut self, id: i32, signal: Signal) {
-        self.process(id).signal(signal).expect("the broker is running");
-    }
-
-    /// Sends SIGKILL to a broker, and waits until it has stopped.
-    pub fn kill(&mut self, id: i32) {
-        self.node(id).stop(Signal::KILL).expect("the broker is running");
-    }
-
-    fn address(&self, id: i32) -> Option<(String, u16)> {
-        let (host, port) = self.topology.member(id).ok()?.clients.as_ref()?.split_once(':')?;
-        Some((host.to_owned(), port.parse().ok()?))
+        Self { world: real::world(), nodes }
     }
 
     pub fn now(&self) -> Mono {
@@ -109,8 +50,9 @@ impl Cluster {
 
     /// Creates a client with these brokers as its bootstrap servers.
     pub fn client(&self, ids: &[i32]) -> klamm_sdk::Cluster {
+        let addresses: Vec<String> = ids.iter().map(|id| self.nodes.address(*id)).collect();
         let settings = Settings {
-            bootstrap: ids.iter().map(|id| self.address(*id).expect("the broker exists")).collect(),
+            bootstrap: Settings::parse_bootstrap(&addresses.join(",")).expect("they are addresses"),
             tls: None,
             login: None,
             client_id: Str::from_static("test"),
@@ -132,11 +74,7 @@ impl Cluster {
             if metadata.as_ref().is_some_and(&condition) {
                 return;
             }
-            assert!(
-                self.now().since(began) < SOON,
-                "{what}; the metadata of {by} is {metadata:?}; logs in {:?}",
-                self.path
-            );
+            assert!(self.now().since(began) < SOON, "{what}; the metadata of {by} is {metadata:?}");
             self.world.sleep(Duration::from_millis(5)).await;
         }
     }
@@ -145,15 +83,6 @@ impl Cluster {
     pub async fn until_all(&self, by: &[i32]) {
         for id in by {
             self.until(*id, "all brokers are unfenced", |metadata| ids(metadata) == IDS.into()).await;
-        }
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        self.nodes.clear(); // kills the brokers
-        if !std::thread::panicking() {
-            let _ = std::fs::remove_dir_all(&self.path);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Consumers read from the replica in their rack (KIP-392). Without one they read from the leader.
 
 use crate::processes::{self, Cluster, IDS, SOON};
+use klamm_launcher::Signal;
 use klamm_protocol::{
     ErrorCode, FetchRequest,
     fetch_request::{FetchPartition, FetchTopic},
@@ -102,7 +103,6 @@ async fn consumers_read_from_the_replica_in_their_rack() {
         poll = POLL.as_millis()
     );
     let mut cluster = Cluster::new("racks", &settings);
-    IDS.iter().for_each(|id| cluster.start(*id));
     cluster.until_all(&IDS).await;
     let client = cluster.client(&IDS);
     let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 3, config: BTreeMap::new() };
@@ -126,7 +126,7 @@ async fn consumers_read_from_the_replica_in_their_rack() {
         let waiting = ConsumerFetch { wait: SOON, ..fetch(near, at) };
         let (error, _, count) = summary(&send(&client, near, waiting).await);
         assert_eq!(error, none);
-        assert!(count > 0, "the follower was not notified; logs in {:?}", cluster.path());
+        assert!(count > 0, "the follower was not notified");
         at += count;
     }
     let (reader, writer) = (cluster.client(&IDS), cluster.client(&IDS));
@@ -152,7 +152,7 @@ async fn consumers_read_from_the_replica_in_their_rack() {
     assert_eq!(error(&client, valid).await, none);
 
     // the leader does not redirect consumers to a dead replica
-    cluster.kill(near);
+    cluster.nodes[near].stop(Signal::KILL).expect("the broker is running");
     cluster
         .until(leader, "the killed broker is fenced", |metadata| !processes::ids(metadata).contains(&near))
         .await;

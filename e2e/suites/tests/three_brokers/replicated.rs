@@ -2,6 +2,7 @@
 
 use crate::processes::{Cluster, IDS, SOON};
 use klamm_client::ClientError;
+use klamm_launcher::Signal;
 use klamm_protocol::{
     ErrorCode, FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
@@ -55,11 +56,7 @@ pub async fn leader_and_isr(client: &klamm_sdk::Cluster) -> (i32, usize) {
 pub async fn until_all_in_sync(cluster: &Cluster, client: &klamm_sdk::Cluster) {
     let began = cluster.now();
     while leader_and_isr(client).await.1 < IDS.len() {
-        assert!(
-            cluster.now().since(began) < SOON,
-            "a replica does not rejoin the ISR; logs in {:?}",
-            cluster.path()
-        );
+        assert!(cluster.now().since(began) < SOON, "a replica does not rejoin the ISR");
         cluster.world.sleep(Duration::from_millis(20)).await;
     }
 }
@@ -120,7 +117,7 @@ async fn committed(client: &klamm_sdk::Cluster) -> Result<Result<i64, i16>, Clie
 async fn commit_until_accepted(cluster: &Cluster, client: &klamm_sdk::Cluster, offset: i64) {
     let began = cluster.now();
     while !matches!(commit(client, offset).await, Ok(0)) {
-        assert!(cluster.now().since(began) < SOON, "no commit is accepted; logs in {:?}", cluster.path());
+        assert!(cluster.now().since(began) < SOON, "no commit is accepted");
         cluster.world.sleep(Duration::from_millis(20)).await;
     }
 }
@@ -133,7 +130,7 @@ async fn check_committed(cluster: &Cluster, client: &klamm_sdk::Cluster, offset:
             assert_eq!(committed, offset);
             return;
         }
-        assert!(cluster.now().since(began) < SOON, "no offset is returned; logs in {:?}", cluster.path());
+        assert!(cluster.now().since(began) < SOON, "no offset is returned");
         cluster.world.sleep(Duration::from_millis(5)).await;
     }
 }
@@ -143,7 +140,6 @@ async fn acknowledged_records_and_offsets_survive_each_killed_leader() {
     let settings = "min.insync.replicas=2\noffsets.topic.replication.factor=3\n\
                     offsets.topic.num.partitions=3\nreplica.lag.time.max.ms=5000\n";
     let mut cluster = Cluster::new("replicated", settings);
-    IDS.iter().for_each(|id| cluster.start(*id));
     cluster.until_all(&IDS).await;
     let client = cluster.client(&IDS);
     let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 3, config: BTreeMap::new() };
@@ -157,13 +153,13 @@ async fn acknowledged_records_and_offsets_survive_each_killed_leader() {
         produce(&client, &mut next).await;
         commit_until_accepted(&cluster, &client, next).await;
         let leader = leader_and_isr(&client).await.0;
-        cluster.kill(leader);
+        cluster.nodes[leader].stop(Signal::KILL).expect("the broker is running");
         produce(&client, &mut next).await; // needs a new leader long before the session expires
         check_committed(&cluster, &client, next - RECORDS).await;
         if let Some(coordinator) = coordinator(&client).await {
             assert_ne!(coordinator.0, leader, "the response names the dead coordinator");
         }
-        cluster.start(leader);
+        cluster.nodes[leader].start().expect("the program exists");
         cluster.until_all(&IDS).await;
     }
     until_all_in_sync(&cluster, &client).await;

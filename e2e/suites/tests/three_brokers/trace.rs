@@ -2,8 +2,9 @@
 
 #![allow(clippy::unwrap_used)] // everything here is a test
 
-use crate::processes::{Cluster, IDS, SOON, program};
+use crate::processes::{Cluster, IDS, SOON};
 use crate::replicated::{TOPIC, leader_and_isr, produce};
+use klamm_launcher::program;
 use klamm_protocol::{
     ProduceRequest, encode_request,
     produce_request::{PartitionProduceData, TopicProduceData},
@@ -47,7 +48,7 @@ fn start_recording(cluster: &Cluster, address: &str) -> Child {
     command.args(["trace", "-b", address, "--seconds", "600", "-o", "json"]);
     let tool = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let began = cluster.now();
-    while !IDS.into_iter().all(|id| cluster.log(id).contains("recording the slowest batches")) {
+    while !IDS.into_iter().all(|id| cluster.nodes[id].log().contains("recording the slowest batches")) {
         assert!(cluster.now().since(began) < SOON, "a broker does not record");
         sleep(Duration::from_millis(10));
     }
@@ -82,7 +83,6 @@ fn produce_with_delays(cluster: &Cluster, leader: &str, follower: Pid) {
 async fn delays_appear_in_their_stages() {
     // The only voter is never paused, so there is no election.
     let mut cluster = Cluster::with_voters("trace", SETTINGS, &[1]);
-    IDS.into_iter().for_each(|id| cluster.start(id));
     cluster.until_all(&IDS).await;
     let (client, mut offset) = (cluster.client(&IDS), 0);
     let topic = NewTopic { name: TOPIC, partitions: 1, replicas: 3, config: Default::default() };
@@ -91,11 +91,12 @@ async fn delays_appear_in_their_stages() {
     let (leader, _) = leader_and_isr(&client).await;
     let brokers = client.metadata(None).await.unwrap().brokers;
     let address = format!("127.0.0.1:{}", brokers.iter().find(|one| one.id.0 == leader).unwrap().port);
-    let follower = cluster.process(if leader == 2 { 3 } else { 2 }).pid();
+    let follower = cluster.nodes[if leader == 2 { 3 } else { 2 }].process().expect("it has started").pid();
 
     let tool = start_recording(&cluster, &address);
     produce_with_delays(&cluster, &address, follower);
-    IDS.into_iter().for_each(|id| cluster.signal(id, Signal::TERM)); // ends the recording
+    // This ends the recording.
+    IDS.into_iter().for_each(|id| cluster.nodes[id].signal(Signal::TERM).expect("the broker is running"));
     let output = tool.wait_with_output().unwrap();
     assert!(output.status.success(), "{output:?}");
 
