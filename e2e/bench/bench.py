@@ -23,7 +23,7 @@ import phases
 import scale_phases
 from cluster import IDS, Cluster
 from counts_phase import counts
-from machine import BASELINE, Broker, congestion_control, launcher
+from machine import BASELINE, Broker, congestion_control, unused_ports
 from production_phase import production
 from tls_phase import tls
 
@@ -233,7 +233,7 @@ def main():
         results = read_results(options.out)
         has_baseline = any(BASELINE in by_broker for by_broker in results.values())
         sys.exit(not show(results, BROKERS + ([BASELINE] if has_baseline else [])))
-    folder, ports, results = tempfile.mkdtemp(prefix="klamm-bench-"), list(map(int, launcher("ports", str(2 * len(IDS))).split())), {}
+    folder, ports, results = tempfile.mkdtemp(prefix="klamm-bench-"), unused_ports(2 * len(IDS)), {}
     scale = phases.QUICK if options.quick else phases.FULL
     if options.kills:
         scale = dataclasses.replace(scale, kills=options.kills)

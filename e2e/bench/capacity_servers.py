@@ -1,16 +1,16 @@
 """The servers of the capacity benchmark, and their cores. Each offers new topics that one process leads."""
 
-import glob
 import os
-import signal
 import subprocess
 import uuid
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from cluster import Cluster
+from harness.faults import paused
 from loads import Target
-from machine import Broker, launcher, poll
+from machine import Broker, poll, unused_ports
 from warm import compiler_cpu_s
 
 CORES = sorted(os.sched_getaffinity(0))
@@ -47,71 +47,56 @@ def move(pid: int, cores: list[int]) -> None:
             os.sched_setaffinity(int(thread), cores)
 
 
-class Brokers:
+class Brokers(Cluster):
     """A cluster of Kafka, or of a program of Klamm. Its first node leads."""
 
     def __init__(self, name: str, program: str | None, folder: Path, replicas: int) -> None:
-        ports = [int(port) for port in launcher("ports", str(2 * replicas)).split()]
-        home = folder / uuid.uuid4().hex
-
-        self.name = name
-        self.nodes = [Broker(name, ports, f"{home}/{node}", node, replicas) for node in range(1, replicas + 1)]
-        self.leader = self.nodes[0]
-        for node in self.nodes:
+        super().__init__(name, unused_ports(2 * replicas), folder / uuid.uuid4().hex, replicas)
+        self.leader = self.nodes[1]
+        for node in self.nodes.values():
             node.program = program
 
     def cores_of(self, node: Broker) -> list[int]:
         return LEADER_CORES if node is self.leader else FOLLOWER_CORES
 
     def start(self) -> None:
-        for node in self.nodes:
+        for node in self.nodes.values():
             node.format(*SETTINGS)
 
-        for node in self.nodes:
+        for node in self.nodes.values():
             with on_cores(self.cores_of(node)):
                 node.start()
 
-        for node in self.nodes:
+        for node in self.nodes.values():
             node.wait_up()
 
-    def kill(self) -> None:
-        for node in self.nodes:
-            node.kill()
-
     def compiler_cpu_s(self) -> float:
-        return sum(compiler_cpu_s(node) for node in self.nodes)
+        return compiler_cpu_s(self)
 
     @contextmanager
     def on_all_cores(self) -> Iterator[None]:
-        for node in self.nodes:
+        for node in self.nodes.values():
             move(node.pid, CORES)
         try:
             yield
         finally:
-            for node in self.nodes:
+            for node in self.nodes.values():
                 move(node.pid, self.cores_of(node))
 
-    @contextmanager
-    def paused(self) -> Iterator[None]:
-        for node in self.nodes:
-            node.send(signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            for node in self.nodes:
-                node.send(signal.SIGCONT)
+    def paused(self) -> AbstractContextManager[None]:
+        return paused(list(self.nodes.values()))
 
     @contextmanager
     def topic(self, partitions: int) -> Iterator[Target]:
         name = uuid.uuid4().hex[:16]
-        self.leader.create_led(name, partitions, [node.node for node in self.nodes])
+        self.leader.create_led(name, partitions, list(self.nodes))
 
         try:
             yield Target(name, self.leader.port, self.leader.pid)
             assert self.leader.leads_in_sync(name, partitions), "a replica has left the ISR during the load"
         finally:
             self.leader.delete(name)
-            poll(lambda: not any(glob.glob(f"{node.folder}/data/{name}-*") for node in self.nodes), step_s=0.05)
+            poll(lambda: not any(self.leader.folder.parent.glob(f"*/data/{name}-*")), step_s=0.05)
 
 
 class Floor:

@@ -2,11 +2,10 @@
 import glob
 import os
 import re
-import signal
 import subprocess
-import time
 
-from machine import Broker, poll
+from machine import Broker, poll  # first, because it finds the harness
+from harness.nodes import kill_all, start_all, stop_all
 from wire import Client
 
 IDS = (1, 2, 3)
@@ -18,9 +17,9 @@ ELECTED = re.compile(r"LeaderChange")
 class Cluster:
     """Three brokers. Topics have three replicas and `min.insync.replicas=2`."""
 
-    def __init__(self, name, ports, folder):
+    def __init__(self, name, ports, folder, size=len(IDS)):
         self.name = name
-        self.nodes = {node: Broker(name, ports, f"{folder}/{node}", node, len(IDS)) for node in IDS}
+        self.nodes = {node: Broker(name, ports, f"{folder}/{node}", node, size) for node in range(1, size + 1)}
 
     def version(self):
         return self.nodes[1].version()
@@ -30,10 +29,10 @@ class Cluster:
         self.kill()
         for node in self.nodes.values():
             node.format(properties)
-        for node in self.nodes.values():
-            node.start()
-        for node in self.nodes.values():
-            node.wait_up()
+        self.start()
+
+    def start(self):
+        start_all(self.nodes.values())
 
     def reuse(self) -> None:
         """Deletes the topics of running brokers, which stay warm. Starts new ones unless all run."""
@@ -43,17 +42,11 @@ class Cluster:
             self.delete(topic)
 
     def kill(self):
-        for node in self.nodes.values():
-            node.kill()
+        kill_all(self.nodes.values())
 
     def stop(self):
         """Stops all brokers with SIGTERM. Returns the seconds until all have ended."""
-        began = time.monotonic()
-        for node in self.nodes.values():
-            node.send(signal.SIGTERM)
-        for node in self.nodes.values():
-            node.wait_gone()
-        return time.monotonic() - began
+        return stop_all(self.nodes.values())
 
     def pids(self):
         return [pid for node in self.nodes.values() for pid in node.pids()]

@@ -50,7 +50,7 @@ def failure(cluster, row, how, properties, target, number):
     if how == signal.SIGKILL:
         cluster.nodes[victim].stop(how)
     else:
-        cluster.nodes[victim].send(how)
+        cluster.nodes[victim].signal(how)
     cluster.wait_served(topic, led, one_record_batch(), without=victim)
     yield f"{row}: time until all partitions are writable again, s", time.monotonic() - began
     time.sleep(3)
@@ -60,7 +60,7 @@ def failure(cluster, row, how, properties, target, number):
     if how == signal.SIGKILL:
         cluster.nodes[victim].start()
     else:
-        cluster.nodes[victim].send(signal.SIGCONT)
+        cluster.nodes[victim].signal(signal.SIGCONT)
     cluster.wait_in_sync(topic, PARTITIONS)
     yield f"{row}: restart until all replicas are in sync, s", time.monotonic() - began
     cluster.delete(topic)
@@ -102,9 +102,9 @@ def fence_one(cluster, topic):
     before, _ = cluster.in_metadata_log()
     victim = next(node for node in cluster.nodes if node not in (1, cluster.controller()))  # the log of node 1 is read
     led = cluster.leaders(topic)[victim]
-    cluster.nodes[victim].send(signal.SIGSTOP)
+    cluster.nodes[victim].signal(signal.SIGSTOP)
     cluster.wait_served(topic, led, one_record_batch(), without=victim)
-    cluster.nodes[victim].send(signal.SIGCONT)
+    cluster.nodes[victim].signal(signal.SIGCONT)
     cluster.wait_in_sync(topic, PARTITIONS)
     counted = cluster.in_metadata_log()[0] - before
     assert counted == 1, f"one broker was fenced, but {counted} were counted"

@@ -13,6 +13,12 @@ from pathlib import Path
 
 from wire import Client
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))  # for e2e/harness
+from harness.nodes import DetachedNode, Member, start_all, stop_all
+from harness.processes import cpu_seconds as cpu_s
+from harness.processes import ports as unused_ports  # noqa: F401 (for the phases)
+from harness.processes import resident_mib, stat
+
 TICK = os.sysconf("SC_CLK_TCK")
 # Both brokers have the values of Kafka's default server.properties.
 SETTINGS = """listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
@@ -42,12 +48,6 @@ JVM = [
 BASELINE = "baseline"
 
 
-def launcher(*words: str, program: str | None = None) -> str:
-    """Runs `launch-broker` (e2e/launcher) and returns its output. `program` replaces $KLAMM_BROKER."""
-    variables = os.environ | ({"KLAMM_BROKER": program} if program else {})
-    return subprocess.check_output([os.environ["LAUNCHER"], *words], text=True, env=variables)
-
-
 def poll(condition, limit_s=120, step_s=0.003):
     """Polls until a condition holds and returns the seconds. Connection errors and failed assertions count as false."""
     began = time.monotonic()
@@ -61,16 +61,6 @@ def poll(condition, limit_s=120, step_s=0.003):
     raise TimeoutError(f"the condition does not hold after {limit_s} s")
 
 
-def _stat(pid):
-    with open(f"/proc/{pid}/stat") as file:
-        return file.read().rsplit(")", 1)[1].split()
-
-
-def cpu_s(pid):
-    fields = _stat(pid)
-    return (int(fields[11]) + int(fields[12])) / TICK
-
-
 def own_cpu_s():
     """Returns the CPU time of this program and of the load tools that have ended."""
     return sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
@@ -81,7 +71,7 @@ def others_cpu_s(broker_pids):
     total, me = 0, os.getpid()
     for pid in filter(str.isdigit, os.listdir("/proc")):
         try:
-            fields = _stat(pid)
+            fields = stat(pid)
         except OSError:
             continue
         if int(pid) not in (*broker_pids, me, 1) and int(fields[1]) != me:
@@ -120,13 +110,13 @@ def congestion_control():
         return file.read().strip()
 
 
-class Broker:
+class Broker(DetachedNode):
     """A broker in its own folder. `ports` has a port for clients and one for controllers for each node of its cluster."""
 
     def __init__(self, name, ports, folder, node=1, nodes=1):
-        self.name, self.ports, self.folder, self.node, self.nodes, self.pid = name, ports, folder, node, nodes, None
+        super().__init__(folder, node, "kafka" if name == "Kafka" else "klamm", java_options=JVM)
+        self.name, self.ports, self.nodes = name, ports, nodes
         self.port = ports[2 * (node - 1)]
-        self.kind = "kafka" if name == "Kafka" else "klamm"
         self.program = os.environ.get("KLAMM_BASELINE" if name == BASELINE else "KLAMM_BROKER")
 
     def version(self):
@@ -137,12 +127,11 @@ class Broker:
     def format(self, *settings):
         self.kill()
         shutil.rmtree(self.folder, ignore_errors=True)
-        members = [f"{at + 1},127.0.0.1:{self.ports[2 * at]},127.0.0.1:{self.ports[2 * at + 1]}" for at in range(self.nodes)]
+        members = [Member(at + 1, self.ports[2 * at], self.ports[2 * at + 1]) for at in range(self.nodes)]
         shared = SETTINGS.format(replicas=self.nodes, least=min(self.nodes, 2))
         more = "\n".join([shared, *(KAFKA_SETTINGS if self.name == "Kafka" else []), *settings])
-        quorum = ["--static-quorum"] if self.nodes == 1 else []
-        options = [*members, *quorum, "--more", more]
-        launcher("format", self.kind, self.folder, str(self.node), *options, program=self.program)
+        self.configure(members, more, static_quorum=self.nodes == 1)
+        super().format(env={"KLAMM_BROKER": self.program})
 
     def start(self, *wrapper: str) -> None:
         """`wrapper` is a command that runs Klamm's program in its own process."""
@@ -153,14 +142,13 @@ class Broker:
             script.chmod(0o755)
             program = str(script)
 
-        # As a child of this program, the broker would count in the CPU time of the clients.
-        self.pid = int(launcher("start", self.kind, self.folder, "--detach", "--", *JVM, program=program))
+        self.env["KLAMM_BROKER"] = program
+        super().start()
 
     def fresh(self, *settings):
         """Formats and starts the broker with additional lines of settings, and waits until it answers."""
         self.format(*settings)
-        self.start()
-        self.wait_up()
+        start_all([self])
 
     def reuse(self) -> None:
         """Deletes the topics of a running broker, which stays warm. Starts a new one if none runs."""
@@ -169,31 +157,9 @@ class Broker:
         for topic in self.ask(Client.topics):
             self.delete(topic)
 
-    def _alive(self):
-        try:
-            return _stat(self.pid)[0] != "Z" or len(os.listdir(f"/proc/{self.pid}/task")) > 1
-        except OSError:
-            return False
-
-    def send(self, which):
-        os.kill(self.pid, which)
-
     def stop(self, how=signal.SIGTERM):
         """Stops the process and returns the seconds until it has ended."""
-        began = time.monotonic()
-        self.send(how)
-        self.wait_gone()
-        return time.monotonic() - began
-
-    def wait_gone(self):
-        while self._alive():
-            time.sleep(0.002)
-        self.pid = None
-
-    def kill(self):
-        if self.pid and self._alive():
-            self.stop(signal.SIGKILL)
-        self.pid = None
+        return stop_all([self], how)
 
     def pids(self):
         return [self.pid] if self.pid else []
@@ -202,8 +168,7 @@ class Broker:
         return sum(map(cpu_s, self.pids()))
 
     def memory_mib(self):
-        with open(f"/proc/{self.pid}/status") as file:
-            return int(re.search(r"VmRSS:\s+(\d+)", file.read())[1]) / 1024
+        return resident_mib(self.pid, "VmRSS")
 
     def segments(self, topic: str) -> list[str]:
         return glob.glob(f"{self.folder}/data/{topic}-*/*.log")

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cluster import IDS, Cluster
-from machine import Meter, launcher, poll, wait_until_quiet, write_key_store
+from machine import Meter, poll, unused_ports, wait_until_quiet, write_key_store
 from phases import Rows, Scale, latency, warm_topics
 
 from registry import ask
@@ -102,7 +102,7 @@ def measure(
 def start(cluster: Cluster, settings: str) -> Secured:
     """Clients log in over TLS, and replicas use TLS too. The plain listener is for the administration."""
     cluster.kill()
-    ports = iter(launcher("ports", str(3 * len(IDS))).split())
+    ports = iter(unused_ports(3 * len(IDS)))
     store = write_key_store(Path(cluster.nodes[1].folder).parent / "broker.pem")
     clients = []
     registry = None
@@ -111,7 +111,7 @@ def start(cluster: Cluster, settings: str) -> Secured:
         clients.append(f"127.0.0.1:{next(ports)}")
         listeners = f"PLAINTEXT://{node.bootstrap()},CLIENTS://{clients[-1]},REPLICAS://127.0.0.1:{next(ports)}"
         own = [
-            f"listeners={listeners},CONTROLLER://127.0.0.1:{node.ports[2 * node.node - 1]}",
+            f"listeners={listeners},CONTROLLER://127.0.0.1:{node.ports[2 * node.number - 1]}",
             f"advertised.listeners={listeners}",
             "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CLIENTS:SASL_SSL,REPLICAS:SSL",
             "inter.broker.listener.name=REPLICAS",
@@ -131,10 +131,7 @@ def start(cluster: Cluster, settings: str) -> Secured:
             registry = f"http://{address}"
         node.format(*own, settings)
 
-    for node in cluster.nodes.values():
-        node.start()
-    for node in cluster.nodes.values():
-        node.wait_up()
+    cluster.start()
 
     password = f"SCRAM-SHA-512=[password={PASSWORD}]"
     kafka_tool(cluster, "kafka.admin.ConfigCommand", "--alter", "--user", USER, "--add-config", password)

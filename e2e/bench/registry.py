@@ -15,7 +15,7 @@ import urllib.request
 import zipfile
 from pathlib import Path
 
-from machine import Broker, cpu_s, launcher, poll
+from machine import Broker, cpu_s, poll, unused_ports
 from wire import Client, crc32c
 
 CONNECTIONS = 8
@@ -158,7 +158,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--quick", action="store_true", help="shorter runs")
     seconds = 3 if parser.parse_args().quick else 15
-    *ports, port = map(int, launcher("ports", "3").split())
+    *ports, port = unused_ports(3)
     setting, url = f"klamm.registry.listener=127.0.0.1:{port}", f"http://127.0.0.1:{port}"
     with tempfile.TemporaryDirectory(prefix="klamm-bench-") as folder:
         broker = Broker("Klamm", ports, f"{folder}/klamm")

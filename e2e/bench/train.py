@@ -15,7 +15,7 @@ import loads
 from cluster import IDS, Cluster
 from confluent_kafka import Consumer, KafkaException, Producer
 from loads import Load, Target
-from machine import launcher, write_key_store
+from machine import unused_ports, write_key_store
 
 SECONDS = 3
 TIMEOUT_S = 60
@@ -57,7 +57,7 @@ def start(cluster: Cluster, tls_ports: list[int], key_store: str) -> None:
     for node, port in zip(cluster.nodes.values(), tls_ports, strict=True):
         listeners = f"PLAINTEXT://{node.bootstrap()},SSL://127.0.0.1:{port}"
         node.format(
-            f"listeners={listeners},CONTROLLER://127.0.0.1:{node.ports[2 * node.node - 1]}",
+            f"listeners={listeners},CONTROLLER://127.0.0.1:{node.ports[2 * node.number - 1]}",
             f"advertised.listeners={listeners}",
             "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
             "ssl.keystore.type=PEM",
@@ -67,10 +67,8 @@ def start(cluster: Cluster, tls_ports: list[int], key_store: str) -> None:
             "log.segment.delete.delay.ms=0",
             "min.insync.replicas=1",
         )
-        node.start()
 
-    for node in cluster.nodes.values():
-        node.wait_up()
+    cluster.start()
 
 
 def produce(producer: Producer, topic: str, application: Application) -> None:
@@ -130,7 +128,7 @@ def run_crowd(cluster: Cluster, folder: Path, topic: str, replicas: int, steps: 
 
 def train(folder: Path) -> None:
     loads.prepare(folder)
-    ports = [int(port) for port in launcher("ports", str(3 * len(IDS))).split()]
+    ports = unused_ports(3 * len(IDS))
     key_store = write_key_store(folder / "broker.pem")
     cluster = Cluster("Klamm", ports, folder)
 

@@ -2,16 +2,14 @@
 
 import json
 import os
-import subprocess
 import threading
 import time
 
 import pytest
 from buckets import KEEPS_HISTORY, QUICK, cluster_with, configure, metric, stop, values, wait_for_backup, wait_for_error
 from confluent_kafka import TopicPartition
-from harness import Process, eventually, http, klamm, ports, program
-from harness.klamm import lines
-from harness.processes import LAUNCHER
+from harness import eventually, http, klamm, ports
+from harness.nodes import Member, Node, lines
 from harness.prometheus import expect_alerts
 from sink_helpers import Proxy
 
@@ -173,18 +171,14 @@ def test_a_restore_skips_schema_ids_and_happens_only_once(tmp_path):
 def test_a_separate_controller_is_ready_before_the_brokers_of_its_restore(tmp_path):
     stop(filled(tmp_path, tmp_path / "lake"))
     clients, controllers, *pages = ports(4)
-    members = [f"1,,127.0.0.1:{controllers}", f"2,127.0.0.1:{clients},"]
+    members = [Member(1, controllers=controllers), Member(2, clients)]
     settings = QUICK | {"klamm.restore.url": tmp_path / "lake", "klamm.bucket.url": tmp_path / "own"}
-    env = {"KLAMM_BROKER": str(program("klamm-broker"))}
 
     def start(number, page):
-        folder = tmp_path / f"node-{number}"
-        folder.mkdir()
-        own = lines(settings | {"klamm.http.listener": f"127.0.0.1:{page}"})
-        command = [LAUNCHER, "format", "klamm", folder, str(number), *members, "--more", own]
-        subprocess.run(command, env=os.environ | env, check=True)
-
-        node = Process([LAUNCHER, "start", "klamm", folder], folder / "broker.log", env).start()
+        node = Node(tmp_path / f"node-{number}", number)
+        node.configure(members, lines(settings | {"klamm.http.listener": f"127.0.0.1:{page}"}))
+        node.format()
+        node.start()
         node.wait_until("it is ready", lambda: http("GET", f"http://127.0.0.1:{page}/readyz")[0] == 200)
 
     start(1, pages[0])

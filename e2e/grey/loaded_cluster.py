@@ -14,7 +14,6 @@ from pathlib import Path
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 from harness import Cluster, Process, eventually, http, klamm, ports
-from harness.klamm import lines
 
 IDS = (1, 2, 3)
 TOPIC = "events"
@@ -58,7 +57,7 @@ class LoadedCluster(Cluster):
         log_dirs = ",".join(f"{disk}/data" for disk in disks)
         super().__init__(folder, len(IDS), {"min.insync.replicas": 2, "log.dirs": log_dirs}, kind)
         self.disks = disks
-        self.internal_ports = {node: self.add_listener(node) for node in IDS}
+        self.internal_ports = {node.number: self.add_listener(node) for node in self.nodes}
         self.producers = {}
 
         for node, process in zip(IDS, self.nodes, strict=True):
@@ -68,15 +67,10 @@ class LoadedCluster(Cluster):
             iptables(f"-A OUTPUT -p tcp --syn -m owner --gid-owner {node} -j CONNMARK --set-mark {node}")
 
     def add_listener(self, node):
-        file = self.folder / f"node-{node}/broker.properties"
-        text = file.read_text()
-        clients, controller = re.search(r"^listeners=(.*)$", text, re.MULTILINE)[1].split(",")
         [port] = ports(1)
-
-        advertised = f"{clients},REPLICAS://127.0.0.1:{port}"
-        own = {"listeners": f"{advertised},{controller}", "advertised.listeners": advertised}
-        file.write_text(text + lines(LISTENER_SETTINGS | own))
-        return {"REPLICAS": port, "CONTROLLER": controller.rsplit(":", 1)[1]}
+        node.add_settings(LISTENER_SETTINGS)
+        node.add_listeners(f"REPLICAS://127.0.0.1:{port}")
+        return {"REPLICAS": port, "CONTROLLER": node.member.controllers}
 
     def disk(self, node, name="a"):
         return self.folder / f"node-{node}" / name

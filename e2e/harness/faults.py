@@ -1,16 +1,16 @@
-"""Faults of disks, processes and clocks. A fault of a disk also ends if the test's process is killed."""
+"""Faults of processes, and the launcher's faults of disks and clocks.
+
+A frozen or slow disk also recovers if the test's process is killed.
+"""
 
 import os
 import signal
 import subprocess
-import sysconfig
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from harness.processes import Process
-
-FAKETIME = Path("/usr/lib", sysconfig.get_config_var("MULTIARCH"), "faketime/libfaketimeMT.so.1")
+from harness.processes import LAUNCHER, Process, launcher
 
 
 @contextmanager
@@ -20,12 +20,8 @@ def frozen(mount):
     Not even SIGKILL ends a process that waits for it. So a shell thaws it when its input closes, and that shell has
     neither the session nor the variables by which the processes of a test are killed.
     """
-    device = subprocess.check_output(["findmnt", "--noheadings", "--output=SOURCE", "--mountpoint", mount], text=True)
-    assert device.startswith("/dev/loop"), f"{mount} is on {device}"
-
-    script = 'trap "" PIPE; fsfreeze --freeze "$0" || exit; echo frozen; read _; fsfreeze --unfreeze "$0"'
     options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "env": {"PATH": os.environ["PATH"]}}
-    with subprocess.Popen(["sh", "-c", script, mount], start_new_session=True, **options) as shell:
+    with subprocess.Popen([LAUNCHER, "freeze-disk", mount], start_new_session=True, **options) as shell:
         assert shell.stdout.readline(), f"cannot freeze {mount}"
         yield
 
@@ -33,13 +29,10 @@ def frozen(mount):
 @contextmanager
 def delayed_writes(broker, seconds, files=()):
     """Delays each write and sync of a file. Kafka uses one system call for files and sockets, so it needs `files`."""
-    calls = "pwrite64,pwritev,fsync,fdatasync" + (",write,writev" if files else "")
-    command = ["strace", "-f", "-p", broker.child.pid, f"--trace={calls}", f"--inject={calls}:delay_enter={seconds}s"]
-    command += [f"--trace-path={file}" for file in files]
     log = broker.log.with_name("strace.log")
     log.unlink(missing_ok=True)
 
-    strace = Process(command, log).start()
+    strace = Process([LAUNCHER, "delay-writes", broker.child.pid, seconds, *files], log).start()
     try:
         strace.wait_until("strace is attached", lambda: "attached" in strace.output())
         yield
@@ -90,15 +83,10 @@ class WallClock:
     """The wall clock of a dynamically linked binary, from its next start on. Its monotonic clock stays right."""
 
     def __init__(self, process):
-        assert FAKETIME.exists(), "libfaketime is missing: run `apt-get install libfaketime`"
-        self.file = process.log.with_name("clock")
-        self.set_offset("+0")
-
-        process.env = process.env | {"LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": self.file}
-        process.env |= {"FAKETIME_CACHE_DURATION": 1, "FAKETIME_DONT_FAKE_MONOTONIC": 1, "NO_FAKE_STAT": 1}
+        self.folder = process.log.parent
+        variables = launcher("set-clock", self.folder, "+0").splitlines()
+        process.env = process.env | dict(line.split("=", 1) for line in variables)
 
     def set_offset(self, offset):
         """Takes effect within two seconds."""
-        unfinished = self.file.with_suffix(".new")
-        unfinished.write_text(offset)
-        unfinished.replace(self.file)
+        launcher("set-clock", self.folder, offset)

@@ -1,14 +1,14 @@
-"""Brokers, workers and the command line."""
+"""Brokers, workers and the command line.
 
-import os
+The methods import librdkafka, because some benchmarks use the harness in a Python without packages.
+"""
+
 import subprocess
 import uuid
 from pathlib import Path
 
-from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
-
-from harness.processes import LAUNCHER, PROGRAMS, Process, eventually, http, ports
+from harness.nodes import Member, Node, kill_all, lines, start_all
+from harness.processes import PROGRAMS, Process, eventually, http, ports
 
 
 def program(name):
@@ -19,11 +19,6 @@ def klamm(*arguments, stdin="", check=True, **options):
     result = subprocess.run([program("klamm"), *arguments], input=stdin, capture_output=True, text=True, **options)
     assert not check or result.returncode == 0, f"klamm {arguments}:\n{result.stdout}{result.stderr}"
     return result
-
-
-def lines(settings):
-    text = {name: str(value).lower() if isinstance(value, bool) else str(value) for name, value in settings.items()}
-    return "".join(f"{name}={value}".replace("\\", "\\\\").replace("\n", "\\n") + "\n" for name, value in text.items())
 
 
 def write_properties(path, settings):
@@ -40,8 +35,7 @@ class Cluster:
         self.ports, self.bootstrap = clients, ",".join(f"127.0.0.1:{port}" for port in clients)
         self.http = [f"http://127.0.0.1:{port}" for port in pages]
         self.registry = f"http://127.0.0.1:{registries[0]}" if registry else None
-        members = [f"{n + 1},127.0.0.1:{clients[n]},127.0.0.1:{controllers[n]}" for n in range(size)]
-        env = {"KLAMM_BROKER": str(program("klamm-broker"))} | (env or {})
+        members = [Member(n + 1, clients[n], controllers[n]) for n in range(size)]
         for n in range(size):
             own = {"group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 3}
             own |= {"transaction.state.log.num.partitions": 3}
@@ -52,41 +46,42 @@ class Cluster:
                 own["klamm.http.listener"] = f"127.0.0.1:{pages[n]}"
             if registry:
                 own["klamm.registry.listener"] = f"127.0.0.1:{registries[n]}"
-            node = self.folder / f"node-{n + 1}"
-            node.mkdir(parents=True)
-            command = [LAUNCHER, "format", kind, node, str(n + 1), *members]
-            subprocess.run([*command, "--more", lines(own | (settings or {}))], env=os.environ | env, check=True)
-            self.nodes.append(Process([LAUNCHER, "start", kind, node], node / "broker.log", env))
+            node = Node(self.folder / f"node-{n + 1}", n + 1, kind, env)
+            node.folder.mkdir(parents=True)
+            node.configure(members, lines(own | (settings or {})))
+            node.format()
+            self.nodes.append(node)
 
     def start(self):
         """Starts the nodes that do not run, and waits until all listen."""
-        for node in self.nodes:
-            if not node.is_running():
-                node.start()
-        for node, port in zip(self.nodes, self.ports, strict=True):
-            node.wait_for_port(port)
+        start_all(self.nodes)
         eventually("all brokers are known", lambda: len(self.admin().list_topics().brokers) == len(self.nodes))
         if self.registry:
             eventually("the registry answers", lambda: http("GET", f"{self.registry}/subjects")[0] == 200)
         return self
 
     def kill(self):
-        for node in self.nodes:
-            node.kill()
+        kill_all(self.nodes)
 
     def client_settings(self):
         return {"bootstrap.servers": self.bootstrap, "log_level": 0}
 
     def admin(self):
+        from confluent_kafka.admin import AdminClient
+
         return AdminClient(self.client_settings())
 
     def create_topic(self, name, partitions=1, config=None):
+        from confluent_kafka.admin import NewTopic
+
         admin, config = self.admin(), {key: str(value) for key, value in (config or {}).items()}
         admin.create_topics([NewTopic(name, partitions, min(len(self.nodes), 3), config=config)])[name].result()
         eventually(f"{name} exists", lambda: name in admin.list_topics().topics)
 
     def produce(self, topic, records):
         """A record is its value, or the arguments of `Producer.produce`. Returns after all are acknowledged."""
+        from confluent_kafka import Producer
+
         producer, errors = Producer(self.client_settings() | {"enable.idempotence": True}), []
         for record in records:
             arguments = record if isinstance(record, dict) else {"value": record}
@@ -97,12 +92,17 @@ class Cluster:
 
     def count(self, topic):
         """The sum of the end offsets."""
+        from confluent_kafka import TopicPartition
+        from confluent_kafka.admin import OffsetSpec
+
         admin = self.admin()
         ends = {TopicPartition(topic, n): OffsetSpec.latest() for n in admin.list_topics().topics[topic].partitions}
         return sum(end.result().offset for end in admin.list_offsets(ends).values())
 
     def consume(self, topic):
         """Returns the committed records that the topic has now; none if it does not exist."""
+        from confluent_kafka import Consumer, TopicPartition
+
         own = {"group.id": str(uuid.uuid4()), "enable.partition.eof": True, "enable.auto.commit": False}
         consumer, records = Consumer(self.client_settings() | own | {"fetch.wait.max.ms": 20}), []
         try:

@@ -11,15 +11,22 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-PROGRAMS = Path(os.environ["KLAMM_PROGRAMS"])
+# Without the variable, the programs are those on the PATH.
+PROGRAMS = Path(os.environ.get("KLAMM_PROGRAMS", ""))
 LAUNCHER = os.environ.get("LAUNCHER", PROGRAMS / "launch-broker")
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 RUNNING = []
 
 
+def launcher(*words, env=None):
+    """Runs `launch-broker` and returns its output."""
+    variables = os.environ | {name: str(value) for name, value in (env or {}).items()}
+    return subprocess.check_output([LAUNCHER, *map(str, words)], text=True, env=variables)
+
+
 def ports(count):
     """Unused ports of loopback, which no other test gets."""
-    return [int(port) for port in subprocess.check_output([LAUNCHER, "ports", str(count)]).split()]
+    return [int(port) for port in launcher("ports", count).split()]
 
 
 def eventually(what, condition, seconds=120):
@@ -52,8 +59,13 @@ def http(method, url, body=None, headers=None):
         return response.status, text
 
 
+def stat(pid):
+    """The fields after the name of the program."""
+    return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+
+
 def cpu_seconds(pid):
-    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+    fields = stat(pid)
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
@@ -91,8 +103,9 @@ class Process:
 
         return eventually(what, while_it_runs, seconds)
 
-    def wait_for_port(self, port):
-        self.wait_until(f"port {port} is open", lambda: socket.create_connection(("127.0.0.1", port)).close() is None)
+    def wait_for_port(self, port, seconds=300):
+        address = ("127.0.0.1", port)
+        self.wait_until(f"port {port} is open", lambda: socket.create_connection(address).close() is None, seconds)
 
     def signal(self, number):
         if self.is_running():
@@ -101,7 +114,10 @@ class Process:
     def stop(self):
         """Stops it cleanly, and returns its exit code."""
         self.child.terminate()
-        return self.child.wait(120)
+        return self.wait()
+
+    def wait(self):
+        return self.child and self.child.wait(120)
 
     def kill(self):
         self.signal(signal.SIGKILL)

@@ -2,7 +2,6 @@
 
 import base64
 import json
-import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -12,7 +11,6 @@ from buckets import backup_age, configure, wait_for_backup
 from confluent_kafka import Producer
 from harness import Cluster, Process, eventually, klamm, ports
 from harness.faults import WallClock
-from harness.klamm import lines
 from harness.processes import PROGRAMS
 
 USER = "shop"
@@ -78,20 +76,16 @@ class Brokers(Cluster):
 
     def add_listeners(self, index: int) -> tuple[str, str]:
         clients, replicas, registry = (f"127.0.0.1:{port}" for port in ports(3))
-        file = self.folder / f"node-{index + 1}/broker.properties"
-        text = file.read_text()
-        plain, controller = re.findall(r"^listeners=(.*)$", text, re.MULTILINE)[0].split(",")
+        node = self.nodes[index]
 
         [port] = ports(1)
         proxy = ["socat", f"TCP4-LISTEN:{port},bind=127.0.0.1,fork,reuseaddr,nodelay", f"TCP4:{replicas},nodelay"]
-        self.proxies.append(Process(proxy, file.with_name("proxy.log")).start())
+        self.proxies.append(Process(proxy, node.folder / "proxy.log").start())
         self.proxies[-1].wait_for_port(port)
 
-        own = {
-            "listeners": f"{plain},CLIENTS://{clients},REPLICAS://{replicas},{controller}",
-            "advertised.listeners": f"{plain},CLIENTS://{clients},REPLICAS://127.0.0.1:{port}",
-        }
-        file.write_text(text + lines(own | {"klamm.registry.listener": registry}))
+        secured = f"CLIENTS://{clients}"
+        node.add_listeners(f"{secured},REPLICAS://{replicas}", f"{secured},REPLICAS://127.0.0.1:{port}")
+        node.add_settings({"klamm.registry.listener": registry})
         return clients, registry
 
     def disk(self, index: int) -> Path:

@@ -1,6 +1,5 @@
 """What can happen to the shop. An event returns when its fault is over."""
 
-import errno
 import os
 import random
 import signal
@@ -15,7 +14,7 @@ from brokers import HISTORY
 from buckets import configure
 from harness import Process, eventually, http
 from harness.faults import delayed_writes
-from harness.processes import PROGRAMS
+from harness.processes import PROGRAMS, launcher
 from running_shop import BATCH_ROWS, BUCKET, Shop
 
 # One broker that is down or full explains no standstill, because the others take over.
@@ -156,25 +155,16 @@ def crash_database(shop: Shop, turn: Turn) -> None:
 
 def fill_disk(shop: Shop, turn: Turn) -> None:
     """Its seconds count from the moment when the disk is full, because filling it can take longer than they last."""
-    filler = turn.choose([shop.brokers.disk(index) for index in range(3)]) / "filler"
-    take_free_space(filler)
+    disk = turn.choose([shop.brokers.disk(index) for index in range(3)])
+    launcher("fill-disk", disk)
 
     # The broker frees space meanwhile.
     end = time.monotonic() + turn.seconds
     while time.monotonic() < end:
         time.sleep(0.1)
-        take_free_space(filler)
+        launcher("fill-disk", disk)
 
-    filler.unlink()
-
-
-def take_free_space(filler: Path) -> None:
-    with open(filler, "ab", buffering=0) as file:
-        try:
-            while True:
-                file.write(bytes(1 << 20))
-        except OSError as error:
-            assert error.errno == errno.ENOSPC, error
+    launcher("free-disk", disk)
 
 
 def flip_bit(shop: Shop, turn: Turn) -> None:

@@ -1,15 +1,16 @@
-"""Processes of Klamm or Apache Kafka with listeners of the checks' own. `launch-broker` (e2e/launcher) formats and starts them."""
+"""Nodes of Klamm or Apache Kafka with listeners of the checks' own."""
 import os
-import socket
 import subprocess
-import urllib.request
+from collections import defaultdict
 from pathlib import Path
 
-from tap import TARGET, eventually
+import tap  # first, because it finds the harness
+from harness.nodes import DetachedNode, Member, lines
+from harness.processes import DIRECT, ports
 
 SOURCES = Path(__file__).resolve().parent.parent / "secured"
 SECURITY = (SOURCES / "server.properties").read_text()
-PORTS = [int(port) for port in subprocess.check_output(["launch-broker", "ports", "30"]).split()]
+PORTS = ports(30)
 
 
 def run(*command, **options):
@@ -28,15 +29,15 @@ def enter_folder(name):
     run(SOURCES / "certificates.sh")
 
 
-class Node:
-    """A broker that is also a controller."""
+class Node(DetachedNode):
+    """A broker that is also a controller. It is detached, because each check runs in a thread of its own."""
 
     def __init__(self, number):
-        self.number, self.folder, self.ports, self.listeners, self.process = number, Path(f"node-{number}"), {}, [], None
+        super().__init__(f"node-{number}", number, tap.TARGET)
+        self.ports = defaultdict(PORTS.pop)
+        self.listeners = []
 
     def address(self, listener):
-        if listener not in self.ports:
-            self.ports[listener] = PORTS.pop()
         return f"127.0.0.1:{self.ports[listener]}"
 
     def configure(self, nodes, brokers, controllers, more):
@@ -51,34 +52,20 @@ class Node:
             "offsets.topic.num.partitions": 1,
             "group.initial.rebalance.delay.ms": 0,
         }
-        members = [f"{node.number},{node.address(brokers[0])},{node.address(controllers[0])}" for node in nodes]
-        more = "".join(f"{name}={value}\n" for name, value in settings.items()) + more
-        self.arguments = [TARGET, self.folder, str(self.number), *members, "--more", more]
-        run("launch-broker", "configure", *self.arguments)
-
-    def format(self, *options):
-        run("launch-broker", "format", *self.arguments, "--", *options)
+        members = [Member(node.number, node.ports[brokers[0]], node.ports[controllers[0]]) for node in nodes]
+        super().configure(members, lines(settings) + more)
 
     def start(self, log_level):
-        self.process = subprocess.Popen(["launch-broker", "start", TARGET, self.folder], env=os.environ | {"KLAMM_LOG": log_level})
+        self.env["KLAMM_LOG"] = log_level
+        super().start()
 
     def wait_until_it_listens(self):
-        def listens(listener):
-            assert self.process.poll() is None, f"the broker has ended; see {self.folder.resolve()}"
-            with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", self.ports[listener])) == 0
-        eventually(f"node {self.number} listens", lambda: all(map(listens, self.listeners)))
+        for listener in self.listeners:
+            self.wait_for_port(self.ports[listener], tap.LIMIT_S - 5)
 
     def stop(self):
         """Saves the metrics for the search for secrets, and stops the process cleanly."""
-        if TARGET == "klamm":
-            direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-            with direct.open(f"http://{self.address('HTTP')}/metrics") as metrics, open(self.folder / "metrics.log", "ab") as log:
+        if self.kind == "klamm":
+            with DIRECT.open(f"http://{self.address('HTTP')}/metrics") as metrics, open(self.folder / "metrics.log", "ab") as log:
                 log.write(metrics.read())
-        self.process.terminate()
-        self.process.wait()
-
-    def kill(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
+        super().stop()

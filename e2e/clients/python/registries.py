@@ -5,7 +5,7 @@ import http.client
 import json
 import ssl
 
-from nodes import PORTS, SECURITY, Node, run
+from nodes import PORTS, SECURITY, Node, ports
 from tap import eventually
 
 ADMIN, ANN = "admin:admin-secret", "ann:ann-secret"
@@ -16,7 +16,7 @@ klamm.registry.security.listener=SASL_SSL
 listener.name.sasl_ssl.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
 listener.name.sasl_ssl.oauthbearer.sasl.jaas.config={OAUTH} required unsecuredLoginStringClaim_sub="admin";
 """
-PORTS.extend(int(port) for port in run("launch-broker", "ports", "30").split() if int(port) not in PORTS)
+PORTS.extend(port for port in ports(30) if port not in PORTS)
 
 
 class Cluster:

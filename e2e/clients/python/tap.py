@@ -3,6 +3,9 @@ import sys
 import threading
 import time
 import traceback
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2]))  # for e2e/harness
 
 BOOTSTRAP, TARGET = (sys.argv + ["127.0.0.1:9092", "klamm"][len(sys.argv) - 1:])[1:3]
 # A check that has not ended after this time hangs.

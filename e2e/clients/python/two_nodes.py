@@ -6,14 +6,13 @@ import socket
 import subprocess
 import tempfile
 
-from tap import eventually, expect
+import tap  # first, because it finds the harness
+from harness import ports as free_ports
+from harness.nodes import DetachedNode, Member
+from tap import expect
 
 FOLDER = pathlib.Path(tempfile.mkdtemp(prefix="klamm-logins-"))
 atexit.register(shutil.rmtree, FOLDER)
-
-
-def free_ports(count):
-    return [int(port) for port in subprocess.check_output(["launch-broker", "ports", str(count)]).split()]
 
 
 def is_free(port):
@@ -62,7 +61,7 @@ class Cluster:
     def __init__(self, mechanism, *settings):
         controller, *ports = free_ports(3)
         self.address = f"localhost:{ports[1]}"
-        members = f"1,localhost:{ports[0]},localhost:{controller}", f"2,localhost:{ports[1]},"
+        members = Member(1, ports[0], controller, "localhost"), Member(2, ports[1], host="localhost")
         for node, port in enumerate(ports, start=1):
             more = [
                 f"listeners=CLIENTS://127.0.0.1:{port}" + (f",CONTROLLER://127.0.0.1:{controller}" if node == 1 else ""),
@@ -77,10 +76,11 @@ class Cluster:
                 "connections.max.reauth.ms=3000",
                 *settings,
             ]
-            place = "klamm", FOLDER / f"node-{node}"
-            subprocess.run(["launch-broker", "format", *place, str(node), *members, "--static-quorum", "--more", "\n".join(more)], check=True)
-            spawn(f"launch-{node}", "launch-broker", "start", *place)
-            eventually(f"node {node} listens", lambda: is_open(port))
+            broker = DetachedNode(FOLDER / f"node-{node}", node)
+            broker.configure(members, "\n".join(more), static_quorum=True)
+            broker.format()
+            atexit.register(broker.kill)
+            broker.start().wait_for_port(port, tap.LIMIT_S - 5)
 
     def tool(self, line, client, succeeds=True):
         """Runs klamm or one of Kafka's tools with the file of a client."""

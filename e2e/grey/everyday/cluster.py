@@ -2,8 +2,6 @@
 
 import itertools
 import json
-import os
-import subprocess
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
@@ -12,8 +10,8 @@ from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from harness import Process, eventually, klamm, program
-from harness.processes import LAUNCHER
+from harness import eventually, klamm
+from harness.nodes import Member, Node, kill_all, start_all
 
 from everyday.applications import JAVA_OPTIONS
 from everyday.history import PARTITIONS
@@ -67,25 +65,19 @@ class DefaultCluster:
         self.controllers = SHAPES[shape]
         self.folder = folder
         self.data = data
-        self.nodes: dict[int, Process] = {}
+        self.nodes: dict[int, Node] = {}
         self.placement: dict[tuple[str, int], list[int]] = {}
 
     def create(self) -> None:
-        def member(node: int) -> str:
-            clients = f"127.0.0.1:{client_port(node)}" if node in BROKERS else ""
-            controllers = f"127.0.0.1:{controller_port(node)}" if node in self.controllers else ""
-            return f"{node},{clients},{controllers}"
+        def member(node: int) -> Member:
+            clients = client_port(node) if node in BROKERS else None
+            return Member(node, clients, controller_port(node) if node in self.controllers else None)
 
         ids = sorted({*BROKERS, *self.controllers})
-        env = {"KLAMM_BROKER": str(program("klamm-broker"))}
         for node in ids:
-            folder = self.folder / f"node-{node}"
-            command = [LAUNCHER, "format", self.kind, folder, str(node), *map(member, ids)]
-            command += ["--more", f"log.dirs={self.data / str(node)}"]
-            subprocess.run(command, env=os.environ | env | {"JDK_JAVA_OPTIONS": " ".join(JAVA_OPTIONS)}, check=True)
-
-            command = [LAUNCHER, "start", self.kind, folder, "--", *JAVA_OPTIONS]
-            self.nodes[node] = Process(command, folder / "broker.log", env)
+            self.nodes[node] = Node(self.folder / f"node-{node}", node, self.kind, java_options=JAVA_OPTIONS)
+            self.nodes[node].configure([member(one) for one in ids], f"log.dirs={self.data / str(node)}")
+            self.nodes[node].format(env={"JDK_JAVA_OPTIONS": " ".join(JAVA_OPTIONS)})
 
         self.start(ids)
         self.settle()
@@ -93,14 +85,10 @@ class DefaultCluster:
         self.create_topics([OFFSETS], OFFSET_REPLICAS, config)
 
     def kill(self) -> None:
-        for process in self.nodes.values():
-            process.kill()
+        kill_all(self.nodes.values())
 
     def start(self, nodes: Sequence[int]) -> None:
-        for node in nodes:
-            self.nodes[node].start()
-        for node in nodes:
-            self.nodes[node].wait_for_port(client_port(node) if node in BROKERS else controller_port(node))
+        start_all([self.nodes[node] for node in nodes])
 
     def command(self, *words: str) -> str:
         return klamm("cluster", *words, "--bootstrap", BOOTSTRAP, timeout=120).stdout
