@@ -329,6 +329,7 @@ pub const SUITES: &[Suite] = &[
             "console/",
             "Cargo.lock",
             "e2e/clients/",
+            "e2e/harness/",
             "e2e/suites/",
         ],
         preparations: &[&BINARIES, &CLIENTS],
@@ -405,7 +406,7 @@ pub const SUITES: &[Suite] = &[
         part: "e2e",
         load: Load::Busy,
         seconds: 140,
-        directories: &["broker/", "common/", "Cargo.lock", "e2e/operator/src/", "e2e/clients/"],
+        directories: &["broker/", "common/", "Cargo.lock", "e2e/operator/src/", "e2e/launcher/", "e2e/clients/"],
         preparations: &[&BINARIES, &CLIENTS],
         commands: &["cargo xtask faults"],
         ..SUBMIT
@@ -415,7 +416,7 @@ pub const SUITES: &[Suite] = &[
         about: "Writes resume while a disk hangs or a link drops packets",
         part: "e2e",
         seconds: 360,
-        directories: &["broker/", "common/", "Cargo.lock", "e2e/grey/", "e2e/harness/"],
+        directories: &["broker/", "common/", "Cargo.lock", "e2e/grey/", "e2e/harness/", "e2e/launcher/"],
         commands: &["cargo xtask grey"],
         ..NIGHTLY
     },
@@ -428,6 +429,7 @@ pub const SUITES: &[Suite] = &[
         directories: &[
             "operator/",
             "broker/server/",
+            "broker/monitor/",
             "broker/operator-protocol/",
             "common/client/",
             "charts/",
@@ -579,6 +581,15 @@ pub const SUITES: &[Suite] = &[
         seconds: 3300,
         directories: &["broker/tiering/", "broker/core/archive/", "common/io/bucket/", "e2e/bucket/"],
         commands: &["cargo xtask bucket --only-long"],
+        ..RELEASE
+    },
+    Suite {
+        name: "upgrade",
+        about: "A rolling upgrade from the last release, and a comparison of their metrics and reports",
+        part: "counterparts",
+        seconds: 1500, // most of it builds that release
+        directories: &["broker/", "common/", "cli/", "e2e/upgrade/", "e2e/harness/"],
+        commands: &["cargo xtask upgrade"],
         ..RELEASE
     },
     Suite {
