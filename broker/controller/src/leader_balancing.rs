@@ -1,5 +1,5 @@
 //! Decisions that the active controller starts by itself: the return to preferred leaders, and the steps that follow a
-//! change of a broker or of settings (ADR 107).
+//! change of a broker or of settings (docs/internals/large-brokers.md).
 
 use super::{Controller, Decision, mutants};
 use klamm_metadata::{

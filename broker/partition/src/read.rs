@@ -88,7 +88,7 @@ pub struct ReadResult {
     pub at_end: bool,
     /// The aborted transactions of a read up to the last stable offset. `None` if the log must be searched for them.
     pub aborted: Option<Vec<AbortedRange>>,
-    /// True if the records are for a consumer, and may have batches that it must not get (ADR 17).
+    /// True if the records are for a consumer, and may have batches that it must not get (docs/internals/log.md).
     pub may_have_empty_batches: bool,
     /// The data to load into the page cache before the read can succeed.
     pub uncached: Option<FileSlice>,

@@ -38,7 +38,7 @@ impl ArchivedRecords {
         self.records.iter().map(Bytes::len).sum()
     }
 
-    /// Consumers get no batches that compaction has emptied (ADR 17).
+    /// Consumers get no batches that compaction has emptied (docs/internals/log.md).
     fn add(&mut self, selection: Selection) {
         let batches = || Batches::new(selection.records.clone()).map_while(std::result::Result::ok);
         if batches().any(|batch| batch.header().record_count == 0) {

@@ -1,4 +1,4 @@
-//! The memory budget that all tasks of a worker share (ADR 99).
+//! The memory budget that all tasks of a worker share (docs/internals/connect.md).
 //!
 //! Three quarters of the limit are divided here. The rest is for the binary, connections and metadata.
 

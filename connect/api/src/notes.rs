@@ -1,4 +1,4 @@
-//! Decisions that must outlast a change or a reset of offsets (ADR 96).
+//! Decisions that must outlast a change or a reset of offsets (docs/internals/mappings.md).
 
 use crate::{Position, Result, SourceOffsets};
 use std::sync::Arc;

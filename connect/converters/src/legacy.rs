@@ -1,5 +1,6 @@
-//! The mapping of 309b13e5, the last version that gave it to new subjects (ADR 68). It must not change, because topics
-//! have keys in it. Apart from those topics, only Avro files need this module: they keep the names of earlier ones.
+//! The mapping of 309b13e5, the last version that gave it to new subjects (docs/internals/mappings.md). It must not
+//! change, because topics have keys in it. Apart from those topics, only Avro files need this module: they keep the
+//! names of earlier ones.
 
 use crate::{
     bad,
@@ -100,7 +101,8 @@ pub struct Lengths {
 
 impl Lengths {
     /// A whole decimal that begins with its length is another number for Confluent, which writes one in 256 of its own
-    /// with such bytes. Only a record that 309b13e5 can have produced is read with the length (ADR 68).
+    /// with such bytes. Only a record that 309b13e5 can have produced is read with the length
+    /// (docs/internals/mappings.md).
     pub fn check(
         &mut self,
         schema: Option<&Schema>,

@@ -3,7 +3,7 @@
 use crate::{json::Style, legacy::Quirks};
 use klamm_connect_core::calendar::Calendar;
 
-/// See docs/adr/0068-converter-mappings.md.
+/// See docs/internals/mappings.md.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mapping {
     /// Confluent's values. A sink's schemas are those of `Legacy` where that loses nothing.

@@ -1,4 +1,4 @@
-//! The web console: pages about any Kafka cluster, rendered on the server (docs/adr/0046-console.md).
+//! The web console: pages about any Kafka cluster, rendered on the server (docs/internals/console.md).
 //!
 //! Each request passes the gate, which checks its sender, its login and the read-only mode, and then reaches a route.
 //! A page asks the cluster as the person who has logged in, and keeps nothing that another person could see.

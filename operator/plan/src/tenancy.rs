@@ -1,5 +1,5 @@
 //! Decides which Topics and Users of other namespaces may use a Cluster
-//! (`docs/adr/0041-tenants-are-prefixes.md`).
+//! (`docs/internals/operator.md`).
 //!
 //! No two tenants have prefixes that overlap, so each name has at most one tenant. An object that is not admitted takes
 //! part in nothing: it claims no name, delays no restart, and its deletion deletes nothing.

@@ -1,4 +1,4 @@
-//! Each node runs the health checks on what it knows itself (ADR 85).
+//! Each node runs the health checks on what it knows itself (docs/internals/health.md).
 //!
 //! No round needs the quorum, another node or a disk: each part has a time limit, and is unknown if it is late.
 

@@ -1,5 +1,5 @@
-//! A broker with many logs serves before they are open (ADR 107). The first request for a partition opens its log, and
-//! the others follow in the background.
+//! A broker with many logs serves before they are open (docs/internals/large-brokers.md). The first request for a
+//! partition opens its log, and the others follow in the background.
 //!
 //! An unopened replica answers nothing and fetches nothing. So its log is checked and recovered before any use, exactly
 //! as at a start.

@@ -12,7 +12,8 @@ pub(super) const FOLLOWER_LOOKS_AGAIN: Duration = Duration::from_millis(250);
 /// The time between two steps for a consumer. Some changes mark no partition, such as the failure of a disk.
 pub(super) const CONSUMER_LOOKS_AGAIN: Duration = Duration::from_secs(10);
 
-/// A step takes at least this many partitions. Only a larger session needs several steps for a round (ADR 58).
+/// A step takes at least this many partitions. Only a larger session needs several steps for a round
+/// (docs/internals/large-brokers.md).
 const STEP_MIN: usize = 1000;
 
 #[derive(Debug)]

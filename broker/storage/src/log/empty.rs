@@ -1,5 +1,5 @@
-//! Batches without records, which compaction leaves (ADR 17). Followers need them. Consumers do not get them, because
-//! KafkaJS stops at a response without records, and kafka-go fails at two such batches in a row.
+//! Batches without records, which compaction leaves (docs/internals/log.md). Followers need them. Consumers do not get
+//! them, because KafkaJS stops at a response without records, and kafka-go fails at two such batches in a row.
 
 use super::{Limit, Log, place};
 use crate::{

@@ -1,4 +1,4 @@
-//! Free ports that no other `klamm` takes, even while nothing listens on them (ADR 103).
+//! Free ports that no other `klamm` takes, even while nothing listens on them (docs/internals/local-clusters.md).
 
 use anyhow::{Context, anyhow};
 use std::{

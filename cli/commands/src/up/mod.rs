@@ -1,7 +1,8 @@
 //! `klamm up`: runs the brokers of a Cluster resource as processes of this machine.
 //!
 //! The operator's plan (`klamm-plan`) validates the resources and decides about settings and topics, as on Kubernetes.
-//! A call takes the lock of the cluster's folder, and then starts the cluster or changes the running one (ADR 60).
+//! A call takes the lock of the cluster's folder, and then starts the cluster or changes the running one
+//! (docs/internals/local-clusters.md).
 
 mod addresses;
 pub mod broker;

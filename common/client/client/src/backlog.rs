@@ -1,4 +1,4 @@
-//! Klamm's extension of ListOffsets that measures the records from an offset on (ADR 23).
+//! Klamm's extension of ListOffsets that measures the records from an offset on (docs/internals/groups.md).
 
 use klamm_protocol::{
     ErrorCode, ListOffsetsRequest, ListOffsetsResponse,

@@ -1,4 +1,4 @@
-//! The one judgement of health, for the console, `klamm cluster` and `klamm doctor` (ADR 79).
+//! The one judgement of health, for the console, `klamm cluster` and `klamm doctor` (docs/internals/health.md).
 //!
 //! 1. The rules with a [`Cause`] note [`Signs`] while they look for findings.
 //! 2. Each of them belongs to a component. That has failed if one of its rules has seen a fault. Otherwise it is

@@ -1,4 +1,4 @@
-//! The request of `klamm trace` and its result. Both travel as JSON in DescribeConfigs (ADR 24).
+//! The request of `klamm trace` and its result. Both travel as JSON in DescribeConfigs (docs/internals/health.md).
 
 use super::Stage;
 use serde::{Deserialize, Serialize};

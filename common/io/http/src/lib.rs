@@ -1,4 +1,4 @@
-//! HTTP for all programs (docs/adr/0061-one-http.md).
+//! HTTP for all programs (docs/internals/common.md).
 //!
 //! - `client` has pools of connections, proxies and redirects. It uses the operating system directly.
 //! - [`exchange`] sends one request through a `World`, so it also runs in the simulation.

@@ -1,4 +1,4 @@
-//! A mapping between columns and fields (ADR 67), and what times mean in it.
+//! A mapping between columns and fields (docs/internals/mappings.md), and what times mean in it.
 
 use crate::{
     database::{Address, CALENDAR, Column, Dialect, MAPPING, SqlType},

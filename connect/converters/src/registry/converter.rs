@@ -2,13 +2,13 @@
 //!
 //! The id of a key's schema is part of its bytes, and so chooses its partition. Confluent's converters and release
 //! 309b13e5 register different texts for many schemas. Without `klamm.mapping` the subject decides between them
-//! (docs/adr/0068-converter-mappings.md):
+//! (docs/internals/mappings.md):
 //!
 //! 1. Of the texts that the subject has, the later version counts.
 //! 2. If it has neither, Confluent's is registered.
 //! 3. If the subject refuses that as incompatible, the legacy text is registered.
 //!
-//! Both give PostgreSQL's plain `numeric` a precision that Avro forbids. A valid text then precedes them (ADR 96).
+//! Both give PostgreSQL's plain `numeric` a precision that Avro forbids. A valid text then precedes them.
 
 use super::settings::{self, REGISTERS, Selection, Source, Strategy};
 use super::{Registered, client::classify};

@@ -2,7 +2,7 @@
 //!
 //! Converters and transformations pass Debezium's types on as plain numbers and strings, as in Java. A sink asks
 //! [`Meaning::of`] when it chooses a column, and calls [`Meaning::read`] for a column of that meaning. A column that
-//! has the plain type keeps getting the plain value (ADR 70).
+//! has the plain type keeps getting the plain value (docs/internals/connect.md).
 
 pub mod iso;
 #[cfg(test)]

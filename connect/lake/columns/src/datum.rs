@@ -36,7 +36,7 @@ pub enum Datum<'a> {
     Map(Vec<(Self, Self)>),
     /// The value of a union, with the name of its branch.
     Branch(Box<Member<'a>>),
-    /// A value of a logical type, and its plain form for a column that has the plain type (ADR 70).
+    /// A value of a logical type, and its plain form for a column that has the plain type (docs/internals/connect.md).
     Logical {
         meant: Box<Self>,
         plain: Box<Self>,

@@ -1,4 +1,4 @@
-//! Table maintenance: compaction, and the erasure of deleted rows (ADR 98).
+//! Table maintenance: compaction, and the erasure of deleted rows (docs/internals/tables.md).
 //!
 //! A deleted row leaves the bucket in three steps:
 //!

@@ -1,5 +1,5 @@
 //! Accounts for each record of a task: delivered, filtered, rejected, or lost to retention. The task's own remarks
-//! add the values that did not fit. Status, metrics and health checks all come from here (ADR 95).
+//! add the values that did not fit. Status, metrics and health checks all come from here (docs/internals/connect.md).
 //!
 //! Only new records push old ones out. A task that has rejected a burst and is idle since then has not shown that it
 //! works, so time alone must not make it healthy.

@@ -16,7 +16,8 @@ pub struct OffsetStore {
     pub table: Store<SourceOffsetTable>,
     /// A standalone worker has it. Its lock is held from the copy of the table to the end of the write.
     file: Option<Mutex<PathBuf>>,
-    /// The connectors that 309b13e5 has run natively. `klamm up` lists them beside the file (ADR 67).
+    /// The connectors that 309b13e5 has run natively. `klamm up` lists them beside the file
+    /// (docs/internals/mappings.md).
     pub(super) earlier: Vec<String>,
     pub(super) is_new: OnceLock<bool>,
 }

@@ -1,4 +1,4 @@
-//! Records once what an offset store has inherited from workers that kept no notes (ADR 96).
+//! Records once what an offset store has inherited from workers that kept no notes (docs/internals/mappings.md).
 //!
 //! 1. Each connector that exists gets a note. That includes those of the worker's files, because a standalone worker
 //!    with only sinks or bulk sources used to write no offset file.

@@ -1,4 +1,5 @@
-//! The flow of records: from producers and sources through topics to groups, sinks and tables (ADR 82).
+//! The flow of records: from producers and sources through topics to groups, sinks and tables
+//! (docs/internals/console.md).
 //!
 //! [`Graph::of`] turns the observations of one user into nodes and links. [`lay_out`] chooses those that a page has
 //! room for, and draws the lines between them.

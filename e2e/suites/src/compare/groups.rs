@@ -13,7 +13,8 @@ pub struct Groups {
     sequence: Vec<Request>,
     /// The static member has joined and not left. Kafka would refuse a second join, and Klamm accepts it.
     has_instance: bool,
-    /// A member may have left since the last join. Kafka would then assign wrongly at a join without topics (ADR 38).
+    /// A member may have left since the last join. Kafka would then assign wrongly at a join without topics
+    /// (docs/internals/groups.md).
     has_departure: bool,
 }
 

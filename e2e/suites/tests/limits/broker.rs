@@ -51,7 +51,7 @@ impl Broker {
     }
 
     /// Returns when the broker leads all partitions again. It listens before that if their election takes several
-    /// steps (ADR 107).
+    /// steps (docs/internals/large-brokers.md).
     pub fn restart(&mut self) {
         self.stop();
         self.launch();

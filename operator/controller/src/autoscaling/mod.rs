@@ -1,4 +1,5 @@
-//! Serves the lag of consumer groups to HorizontalPodAutoscalers and to KEDA (ADR 23). Only the holder of the Lease does this.
+//! Serves the lag of consumer groups to HorizontalPodAutoscalers and to KEDA (docs/internals/operator.md). Only the
+//! holder of the Lease does this.
 
 mod api_service;
 mod external_metrics;

@@ -1,4 +1,4 @@
-//! Reconciles Topics. One worker per Cluster handles them in batches (docs/adr/0025).
+//! Reconciles Topics. One worker per Cluster handles them in batches (docs/internals/operator.md).
 
 mod batch;
 mod cache;

@@ -1,4 +1,5 @@
-//! The one rule for waiting (ADR 86): an activity that makes no progress for its expected time stalls the Cluster.
+//! The one rule for waiting (docs/internals/operator.md): an activity that makes no progress for its expected time
+//! stalls the Cluster.
 //!
 //! 1. Each [`Activity`] waits for at most one event, which has an [`Expectation`].
 //! 2. The status has the latest signs of each activity, and the time of the last new one. So a restart of the operator

@@ -1,4 +1,4 @@
-//! The pods of the nodes after a gap in a pool's ids (ADR 89).
+//! The pods of the nodes after a gap in a pool's ids (docs/internals/migration.md).
 //!
 //! The ordinals of a StatefulSet are consecutive, so it only runs the nodes before the first gap. For the others, the
 //! operator does what the StatefulSet controller would do:

@@ -1,4 +1,4 @@
-//! The roles of pools, and the move of the metadata quorum from one pool to another (ADR 75).
+//! The roles of pools, and the move of the metadata quorum from one pool to another.
 //!
 //! The accepted spec has the roles with which the pods run, so each step follows from the observed state:
 //!

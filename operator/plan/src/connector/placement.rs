@@ -1,4 +1,4 @@
-//! The pool of a connector, and its move to the other one (`docs/adr/0054-two-pools-share-their-offsets.md`).
+//! The pool of a connector, and its move to the other one (`docs/internals/operator.md`).
 //!
 //! 1. The new pool validates the settings. This is repeated before steps 2 and 3.
 //! 2. The old pool stops the connector. Its tasks commit their offsets and end.

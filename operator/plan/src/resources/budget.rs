@@ -1,4 +1,4 @@
-//! The PodDisruptionBudgets. Each lets Kubernetes evict one of its pods at a time (ADR 87).
+//! The PodDisruptionBudgets. Each lets Kubernetes evict one of its pods at a time (docs/internals/operator.md).
 //!
 //! Kubernetes evicts no pod that two budgets select, and any pod that none selects. So the budgets overlap while they
 //! change: the first one gives up the controllers only when theirs exists, and takes them back before it is deleted.

@@ -4,9 +4,9 @@
 //! the last offset of each key in [`KeyOffsets`]. Then it copies all segments up to the end of the dirty part, without the
 //! records that [`BatchFilter`] removes.
 //!
-//! The rules are those of Kafka's log cleaner, with two additions (ADR 0017): the last batch of each new segment and the first
-//! batch of each leader epoch keep their headers. Tombstones and markers also wait for the other replicas
-//! ([`RemovalTracker`]).
+//! The rules are those of Kafka's log cleaner, with two additions (docs/internals/log.md): the last batch of each new
+//! segment and the first batch of each leader epoch keep their headers. Tombstones and markers also wait for the other
+//! replicas ([`RemovalTracker`]).
 
 mod due;
 mod filter;

@@ -1,7 +1,7 @@
 //! Fencing and unfencing of brokers, controlled shutdown, failed log directories and unregistration.
 //!
 //! While a node decides or applies a change, it answers no request of the quorum. So a broker that is fenced or stops
-//! loses its partitions in steps (ADR 84 and 107).
+//! loses its partitions in steps (docs/internals/large-brokers.md).
 
 use super::{
     DataLoss, Refused, Rules, change_first,

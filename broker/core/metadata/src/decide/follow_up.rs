@@ -1,4 +1,4 @@
-//! The steps that follow a fence, an unfence or the failure of a log directory (ADR 107).
+//! The steps that follow a fence, an unfence or the failure of a log directory (docs/internals/large-brokers.md).
 //!
 //! The first decision changes the broker's registration, and from then on no other decision elects the wrong replica or
 //! adds it to an ISR. The remaining work is read from the image, so a new active controller continues it.

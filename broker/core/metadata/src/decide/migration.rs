@@ -170,7 +170,7 @@ pub fn finish_migration(
 }
 
 /// Returns true if new transactional producers are served. Level 0 keeps the way back to a version of Klamm without
-/// transactions open (ADR 36), but in a cluster of Kafka it only selects the oldest protocol.
+/// transactions open (docs/internals/migration.md), but in a cluster of Kafka it only selects the oldest protocol.
 #[must_use]
 pub fn serves_transactions(image: &Image) -> bool {
     image.features.level(klamm_settings::TRANSACTION_VERSION) > 0 || is_trial(image)

@@ -1,4 +1,5 @@
-//! The permission to restart brokers (ADR 21). The metadata has at most one ticket, so two operators cannot stop brokers at the same time.
+//! The permission to restart brokers (docs/internals/rollouts.md). The metadata has at most one ticket, so two
+//! operators cannot stop brokers at the same time.
 
 use super::{Refused, Rules, hidden::TICKET};
 use crate::{Image, Partition, Record, mutants};

@@ -1,4 +1,4 @@
-//! The private request with which `klamm trace` records the slowest batches (ADR 24).
+//! The private request with which `klamm trace` records the slowest batches (docs/internals/health.md).
 
 use crate::api::call::Call;
 use klamm_private::Outcome;

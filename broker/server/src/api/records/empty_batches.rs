@@ -1,4 +1,4 @@
-//! Removes the batches without records from the reads of a consumer (ADR 17).
+//! Removes the batches without records from the reads of a consumer (docs/internals/log.md).
 
 use klamm_partition::ReadResult;
 use klamm_protocol::ErrorCode;

@@ -1,4 +1,4 @@
-//! A broker serves, stops or loses its power while logs are not open yet (ADR 107).
+//! A broker serves, stops or loses its power while logs are not open yet (docs/internals/large-brokers.md).
 
 use super::{Client, Cluster, Durability, Layout, Node, SETTLE, Setup, TOPIC, check, has_record, require};
 use crate::{

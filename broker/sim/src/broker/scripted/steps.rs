@@ -1,4 +1,5 @@
-//! A second fault between two steps in which a broker loses or regains its partitions (ADR 84 and 107).
+//! A second fault between two steps in which a broker loses or regains its partitions
+//! (docs/internals/large-brokers.md).
 
 use super::{Cluster, Durability, Layout, Node, SETTLE, Setup, check, require};
 use crate::{Simulation, Violation, mutants, run_once};

@@ -1,4 +1,5 @@
-//! The supervisor: one process for each running cluster, and the parent of all its other processes (ADR 102).
+//! The supervisor: one process for each running cluster, and the parent of all its other processes
+//! (docs/internals/local-clusters.md).
 //!
 //! This file has the side of its callers. A process runs for as long as its standard input is open, so it ends with
 //! its parent, however that ends. This holds for the supervisor too, until it is detached.

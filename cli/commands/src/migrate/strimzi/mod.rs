@@ -1,4 +1,4 @@
-//! `klamm migrate strimzi`: translates Strimzi's resources into Klamm's (docs/adr/0077-translation-of-strimzi.md).
+//! `klamm migrate strimzi`: translates Strimzi's resources into Klamm's (docs/internals/migration.md).
 
 mod connect;
 mod field;

@@ -1,4 +1,4 @@
-//! Tells a worker which connectors `klamm up` of 309b13e5 has run natively (ADR 67).
+//! Tells a worker which connectors `klamm up` of 309b13e5 has run natively (docs/internals/mappings.md).
 //!
 //! That version wrote the worker's file, then a file for each connector, and then the log, which names the kind of
 //! worker. A file that is older than the worker's is left from another start.

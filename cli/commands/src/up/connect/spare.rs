@@ -1,4 +1,5 @@
-//! The worker that runs without a Connector in any file, so that the console can create connectors (ADR 60).
+//! The worker that runs without a Connector in any file, so that the console can create connectors
+//! (docs/internals/local-clusters.md).
 
 use super::{
     DEFAULT_PORT, MAIN, has_native_program,

@@ -1,4 +1,5 @@
-//! `klamm up --temporary`: a cluster for a test, which ends with its owner and leaves nothing behind (ADR 103).
+//! `klamm up --temporary`: a cluster for a test, which ends with its owner and leaves nothing behind
+//! (docs/internals/local-clusters.md).
 
 pub mod defaults;
 mod directory;

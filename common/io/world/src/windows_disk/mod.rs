@@ -1,5 +1,5 @@
 //! Keeps the promises of [`Disk`] on Windows, which may refuse to rename, replace or remove an open file, or a
-//! directory that contains one. The simulation runs this same code (docs/adr/0101-windows-file-rules.md).
+//! directory that contains one. The simulation runs this same code (docs/internals/platforms.md).
 //!
 //! 1. Before a rename, all handles at and below the path are closed. Each opens the new path at its next use.
 //! 2. A path that has handles is not removed, but renamed to a hidden name, which [`Disk::list`] leaves out. It is

@@ -1,4 +1,4 @@
-//! A sink that has run before, without `klamm.mapping` (ADR 67).
+//! A sink that has run before, without `klamm.mapping` (docs/internals/mappings.md).
 //!
 //! Stored tasks or its consumer group tell whether the Java connector or Klamm at 309b13e5 has written its rows.
 //! Otherwise it goes on as long as both would write the same, and stops at the first value for which they differ.

@@ -1,4 +1,4 @@
-//! What a topic says about the connector that has filled it (ADR 67).
+//! What a topic says about the connector that has filled it (docs/internals/mappings.md).
 //!
 //! The Java connector and Klamm at 309b13e5 wrote offsets with the same bytes. Their records differ in two ways: only
 //! Java has certain required fields, and only its batches are [foreign](is_foreign).

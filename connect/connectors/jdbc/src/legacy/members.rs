@@ -1,4 +1,5 @@
-//! Finds the worker that has made the last commit of a sink, in the log of the group's coordinator (ADR 67).
+//! Finds the worker that has made the last commit of a sink, in the log of the group's coordinator
+//! (docs/internals/mappings.md).
 //!
 //! The commits of Java's worker and of 309b13e5 have the same fields, but their members differ. No request shows the
 //! members that have left. The log has them until it is compacted. Compaction removes the older records of a group

@@ -1,8 +1,8 @@
-//! The mapping of 309b13e5, the last version that gave it to new connectors (ADR 67). It must not change, because
-//! topics have keys in it. Only the connectors that began on that version need this module.
+//! The mapping of 309b13e5, the last version that gave it to new connectors (docs/internals/mappings.md). It must not
+//! change, because topics have keys in it. Only the connectors that began on that version need this module.
 //!
 //! The submodules find the mapping of a connector that ran before mappings were recorded. No other module infers one.
-//! Each answer is stored before the first record or commit (ADR 96).
+//! Each answer is stored before the first record or commit (docs/internals/mappings.md).
 
 pub mod doubt;
 pub mod history;

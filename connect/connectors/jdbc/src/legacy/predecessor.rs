@@ -1,4 +1,4 @@
-//! The stored tasks of a group name the worker that has run a connector before (ADR 67).
+//! The stored tasks of a group name the worker that has run a connector before (docs/internals/mappings.md).
 //!
 //! Their `task.class` tells Kafka's worker from a native one. New tasks replace this evidence, so they carry the
 //! answer. A native task without it is therefore from 309b13e5.

@@ -1,4 +1,4 @@
-//! Finds the place that an offset means, which either mapping may have written (ADR 67).
+//! Finds the place that an offset means, which either mapping may have written (docs/internals/mappings.md).
 //!
 //! 1. The time of an offset has the meaning of its mark, or else that of the table's mapping.
 //! 2. If an earlier worker has read the table, an offset without a mark has two meanings, which can be hours apart.

@@ -1,4 +1,4 @@
-//! Finds the mapping of a sink in its mark, its stored tasks or its consumer group (ADR 67).
+//! Finds the mapping of a sink in its mark, its stored tasks or its consumer group (docs/internals/mappings.md).
 
 use super::{doubt::Doubt, members, predecessor};
 use crate::{

@@ -1,5 +1,5 @@
 //! Debezium's logical types. Only a column of their meaning gets a converted value, so a `BIGINT` or a `TEXT` that an
-//! earlier connector has created keeps getting the plain one (ADR 70).
+//! earlier connector has created keeps getting the plain one (docs/internals/connect.md).
 
 use crate::{
     database::{Column, Dialect, SqlType},

@@ -1,4 +1,5 @@
-//! What the consumers of a topic can rely on: its type mapping, and which fields are required (ADR 96).
+//! What the consumers of a topic can rely on: its type mapping, and which fields are required
+//! (docs/internals/mappings.md).
 //!
 //! Both are stored before the first record that depends on them, in notes that no change of offsets touches. One note
 //! belongs to a table of a connector. Another has the mapping of the topic, for connectors that come later.

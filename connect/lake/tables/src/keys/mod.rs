@@ -1,4 +1,4 @@
-//! The index from a key to its row (ADR 99).
+//! The index from a key to its row (docs/internals/tables.md).
 //!
 //! It is built only from the files of the table, so nothing is lost with it. An entry counts while its file is in the
 //! table and its row is not deleted. A key has several such entries only if somebody has doubled its row, and its next

@@ -28,7 +28,7 @@ impl Growth {
 
         let Some(wider) = current.widened_for(self.dialect.column_type(wanted)) else { return Ok(()) };
         match (current, wanted) {
-            // A column of plain numbers keeps getting them (ADR 70).
+            // A column of plain numbers keeps getting them (docs/internals/connect.md).
             (P::Int | P::Long, _) if matches!(shape, Shape::Temporal(..)) => return Ok(()),
             // The first fraction finds out whether a double holds the stored numbers.
             (P::Int | P::Long, P::Float | P::Double) => return Ok(()),

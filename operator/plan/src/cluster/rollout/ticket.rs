@@ -1,4 +1,5 @@
-//! The restart ticket (ADR 21): the active controller permits a restart, and moves the leaderships away before it and back afterwards.
+//! The restart ticket (docs/internals/rollouts.md): the active controller permits a restart, and moves the leaderships
+//! away before it and back afterwards.
 
 use super::{is_ready, outdated::OutdatedPod, state::TicketRequest};
 use crate::cluster::{Observed, Operation, RestartTicket, Step, ValidatedCluster, safe};

@@ -1,4 +1,4 @@
-//! Brings back a spread over nodes and zones that a Cluster has lost (ADR 87).
+//! Brings back a spread over nodes and zones that a Cluster has lost (docs/internals/operator.md).
 //!
 //! Kubernetes never moves a running pod. For the brokers, and separately for the dedicated controllers, the plan
 //!

@@ -1,5 +1,5 @@
-//! Everything that differs between Linux, macOS and Windows (docs/adr/0100). There are two pairs of modules, and both
-//! of a pair have the same functions:
+//! Everything that differs between Linux, macOS and Windows (docs/internals/platforms.md). There are two pairs of
+//! modules, and both of a pair have the same functions:
 //!
 //! - `linux` has the fast calls that only Linux has, and `portable` their replacements. Linux tests both.
 //! - `unix` and `windows` have files, processes and terminals.
