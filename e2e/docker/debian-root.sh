@@ -9,7 +9,7 @@ packages=(base-files bash coreutils dash libc-bin "$@")
 mapfile -t missing < <(for package in "${packages[@]}"; do dpkg -s "$package" &>/dev/null || echo "$package"; done)
 if [ ${#missing[@]} -gt 0 ]; then
   apt-get update -qq
-  apt-get install -y -qq -o DPkg::Lock::Timeout=300 --no-install-recommends "${missing[@]}" >/dev/null
+  apt-get install -y -qq -o DPkg::Lock::Timeout=300 --no-remove --no-install-recommends "${missing[@]}" >/dev/null
 fi
 
 for folder in bin lib lib64 sbin; do

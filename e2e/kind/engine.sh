@@ -17,7 +17,8 @@ missing=$(for package in $wanted; do dpkg -s "$package" >/dev/null 2>&1 || echo 
 if [ -n "$missing" ]; then
   apt-get update -qq
   # RUNLEVEL=1 keeps Debian from starting the daemon, which must run in the new network namespace only.
-  RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq -o DPkg::Lock::Timeout=300 --no-install-recommends $missing >/dev/null
+  RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq -o DPkg::Lock::Timeout=300 \
+    --no-remove --no-install-recommends $missing >/dev/null
 fi
 
 # runc-less requests only the capabilities that this machine has. It is the default runtime, because kind cannot select one.

@@ -15,19 +15,19 @@ const KUBERNETES: &str = "1.35.4";
 
 /// Required programs, and the Debian packages that contain them.
 const PROGRAMS: &[(&str, &str)] = &[
-    ("/usr/bin/containerd", "containerd"),
-    ("/usr/sbin/runc", "runc"),
+    ("containerd", "containerd"),
+    ("runc", "runc"),
     ("/usr/lib/cni/bridge", "containernetworking-plugins"),
-    ("/usr/sbin/iptables", "iptables"),
-    ("/usr/sbin/ip", "iproute2"),
-    ("/usr/sbin/conntrack", "conntrack"),
-    ("/usr/sbin/ipset", "ipset"),
-    ("/usr/bin/buildah", "buildah"),
+    ("iptables", "iptables"),
+    ("ip", "iproute2"),
+    ("conntrack", "conntrack"),
+    ("ipset", "ipset"),
+    ("buildah", "buildah"),
     ("/usr/bin/busybox", "busybox-static"),
-    ("/usr/sbin/mkfs.ext4", "e2fsprogs"),
-    ("/usr/bin/gcc", "gcc"),
+    ("mkfs.ext4", "e2fsprogs"),
+    ("gcc", "gcc"),
     ("/usr/include/stdio.h", "libc6-dev"),
-    ("/usr/bin/lua5.4", "lua5.4"),
+    ("lua5.4", "lua5.4"),
 ];
 
 /// Components in the Go program. It selects one by the name under which it is called.
