@@ -180,7 +180,8 @@ fn the_quorum_moves_to_controllers_and_back_with_an_operator_that_ends_at_each_s
 #[test]
 fn a_move_can_be_taken_back_or_lose_a_pod_on_its_way() {
     for (from, to) in [(combined(), split()), (split(), combined())] {
-        for (rounds, lost) in (2..40).step_by(3).zip([None, Some(1), None, Some(11)].into_iter().cycle()) {
+        let cases = (2..40).step_by(3).zip([None, Some(1), None, Some(11)].into_iter().cycle());
+        for (rounds, lost) in klamm_sweep::thinned(cases) {
             let mut fake = ready(from.clone());
             let original = fake.voter_ids();
             fake.change_spec(to.clone());

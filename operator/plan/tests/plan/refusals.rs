@@ -10,8 +10,9 @@ use serde_json::{Value, json};
 
 #[test]
 fn unsupported_fields_are_refused() {
+    let ready = FakeCluster::ready(QUICKSTART);
     let check = |spec: Value, reason: &str, text: &str| {
-        let mut fake = FakeCluster::ready(QUICKSTART);
+        let mut fake = ready.clone();
         let objects = fake.observed.objects.clone();
         fake.change_spec(spec);
         assert_eq!(deletions(&mut fake), [""; 0], "the accepted spec stays in effect");
