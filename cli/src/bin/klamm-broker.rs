@@ -2,6 +2,8 @@
 
 #[path = "../allocator.rs"]
 mod allocator;
+#[path = "../name_service.rs"]
+mod name_service;
 
 use klamm_world::real::platform;
 use std::{env, ffi::OsStr, process::Command, process::ExitCode, thread};

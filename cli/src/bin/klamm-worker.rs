@@ -4,6 +4,8 @@
 mod allocator;
 #[path = "../large_blocks.rs"]
 mod large_blocks;
+#[path = "../name_service.rs"]
+mod name_service;
 
 #[global_allocator]
 static ALLOCATOR: large_blocks::Allocator = large_blocks::Allocator;

@@ -29,7 +29,10 @@ pub fn archive(archive: &Path) -> Result<()> {
         Command::new("tar").arg("--extract").arg("--file").arg(archive).arg("--directory").arg(&home.0),
     )?;
     let name = archive.file_name().context("an archive has a name")?.to_string_lossy();
-    home.run_first_minute(&home.0.join(name.trim_end_matches(".tar.gz")))
+    let programs = home.0.join(name.trim_end_matches(".tar.gz"));
+
+    shell::run(shell::command("e2e/installation/pass-record.sh").arg(&programs))?;
+    home.run_first_minute(&programs)
 }
 
 /// Checks the programs that `cargo install --git` builds from the last commit of this checkout.
