@@ -36,6 +36,8 @@ mod up_connectors;
 mod up_console_worker;
 #[path = "command_line/up_failures.rs"]
 mod up_failures;
+#[path = "command_line/up_pending_worker.rs"]
+mod up_pending_worker;
 #[path = "command_line/up_pools.rs"]
 mod up_pools;
 #[path = "command_line/up_supervisor.rs"]

@@ -1,6 +1,6 @@
 //! Chooses between the native worker and Kafka's.
 
-use super::{debezium, settings::Files};
+use super::{debezium, pending_build, settings::Files};
 use anyhow::Context;
 use clap::ValueEnum;
 use std::{
@@ -56,6 +56,7 @@ pub async fn choose(wanted: Option<Kind>, files: &Files, paths: &[PathBuf]) -> a
         }
         _ => {}
     }
+    pending_build::wait().await?;
     let output = match check(paths, wanted.is_none()).await {
         Err(_) if wanted.is_none() => {
             return Ok(java("klamm-worker is neither beside klamm nor in the PATH"));

@@ -6,6 +6,7 @@ mod debezium;
 mod jars;
 mod java;
 mod maven;
+pub mod pending_build;
 mod repository;
 mod settings;
 mod spelling;

@@ -88,7 +88,7 @@ fn prepare(
     let registry = Registry::of_running(&folder, options, &wanted.cluster)?;
     let access = Access::open(&folder, options, registry)?;
 
-    let deployment = Deployment { wanted, record, folder, access };
+    let deployment = Deployment { wanted, record, folder, access, defers_spare: false };
     deployment.wanted.overrides.check_settings(&deployment)?;
     Ok(deployment)
 }

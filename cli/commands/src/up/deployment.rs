@@ -23,6 +23,8 @@ pub struct Deployment {
     pub record: Record,
     pub folder: Folder,
     pub access: Access,
+    /// True while the cluster does without the worker for the console, because `klamm-worker` is not built yet.
+    pub defers_spare: bool,
 }
 
 impl Deployment {

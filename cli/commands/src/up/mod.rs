@@ -120,7 +120,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let lock = Lock::acquire(&path).await?;
     stop_orphans(&path)?;
     match Folder::read(&path)?.filter(Folder::is_up) {
-        Some(folder) => change::run(&arguments, file, folder).await,
+        Some(folder) => {
+            change::run(&arguments, file, folder).await?;
+            drop(lock);
+            crate::connect::pending_build::outlast().await;
+            Ok(())
+        }
         None => start::run(&arguments, file, &path, lock).await,
     }
 }

@@ -1,11 +1,12 @@
 //! `klamm up` for a cluster of which no broker runs.
 
 use super::{
-    Arguments, admin_settings, brokers, bucket, deployment::Deployment, features, growth, manifest::Manifest,
-    ports, ready::Style, registry::Registry, retention, rollout, settings::Access, unfinished,
-    wanted::Wanted, watch,
+    Arguments, admin_settings, brokers, bucket, connect, deployment::Deployment, features, growth,
+    manifest::Manifest, ports, ready::Style, record::Record, registry::Registry, retention, rollout,
+    settings::Access, unfinished, wanted::Wanted, watch,
 };
 use crate::{
+    connect::pending_build,
     local::{Folder, Lock, Supervisor, stop_cluster},
     output,
 };
@@ -28,17 +29,27 @@ pub async fn run(
         start(&mut deployment, arguments)
             .await
             .inspect_err(|_| unfinished::report(&deployment.record.applied))?;
-        let served = deployment.serve(Style::new(arguments.output, arguments.detach)).await?;
-        let watch = bucket::Watch::start(&deployment.wanted.manifest.cluster.spec, &deployment.folder);
+
+        // A script gets all addresses at once, and so waits for the worker.
+        let style = Style::new(arguments.output, arguments.detach);
+        deployment.defers_spare =
+            matches!(style, Style::Text { is_detached: false }) && pending_build::is_running();
+        let served = deployment.serve(style).await?;
+
+        let spec = deployment.wanted.manifest.cluster.spec.clone();
+        let folder = deployment.folder.clone();
+        let watch = bucket::Watch::start(&spec, &folder);
         if arguments.detach {
             watch.await;
             return anyhow::Ok(End::Detach(served.into_result().map(drop)));
         }
 
+        let record = Record::read(&folder.path)?;
         lock = None;
         tokio::select! {
-            stopped = watch::restart_crashed(deployment.folder.clone(), &mut supervisor) => stopped?,
+            stopped = watch::restart_crashed(folder.clone(), &mut supervisor) => stopped?,
             never = async { watch.await.follow().await } => never?,
+            () = add_worker(&mut deployment, record) => {}
         }
         Ok(End::Stop)
     };
@@ -50,10 +61,22 @@ pub async fn run(
 
     if let Ok(End::Detach(outcome)) = end {
         supervisor.detach()?;
-        return outcome;
+        drop(lock);
+        return tokio::select! {
+            _ = shutdown.requested() => outcome,
+            () = pending_build::outlast() => outcome,
+        };
     }
     watch::stop(deployment.folder, supervisor, lock).await?;
     end.map(drop)
+}
+
+/// Never returns, because the cluster also runs without that worker.
+async fn add_worker(deployment: &mut Deployment, record: Option<Record>) {
+    if let Err(error) = connect::start_deferred(deployment, record).await {
+        output::progress(format_args!("the cluster has no Connect worker: {error:#}"));
+    }
+    std::future::pending().await
 }
 
 enum End {
@@ -77,7 +100,7 @@ pub fn prepare(arguments: &Arguments, file: Option<Manifest>, path: &Path) -> an
     let access = Access::open(&folder, options, registry)?;
     access.write_client_settings()?;
 
-    let mut deployment = Deployment { wanted, record, folder, access };
+    let mut deployment = Deployment { wanted, record, folder, access, defers_spare: false };
     deployment.wanted.overrides.check_settings(&deployment)?;
     deployment.begin()?;
     Ok(deployment)

@@ -12,10 +12,11 @@ mod worker;
 
 pub use declared::Declared;
 pub use definition::Definition;
+pub use spare::start_deferred;
 pub use tables::local_tables;
 
 use super::deployment::Deployment;
-use crate::output;
+use crate::{connect::pending_build, output};
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use definition::{Entry, Obstacle};
@@ -204,6 +205,14 @@ async fn assign(deployment: &Deployment, entries: Vec<Entry>) -> anyhow::Result<
         })));
     }
 
+    if !entries.is_empty() || applied.values().any(|worker| !worker.carried.is_empty()) {
+        pending_build::wait().await?;
+    } else if spare::is_wanted(deployment)
+        && let Err(error) = pending_build::wait().await
+    {
+        output::progress(error);
+    }
+
     let (mut tables, mut others): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.is_table);
     let kind = choose_kind(deployment, &others).await?;
     if kind == WorkerKind::Native && Process::running(deployment, TABLES).is_none() {
@@ -219,7 +228,8 @@ async fn assign(deployment: &Deployment, entries: Vec<Entry>) -> anyhow::Result<
     {
         let is_carrying = applied.get(name).is_some_and(|worker| !worker.carried.is_empty());
         let process = Process::new(deployment, name, kind, port);
-        let is_spare = name == MAIN && process.is_ok() && spare::is_wanted(deployment);
+        let is_spare =
+            name == MAIN && process.is_ok() && spare::is_wanted(deployment) && has_native_program();
         if !entries.is_empty() || is_carrying || is_spare || Process::running(deployment, name).is_some() {
             workers.push(Worker { name, place: Place::Own(process?), entries });
         }
