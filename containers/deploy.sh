@@ -37,6 +37,7 @@ esac
 # The nodes may have another architecture than this machine. The request also fails early if the cluster is down.
 architecture=$(kubectl --context "$context" get nodes --output 'jsonpath={.items[0].status.nodeInfo.architecture}')
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
+# Each build starts only as many compilers as fit into the memory that the running cluster leaves.
 for name in operator broker connect worker; do
   image=$registry/klamm-$name:$version
   DOCKER_BUILDKIT=1 docker build --platform "linux/$architecture" --file "Dockerfile.$name" --tag "$image" \

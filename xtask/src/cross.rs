@@ -1,4 +1,4 @@
-//! `cargo xtask windows` and `cargo xtask macos`: what a Linux machine can test of the other systems.
+//! `cargo xtask windows`, `macos` and `arm64`: what a Linux machine can test of the other systems.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -8,12 +8,14 @@ use std::{env, fs};
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use crate::{counterparts, installed, pinned, shell};
+use crate::{counterparts, images::programs, installed, pinned, profile::Profile, shell};
 
 pub const WINDOWS_TESTS: &str = "e2e/windows";
 
 const WINDOWS: &str = "x86_64-pc-windows-gnu";
 const MACOS: &str = "aarch64-apple-darwin";
+const ARM64: &str = "aarch64-unknown-linux-gnu";
+const ARM64_COMPILER: &str = "aarch64-linux-gnu-gcc";
 
 /// Each call selects the same packages, so that their dependencies have the same features and are compiled once.
 const PACKAGES: [&str; 4] =
@@ -69,6 +71,23 @@ pub fn check_macos() -> Result<()> {
     let mut cargo = cargo("check", MACOS)?;
 
     shell::run(cargo.env("CC_aarch64_apple_darwin", "true").env("AR_aarch64_apple_darwin", "true"))
+}
+
+/// The profile is that of compose.yaml, whose programs are the largest to link.
+pub fn test_arm64() -> Result<()> {
+    ensure!(
+        shell::has(ARM64_COMPILER) && shell::has("qemu-aarch64"),
+        "the cross compiler or qemu-user is missing: install the packages in e2e/installation/apt-packages"
+    );
+    shell::fetch(shell::command("rustup").args(["target", "add", ARM64]))?;
+
+    let mut cargo = shell::cargo();
+    cargo.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", ARM64_COMPILER);
+    let names: Vec<&str> = programs::ALL.into_iter().chain([programs::OPERATOR]).collect();
+    let built = programs::build_static(&names, Profile::Quick, ARM64, cargo)?;
+
+    shell::run(shell::command("qemu-aarch64").arg(built.join(programs::OPERATOR)).arg("--help"))?;
+    shell::run(shell::command("e2e/installation/pass-record.sh").arg(built).arg("qemu-aarch64"))
 }
 
 /// A folder of its own, so that these long builds do not hold the lock of the others.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{images, installed, profile::Profile, shell};
+use crate::{compile, images, installed, profile::Profile, shell};
 
 const PROGRAMS: [&str; 2] = ["klamm-broker", "klamm"];
 
@@ -63,7 +63,9 @@ fn build(profile: Profile) -> Result<PathBuf> {
     let built = if profile == Profile::Dev {
         shell::build(&arguments)
     } else {
-        shell::run(shell::cargo().args(["build", "--package=klamm", "--no-default-features"]).args(arguments))
+        let mut cargo = shell::cargo();
+        cargo.args(["build", "--package=klamm", "--no-default-features"]).args(arguments);
+        compile::run(&PROGRAMS.join(", "), profile, &mut cargo)
     };
     built.context("the build needs the packages in e2e/clients/kerberos-packages")?;
 

@@ -51,7 +51,7 @@ struct Image {
 
 const IMAGES: &[Image] = &[
     Image { name: "broker", programs: &["klamm-broker", "klamm"] },
-    Image { name: "operator", programs: &["klamm-operator"] },
+    Image { name: "operator", programs: &[programs::OPERATOR] },
     Image { name: "connect", programs: &[] },
     Image { name: WORKER, programs: &[programs::WORKER] },
     Image { name: STACK, programs: &programs::ALL },

@@ -1,6 +1,7 @@
 //! `cargo xtask COMMAND`: one module per command, each with its `Args` and `run`.
 
 mod bench;
+mod compile;
 mod counterparts;
 mod cross;
 mod e2e;
@@ -59,6 +60,8 @@ enum Command {
     Bench(bench::Args),
     /// Build the static programs and the container images
     Images(images::Args),
+    /// Link the programs of the images for arm64, and pass a record through them under qemu-user
+    Arm64,
     /// Type-check the programs for macOS
     Macos,
     /// Build the archive with the programs klamm, klamm-broker and klamm-worker
@@ -77,6 +80,9 @@ enum Command {
     Up(up::Args),
     /// Test a rolling upgrade from the last release, and compare its metrics, health checks and JSON output
     Upgrade(counterparts::Args),
+    #[cfg(unix)]
+    #[command(hide = true)]
+    BuildWorker(up::background::Args),
     /// Build the programs for Windows, and test them under Wine (needs root)
     Windows(cross::Args),
 }
@@ -99,6 +105,7 @@ fn main() -> anyhow::Result<()> {
         Command::Gssapi(args) => gssapi::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Images(args) => images::run(&args),
+        Command::Arm64 => cross::test_arm64(),
         Command::Macos => cross::check_macos(),
         Command::Package(args) => package::run(&args),
         Command::Pgo(args) => pgo::run(&args),
@@ -108,6 +115,8 @@ fn main() -> anyhow::Result<()> {
         Command::Tidy(args) => tidy::run(&args),
         Command::Up(args) => up::run(&args),
         Command::Upgrade(args) => counterparts::run_upgrade(&args),
+        #[cfg(unix)]
+        Command::BuildWorker(args) => up::background::run(&args),
         Command::Windows(args) => cross::test_windows(&args),
     }
 }

@@ -74,7 +74,8 @@ fn built_program() -> PathBuf {
 /// Both builds of a library may differ only in rustc's flags. Cargo's own options, also LTO, are part of the functions'
 /// names.
 fn build_command(flags: &[&str]) -> Command {
-    let flags: Vec<&str> = programs::static_flags().split(' ').chain(flags.iter().copied()).collect();
+    let flags: Vec<&str> =
+        programs::static_flags(&target_triple()).split(' ').chain(flags.iter().copied()).collect();
 
     let mut cargo = shell::cargo();
     cargo.args(["build", "--locked", "--profile=pgo", "--target", &target_triple()]);

@@ -6,21 +6,22 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use super::{architecture, target_triple};
-use crate::{profile::Profile, shell};
+use crate::{compile, profile::Profile, shell};
 
 /// The programs of the package `klamm`.
 pub const ALL: [&str; 3] = ["klamm", BROKER, WORKER];
 const BROKER: &str = "klamm-broker";
 pub const WORKER: &str = "klamm-worker";
+pub const OPERATOR: &str = "klamm-operator";
 
 /// Puts programs into `dist/`, and returns their folder. They run without any other file, except in the profile dev.
 pub fn build(names: &[&str], profile: Profile) -> Result<PathBuf> {
-    let targets: Vec<&str> = names.iter().flat_map(|name| ["--bin", name]).collect();
     let built = if profile == Profile::Dev {
+        let targets: Vec<&str> = names.iter().flat_map(|name| ["--bin", name]).collect();
         shell::build(&targets)?;
         shell::target().join(profile.folder())
     } else {
-        build_static(&targets, profile)?
+        build_static(names, profile, &target_triple(), shell::cargo())?
     };
 
     let programs = shell::root().join("dist").join(architecture());
@@ -47,23 +48,26 @@ pub fn build_with(broker: Option<&Path>, names: &[&str], profile: Profile) -> Re
     Ok(programs)
 }
 
-fn build_static(targets: &[&str], profile: Profile) -> Result<PathBuf> {
+/// Returns the folder in which cargo has left the programs.
+pub fn build_static(names: &[&str], profile: Profile, triple: &str, mut cargo: Command) -> Result<PathBuf> {
     let target = std::env::var_os("KLAMM_IMAGES_TARGET_DIR")
         .map_or_else(|| shell::cache().join("target-images"), PathBuf::from);
 
     // The images for Kubernetes select the same packages, and so share their compiled crates. Only the worker's
     // compiles the connectors. An archive has the build of `cargo install`, which needs fewer libraries.
-    let packages: &[&str] = match targets {
-        ["--bin", WORKER] => &["--no-default-features", "--features=klamm/worker"],
-        _ if targets.contains(&WORKER) => &["--package=klamm"],
+    let packages: &[&str] = match names {
+        [WORKER] => &["--no-default-features", "--features=klamm/worker"],
+        _ if names.contains(&WORKER) && names.contains(&OPERATOR) => &[],
+        _ if names.contains(&WORKER) => &["--package=klamm"],
         _ => &["--no-default-features"],
     };
 
-    let mut cargo = shell::cargo();
-    cargo.args(["build", profile.option(), "--target", &target_triple()]).args(packages).args(targets);
-    shell::run(cargo.env("CARGO_TARGET_DIR", &target).env("RUSTFLAGS", static_flags()))?;
+    cargo.args(["build", profile.option(), "--target", triple]).args(packages);
+    cargo.args(names.iter().map(|name| format!("--bin={name}")));
+    cargo.env("CARGO_TARGET_DIR", &target).env("RUSTFLAGS", static_flags(triple));
+    compile::run(&names.join(", "), profile, &mut cargo)?;
 
-    Ok(target.join(target_triple()).join(profile.folder()))
+    Ok(target.join(triple).join(profile.folder()))
 }
 
 /// Copies a program without its symbols, which are a fifth of it. The copy appears at once, because `cargo xtask test` runs several
@@ -75,7 +79,13 @@ pub fn strip_into(built: &Path, copy: &Path) -> Result<()> {
 }
 
 /// Packed relocations save a twentieth of a program. A static program unpacks them itself, which glibc can do from version 2.36 on.
-pub fn static_flags() -> &'static str {
+pub fn static_flags(triple: &str) -> &'static str {
+    // Debian 12's static glibc for arm64 reaches only 4,096 entries of the global offset table (glibc bug 29514). Code
+    // for a fixed address needs none, and rustc gives static programs for this target a fixed address anyway.
+    if triple.starts_with("aarch64") {
+        return "-C target-feature=+crt-static -C relocation-model=static";
+    }
+
     let version = shell::read(Command::new("getconf").arg("GNU_LIBC_VERSION")).unwrap_or_default();
     match version.trim().strip_prefix("glibc 2.").and_then(|minor| minor.parse::<u32>().ok()) {
         Some(36..) => "-C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs",

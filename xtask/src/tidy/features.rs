@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 
-use crate::shell;
+use crate::{shell, up};
 
 /// The builds of `cargo install` and of the images.
 const PROGRAMS: [&str; 2] = ["--package=klamm", "--no-default-features"];
@@ -34,17 +34,31 @@ struct Feature<'a> {
 }
 
 pub fn check() -> Result<Vec<String>> {
-    let (tests, mut complaints) = (tree("--workspace", "normal,dev")?, BTreeSet::new());
+    let (tests, mut complaints) = (tree(&["--workspace"], "normal,dev")?, BTreeSet::new());
     for selection in PROGRAMS {
-        complaints.extend(only_in_tests(&tests, &tree(selection, "normal")?));
+        complaints.extend(only_in_tests(&tests, &tree(&[selection], "normal")?));
     }
+    complaints.extend(compiled_twice()?);
     Ok(Vec::from_iter(complaints))
 }
 
-fn tree(selection: &str, edges: &str) -> Result<String> {
+/// The two builds of `cargo xtask up` share a library only if they give it the same features.
+fn compiled_twice() -> Result<Vec<String>> {
+    let first = tree(&up::WITHOUT_WORKER, "normal")?;
+    let first = parse(&first);
+    let second = tree(&["--package=klamm"], "normal")?;
+    let second = parse(&second);
+
+    let different = first.symmetric_difference(&second).filter(|one| one.package != "klamm");
+    Ok(different
+        .map(|one| format!("only one build of `cargo xtask up` has {}/{}", one.package, one.name))
+        .collect())
+}
+
+fn tree(selection: &[&str], edges: &str) -> Result<String> {
     let edges = format!("--edges={edges},no-proc-macro");
-    let arguments = ["tree", "--locked", "--prefix=none", "--format={f}|{p}", selection, &edges];
-    let tree = shell::read(shell::cargo().args(arguments))?;
+    let arguments = ["tree", "--locked", "--prefix=none", "--format={f}|{p}", &edges];
+    let tree = shell::read(shell::cargo().args(arguments).args(selection))?;
     ensure!(tree.contains("|klamm-server "), "cargo tree does not list klamm-server:\n{tree}");
     Ok(tree)
 }
