@@ -45,8 +45,11 @@ jobs:
     steps:
     - uses: actions/checkout@v4
       with: {persist-credentials: false}
+    - uses: ./.github/actions/free-disk
     - run: rustup toolchain install && rustup component add llvm-tools
     - run: cargo xtask pgo && rm -r target/pgo
+    - name: Let the check of the archive download packages and create namespaces
+      run: sudo apt-get update && sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
     - run: cargo xtask package --check --broker dist/pgo/klamm-broker
     - uses: actions/upload-artifact@v4
       with: {name: "archive-${{ matrix.architecture }}", path: dist/*.tar.gz, if-no-files-found: error}
@@ -68,15 +71,23 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        runner: [windows-2025, macos-15, macos-15-intel, ubuntu-22.04, ubuntu-22.04-arm]
+        runner: [windows-2025, macos-15, macos-15-intel, ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
+    # A wheel from Debian 12 needs only glibc 2.34, and one from the runner itself would need 2.39.
+    container: ${{ startsWith(matrix.runner, 'ubuntu') && 'rust:1.95.0-bookworm' || '' }}
     timeout-minutes: 180
     defaults:
       run: {shell: bash}
     steps:
     - uses: actions/checkout@v4
       with: {persist-credentials: false}
-    - uses: actions/setup-python@v5
+    - if: runner.os == 'Linux'
+      run: |
+        apt-get update && apt-get install --yes --no-install-recommends python3-venv
+        python3 -m venv /opt/python
+        echo /opt/python/bin >>"$GITHUB_PATH"
+    - if: runner.os != 'Linux'
+      uses: actions/setup-python@v5
       with: {python-version: "3.12"}
     - if: runner.os == 'Windows'
       name: Link the C runtime statically, also in the wheel
