@@ -36,7 +36,8 @@ jobs:
       with: {node-version: 20}
     - uses: mamba-org/setup-micromamba@v2
       with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
-    - run: apt-get update && apt-get install --yes --no-remove --no-install-recommends default-jdk-headless maven jq zstd
+    - run: apt-get update
+    - run: apt-get install --yes --no-remove --no-install-recommends default-jdk-headless maven jq zstd
     # .ci/run keeps a copy of the checkout in the cache, so cargo recompiles only what has changed.
     - uses: actions/cache@v4
       with:

@@ -1,7 +1,7 @@
 //! Waits for a `klamm-worker` that `cargo xtask up` compiles while the brokers already run.
 //!
-//! The build locks a file beside the programs and deletes the old worker before `klamm up` starts. The file stays, so an
-//! unlocked one without a worker marks a build that has failed or was interrupted.
+//! The build locks a file beside the programs and deletes the old worker before `klamm up` starts. The file stays,
+//! so an unlocked one without a worker marks a build that has failed or was interrupted.
 
 use crate::output;
 use anyhow::ensure;
