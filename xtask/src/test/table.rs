@@ -659,7 +659,8 @@ pub const SUITES: &[Suite] = &[
         load: Load::Alone,
         seconds: 1500,
         directories: &["e2e/grey/", "e2e/clients/everyday/"],
-        commands: &["cargo xtask grey --beside-kafka -k everyday"],
+        preparations: &[&BINARIES, &RELEASE_ARCHIVE],
+        commands: &["cargo xtask grey --release --beside-kafka -k everyday"],
         ..RELEASE
     },
     Suite {
@@ -678,9 +679,20 @@ pub const SUITES: &[Suite] = &[
         part: "clients",
         load: Load::Alone,
         seconds: 60,
-        directories: &["xtask/src/package"],
+        directories: &["xtask/src/package", "cli/src/", "e2e/installation/"],
         preparations: &[&BINARIES, &RELEASE_ARCHIVE],
         commands: &["cargo xtask package --check"],
+        ..RELEASE
+    },
+    Suite {
+        name: "arm64",
+        about: "The programs of the images link for arm64, and pass a record under qemu-user",
+        part: "clients",
+        load: Load::Alone,
+        seconds: 1500,
+        directories: &["xtask/src/cross.rs", "xtask/src/images", "cli/src/", "e2e/installation/"],
+        preparations: &[],
+        commands: &["cargo xtask arm64"],
         ..RELEASE
     },
     Suite {
