@@ -45,7 +45,7 @@ impl History {
             listed.split('\0').filter_map(|path| Some((path.to_owned(), checksum(path)?))).collect();
         files.sort();
 
-        Ok(History { directory, files, changes: Changes::read(&shell::root()) })
+        Ok(History { directory, files, changes: Changes::read(shell::root()) })
     }
 
     /// Returns the history of a machine that has run nothing.
