@@ -406,7 +406,14 @@ pub const SUITES: &[Suite] = &[
         part: "e2e",
         load: Load::Busy,
         seconds: 140,
-        directories: &["broker/", "common/", "Cargo.lock", "e2e/operator/src/", "e2e/launcher/", "e2e/clients/"],
+        directories: &[
+            "broker/",
+            "common/",
+            "Cargo.lock",
+            "e2e/operator/src/",
+            "e2e/launcher/",
+            "e2e/clients/",
+        ],
         preparations: &[&BINARIES, &CLIENTS],
         commands: &["cargo xtask faults"],
         ..SUBMIT

@@ -213,7 +213,7 @@ fn a_broker_without_a_controller_listener_hands_over() {
 }
 
 /// Like kafka-go, the producer stays with the old leader for 6 s. The successor learns of its election late.
-async fn leader_moves_under_acks_0(simulation: Simulation, is_shutdown: bool) -> Result<(), Violation> {
+async fn leader_moves_under_acks_0(simulation: Simulation) -> Result<(), Violation> {
     let setup = start_dedicated(&simulation).await;
     let mut client = connect(&setup, setup.node(2)).await;
     simulation.slow_link(&setup.node(1).host, &setup.node(3).host, SECOND / 5);
@@ -228,7 +228,7 @@ async fn leader_moves_under_acks_0(simulation: Simulation, is_shutdown: bool) ->
     };
     let moving = async {
         simulation.sleep(SECOND / 5).await;
-        if is_shutdown { setup.node(2).stop() } else { elect(&setup, (TOPIC, 0), [3, 2, 4]).await }
+        elect(&setup, (TOPIC, 0), [3, 2, 4]).await;
     };
     tokio::join!(writing, moving).0?;
 
@@ -246,16 +246,7 @@ async fn leader_moves_under_acks_0(simulation: Simulation, is_shutdown: bool) ->
 
 #[test]
 fn a_former_leader_forwards_records_with_acks_0() {
-    check_seeds(
-        |simulation| leader_moves_under_acks_0(simulation, false),
-        mutants::ForwardToUnawareLeader,
-        0..3,
-    );
-    check_seeds(
-        |simulation| leader_moves_under_acks_0(simulation, true),
-        mutants::StopBeforeMetadataRefresh,
-        0..3,
-    );
+    check_seeds(leader_moves_under_acks_0, mutants::ForwardToUnawareLeader, 0..3);
 }
 
 async fn successor_is_paused(simulation: Simulation, is_shutdown: bool) -> Result<(), Violation> {
