@@ -8,7 +8,7 @@ use klamm_protocol::{
 };
 use klamm_types::Str;
 
-/// What tells a request from an ordinary use of its carrier.
+/// Tells a request from an ordinary use of its carrier.
 #[derive(Clone, Copy, Debug)]
 pub enum Key {
     /// A setting among the defaults of all brokers. A `*` stands for the request in JSON.

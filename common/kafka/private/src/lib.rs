@@ -56,7 +56,7 @@ pub enum Permission {
     PerResource(&'static str),
 }
 
-/// What a peer has answered.
+/// The answer of a peer.
 pub type Outcome<T> = Result<T, Failure>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
