@@ -4,6 +4,7 @@
 mod aborts;
 mod bookmark;
 mod converter;
+mod copies;
 mod damage;
 mod error;
 pub mod keys;
@@ -16,11 +17,13 @@ mod remarks;
 mod rest;
 mod sink;
 mod source;
+mod tables;
 
 pub use aborts::AbortWatch;
 pub use async_trait::async_trait;
 pub use bookmark::{Bookmark, Gap, Start, Starts, Stored};
 pub use converter::{Converter, Surroundings, TopicSchemas, is_foreign};
+pub use copies::{Copies, CopyTable, Depth, Lookup, RowId, StoredRow};
 pub use damage::Damage;
 pub use error::{Error, Result, with_causes};
 pub use log::{Log, LogId, Logs, Relation};
@@ -31,3 +34,4 @@ pub use remarks::{Gauge, Misfit, Notice, Remarked, Remarks, tally};
 pub use rest::{Rest, SplitTime};
 pub use sink::{COMMIT_MARK, INSTANCE_MARK, Offsets, Origin, Rejected, SinkRecord, SinkTask, TopicPartition};
 pub use source::{Position, SourceOffsets, SourceRecord, SourceTask};
+pub use tables::{Deletes, Page, SnapshotEvent, SourceTable, TableReader};

@@ -1,7 +1,8 @@
 //! A class of connectors.
 
 use crate::{
-    MemoryBudget, Notes, Notice, Remarks, Result, SinkTask, SourceOffsets, SourceTask, TopicSchemas,
+    MemoryBudget, Notes, Notice, Remarks, Result, SinkTask, SourceOffsets, SourceTask, TableReader,
+    TopicSchemas,
 };
 use async_trait::async_trait;
 use klamm_connect_core::{Key, Problem, Properties, Settings};
@@ -101,6 +102,20 @@ pub trait Plugin: Send + Sync {
     }
 
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task>;
+
+    /// For a source whose copies can be resynced and verified. It gets the settings of the connector.
+    async fn table_reader(
+        &self,
+        _settings: &Settings,
+        _context: &Context,
+    ) -> Result<Option<Box<dyn TableReader>>> {
+        Ok(None)
+    }
+
+    /// True for a sink whose tasks have [`SinkTask::copies`].
+    fn keeps_copies(&self) -> bool {
+        false
+    }
 
     /// Answers a GET or HEAD for a path that Connect's API does not have. `connectors` are all of this class.
     async fn get(&self, _path: &[&str], _connectors: &[(Settings, Context)]) -> Option<Reply> {

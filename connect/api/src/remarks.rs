@@ -106,6 +106,28 @@ impl Remarks {
         self.change_damage(|damage| damage.add_incident(subject, notice));
     }
 
+    /// An incident after which copies may differ from their source, until a resync or a clean verify. `scope` is the
+    /// [name of the table](crate::SourceTable::name) in a source, and the Kafka topic in a sink.
+    pub fn record_drift(
+        &self,
+        scope: &str,
+        subject: &str,
+        problem: impl Into<String>,
+        remedy: impl Into<String>,
+    ) {
+        self.record_incident(&format!("{}{subject}", drift_prefix(scope)), problem, remedy);
+    }
+
+    pub fn clear_drift(&self, scope: &str) {
+        let prefix = drift_prefix(scope);
+
+        self.change_damage(|Damage { incidents, .. }| {
+            let before = incidents.len();
+            incidents.retain(|subject, _| !subject.starts_with(&prefix));
+            incidents.len() < before
+        });
+    }
+
     /// The notice fails a health check until it is withdrawn. It replaces an earlier one with the same `subject`,
     /// which users do not see.
     pub fn notify(&self, subject: &str, problem: impl Into<String>, remedy: impl Into<String>) {
@@ -187,6 +209,10 @@ impl Remarks {
     fn lock(&self) -> MutexGuard<'_, Content> {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn drift_prefix(scope: &str) -> String {
+    format!("drift of {scope:?}: ")
 }
 
 /// Adds to counts by cause and field, and keeps their number small enough for labels of metrics.

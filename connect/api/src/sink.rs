@@ -1,6 +1,6 @@
 //! A task that writes records to another system.
 
-use crate::{Bookmark, LogId, Logs, Result, Starts, Stored};
+use crate::{Bookmark, Copies, LogId, Logs, Result, Starts, Stored};
 use async_trait::async_trait;
 use klamm_connect_core::{DataError, Record, evolution::LogPosition};
 use std::{collections::BTreeMap, sync::Arc};
@@ -106,6 +106,11 @@ pub trait SinkTask: Send {
     /// True if a tombstone deletes a row, so that the destination is meant to have only the rows of its source.
     fn deletes_rows(&self) -> bool {
         false
+    }
+
+    /// For a plug-in that [keeps copies](crate::Plugin::keeps_copies). It is called only while partitions are open.
+    fn copies(&mut self) -> Option<&mut dyn Copies> {
+        None
     }
 
     /// The worker commits after a `put` for which this is true, and otherwise each `offset.flush.interval.ms`.

@@ -1,6 +1,6 @@
 //! A task that reads records from another system.
 
-use crate::{Result, TopicPartition};
+use crate::{Result, SnapshotEvent, TopicPartition};
 use async_trait::async_trait;
 use klamm_connect_core::Record;
 use std::{ops::Range, sync::Arc};
@@ -49,6 +49,15 @@ pub trait SourceTask: Send {
     /// Returns an offset behind the whole last poll, which may have had no records.
     fn take_offset(&mut self) -> Option<(Arc<Position>, Position)> {
         None
+    }
+
+    /// Asks for a snapshot of a table under this id, whatever the snapshot mode is. The task ignores it if the table
+    /// is not its own, or if that snapshot is under way. Each new task is asked for all snapshots that have not ended.
+    fn resync(&mut self, _table: &str, _id: &str) {}
+
+    /// Returns the events up to the end of the last poll. The worker stores them before that poll's offsets.
+    fn take_snapshot_events(&mut self) -> Vec<SnapshotEvent> {
+        Vec::new()
     }
 
     /// The offset is stored. Storing runs beside the next poll, so this call follows that poll.

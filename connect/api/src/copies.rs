@@ -1,0 +1,87 @@
+//! The sink's side of resync and verify (docs/internals/resync.md). A sink only finds, lists and deletes rows. The
+//! worker decides which.
+
+use crate::{Page, Result, SinkRecord, async_trait};
+
+/// Identifies a stored row. It is made from the key **as the copy has stored it**, never from a record, so that
+/// collations, padding and rounding do not matter. Only a record for that row may change it; a compaction must not.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RowId(pub Vec<u8>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopyTable {
+    /// Two topics that feed one table get the same name.
+    pub name: String,
+    /// Changes whenever the ids of untouched rows may change, as with a new primary key.
+    pub key_version: String,
+    /// True if a delete event or a tombstone removes its row.
+    pub applies_deletes: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredRow {
+    pub id: RowId,
+    /// For users, such as `id=7`.
+    pub key: String,
+    /// True if the copy has recorded that this sink wrote the row from its topic.
+    pub is_from_topic: bool,
+}
+
+/// What a copy has for one record. `key` is for users, such as `id=7`. It is made from the record, and is the same
+/// exactly for the records of one key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Lookup {
+    /// The record writes a row. `row` is the one that it would overwrite.
+    Upsert {
+        key: String,
+        row: Option<RowId>,
+        /// With [`Depth::Values`], the columns whose stored value is not what this record would store. That includes
+        /// missing columns, but no unavailable values, no Kafka metadata and no columns that only the copy has.
+        differing: Vec<String>,
+    },
+    /// A delete event or a tombstone, even if the sink does not apply it.
+    Delete {
+        key: String,
+        row: Option<RowId>,
+    },
+    Truncate,
+    /// The record is about no row.
+    Ignored,
+    /// The record has no usable key, for this reason.
+    Unreadable(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Depth {
+    Keys,
+    Values,
+}
+
+/// The worker calls one task of the sink between its `put`s, so a call should take about a second at most. Other tasks
+/// keep writing. `topic` is the name after the transformations. All calls see at least the records that
+/// [`committable`](crate::SinkTask::committable) has covered, in any task. After an error no lock is held.
+#[async_trait]
+pub trait Copies: Send {
+    /// Returns `None` if the topic has no table with one row for each key.
+    async fn describe(&mut self, topic: &str) -> Result<Option<CopyTable>>;
+
+    /// Returns one answer for each record, and changes nothing, not even a schema or a count of misfits. The records
+    /// can be from any partition, have an old schema or key, or come straight from the source with a made-up origin.
+    async fn look_up(&mut self, topic: &str, records: &[SinkRecord], depth: Depth) -> Result<Vec<Lookup>>;
+
+    /// Lists a few thousand rows, in any order. A scan returns each row once that no record touches meanwhile. Only
+    /// one scan runs at a time, and it does not outlast the task.
+    async fn scan(&mut self, topic: &str, after: Option<&str>) -> Result<Page<StoredRow>>;
+
+    /// Returns those of the rows that exist, at most 10,000, and keeps other tasks from writing them until `delete`.
+    /// Only `describe` and `look_up` are called in between, and they must see these rows. So a sink with one writer
+    /// for each table needs no real lock.
+    async fn lock(&mut self, topic: &str, rows: &[RowId]) -> Result<Vec<RowId>>;
+
+    /// Durably deletes some or none of the locked rows, and releases all. It must fail if the lock was lost.
+    async fn delete(&mut self, topic: &str, rows: &[RowId]) -> Result<()>;
+
+    /// The table equals its source. The task forgets its stored notices that say otherwise. Each task that has a
+    /// partition of the topic gets this call.
+    async fn clear_notices(&mut self, topic: &str) -> Result<()>;
+}
