@@ -8,6 +8,7 @@ import json
 import shutil
 import sys
 import tempfile
+from itertools import product
 from pathlib import Path
 
 from harness import Cluster, Worker, eventually
@@ -28,13 +29,24 @@ def record(offset):
     return {"key": f"k{offset % 11 if offset % 3 else offset}", "value": "not JSON" if offset % 13 == 5 else value}
 
 
+def change(offset):
+    """The column `rank` is added without a default, which leaves a notice in the table."""
+    row = {"id": offset, "region": "north", "qty": offset} | ({"rank": 1} if offset >= 2 else {})
+    fields = [{"field": name, "type": "string" if name == "region" else "int32"} for name in row]
+    schema = {"type": "struct", "fields": [{"field": "after", "type": "struct", "fields": fields}]}
+    event = {"op": "c", "after": row, "source": {"ts_ms": offset + 1, "lsn": offset + 1}}
+
+    return {"key": f'{{"id":{offset}}}', "value": json.dumps({"schema": schema, "payload": event})}
+
+
 def fill(folder, cluster, connector):
+    make, count = (change, 3) if connector["table.mode"] == "changes" else (record, RECORDS)
     cluster.create_topic("t")
     worker = Worker(folder, cluster, [connector]).start()
     try:
-        for start in range(0, RECORDS, 3):
-            end = min(start + 3, RECORDS)
-            cluster.produce("t", map(record, range(start, end)))
+        for start in range(0, count, 3):
+            end = min(start + 3, count)
+            cluster.produce("t", map(make, range(start, end)))
             eventually("the table has the records", lambda end=end: committed(cluster, connector["name"]) == end)
     finally:
         worker.stop()
@@ -48,7 +60,8 @@ def write(folder, format, mode):
     finally:
         cluster.kill()
 
-    with (FIXTURES / f"{format.lower()}-{sys.argv[1]}.objects").open("wb") as fixture:
+    name = format.lower() + ("-changes" if mode == "changes" else "")
+    with (FIXTURES / f"{name}-{sys.argv[1]}.objects").open("wb") as fixture:
         for file in sorted(filter(Path.is_file, BUCKET.glob("tables/**/*"))):
             fixture.write(f"{file.stat().st_size} {file.relative_to(BUCKET)}\n".encode() + file.read_bytes())
     shutil.rmtree(BUCKET / "tables")
@@ -56,6 +69,6 @@ def write(folder, format, mode):
 
 if __name__ == "__main__":
     assert not any(BUCKET.iterdir()), f"{BUCKET} must be empty"
-    for table in [("Iceberg", "upsert"), ("Delta", "upsert"), ("Hudi", "append")]:
+    for table in [*product(["Iceberg", "Delta"], ["upsert", "changes"]), ("Hudi", "append")]:
         with tempfile.TemporaryDirectory() as scratch:
             write(Path(scratch), *table)
